@@ -2,8 +2,8 @@ import { AssertionError, PolderError } from '@polder/core';
 import { type Member, type MemberConfig, type MemberEnvironment, startMember } from '@polder/server';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
 import { makeDirectory } from '../files/make-directory.ts';
-import { collectGarbageOnceStarted, tuneGarbageCollection } from './collect-garbage.ts';
 import { Systemd } from './systemd.ts';
+import { collectGarbageOnceStarted, tuneV8 } from './tune-v8.ts';
 
 /** For programs that do more with their member than `polder serve`. */
 export interface ServeHooks {
@@ -13,7 +13,7 @@ export interface ServeHooks {
 
 /** Runs one member until a request to stop, or until the member stops by itself after a failure. */
 export async function serve(config: MemberConfig, stopWithStdin: boolean, hooks: ServeHooks = {}): Promise<void> {
-  tuneGarbageCollection();
+  tuneV8();
   const asked = stopRequest(stopWithStdin);
   const systemd = new Systemd(process.env['NOTIFY_SOCKET']);
   const member = await systemd.whenStarted(started(config, hooks.environment));
