@@ -6,15 +6,17 @@ import { prepareWatchedPuts, watchedPuts } from '../size/size.ts';
 import { type Cost, Subject } from '../size/subject.ts';
 import { Cluster } from './cluster.ts';
 import { heat, inTurns, type Measured, median, summarize } from './kv.ts';
-import { Load } from './load.ts';
+import { Load, type Slice } from './load.ts';
 import { type Operation, requestsOf } from './requests.ts';
 
 const ROWS = ['small', '4k', '16k', '64k', 'waits'] as const;
 const LARGE_BYTES = { '4k': 4_096, '16k': 16_384, '64k': 65_536 } as const;
 const CALLERS = [1, 16, 64, 256];
 const LARGE_CALLERS = 64;
-const FULL = { rounds: 7, sliceMs: 1_000, largeRounds: 5 } as const;
-const QUICK = { rounds: 3, sliceMs: 700, largeRounds: 3 } as const;
+const LARGE_ROUNDS = 3;
+/** Two clusters of the same code differ by up to a fifth, as V8 compiles each in its own way. So there are several `starts`. */
+const FULL = { starts: 3, rounds: 6, sliceMs: 700 } as const;
+const QUICK = { starts: 1, rounds: 3, sliceMs: 700 } as const;
 /** In turns too, so that neither checkout rests for long before it is measured. V8 shrinks the heap of an idle process. */
 const WARM_UP = { rounds: 7, sliceMs: 1_000 } as const;
 const WATCHES = 1_000;
@@ -44,29 +46,45 @@ export async function benchAgainst(
   for (const row of chosen(ROWS, rows, '--row')) {
     progress(`measuring ${row}`);
     if (row === 'waits') times.push(...(await waits(checkouts, plan)));
-    else if (row === 'small') loads.push(...(await smallValues(checkouts, plan)));
-    else loads.push(...(await largeValues(checkouts, LARGE_BYTES[row], plan)));
+    else loads.push(...(await overStarts(checkouts, row, plan)));
   }
   return { loads, times, load: loadavg()[0] ?? 0 };
 }
 
 type Checkouts = Pair<string | undefined>;
+/** By the title of their row. */
+type Slices = ReadonlyMap<string, Pair<Slice[]>>;
 
-function smallValues(checkouts: Checkouts, plan: Plan): Promise<AgainstReport['loads']> {
+async function overStarts(
+  checkouts: Checkouts,
+  row: 'small' | keyof typeof LARGE_BYTES,
+  plan: Plan,
+): Promise<AgainstReport['loads']> {
+  const starts: Slices[] = [];
+  while (starts.length < plan.starts) {
+    starts.push(
+      await (row === 'small' ? smallValues(checkouts, plan) : largeValues(checkouts, LARGE_BYTES[row], plan)),
+    );
+  }
+  const allOf = (title: string, side: 0 | 1): Measured =>
+    summarize(starts.flatMap((each) => each.get(title)?.[side] ?? []));
+  return [...(starts[0]?.keys() ?? [])].map((title) => ({ title, pair: [allOf(title, 0), allOf(title, 1)] }));
+}
+
+function smallValues(checkouts: Checkouts, plan: Plan): Promise<Slices> {
   return onLoads(checkouts, { keys: 10_000, valueBytes: 256 }, async (loads) => {
-    const rows = [];
+    const rows = new Map<string, Pair<Slice[]>>();
     for (const operation of ['put', 'read'] as const) {
       await measure(loads, operation, LARGE_CALLERS, WARM_UP);
       for (const callers of CALLERS) {
-        const pair = await measure(loads, operation, callers, plan);
-        rows.push({ title: `${operation}, 256 B, ${callers} at once`, pair });
+        rows.set(`${operation}, 256 B, ${callers} at once`, await measure(loads, operation, callers, plan));
       }
     }
     return rows;
   });
 }
 
-function largeValues(checkouts: Checkouts, valueBytes: number, plan: Plan): Promise<AgainstReport['loads']> {
+function largeValues(checkouts: Checkouts, valueBytes: number, plan: Plan): Promise<Slices> {
   return onLoads(checkouts, { keys: 1_000, valueBytes }, async (loads) => {
     for (const load of loads) {
       // Large values are too few to make V8 optimize the code soon.
@@ -75,8 +93,8 @@ function largeValues(checkouts: Checkouts, valueBytes: number, plan: Plan): Prom
       small.close();
     }
     await measure(loads, 'put', LARGE_CALLERS, WARM_UP);
-    const pair = await measure(loads, 'put', LARGE_CALLERS, { rounds: plan.largeRounds, sliceMs: 2 * plan.sliceMs });
-    return [{ title: `put, ${valueBytes / 1_024} KiB, ${LARGE_CALLERS} at once`, pair }];
+    const pair = await measure(loads, 'put', LARGE_CALLERS, { rounds: LARGE_ROUNDS, sliceMs: 3 * plan.sliceMs });
+    return new Map([[`put, ${valueBytes / 1_024} KiB, ${LARGE_CALLERS} at once`, pair]]);
   });
 }
 
@@ -105,10 +123,10 @@ async function measure(
   operation: Operation,
   callers: number,
   plan: { readonly rounds: number; readonly sliceMs: number },
-): Promise<Pair<Measured>> {
+): Promise<Pair<Slice[]>> {
   const turns = loads.map((load) => (ms: number) => load.run(operation, callers, ms));
   const [here = [], there = []] = await inTurns(turns, plan);
-  return [summarize(here), summarize(there)];
+  return [here, there];
 }
 
 /** Single members: how long a put waits beside other puts and watches, and after a restart. */

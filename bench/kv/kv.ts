@@ -100,14 +100,15 @@ export async function heat(turn: Turn, requests: number = WARM_UP.requests): Pro
 /** Measures for about so long. */
 export type Turn = (durationMs: number) => Promise<Slice>;
 
-/** The slices of each: what disturbs the machine for a while disturbs them alike. */
+/** The slices of each: what disturbs the machine for a while disturbs them alike. Every second round goes backwards. */
 export async function inTurns(
   turns: readonly Turn[],
   plan: { readonly rounds: number; readonly sliceMs: number },
 ): Promise<Slice[][]> {
   const slices = turns.map((): Slice[] => []);
   for (let round = 0; round < plan.rounds; round++) {
-    for (const [i, turn] of turns.entries()) slices[i]?.push(await turn(plan.sliceMs));
+    const order = round % 2 === 0 ? [...turns.entries()] : [...turns.entries()].reverse();
+    for (const [i, turn] of order) slices[i]?.push(await turn(plan.sliceMs));
   }
   return slices;
 }
