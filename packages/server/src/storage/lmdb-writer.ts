@@ -23,7 +23,11 @@ interface Env {
  */
 export const QUEUE_OPTIONS: object = { eventTurnBatching: false, batchStartThreshold: Number.POSITIVE_INFINITY };
 
-const STEP_MS = 2;
+/**
+ * A put takes several turns, and waits for a step in each. So steps are short, unless the member is so busy that they would
+ * fall behind. Between these limits, a step lasts as long as the other work since the step before.
+ */
+const STEP_MS = { least: 0.5, most: 2 } as const;
 
 export class LmdbWriter {
   readonly #root: RootDatabase<Uint8Array, Uint8Array>;
@@ -54,9 +58,11 @@ export class LmdbWriter {
     const written: Promise<boolean>[] = [];
     let failure: unknown = null;
     try {
-      for (let more = true; more; ) {
-        const step = (): void => void (more = queueStep(operations));
+      for (let more = true, pausedMs = performance.now(); more; ) {
+        const stepMs = Math.min(Math.max(performance.now() - pausedMs, STEP_MS.least), STEP_MS.most);
+        const step = (): void => void (more = queueStep(operations, stepMs));
         written.push(this.#root.batch(step));
+        pausedMs = performance.now();
         if (more) await nextTurn();
       }
     } catch (error) {
@@ -77,8 +83,8 @@ export class LmdbWriter {
 }
 
 /** Returns whether there are more operations. */
-function queueStep(operations: Iterator<void>): boolean {
-  const endMs = performance.now() + STEP_MS;
+function queueStep(operations: Iterator<void>, stepMs: number): boolean {
+  const endMs = performance.now() + stepMs;
   while (operations.next().done !== true) if (performance.now() >= endMs) return true;
   return false;
 }
