@@ -1,10 +1,7 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 
-/**
- * Tried without gain: `--single-threaded-gc`, a larger young generation or first heap. A smaller young generation
- * shortens the pauses further, but costs 7 % more processor time for each put.
- */
+/** Tried without gain: `--single-threaded-gc`, a larger young generation or first heap, no Maglev, fewer compiler threads. */
 export function tuneV8(): void {
   // V8 counts the bytes of requests and log entries as part of its heap. The heap of a member is small, so larger values would
   // make V8 search all of it after every 16 MB, which takes half of the member's CPU. Now it waits for three times the heap's size.
@@ -12,6 +9,9 @@ export function tuneV8(): void {
   // After a burst of calls V8 would create some objects of every later call among the old ones. They would keep the rest of
   // the call alive, and each collection of young garbage would take three times as long.
   setFlagsFromString('--no-allocation-site-pretenuring');
+  // Such a collection copies the newest log entries and changes, and every call waits for it. V8 would begin one when the young
+  // generation is 80 % full. A smaller share than this one shortens the pauses further, but slows puts of large values.
+  setFlagsFromString('--minor-gc-task-trigger=25');
   // Most functions of a member run once for a batch, and use only a few of their branches. With V8's default of 3,000, a member
   // with few callers would run half-optimized code for tens of thousands of requests, and need a fifth more processor time.
   setFlagsFromString('--invocation-count-for-turbofan=500');
