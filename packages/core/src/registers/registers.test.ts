@@ -402,6 +402,35 @@ describe('disks and directories', () => {
     expect(three.replica(3).digest()).toEqual(three.replica(1).digest());
   });
 
+  /** Member 1 loses its write of `old`, and starts again. It hears of no vector before it writes, so it uses the same dot. */
+  function afterLostWrite(): RegistersCluster {
+    const three = new RegistersCluster(3);
+    const logged = three.member(1).log.length;
+    three.later(three.write(1, 'old', 'a', 'strong'), SECOND);
+    three.crash(1);
+    three.member(1).log.length = logged;
+    three.cut = (_, __, { type }) => ['pull', 'delta', 'audit'].includes(type);
+    three.start(1);
+    return three;
+  }
+
+  it('a strong write is at a majority, even if its member has lost the end of its log and uses a dot again (REG4)', () => {
+    const three = afterLostWrite();
+    expect(three.later(three.write(1, 'new', 'b', 'strong'))).toBe('written at strong');
+    three.crash(1);
+    expect(three.later(three.read(2, 'new', 'strong'))).toBe('b');
+  });
+
+  it('two writes with the same dot both reach every member (REG14)', () => {
+    const three = afterLostWrite();
+    expect(three.later(three.write(1, 'new', 'b', 'eventual'))).toBe('written at eventual');
+    three.cut = () => false;
+    three.run(30 * SECOND);
+    for (const id of three.ids) {
+      expect(['old', 'new'].map((key) => three.told(three.read(id, key, 'causal')))).toEqual(['a', 'b']);
+    }
+  });
+
   it('a member whose log has lost which directory a peer uses learns it again (REG8, REG14)', () => {
     const three = new RegistersCluster(3);
     three.wipe(1);

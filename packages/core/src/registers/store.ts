@@ -233,8 +233,18 @@ export class Store extends Archived {
   /** Whether the store has, or once had, this version or one that replaced it. */
   knows(version: Version): boolean {
     if (version.dot === null) return this.#later(this.newest(version.key), version) !== version;
+    if (this.#isAboveAll(version)) return false;
     if (this.#rules.guardsResurrection && covers(this.#standing.vector, version.dot)) return true;
     return this.#uncovered.has(dotName(version));
+  }
+
+  /**
+   * Whether a version is later than everything that the key has, and than every removed tombstone. It is then new, even if its
+   * dot is known: a member whose log has lost its end can use a dot twice. A new directory may not know yet what was removed.
+   */
+  #isAboveAll({ key, tag, siblings }: Version): boolean {
+    if (siblings !== null || !this.hasJoined) return false;
+    return this.#compare(tag, this.durable(key)?.tag ?? null) > 0 && this.#compare(tag, this.collectedThrough) > 0;
   }
 
   /**
@@ -242,7 +252,9 @@ export class Store extends Archived {
    * vector counts a version, the store has it or a newer one, unless the tombstone was removed. The vector does not
    * count weak versions; where the key has none, those up to `collectedThrough` are outdated.
    */
-  wasCollected({ key, tag, dot }: Version): boolean {
+  wasCollected(version: Version): boolean {
+    if (this.#isAboveAll(version)) return false;
+    const { key, tag, dot } = version;
     const here = this.durable(key);
     if (dot !== null) return covers(this.#standing.vector, dot) && this.#compare(here?.tag ?? null, tag) < 0;
     return here === null && this.#compare(tag, this.#standing.collectedThrough) <= 0;
