@@ -7,8 +7,10 @@
 import { defined } from '../base/assert.ts';
 import { encoded } from '../base/bytes.ts';
 import { crc32c } from '../base/crc32c.ts';
+import { PolderError } from '../base/error.ts';
 import { compareHybridTimes, HYBRID_TIME_ZERO } from '../clocks/index.ts';
-import { type Archive, Archived, varint } from '../consensus/codecs.ts';
+import { type Archive, Archived, json, varint } from '../consensus/codecs.ts';
+import { REPLACE_JOURNAL } from '../log/index.ts';
 import type { RangeSum, RegisterMessage, TimeRange } from './message.ts';
 import { COLLECTED } from './record.ts';
 import type { OnDurable, RegistersContext } from './registers-context.ts';
@@ -24,6 +26,8 @@ export class Audit extends Archived {
   readonly #onDurable: OnDurable;
   #nextUs = 0;
   #turn = 0;
+  /** The peers that call a value of this member deleted, by key and tag. Empty unless a log has lost data. */
+  #deletedAt = new Map<string, readonly number[]>();
 
   constructor(context: RegistersContext, onDurable: OnDurable) {
     super();
@@ -87,6 +91,7 @@ export class Audit extends Archived {
     if (wants) this.#giveBack(from, range, versions);
     const durable: Version[] = [];
     for (const version of versions) {
+      if (this.#wasDeleted(version)) this.#context.send(from, { type: 'deleted', key: version.key, tag: version.tag });
       if (store.knows(version)) continue;
       this.#context.observeTag(version.tag);
       if (version.dot !== null) durable.push(version);
@@ -99,6 +104,32 @@ export class Audit extends Archived {
     if (durable.length > 0) {
       this.#context.persist({ type: 'install', versions: durable, vector: null }, { type: 'nothing' }, this.#onDurable);
     }
+  }
+
+  /** Whether this is a durable value that was deleted here, and whose tombstone is removed. */
+  #wasDeleted(version: Version): boolean {
+    const { store, rules } = this.#context;
+    const hasValue = version.siblings === null ? version.value !== null : version.siblings.values().length > 0;
+    return rules.guardsResurrection && hasValue && version.dot !== null && store.joined && store.wasCollected(version);
+  }
+
+  /**
+   * A tombstone is removed only when every member has it. So if this member still has the value, its log has lost the deletion,
+   * and no peer can send it again. One peer's word is not enough, because that peer's log may be the damaged one.
+   */
+  onDeleted(from: number, { key, tag }: Extract<RegisterMessage, { type: 'deleted' }>): void {
+    const { store, peers } = this.#context;
+    const held = [store.durable(key), ...store.siblings(key, false)];
+    if (!held.some((version) => version !== null && compareTags(version.tag, tag) === 0)) return;
+    const name = JSON.stringify([key, tag]);
+    const told = [...new Set([...(this.#deletedAt.get(name) ?? []), from])];
+    this.#deletedAt.set(name, told);
+    if (!peers.every((peer) => told.includes(peer))) return;
+    throw new PolderError(
+      'LostEntries',
+      `The registers' log has lost the deletion of ${JSON.stringify(key)}, which all other members have: the disk did not ` +
+        `keep synced data. ${REPLACE_JOURNAL}`,
+    );
   }
 
   #giveBack(to: number, range: TimeRange, theirs: readonly Version[]): void {
@@ -137,6 +168,7 @@ export class Audit extends Archived {
   archive(field: Archive): void {
     this.#nextUs = field(varint, this.#nextUs);
     this.#turn = field(varint, this.#turn);
+    this.#deletedAt = new Map(field(json<[string, readonly number[]][]>(), [...this.#deletedAt]));
   }
 }
 

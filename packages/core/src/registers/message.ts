@@ -120,7 +120,9 @@ export type RegisterMessage =
       readonly collected: Tag | null;
       readonly wants: boolean;
       readonly versions: readonly Version[];
-    };
+    }
+  /** Answers a `repair` with a value that was deleted, and whose tombstone the sender has removed. */
+  | { readonly type: 'deleted'; readonly key: string; readonly tag: Tag };
 
 export const REGISTER_MESSAGE_TYPES = [
   'join',
@@ -139,6 +141,7 @@ export const REGISTER_MESSAGE_TYPES = [
   'list',
   'listed',
   'prove',
+  'deleted',
 ] as const satisfies readonly RegisterMessage['type'][];
 
 const PART = oneOf(PARTS);
@@ -178,6 +181,7 @@ const MESSAGES = messages<RegisterMessage>(REGISTER_MESSAGE_TYPES, {
   },
   audit: { collected: MAYBE_TAG, ranges: list(record<RangeSum>({ ...RANGE, count: varint, sum: u32 }), LIST_MAX) },
   repair: { range: record<TimeRange>(RANGE), collected: MAYBE_TAG, wants: bool, versions: VERSIONS },
+  deleted: { key: string, tag: TAG },
 });
 
 export function writeRegisterMessage(writer: ByteWriter, message: RegisterMessage): void {

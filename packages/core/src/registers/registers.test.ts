@@ -431,6 +431,23 @@ describe('disks and directories', () => {
     }
   });
 
+  it('a member stops if its log has lost a deletion that no other member remembers (REG9, REG21)', () => {
+    const three = new RegistersCluster(3);
+    three.later(three.write(1, 'x', 'a', 'strong'), SECOND);
+    const logged = three.member(3).log.length;
+    three.later(three.write(1, 'x', null, 'strong'), 30 * SECOND);
+    expect(three.ids.map((id) => three.replica(id).status().records)).toEqual([0, 0, 0]);
+    three.crash(3);
+    three.member(3).log.length = logged;
+    // What a single peer says may come from a damaged log.
+    three.cut = (from, _, { type }) => from === 2 && type === 'deleted';
+    three.start(3);
+    three.run(60 * SECOND);
+    three.cut = () => false;
+    expect(() => three.run(60 * SECOND)).toThrow(/lost the deletion of "x"/);
+    expect([1, 2].map((id) => three.told(three.read(id, 'x', 'eventual')))).toEqual(['absent', 'absent']);
+  });
+
   it('a member whose log has lost which directory a peer uses learns it again (REG8, REG14)', () => {
     const three = new RegistersCluster(3);
     three.wipe(1);

@@ -20,7 +20,7 @@ import { type Continuation, type Counters, RegistersContext } from './registers-
 import { refused } from './request.ts';
 import { valuesOf } from './siblings.ts';
 import type { Memory } from './store.ts';
-import { compareTags, type Sibling, type Tag, type Version } from './version.ts';
+import { compareTags, laterTag, type Sibling, type Tag, type Version } from './version.ts';
 
 export interface RegistersStatus {
   readonly started: boolean;
@@ -139,7 +139,9 @@ export class Registers extends Archived {
 
   /** Returns the highest known tag that the key has or had at this member. */
   highestTag(key: string): Tag | null {
-    return this.#context.store.floor(key);
+    const { store } = this.#context;
+    // A deleted key may have had a later tombstone, which is removed.
+    return laterTag(store.floor(key), store.newest(key)?.value === null ? store.collectedThrough : null);
   }
 
   /**
@@ -228,6 +230,8 @@ export class Registers extends Archived {
         return this.#audit.onAudit(from, message);
       case 'repair':
         return this.#audit.onRepair(from, message);
+      case 'deleted':
+        return this.#audit.onDeleted(from, message);
       default:
         return unreachable(message);
     }

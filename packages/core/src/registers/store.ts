@@ -233,18 +233,24 @@ export class Store extends Archived {
   /** Whether the store has, or once had, this version or one that replaced it. */
   knows(version: Version): boolean {
     if (version.dot === null) return this.#later(this.newest(version.key), version) !== version;
-    if (this.#isAboveAll(version)) return false;
+    if (this.#isCertainlyNew(version)) return false;
     if (this.#rules.guardsResurrection && covers(this.#standing.vector, version.dot)) return true;
     return this.#uncovered.has(dotName(version));
   }
 
+  /** Whether the key has neither this durable version nor one that replaced it. */
+  #lacks(version: Version): boolean {
+    if (version.siblings === null) return this.#compare(version.tag, this.durable(version.key)?.tag ?? null) > 0;
+    const held = this.siblings(version.key, false);
+    return withVersion(held, version) !== held;
+  }
+
   /**
-   * Whether a version is later than everything that the key has, and than every removed tombstone. It is then new, even if its
-   * dot is known: a member whose log has lost its end can use a dot twice. A new directory may not know yet what was removed.
+   * Whether a version is missing, and no removed tombstone can explain that. It is then new, even if its dot is known: a member
+   * whose log has lost its end can use a dot twice. A new directory may not know yet what was removed.
    */
-  #isAboveAll({ key, tag, siblings }: Version): boolean {
-    if (siblings !== null || !this.hasJoined) return false;
-    return this.#compare(tag, this.durable(key)?.tag ?? null) > 0 && this.#compare(tag, this.collectedThrough) > 0;
+  #isCertainlyNew(version: Version): boolean {
+    return this.hasJoined && this.#compare(version.tag, this.collectedThrough) > 0 && this.#lacks(version);
   }
 
   /**
@@ -253,11 +259,9 @@ export class Store extends Archived {
    * count weak versions; where the key has none, those up to `collectedThrough` are outdated.
    */
   wasCollected(version: Version): boolean {
-    if (this.#isAboveAll(version)) return false;
     const { key, tag, dot } = version;
-    const here = this.durable(key);
-    if (dot !== null) return covers(this.#standing.vector, dot) && this.#compare(here?.tag ?? null, tag) < 0;
-    return here === null && this.#compare(tag, this.#standing.collectedThrough) <= 0;
+    if (dot === null) return this.durable(key) === null && this.#compare(tag, this.#standing.collectedThrough) <= 0;
+    return covers(this.#standing.vector, dot) && this.#lacks(version) && !this.#isCertainlyNew(version);
   }
 
   /** Returns false if the store has a newer version. */
