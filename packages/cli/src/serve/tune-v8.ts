@@ -10,7 +10,7 @@ export function tuneV8(): void {
   // the call alive, and each collection of young garbage would take three times as long.
   setFlagsFromString('--no-allocation-site-pretenuring');
   // Such a collection copies the newest log entries and changes, and every call waits for it. V8 would begin one when the young
-  // generation is 80 % full. A smaller share than this one shortens the pauses further, but slows puts of large values.
+  // generation is 80 % full. A smaller share than this one shortens the pauses only a little, and costs processor time.
   setFlagsFromString('--minor-gc-task-trigger=25');
   // Most functions of a member run once for a batch, and use only a few of their branches. With V8's default of 3,000, a member
   // with few callers would run half-optimized code for tens of thousands of requests, and need a fifth more processor time.
