@@ -200,6 +200,8 @@ export class LmdbEngine implements Engine {
   #createMissing(names: readonly string[]): void {
     const missing = names.filter((name) => this.#isMissing(name));
     if (missing.length === 0) return;
+    // Opening a table ends LMDB's current read transaction, even if it is in use. After a reset, ours is no longer the current one.
+    this.#root.resetReadTxn();
     for (const [name, tables] of openTables(this.#root, missing)) this.#tables.set(name, tables);
   }
 

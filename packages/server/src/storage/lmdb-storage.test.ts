@@ -121,6 +121,26 @@ describe('the key-value machine over LMDB', () => {
     await subject.storage.close();
   });
 
+  it('can still be read when the table for large values is created right after another checkpoint (T9)', async () => {
+    const memory = new KvStateMachine();
+    const subject = await Subject.open();
+    const large = encodeKvRequest({ type: 'put', key: utf8('k'), value: new Uint8Array(10_000) });
+    for (const machine of [memory, subject.machine]) {
+      machine.apply(put(1));
+      machine.apply({ ...put(2), command: encodeRaise(3) });
+    }
+    await subject.do((machine) => machine.checkpoint(2, 3));
+    const [before, opened] = [subject.machine.openSnapshot(), memory.openSnapshot()];
+    for (const machine of [memory, subject.machine]) machine.apply({ ...put(3), command: large });
+    await subject.do((machine) => {
+      machine.checkpoint(2, 3);
+      expect(bytesOf(machine)).toEqual(bytesOf(memory));
+    });
+    expect(before.rest()).toEqual(opened.rest());
+    before.close();
+    await subject.storage.close();
+  });
+
   it('adopts a peer’s snapshot as a new file, and removes the previous one (R29 T5)', async () => {
     const peer = new KvStateMachine();
     for (let index = 1; index <= 20; index++) peer.apply(put(index));
