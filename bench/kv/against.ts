@@ -19,8 +19,11 @@ const FULL = { starts: 3, rounds: 6, sliceMs: 700 } as const;
 const QUICK = { starts: 1, rounds: 3, sliceMs: 700 } as const;
 /** In turns too, so that neither checkout rests for long before it is measured. V8 shrinks the heap of an idle process. */
 const WARM_UP = { rounds: 7, sliceMs: 1_000 } as const;
-/** A lone caller meets another member in each turn, and the leader answers much faster. So it gets a turn for each connection. */
-const LONE = { rounds: 16, sliceMs: 300 } as const;
+/**
+ * A lone caller meets another member in each turn, and the leader answers much faster. Its rate also follows every short
+ * disturbance of the machine. So it gets many short turns, the same number at each connection.
+ */
+const LONE = { rounds: 64, sliceMs: 100 } as const;
 const WATCHES = 1_000;
 /** The history of large values is not compacted during a run. */
 const QUOTA = ['--quota-bytes', String(16 * 1024 ** 3)];
@@ -80,7 +83,7 @@ function smallValues(checkouts: Checkouts, plan: Plan): Promise<Slices> {
       await measure(loads, operation, LARGE_CALLERS, WARM_UP);
       for (const callers of CALLERS) {
         // Batches of one use other code, which V8 has not optimized yet.
-        if (callers === 1) await measure(loads, operation, callers, LONE);
+        if (callers === 1) await measure(loads, operation, callers, plan);
         const slices = await measure(loads, operation, callers, callers === 1 ? LONE : plan);
         rows.set(`${operation}, 256 B, ${callers} at once`, slices);
       }
