@@ -100,7 +100,7 @@ export async function heat(turn: Turn, requests: number = WARM_UP.requests): Pro
 /** Measures for about so long. */
 export type Turn = (durationMs: number) => Promise<Slice>;
 
-/** The slices of each: what disturbs the machine for a while disturbs them alike. Every second round goes backwards. */
+/** Measures in turns, in both orders, so that other load on the machine affects all equally. Returns the slices by subject. */
 export async function inTurns(
   turns: readonly Turn[],
   plan: { readonly rounds: number; readonly sliceMs: number },
