@@ -1,5 +1,7 @@
 /** The references of the simulator have every option with the default of its declaration, every fault and every search. */
+import * as simulation from '@polder/core/simulation';
 import { clock, disk, network, SEARCHES } from '@polder/core/simulation';
+import * as testing from '@polder/testing';
 import { expect, test } from 'vitest';
 import * as processes from '../packages/core/src/study/simulation/faults/processes.ts';
 import { text } from './tree.ts';
@@ -59,3 +61,13 @@ test("the simulator's README has every value of --protocol", () => {
   const listed = [...(table.split('\n\n')[0] ?? '').matchAll(/`([\w-]+)`/g)].map(([, name = '']) => name);
   expect(listed.toSorted()).toEqual(Object.keys(SEARCHES).toSorted());
 });
+
+test.each(['SIMULATION', 'SCENARIOS', 'NODE-PROGRAMS', 'DATABASES'])(
+  'every function of the simulator that docs/%s.md shows comes from @polder/testing',
+  (page) => {
+    const [shown = ''] = text(`docs/${page}.md`).split("## Polder's own protocols");
+    const called = [...shown.matchAll(/(?<![\w.])(\w+)(?:\.\w+)?\(/g)].map(([, name = '']) => name);
+    expect(called.filter((name) => name in simulation && !(name in testing))).toEqual([]);
+    expect(shown).not.toContain("from '@polder/core");
+  },
+);

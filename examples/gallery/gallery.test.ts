@@ -1,8 +1,16 @@
 /** Repeats each entry of docs/GALLERY.md. `--update` writes the seeds and stories into the README beside this file. */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { accountText, type ProtocolTypes, type Scenario, type Trace } from '@polder/core/simulation';
-import { record, run, shrink, tellRun } from '@polder/testing';
+import {
+  accountText,
+  type ProtocolTypes,
+  record,
+  run,
+  type Scenario,
+  shrink,
+  type Trace,
+  tellRun,
+} from '@polder/testing';
 import { describe, expect, test } from 'vitest';
 
 const README = join(import.meta.dirname, 'README.md');

@@ -1,6 +1,5 @@
 /** A service that repeats a transaction after each error, also after a `COMMIT` whose answer was lost. */
-import { check, crash, direct, network, partition, scenario, seconds, swarm } from '@polder/core/simulation';
-import { postgres, program } from '@polder/testing';
+import { check, crash, direct, network, partition, postgres, program, scenario, seconds, swarm } from '@polder/testing';
 
 const paidOnce = check('Paid once', (history) => {
   const wrong = history.find(({ type, value }) => type === 'ok' && value !== 1);

@@ -1,5 +1,4 @@
-import { accountText, type Trace } from '@polder/core/simulation';
-import { record, run, shrink, tellRun } from '@polder/testing';
+import { accountText, record, run, shrink, type Trace, tellRun } from '@polder/testing';
 import { expect, it } from 'vitest';
 import mistaken, { payments } from './payments.scenario.ts';
 

@@ -7,11 +7,13 @@ import {
   network,
   partition,
   pause,
+  program,
+  type RedisOptions,
+  redis,
   scenario,
   seconds,
   swarm,
-} from '@polder/core/simulation';
-import { program, type RedisOptions, redis } from '@polder/testing';
+} from '@polder/testing';
 
 type State = { completed: string[]; unfinished: number | null; broken: string | null };
 

@@ -1,6 +1,5 @@
 /** Two processes contend for a lock of the package redlock, on three servers that sync each write. */
-import { counted, crash, network, partition, scenario, seconds, swarm } from '@polder/core/simulation';
-import { program, redis } from '@polder/testing';
+import { counted, crash, network, partition, program, redis, scenario, seconds, swarm } from '@polder/testing';
 
 const SERVERS = ['redis-a', 'redis-b', 'redis-c'];
 

@@ -1,6 +1,5 @@
 /** A service that takes a lock in one step and gives it an expiry in the next. */
-import { check, crash, direct, scenario, seconds } from '@polder/core/simulation';
-import { program, redis } from '@polder/testing';
+import { check, crash, direct, program, redis, scenario, seconds } from '@polder/testing';
 
 const expires = check('Locks expire', (history) => {
   // A service that finds the lock taken names its holder.

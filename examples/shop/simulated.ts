@@ -1,6 +1,5 @@
 /** The shop in the simulator: its services as they are, with the real client, and a store of one process. */
-import { check, direct, type FaultSource, network, partition, scenario, seconds } from '@polder/core/simulation';
-import { program } from '@polder/testing';
+import { check, direct, type FaultSource, network, partition, program, scenario, seconds } from '@polder/testing';
 
 const ROLES = ['store', 'front', 'front', 'stock', 'stock', 'shipping', 'shipping'];
 const FRONTS = [2, 3];

@@ -1,4 +1,4 @@
-import { unseen } from '@polder/core/simulation';
+import { unseen } from '@polder/testing';
 import { describe, expect, it } from 'vitest';
 import { chainReplication, type Mistake } from './chain-replication.ts';
 

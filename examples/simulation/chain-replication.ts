@@ -31,7 +31,7 @@ import {
   scenario,
   seconds,
   swarm,
-} from '@polder/core/simulation';
+} from '@polder/testing';
 
 interface Update {
   readonly key: string;

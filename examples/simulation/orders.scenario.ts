@@ -1,6 +1,5 @@
 /** Every order has its item, whenever the shop's process ends. */
-import { check, crash, direct, type Json, scenario, seconds } from '@polder/core/simulation';
-import { program } from '@polder/testing';
+import { check, crash, direct, type Json, program, scenario, seconds } from '@polder/testing';
 
 const complete = check('Complete', (history) => {
   const found = history.find(({ type, f, value }) => type === 'ok' && f === 'audit' && JSON.stringify(value) !== '[]');

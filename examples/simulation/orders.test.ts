@@ -1,5 +1,4 @@
-import { type ProtocolTypes, type Scenario, tell } from '@polder/core/simulation';
-import { run, tellRun } from '@polder/testing';
+import { type ProtocolTypes, run, type Scenario, tell, tellRun } from '@polder/testing';
 import { expect, it } from 'vitest';
 import { orders } from './orders.scenario.ts';
 

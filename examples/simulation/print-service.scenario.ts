@@ -1,6 +1,5 @@
 /** A client that gets the printer's lock for a second prints for less than half a second. */
-import { check, direct, scenario, seconds } from '@polder/core/simulation';
-import { program } from '@polder/testing';
+import { check, direct, program, scenario, seconds } from '@polder/testing';
 
 const replicas = await program(new URL('print-service.ts', import.meta.url), {
   members: 3,

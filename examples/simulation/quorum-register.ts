@@ -4,8 +4,7 @@
  *
  *   npx polder hunt --scenario examples/simulation/quorum-register.ts --export hasty
  */
-import { crash, direct, disk, linearizable, network, partition, scenario, swarm } from '@polder/core/simulation';
-import { nodes } from '@polder/testing';
+import { crash, direct, disk, linearizable, network, nodes, partition, scenario, swarm } from '@polder/testing';
 import { type Body, ErrorCode, type Node, type NodeProgram, RpcError } from '@polder/testing/maelstrom';
 
 export type Mistake =

@@ -25,7 +25,7 @@ import {
   scenario,
   seconds,
   swarm,
-} from '@polder/core/simulation';
+} from '@polder/testing';
 
 type Json = Parameters<Self<Message>['ok']>[1];
 type Operation = Parameters<Participant<Message>['onOperation']>[1];

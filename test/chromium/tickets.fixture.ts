@@ -9,7 +9,7 @@ import {
   participants,
   type Self,
   scenario,
-} from '@polder/core/simulation';
+} from '@polder/testing';
 
 /** Text that would do something if a page or a picture took it for markup. */
 const MARKUP = '</script><img src=x onerror="alert(1)">';

@@ -1,5 +1,4 @@
-import { crash, partition, scenario, seconds } from '@polder/core/simulation';
-import { program } from '@polder/testing';
+import { crash, partition, program, scenario, seconds } from '@polder/testing';
 import { oneLeaderPerTerm, type Role } from '../guarantees.ts';
 
 const replicas = await program<Role>(new URL('liferaft.mjs', import.meta.url), {

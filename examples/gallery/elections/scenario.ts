@@ -1,5 +1,4 @@
-import { crash, network, partition, pause, scenario, seconds, swarm } from '@polder/core/simulation';
-import { program } from '@polder/testing';
+import { crash, network, partition, pause, program, scenario, seconds, swarm } from '@polder/testing';
 import { oneLeader, type Role } from '../guarantees.ts';
 
 /** Exactly one member leads after the faults have ended. Such packages allow two leaders while the network is split. */

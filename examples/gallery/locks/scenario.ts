@@ -1,5 +1,4 @@
-import { disk, scenario, seconds } from '@polder/core/simulation';
-import { program } from '@polder/testing';
+import { disk, program, scenario, seconds } from '@polder/testing';
 import { exclusive, type Turns } from '../guarantees.ts';
 
 /** No two processes of one machine hold the lock at once, and they keep getting it. */

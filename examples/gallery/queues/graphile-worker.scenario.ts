@@ -1,6 +1,5 @@
 /** One worker, whose connections to PostgreSQL are reset at commits. */
-import { scenario, seconds } from '@polder/core/simulation';
-import { postgres, program } from '@polder/testing';
+import { postgres, program, scenario, seconds } from '@polder/testing';
 import { add, env, jobs } from './scenario.ts';
 
 const database = postgres();

@@ -1,6 +1,5 @@
 /** Two workers. Each job that one of them has accepted is done in the end. */
-import { crash, partition, scenario, seconds, swarm } from '@polder/core/simulation';
-import { postgres, program } from '@polder/testing';
+import { crash, partition, postgres, program, scenario, seconds, swarm } from '@polder/testing';
 import { add, env, jobs } from './scenario.ts';
 
 interface Ledger {

@@ -1,5 +1,5 @@
-import { direct } from '@polder/core/simulation';
 import type { ProgramOptions } from '@polder/testing';
+import { direct } from '@polder/testing';
 
 export const env = () => ({ NETWORK: '10.0.0.', DATABASE_URL: 'postgres://postgres@db/postgres' });
 

@@ -1,5 +1,4 @@
-import { counted, direct, network, partition, pause, scenario, seconds, swarm } from '@polder/core/simulation';
-import { program } from '@polder/testing';
+import { counted, direct, network, partition, pause, program, scenario, seconds, swarm } from '@polder/testing';
 import { allReceived, eachOnce, type Messages } from '../guarantees.ts';
 import { write } from './scenario.ts';
 

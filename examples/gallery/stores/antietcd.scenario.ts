@@ -6,11 +6,11 @@ import {
   network,
   partition,
   pause,
+  program,
   scenario,
   seconds,
   swarm,
-} from '@polder/core/simulation';
-import { program } from '@polder/testing';
+} from '@polder/testing';
 
 const replicas = await program(new URL('antietcd.mjs', import.meta.url), {
   members: 3,

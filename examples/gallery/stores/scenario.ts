@@ -1,5 +1,15 @@
-import { crash, direct, network, partition, pause, scenario, seconds, swarm } from '@polder/core/simulation';
-import { type ProgramOptions, program } from '@polder/testing';
+import {
+  crash,
+  direct,
+  network,
+  type ProgramOptions,
+  partition,
+  pause,
+  program,
+  scenario,
+  seconds,
+  swarm,
+} from '@polder/testing';
 import { agreed, type Values } from '../guarantees.ts';
 
 export const write: ProgramOptions['operation'] = async ({ key, value }, { fetch, member }) => {

@@ -1,4 +1,4 @@
-/** Runs asynchronous code in the simulator. */
+/** Everything that a scenario imports: the faults, workloads and checks, and the simulator for asynchronous code. */
 export { type Postgres, type PostgresOptions, postgres } from './databases/postgres/postgres.ts';
 export { type RedisOptions, redis } from './databases/redis/redis.ts';
 export { type Finding, type InvestigateOptions, investigate } from './finding.ts';
@@ -9,5 +9,6 @@ export type { Simulator } from './node/simulator-global.ts';
 export { type NodesOptions, nodes } from './nodes.ts';
 export { type AsyncProtocol, type ProgramTypes, programs } from './protocol.ts';
 export { type PlayOptions, play, record, replay, run, shrink } from './run.ts';
+export * from './scenario-api.ts';
 export { type SimulateOptions, simulate } from './simulate.ts';
 export { type Told, tellRun } from './story.ts';

@@ -63,7 +63,9 @@ export async function loadScenario(source: ScenarioSource): Promise<AnyScenario>
   if (isScenario(found)) return found;
   const names = Object.keys(module).filter((name) => isScenario(module[name]));
   const others = names.length === 0 ? 'it has no export that is' : `--export could name ${names.join(', ')}`;
-  throw usage(`${path}: the export "${exported}" is not a scenario made with @polder/core/simulation (${others})`);
+  throw usage(
+    `${path}: the export "${exported}" is not a scenario made with scenario() of @polder/testing (${others})`,
+  );
 }
 
 /** Does not use `instanceof`, because the module may import another copy of @polder/core. */

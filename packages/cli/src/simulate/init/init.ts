@@ -33,14 +33,14 @@ export async function init(flags: InitFlags, terminal: Terminal, folder = proces
   const path = resolve(folder, scenario);
   const file = relative(dirname(path), resolve(folder, start.file)).split(sep).join('/');
   create(path, scenario, scenarioText({ ...start, file, env }, port, routes));
-  const missing = ['@polder/core', '@polder/testing'].filter((name) => !isInstalled(name, path));
+  const missing = isInstalled('@polder/testing', path) ? [] : ['@polder/testing'];
   const lines = [
     `Wrote ${scenario} for:`,
     `  program  ${start.file} (${start.origin})`,
     `  port     ${port}${isGuess ? ' (a guess, because the code names none: correct it if it is wrong)' : ''}`,
     `  routes   ${service.routes.map(({ method, path: at }) => `${method} ${at}`).join(', ') || 'none found, so clients ask for GET /'}`,
     'It checks that the service neither crashes nor answers with a server error. Add what your service guarantees.',
-    ...(missing.length === 0 ? [] : [`It imports ${missing.join(' and ')}: install that first.`]),
+    ...(missing.length === 0 ? [] : ['It imports @polder/testing: install that first.']),
     'Run it with:',
     `  ${polderCommand()} hunt --scenario ${shellWord(scenario)} --seeds 20`,
   ];
@@ -87,8 +87,7 @@ function scenarioText({ file, args, env }: Start, port: number, routes: readonly
     ...(args.length === 0 ? [] : [`  args: () => ${literal(args)},\n`]),
     ...(Object.keys(env).length === 0 ? [] : [`  env: () => (${literal(env)}),\n`]),
   ];
-  return `import { check, crash, direct, disk, pause, scenario, seconds, swarm } from '@polder/core/simulation';
-import { program } from '@polder/testing';
+  return `import { check, crash, direct, disk, pause, program, scenario, seconds, swarm } from '@polder/testing';
 
 // What clients ask. The bodies are guesses. A parameter such as :id becomes 1, 2 or 3, so that clients meet.
 const routes = [
