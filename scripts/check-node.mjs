@@ -1,8 +1,9 @@
-// Plain JavaScript of an old dialect: it must run, and speak, on a Node that can run nothing else of Polder.
-const major = Number(process.versions.node.split('.')[0]);
-if (major < 22) {
-  process.stderr.write(
-    `Polder needs Node 22 or newer; this is ${process.version}. On Linux \`npm ci\` brings its own Node 24; elsewhere install one from https://nodejs.org.\n`,
-  );
-  process.exit(1);
+// The build runs this first, and each entry point of a built package imports a copy of it (see complete-dist.mjs).
+// Its syntax is old, because it must run on a Node that can run nothing else of Polder.
+const versions = (typeof process === 'object' && process.versions) || {};
+const [major, minor] = String(versions.node).split('.').map(Number);
+// Bun and Deno report a Node version that says little about what they support.
+if (!versions.bun && !versions.deno && (major < 22 || (major === 22 && minor < 12))) {
+  const message = `Polder needs Node 22.12 or newer, and this is Node ${versions.node}. Install a newer one from https://nodejs.org.`;
+  throw Object.assign(new Error(message), { code: 'UnsupportedNode' });
 }

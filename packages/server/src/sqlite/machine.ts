@@ -1,7 +1,7 @@
 /** The replicated state machine whose state is an SQLite database. */
 import { closeSync, fstatSync, fsync, openSync } from 'node:fs';
 import { join } from 'node:path';
-import { DatabaseSync, type StatementSync } from 'node:sqlite';
+import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import { promisify } from 'node:util';
 import { ByteReader, ByteWriter, defined, PolderError, SessionTable } from '@polder/core';
 import { asError } from '../base/errors.ts';
@@ -10,7 +10,7 @@ import { syncPath } from '../storage/restore/first-log.ts';
 import { copyOf, type DatabaseFiles, restoreCopy } from './copy.ts';
 import { type Batch, type CallId, decodeBatch, decodeCommand, type Outcome } from './messages.ts';
 import { isKnown, migrate, OWN_TABLES, replaceClock } from './schema.ts';
-import { type Sql, Statements } from './sql.ts';
+import { openDatabase, type Sql, Statements } from './sql.ts';
 import { Thread } from './thread.ts';
 
 export const FILE = 'database.sqlite';
@@ -62,7 +62,7 @@ export class SqliteMachine implements DiskStateMachine<Uint8Array, Effect, Sql> 
 
   open(directory: string): Uint8Array | null {
     this.#path = join(directory, FILE);
-    const database = new DatabaseSync(this.#path, OPTIONS);
+    const database = openDatabase(this.#path, OPTIONS);
     this.#database = database;
     // Members rely on the log until `sync`, so a commit need not wait for the disk.
     database.exec(`pragma journal_mode = wal; ${SETTINGS}`);
@@ -226,12 +226,12 @@ export class SqliteMachine implements DiskStateMachine<Uint8Array, Effect, Sql> 
   }
 
   #newReader(): { readonly database: DatabaseSync; readonly sql: Statements } {
-    const database = new DatabaseSync(this.#path, { readOnly: true });
+    const database = openDatabase(this.#path, { readOnly: true });
     return { database, sql: new Statements(database) };
   }
 
   copy(): Iterable<Uint8Array> {
-    const reader = new DatabaseSync(this.#path, { readOnly: true });
+    const reader = openDatabase(this.#path, { readOnly: true });
     // The first read fixes the moment.
     reader.exec('begin; select 1 from polder_state');
     return copyOf(defined(this.#files ?? undefined, 'the database is open'), () => reader.close());
@@ -263,7 +263,7 @@ const SETTINGS =
 
 /** Opens a connection on which the leader runs transactions. */
 export function openForTransactions(path: string): DatabaseSync {
-  const database = new DatabaseSync(path, { ...OPTIONS, enableForeignKeyConstraints: true });
+  const database = openDatabase(path, { ...OPTIONS, enableForeignKeyConstraints: true });
   database.exec(SETTINGS);
   return database;
 }

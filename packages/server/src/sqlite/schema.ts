@@ -5,9 +5,9 @@
  * triggers: their SQL is in a table, and the connection that runs transactions creates them as temporary ones.
  */
 import { createHash } from 'node:crypto';
-import { DatabaseSync } from 'node:sqlite';
+import type { DatabaseSync } from 'node:sqlite';
 import { PolderError } from '@polder/core';
-import { quoted, type Row } from './sql.ts';
+import { openDatabase, quoted, type Row } from './sql.ts';
 
 /** Tables of the members themselves. */
 export const OWN_TABLES = `
@@ -123,7 +123,7 @@ export function hasUniqueIndexes(database: DatabaseSync): boolean {
  * the errors of SQLite, and `MigrationRefused` if it ends the transaction in which it runs.
  */
 export function rehearse(database: DatabaseSync, sql: string): void {
-  const trial = new DatabaseSync(':memory:', { enableForeignKeyConstraints: false });
+  const trial = openDatabase(':memory:', { enableForeignKeyConstraints: false });
   try {
     const order = `select sql from sqlite_schema where sql is not null and not (${IS_OWN}) and name not in
       (select name from pragma_table_list where type = 'shadow') and name not like 'sqlite\\_%' escape '\\' order by rowid`;
@@ -152,7 +152,7 @@ export function rehearse(database: DatabaseSync, sql: string): void {
  * follow from the time and the entry that the returned function gets before each migration.
  */
 export function replaceClock(database: DatabaseSync): (atMs: number, entry: number) => void {
-  const real = new DatabaseSync(':memory:');
+  const real = openDatabase(':memory:');
   let [now, seed, drawn] = ['', 0, 0];
   const call = (name: string, ...values: unknown[]): string => {
     const marks = values.map(() => '?').join(', ');

@@ -1,6 +1,11 @@
 /** The interface through which transactions and queries use the database. It works like that of `node:sqlite`. */
-import type { DatabaseSync, SQLInputValue, SQLOutputValue, StatementSync } from 'node:sqlite';
+import type { DatabaseSync, DatabaseSyncOptions, SQLInputValue, SQLOutputValue, StatementSync } from 'node:sqlite';
 import { PolderError } from '@polder/core';
+
+/** Loads `node:sqlite` on first use: with an import, a Node that lacks it fails before this package can say which Node it needs. */
+export function openDatabase(path: string, options: DatabaseSyncOptions = {}): DatabaseSync {
+  return new (process.getBuiltinModule('node:sqlite').DatabaseSync)(path, options);
+}
 
 export type Row = Record<string, SQLOutputValue>;
 export type { SQLInputValue, SQLOutputValue };
