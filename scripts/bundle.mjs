@@ -1,7 +1,7 @@
 // Bundles the command's compiled modules, so that members start quickly: packages/cli/src/start.ts says more.
 //
 // CommonJS starts faster than ES modules, and Node keeps text without special characters in half the memory.
-import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, relative, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { rolldown } from 'rolldown';
@@ -9,6 +9,8 @@ import { rolldown } from 'rolldown';
 const packages = join(dirname(dirname(fileURLToPath(import.meta.url))), 'packages');
 const dist = join(packages, 'cli', 'dist');
 const target = join(dist, 'bundle');
+/** The bundle is written here first, so that an interrupted build leaves the previous command working. */
+const staging = `${target}.new`;
 
 /** Lets modules find files from their own place, and stack traces name the sources. */
 const compiled = {
@@ -22,7 +24,7 @@ const compiled = {
   },
 };
 
-rmSync(target, { recursive: true, force: true });
+rmSync(staging, { recursive: true, force: true });
 const bundle = await rolldown({
   input: join(dist, 'start.js'),
   platform: 'node',
@@ -31,7 +33,7 @@ const bundle = await rolldown({
   treeshake: { moduleSideEffects: [{ test: /[\\/]packages[\\/]/, sideEffects: false }] },
 });
 const { output } = await bundle.write({
-  dir: target,
+  dir: staging,
   format: 'cjs',
   entryFileNames: '[name].cjs',
   chunkFileNames: '[name]-[hash].cjs',
@@ -55,4 +57,6 @@ const licences = new Set(
       return `${basename(folder)}\n\n${notice}`;
     }),
 );
-writeFileSync(join(target, 'LICENSES.txt'), [...licences].toSorted().join('\n\n'));
+writeFileSync(join(staging, 'LICENSES.txt'), [...licences].toSorted().join('\n\n'));
+rmSync(target, { recursive: true, force: true });
+renameSync(staging, target);
