@@ -3,6 +3,7 @@ import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } fr
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { parse, parseAllDocuments } from 'yaml';
 import { copyPages } from '../scripts/manual.ts';
 import { addAddresses, PACKAGES } from '../scripts/pack.ts';
 import { relinked, repositoryOf } from '../scripts/repository.ts';
@@ -39,6 +40,23 @@ test('all packages, their needs of each other, the lock file and the changelog h
   );
   const newest = /^## (.+)$/m.exec(text('CHANGELOG.md'))?.[1];
   expect([...new Set([...packages.map((each) => each.version), ...locked, ...needed, newest])]).toEqual([version]);
+});
+
+test('the deployment examples name the image of this version, and use a copy that the node has', () => {
+  for (const file of ['kubernetes', 'campaign']) {
+    const manifests = parseAllDocuments(text(`examples/deploy/${file}.yaml`)).map((document) => document.toJS());
+    const containers = manifests.flatMap((manifest) => manifest.spec?.template?.spec.containers ?? []);
+    expect(containers).not.toEqual([]);
+    for (const container of containers)
+      expect(container).toMatchObject({ image: `polder:${version}`, imagePullPolicy: 'IfNotPresent' });
+  }
+  expect(text('docs/DEPLOY.md')).toContain(`-t polder:${version} .`);
+});
+
+test('no two services of Compose build the same tag', () => {
+  const { services } = parse(text('examples/deploy/compose.yaml'), { merge: true });
+  const tags = Object.entries<{ image?: string }>(services).map(([name, { image = name }]) => image);
+  expect(new Set(tags).size).toBe(3);
 });
 
 test('the changelog of a version has at most 500 words', () => {

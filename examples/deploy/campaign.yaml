@@ -1,5 +1,6 @@
 # A campaign of the simulator in 16 pods: kubectl apply -f campaign.yaml && kubectl logs --follow job/campaign-result
-# Set `image` to the one that you built. The volume needs a storage class that several nodes can mount.
+# Load the image that you built onto the nodes, or set `image` to your registry's copy.
+# The volume needs a storage class that several nodes can mount.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata: { name: campaign }
@@ -20,7 +21,8 @@ spec:
       securityContext: { runAsNonRoot: true, runAsUser: 1000, runAsGroup: 1000, fsGroup: 1000 }
       containers:
         - name: part
-          image: polder:latest
+          image: polder:0.2.0
+          imagePullPolicy: IfNotPresent
           # A pod that was moved continues its part. Code 1 means that a violation was found, which is a result.
           command:
             - sh
@@ -46,7 +48,8 @@ spec:
       securityContext: { runAsNonRoot: true, runAsUser: 1000, runAsGroup: 1000, fsGroup: 1000 }
       containers:
         - name: result
-          image: polder:latest
+          image: polder:0.2.0
+          imagePullPolicy: IfNotPresent
           # Code 2 means that parts are missing or not finished.
           command:
             - sh

@@ -1,7 +1,6 @@
-# Three members on one machine, to try containers: docker compose -f examples/deploy/compose.yaml up
+# Three members on one machine, to try containers: docker compose -f examples/deploy/compose.yaml up --build
 # They share the machine's fate. For production put each on a host of its own.
-x-member: &member
-  image: polder
+x-member: &member # Without `image`, each service gets its own tag for the same cached layers, and Compose pulls nothing from a registry.
   build: { context: ../.., dockerfile: examples/deploy/Dockerfile }
   restart: on-failure
   stop_grace_period: 15s

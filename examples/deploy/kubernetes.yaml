@@ -1,5 +1,6 @@
 # Three members in a Kubernetes cluster: kubectl apply -f kubernetes.yaml
-# Set `image` to the one that you built, and turn on TLS and authentication before others can reach the service.
+# Load the image that you built onto the nodes, or set `image` to your registry's copy.
+# Turn on TLS and authentication before others can reach the service.
 apiVersion: v1
 kind: Service
 metadata: { name: polder-members, labels: { app: polder } }
@@ -53,7 +54,8 @@ spec:
               podAffinityTerm: { topologyKey: kubernetes.io/hostname, labelSelector: { matchLabels: { app: polder } } }
       containers:
         - name: polder
-          image: polder:latest
+          image: polder:0.2.0
+          imagePullPolicy: IfNotPresent
           env:
             - { name: POLDER_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
             - { name: POLDER_CLUSTER, value: prod }
