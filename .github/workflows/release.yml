@@ -68,12 +68,10 @@ jobs:
       - uses: actions/download-artifact@v4
         with: { name: packages }
       - name: Publish
+        # Trusted publishing: npm 11.5.1 or newer, which Node 24 ships, exchanges this job's OIDC token and adds the provenance.
         env:
-          NPM_TOKEN: ${{ secrets.NPM_TOKEN }}
           DRY_RUN: ${{ github.event_name != 'release' }}
         run: |
-          registry="$(npm config get registry)"
-          echo "${registry#*:}:_authToken=\${NPM_TOKEN}" > .npmrc
           for file in ./*.tgz; do
             package="$(tar -xOzf "$file" package/package.json | jq -r '.name + "@" + .version')"
             published="$(npm view "$package" dist.shasum 2>/dev/null || true)"
@@ -81,7 +79,7 @@ jobs:
             if [ "$published" = "$(sha1sum < "$file" | cut -d ' ' -f 1)" ] || { [ -n "$published" ] && [ "$DRY_RUN" = true ]; }; then
               echo "$package is published already."
             else
-              npm publish "$file" --provenance --access public --dry-run="$DRY_RUN"
+              npm publish "$file" --access public --dry-run="$DRY_RUN"
             fi
           done
 
