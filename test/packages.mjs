@@ -148,7 +148,7 @@ import { createInterface } from 'node:readline';
 const polder = 'node_modules/polder/bin/polder.js';
 const env = { ...process.env, XDG_STATE_HOME: process.cwd(), NODE_COMPILE_CACHE: polder + '/none' };
 execFileSync('chmod', ['-R', 'a-w', 'node_modules/polder']);
-const up = spawn(process.execPath, [polder, 'up', '--members', '1', '--data', 'up.data'], { stdio: ['ignore', 'ignore', 'pipe'], env });
+const up = spawn(process.execPath, [polder, 'up', '--base-port=0', '--members', '1', '--data', 'up.data'], { stdio: ['ignore', 'ignore', 'pipe'], env });
 const lines = [];
 for await (const line of createInterface({ input: up.stderr })) {
   lines.push(line);

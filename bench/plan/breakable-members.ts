@@ -47,7 +47,17 @@ export class BreakableMembers {
   static async start(count: number): Promise<BreakableMembers> {
     const root = mkdtempSync(join(tmpdir(), 'polder-bench-plan-'));
     const data = join(root, 'data');
-    const args = ['up', '--members', String(count), '--breakable', '--data', data, '--log-level', 'warn'];
+    const args = [
+      'up',
+      '--base-port=0',
+      '--members',
+      String(count),
+      '--breakable',
+      '--data',
+      data,
+      '--log-level',
+      'warn',
+    ];
     // `polder up` notes the last cluster of a user. This cluster must not replace that note.
     const env = { ...process.env, XDG_STATE_HOME: root };
     const child = spawn(process.execPath, [POLDER, ...args], { stdio: 'ignore', env });

@@ -21,7 +21,7 @@ export class Cluster implements AsyncDisposable {
   }
 
   static async start(directory: string): Promise<Cluster> {
-    const args = ['up', '--members', '3', '--breakable', '--data', directory];
+    const args = ['up', '--base-port=0', '--members', '3', '--breakable', '--data', directory];
     // With a state folder of its own, it does not become the cluster that commands in other terminals use.
     const env = { ...globalThis.process.env, XDG_STATE_HOME: directory };
     const process = spawn(globalThis.process.execPath, [POLDER, ...args], { env, stdio: ['ignore', 'pipe', 'pipe'] });

@@ -32,7 +32,7 @@ describe.skipIf(path === null)('a real cluster in the lab', () => {
     directory = await mkdtemp(join(tmpdir(), 'polder-live-'));
     cluster = spawn(
       process.execPath,
-      [COMMAND, 'up', '--members', '3', '--breakable', '--data', join(directory, 'data')],
+      [COMMAND, 'up', '--base-port=0', '--members', '3', '--breakable', '--data', join(directory, 'data')],
       {
         env: { ...process.env, XDG_STATE_HOME: join(directory, 'state'), NO_COLOR: '1' },
         stdio: ['pipe', 'pipe', 'pipe'],

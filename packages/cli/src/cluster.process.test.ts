@@ -33,6 +33,7 @@ beforeAll(async () => {
     [
       COMMAND,
       'up',
+      '--base-port=0',
       '--members',
       '3',
       '--breakable',

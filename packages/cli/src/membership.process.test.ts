@@ -48,7 +48,7 @@ function environment(): NodeJS.ProcessEnv {
 }
 
 async function up(...flags: string[]): Promise<ChildProcess> {
-  const child = spawn(process.execPath, [COMMAND, 'up', '--data', data, ...flags], {
+  const child = spawn(process.execPath, [COMMAND, 'up', '--base-port=0', '--data', data, ...flags], {
     env: environment(),
     stdio: ['pipe', 'pipe', 'pipe'],
   });

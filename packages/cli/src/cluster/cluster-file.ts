@@ -9,6 +9,8 @@ import type { CredentialFiles } from './credentials.ts';
 
 export const CLUSTER_FILE_VERSION = 1;
 export const MAX_MEMBERS = 31;
+/** etcd's client port. A new cluster of `polder up` takes it and the following ports if they are free. */
+export const DEFAULT_BASE_PORT = 2379;
 
 export interface MemberEntry {
   readonly name: string;
@@ -28,7 +30,7 @@ export interface ClusterFile {
   /** Members refuse connections from members of a cluster with another name. */
   readonly cluster: string;
   readonly breakable: boolean;
-  /** The process ID of `polder up`. */
+  /** The process ID of `polder up`, or 0 while the cluster is stopped. */
   readonly pid: number;
   readonly control: { readonly url: string; readonly token: string };
   readonly members: readonly MemberEntry[];
@@ -38,6 +40,12 @@ export interface ClusterFile {
 
 export function clientUrl({ tls }: Pick<ClusterFile, 'tls'>, member: MemberEntry): string {
   return `${tls === undefined ? 'http' : 'https'}://${member.clientHost}:${member.clientPort}`;
+}
+
+/** Whether the cluster has ports that other clusters, and etcd, use while it is stopped. */
+export function usesDefaultPorts({ members }: Pick<ClusterFile, 'members'>): boolean {
+  const end = DEFAULT_BASE_PORT + 2 * MAX_MEMBERS;
+  return members.some(({ clientPort }) => clientPort >= DEFAULT_BASE_PORT && clientPort < end);
 }
 
 export function clusterFilePath(directory: string): string {

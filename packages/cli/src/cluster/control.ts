@@ -4,7 +4,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import type { AddressInfo } from 'node:net';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
 import type { ClusterFile } from './cluster-file.ts';
-import { type LocalCluster, startCommand } from './local-cluster.ts';
+import { type LocalCluster, notRunning } from './local-cluster.ts';
 
 export const MEMBER_ACTIONS = ['fail', 'recover', 'pause', 'resume'] as const;
 export type MemberAction = (typeof MEMBER_ACTIONS)[number];
@@ -117,8 +117,7 @@ export async function askControl(
       signal: AbortSignal.timeout(CONTROL_TIMEOUT_MS),
     });
   } catch (cause) {
-    const command = startCommand(cluster, cluster.file.breakable || isMemberAction(type));
-    const text = `The cluster is not running. To start it again with its data: ${command}`;
+    const text = notRunning(cluster, cluster.file.breakable || isMemberAction(type));
     throw new CommandError(ExitCode.noCluster, text, { cause });
   }
   const text = (await response.text()).trim();

@@ -19,7 +19,7 @@ let cluster: ChildProcess;
 beforeAll(async () => {
   directory = await mkdtemp(join(tmpdir(), 'polder-corrupt-'));
   const flags = ['--consensus', 'pbft', '--members', '4', '--breakable', '--data', directory];
-  cluster = spawn(process.execPath, [COMMAND, 'up', ...flags], { stdio: ['pipe', 'ignore', 'pipe'] });
+  cluster = spawn(process.execPath, [COMMAND, 'up', '--base-port=0', ...flags], { stdio: ['pipe', 'ignore', 'pipe'] });
   for await (const line of createInterface({ input: cluster.stderr as NodeJS.ReadableStream })) {
     if (line.startsWith('The cluster stays up')) break;
   }

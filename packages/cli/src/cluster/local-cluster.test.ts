@@ -74,7 +74,7 @@ test('"polder up" on a cluster whose port is taken does not suggest another --ba
   server.close();
   expect(code).toBe(1);
   expect(progress).toContain(
-    `Port ${clientPort}, which this cluster uses, is taken. Is "polder up --data ${directory}" already running`,
+    `Port ${clientPort}, which this cluster uses, is taken. A cluster keeps its ports: stop the other program`,
   );
 });
 

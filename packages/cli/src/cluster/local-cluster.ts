@@ -13,6 +13,21 @@ export function startCommand({ directory, file }: LocalCluster, breakable = file
   return [polderCommand(), 'up --data', shellWord(directory), ...flags].join(' ');
 }
 
+/** Whether the process of `polder up` has ended. Its members end with it. */
+export function isStopped({ pid }: ClusterFile): boolean {
+  if (pid === 0) return true;
+  try {
+    process.kill(pid, 0);
+    return false;
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === 'ESRCH';
+  }
+}
+
+export function notRunning(cluster: LocalCluster, breakable?: boolean): string {
+  return `The cluster is not running. To start it again with its data: ${startCommand(cluster, breakable)}`;
+}
+
 /** Explains why a fault was refused, and how to allow it. */
 export function faultInjectionIsOff(cluster: LocalCluster): string {
   return `Fault injection is off. Restart this cluster with: ${startCommand(cluster, true)}`;

@@ -1,8 +1,8 @@
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { polderCommand, shellWord } from '../shell-word.ts';
-import { clientUrl, readClusterFile, readPointer } from './cluster-file.ts';
+import { clientUrl, readClusterFile, readPointer, usesDefaultPorts } from './cluster-file.ts';
 import { type CredentialFiles, useCredentials } from './credentials.ts';
-import type { LocalCluster } from './local-cluster.ts';
+import { isStopped, type LocalCluster, notRunning } from './local-cluster.ts';
 import { type UserOptions, useUser } from './user.ts';
 
 /** The flags of every command that talks to a cluster. */
@@ -48,6 +48,11 @@ export function locate(options: ClusterFlags, environment: NodeJS.ProcessEnv = p
       ? `${directory} has no cluster file. Check the directory, or start a new cluster there: ${polderCommand()} up --data ${shellWord(directory)}`
       : `The last cluster's directory, ${directory}, has no cluster file. Start a new cluster with polder up, or name one with --endpoints.`;
     throw new CommandError(ExitCode.noCluster, text);
+  }
+  // Whatever answers on the default ports now is most likely another cluster, which must not get this one's writes.
+  if (usesDefaultPorts(file) && isStopped(file)) {
+    const advice = 'To reach a cluster that was started in another way, use --endpoints.';
+    throw new CommandError(ExitCode.noCluster, `${notRunning({ directory, file })}\n${advice}`);
   }
   useCredentials({ ...file.tls, ...files });
   return {

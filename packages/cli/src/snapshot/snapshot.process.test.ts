@@ -38,7 +38,7 @@ async function refusal(...args: string[]): Promise<string> {
 }
 
 async function up(...args: string[]): Promise<void> {
-  const child = spawn(process.execPath, [COMMAND, 'up', ...args], {
+  const child = spawn(process.execPath, [COMMAND, 'up', '--base-port=0', ...args], {
     env: environment(),
     stdio: ['pipe', 'pipe', 'pipe'],
   });

@@ -21,6 +21,25 @@ export async function findFreePorts(count: number): Promise<number[]> {
   return [...held.keys()];
 }
 
+/** Whether nothing listens on these ports. On macOS a bind to loopback succeeds beside a wildcard listener, so this also connects. */
+export async function areFree(ports: readonly number[]): Promise<boolean> {
+  for (const port of ports) {
+    const server = await hold(port).catch(() => null);
+    if (server === null) return false;
+    await release(server);
+    if (await accepts('127.0.0.1', port)) return false;
+  }
+  return true;
+}
+
+/** Uses a port as a mutex between processes. Returns the function that unlocks it, or null if it is taken. */
+export async function lockPort(port: number): Promise<(() => void) | null> {
+  const server = await hold(port).catch(() => null);
+  if (server === null) return null;
+  server.on('connection', (socket) => socket.destroy()).unref();
+  return () => void server.close();
+}
+
 /** Throws if a port is taken. `explain` says what that means for the caller. */
 export async function checkFree(
   ports: readonly number[],

@@ -1,13 +1,13 @@
 /** The members of a new cluster on this machine, and their ports. */
 import { randomBytes } from 'node:crypto';
-import type { ClusterFile } from '../cluster/cluster-file.ts';
-import { checkFree, findFreePorts } from './free-ports.ts';
+import { type ClusterFile, DEFAULT_BASE_PORT } from '../cluster/cluster-file.ts';
+import { areFree, checkFree, findFreePorts, lockPort } from './free-ports.ts';
 
 export const HOST = '127.0.0.1';
 
 export type Plan = Pick<ClusterFile, 'cluster' | 'members'>;
 
-/** Plans a cluster with a unique name, on consecutive ports from `basePort` or on free ports. */
+/** Plans a cluster with a unique name, on consecutive ports from `basePort`. Without one, or with 0, on any free ports. */
 export async function newPlan(count: number, basePort: number | undefined): Promise<Plan> {
   const ports = await choosePorts(count, basePort);
   const members = Array.from({ length: count }, (_, index) => ({
@@ -22,10 +22,26 @@ export async function newPlan(count: number, basePort: number | undefined): Prom
   return { cluster: `polder-${randomBytes(6).toString('hex')}`, members };
 }
 
+/**
+ * Reserves the default ports for this process until it ends, and returns false if they are taken. Members bind their ports long
+ * after the check, so two clusters that start together would both find them free. The port below them serves as a lock.
+ */
+export async function reserveDefaultPorts(members: number): Promise<boolean> {
+  const unlock = await lockPort(DEFAULT_BASE_PORT - 1);
+  if (unlock === null) return false;
+  if (await areFree(portsFrom(DEFAULT_BASE_PORT, members))) return true;
+  unlock();
+  return false;
+}
+
 /** Each member uses two consecutive ports: the first for clients, the second for peers. */
+function portsFrom(base: number, members: number): number[] {
+  return Array.from({ length: members * 2 }, (_, index) => base + index);
+}
+
 async function choosePorts(members: number, base: number | undefined): Promise<number[]> {
-  if (base === undefined) return findFreePorts(members * 2);
-  const ports = Array.from({ length: members * 2 }, (_, index) => base + index);
+  if (base === undefined || base === 0) return findFreePorts(members * 2);
+  const ports = portsFrom(base, members);
   await checkFree(
     ports,
     (port, reason) =>

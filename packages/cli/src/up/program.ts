@@ -1,6 +1,6 @@
 import { PROTOCOLS } from '@polder/core';
 import { type Command, Option } from 'commander';
-import { MAX_MEMBERS } from '../cluster/cluster-file.ts';
+import { DEFAULT_BASE_PORT, MAX_MEMBERS } from '../cluster/cluster-file.ts';
 import { withExitCodes } from '../command-help.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { integer } from '../integer-flag.ts';
@@ -21,8 +21,8 @@ export function addUp(program: Command, terminal: Terminal, setExit: (code: Exit
     .option('--data <dir>', 'data directory, new or from an earlier start (default: a new temporary directory)')
     .option(
       '--base-port <port>',
-      'first port; each member uses two consecutive ports (default: free ports)',
-      integer(1, 65_000),
+      `first port of a new cluster, two for each member; 0: any free ports (default: ${DEFAULT_BASE_PORT} if free, else 0)`,
+      integer(0, 65_000),
     )
     .option('--breakable', 'allow the commands that break it, such as fail and partition', false)
     .option('--tls', 'use TLS between members and with clients; creates certificates in the data directory', false)

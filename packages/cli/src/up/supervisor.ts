@@ -8,8 +8,10 @@ import {
   CLUSTER_FILE_VERSION,
   type ClusterFile,
   clientUrl,
+  DEFAULT_BASE_PORT,
   type MemberEntry,
   readClusterFile,
+  usesDefaultPorts,
   writeClusterFile,
   writePointer,
 } from '../cluster/cluster-file.ts';
@@ -24,7 +26,7 @@ import { accepts, checkFree, findFreePorts } from './free-ports.ts';
 import { readableLog } from './log-lines.ts';
 import { configPath, writeFounderConfig, writeJoinerConfig } from './member-config.ts';
 import { MemberProcess } from './member-process.ts';
-import { HOST, newPlan, type Plan } from './plan.ts';
+import { HOST, newPlan, type Plan, reserveDefaultPorts } from './plan.ts';
 import { makeSigningKeys, type SigningKeyFiles } from './signing-keys.ts';
 
 /** Long, because a busy machine starts members slowly. A member that dies is noticed at once. */
@@ -39,6 +41,7 @@ export interface UpOptions {
   /** The protocol of a new cluster. Default: Raft. */
   readonly consensus?: string;
   readonly data?: string;
+  /** The first port of a new cluster; 0 for any free ports. Default: 2379 if enough ports are free there. */
   readonly basePort?: number;
   readonly breakable: boolean;
   readonly logLevel: string;
@@ -113,7 +116,7 @@ export class Supervisor {
       version: CLUSTER_FILE_VERSION,
       cluster: this.#cluster,
       breakable: this.#options.breakable,
-      pid: process.pid,
+      pid: this.#stopping ? 0 : process.pid,
       control: { url: this.#controlUrl, token: this.#token },
       members: this.#members.map(({ entry, process: member }) => ({ ...entry, pid: member.pid })),
       ...(certificates === null ? {} : { tls: certificates.client }),
@@ -274,12 +277,15 @@ async function planCluster(directory: string, options: UpOptions): Promise<Plan>
       const text = `This cluster is already running: "${command}" was started in another terminal.`;
       throw new CommandError(ExitCode.failure, text);
     }
+    if (usesDefaultPorts(existing)) await reserveDefaultPorts(existing.members.length);
     const ports = existing.members.flatMap((member) => [member.peerPort, member.clientPort]);
     await checkFree(
       ports,
-      (port) => `Port ${port}, which this cluster uses, is taken. Is "${command}" already running in another terminal?`,
+      (port) =>
+        `Port ${port}, which this cluster uses, is taken. A cluster keeps its ports: stop the other program, such as another "polder up" or etcd.`,
     );
     return { cluster: existing.cluster, members: existing.members };
   }
-  return newPlan(options.members ?? MEMBERS_DEFAULT, options.basePort);
+  const count = options.members ?? MEMBERS_DEFAULT;
+  return newPlan(count, options.basePort ?? ((await reserveDefaultPorts(count)) ? DEFAULT_BASE_PORT : 0));
 }

@@ -27,10 +27,14 @@ async function polder(...words: string[]): Promise<string> {
 test('polder up starts a cluster that keeps a write when a member is killed, and ends with SIGTERM', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'polder-up-'));
   const data = join(directory, 'data');
-  const cluster = spawn(process.execPath, [COMMAND, 'up', '--members', '3', '--breakable', '--data', data], {
-    env: { ...process.env, XDG_STATE_HOME: join(directory, 'state'), NO_COLOR: '1' },
-    stdio: ['pipe', 'ignore', 'pipe'],
-  });
+  const cluster = spawn(
+    process.execPath,
+    [COMMAND, 'up', '--base-port=0', '--members', '3', '--breakable', '--data', data],
+    {
+      env: { ...process.env, XDG_STATE_HOME: join(directory, 'state'), NO_COLOR: '1' },
+      stdio: ['pipe', 'ignore', 'pipe'],
+    },
+  );
   const ended = once(cluster, 'exit');
   try {
     const said: string[] = [];

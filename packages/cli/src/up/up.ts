@@ -1,5 +1,12 @@
 import { join, resolve } from 'node:path';
-import { type ClusterFile, clientUrl, readClusterFile, readPointer } from '../cluster/cluster-file.ts';
+import {
+  type ClusterFile,
+  clientUrl,
+  DEFAULT_BASE_PORT,
+  readClusterFile,
+  readPointer,
+  usesDefaultPorts,
+} from '../cluster/cluster-file.ts';
 import { isControlled } from '../cluster/control.ts';
 import { startCommand } from '../cluster/local-cluster.ts';
 import { ExitCode, messageOf } from '../exit-code.ts';
@@ -90,6 +97,11 @@ async function run(
   if (earlier !== null && (await isControlled(earlier.file))) {
     const { directory: other } = earlier;
     terminal.progress(`Commands now use this cluster. For the earlier one, add --data ${shellWord(other)}.`);
+  }
+  if (options.basePort === undefined && !usesDefaultPorts(file)) {
+    terminal.progress(
+      `This cluster does not use the default port ${DEFAULT_BASE_PORT}. Give clients the addresses below.`,
+    );
   }
   terminal.data(
     formatTable(

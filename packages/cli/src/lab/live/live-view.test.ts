@@ -2,11 +2,12 @@
 import { request as httpRequest } from 'node:http';
 import { EtcdClient } from '@polder/client/etcd';
 import { type Member, startMember } from '@polder/server';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import type { Located } from '../../cluster/locate.ts';
 import { type PageServer, servePage } from '../page-server.ts';
 import { LiveView, PAGE_HEADER } from './live-view.ts';
 import type { LiveHistory, LiveKeys, LiveLeases, LiveState } from './state.ts';
+import { ClusterWatch } from './watch.ts';
 
 const OWN: Record<string, string> = {};
 
@@ -189,4 +190,14 @@ test('with authentication on, shows each visitor what the members let this user 
   const act = async (headers: Record<string, string>) =>
     (await fetch(`${page.url}live/act`, { method: 'POST', body, headers })).status;
   expect([await act(OWN), await act(ann), await act(login('root', 'root:pass'))]).toEqual([401, 403, 200]);
+});
+
+test('shows the members of a cluster that has stopped as down, although something answers at their addresses', async () => {
+  let located: Located | null = { local: null, members: [{ name: 'm1', url: member.clientUrl ?? '', pid: null }] };
+  const states: LiveState[] = [];
+  const watch = new ClusterWatch(() => located ?? expect.fail('The cluster is not running.'));
+  onTestFinished(watch.watch({ onState: (state) => void states.push(state), onLocked: () => undefined }));
+  await expect.poll(() => states.at(-1)?.members[0]?.role).toBe('leader');
+  located = null;
+  await expect.poll(() => states.at(-1)?.members[0]?.role).toBeNull();
 });

@@ -31,6 +31,7 @@ export class ClusterWatch {
   readonly #last = new Map<string, MemberStatus>();
   readonly #leadership = new Leadership();
   readonly #load = new Load();
+  #located: Located | null = null;
   #polling: AbortController | null = null;
   #wake = (): void => undefined;
   /** Only for clusters without a file that says so. */
@@ -79,11 +80,14 @@ export class ClusterWatch {
   }
 
   async #ask(round: number): Promise<LiveState> {
-    const located = this.#find();
+    const { located, isRunning } = this.#locate();
     const { local, members } = located;
     // Not awaited, because a member that hangs would delay all others. The second reading gives the first rates.
-    if (round % COUNTERS_EVERY === 0 || round === 1) void this.#readSlowly(located).catch(() => undefined);
-    const statuses = await Promise.all(members.map(({ url }) => fetchStatus(url, STATUS_TIMEOUT_MS)));
+    if (isRunning && (round % COUNTERS_EVERY === 0 || round === 1))
+      void this.#readSlowly(located).catch(() => undefined);
+    const statuses = await Promise.all(
+      members.map(async ({ url }) => (isRunning ? fetchStatus(url, STATUS_TIMEOUT_MS) : null)),
+    );
     for (const [i, status] of statuses.entries()) {
       if (status !== null) this.#last.set(members[i]?.url ?? '', status);
     }
@@ -99,6 +103,17 @@ export class ClusterWatch {
       load: this.#load.now,
       past: { reigns: this.#leadership.reigns, slowness: this.#load.slowness },
     };
+  }
+
+  /** A cluster that cannot be located any more has stopped. Its members are shown as down, whoever has their ports now. */
+  #locate(): { readonly located: Located; readonly isRunning: boolean } {
+    try {
+      this.#located = this.#find();
+      return { located: this.#located, isRunning: true };
+    } catch (error) {
+      if (this.#located === null) throw error;
+      return { located: this.#located, isRunning: false };
+    }
   }
 
   async #readSlowly({ members }: Located): Promise<void> {

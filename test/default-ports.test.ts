@@ -1,0 +1,63 @@
+/** `polder up` on etcd's ports, in a network of its own. Needs Linux and iproute2. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { canIsolateNetwork, type Running, Terminal } from './terminal.test-support.ts';
+import { root } from './tree.ts';
+
+const POLDER = `exec node '${join(root, 'packages/cli/bin/polder.js')}'`;
+
+describe.runIf(canIsolateNetwork)('polder up', () => {
+  let scratch: string;
+  let terminal: Terminal;
+
+  beforeEach(async () => {
+    scratch = mkdtempSync(join(tmpdir(), 'polder-ports-'));
+    terminal = await Terminal.open(scratch);
+  });
+
+  afterEach(async () => {
+    await terminal.close();
+    rmSync(scratch, { recursive: true, force: true });
+  });
+
+  async function up(data: string): Promise<Running> {
+    const cluster = terminal.start(`${POLDER} up --members 1 --data ${data}`);
+    await cluster.printed(/stays up/);
+    return cluster;
+  }
+
+  async function polder(args: string): Promise<{ code: number | null; output: string }> {
+    const { ended, output } = terminal.start(`${POLDER} ${args}`);
+    return { code: await ended, output: output() };
+  }
+
+  test('gives port 2379 to one of several clusters that start together, and the others say so', async () => {
+    const outputs = (await Promise.all(['a', 'b', 'c'].map(up))).map(({ output }) => output());
+    expect(outputs.filter((output) => /http:\/\/127\.0\.0\.1:2379 +127\.0\.0\.1:2380 /.test(output))).toHaveLength(1);
+    expect(outputs.filter((output) => output.includes('does not use the default port 2379'))).toHaveLength(2);
+  });
+
+  test('takes other ports if another program has one that follows 2379', async () => {
+    await terminal.start(`exec node -e "net.createServer().listen(2380, () => console.log('up'))"`).printed(/up/);
+    expect((await up('a')).output()).toContain('does not use the default port 2379');
+  });
+
+  test.each(['SIGTERM', 'SIGKILL'] as const)(
+    'keeps writes for a cluster that %s stopped out of the next one on its ports',
+    async (signal) => {
+      const first = await up('first');
+      first.signal(signal);
+      await first.ended;
+      await expect.poll(async () => (await polder('status --endpoints 127.0.0.1:2379')).output).toContain('refused');
+      expect((await up('second')).output()).toContain('127.0.0.1:2379');
+      expect(await polder('put key value --data first')).toMatchObject({
+        code: 3,
+        output: expect.stringContaining('The cluster is not running'),
+      });
+      expect((await polder('get key --data second')).output).not.toContain('value');
+      expect(await polder('up --data first')).toMatchObject({ code: 1, output: expect.stringContaining('is taken') });
+    },
+  );
+});

@@ -1,0 +1,91 @@
+/** A user's terminal for tests that type commands: a working directory, and a network of its own in which fixed ports are free. */
+import { type ChildProcessWithoutNullStreams, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { delimiter, dirname, join } from 'node:path';
+
+const NEW_NETWORK = ['--user', '--map-root-user', '--net'];
+
+export const canIsolateNetwork = spawnSync('unshare', [...NEW_NETWORK, 'ip', 'link', 'set', 'lo', 'up']).status === 0;
+
+export interface Running {
+  /** Everything printed so far, on both streams. */
+  readonly output: () => string;
+  /** Resolves with the exit code, once every process that shares the output has ended. */
+  readonly ended: Promise<number | null>;
+  /** Resolves when the output matches, and rejects if the command ends before. */
+  readonly printed: (pattern: RegExp) => Promise<void>;
+  /** Sends a signal to the whole process group, as a terminal does for Ctrl-C. */
+  readonly signal: (name: NodeJS.Signals) => void;
+}
+
+export class Terminal {
+  directory: string;
+  readonly #env: NodeJS.ProcessEnv;
+  readonly #network: ChildProcessWithoutNullStreams;
+  readonly #running = new Set<Running>();
+
+  private constructor(scratch: string, network: ChildProcessWithoutNullStreams) {
+    this.directory = scratch;
+    this.#network = network;
+    // npm and Vitest add these, and with them this checkout's commands. A user's shell has neither.
+    const inherited = Object.entries(process.env).filter(
+      ([name]) => !/^(npm_(?!config_registry)|VITEST|POLDER_)/.test(name),
+    );
+    const folders = (process.env['PATH'] ?? '').split(delimiter).filter((folder) => !folder.endsWith('.bin'));
+    const PATH = [dirname(process.execPath), ...folders].join(delimiter);
+    const own = { TMPDIR: scratch, XDG_STATE_HOME: join(scratch, 'state'), NO_COLOR: '1' };
+    this.#env = { ...Object.fromEntries(inherited), ...own, PATH };
+  }
+
+  static async open(scratch: string): Promise<Terminal> {
+    // `cat` keeps the namespace alive until its input closes, so it also ends with this process.
+    const network = spawn('unshare', [...NEW_NETWORK, 'sh', '-c', 'ip link set lo up && echo up && exec cat']);
+    await once(network.stdout, 'data');
+    return new Terminal(scratch, network);
+  }
+
+  /** With `needsRegistry` the command runs in the machine's network, and otherwise in the terminal's own. */
+  start(command: string, { needsRegistry = false } = {}): Running {
+    const enter = ['nsenter', `--target=${this.#network.pid}`, '--user', '--net', '--preserve-credentials'];
+    const [program = '', ...args] = [...(needsRegistry ? [] : enter), 'sh', '-c', command];
+    const child = spawn(program, args, { cwd: this.directory, env: this.#env, detached: true });
+    child.stdin.end();
+    let output = '';
+    let onOutput = (): void => undefined;
+    for (const stream of [child.stdout, child.stderr]) {
+      stream.setEncoding('utf8').on('data', (text: string) => {
+        output += text;
+        onOutput();
+      });
+    }
+    const ended = once(child, 'close').then(([code]) => {
+      this.#running.delete(running);
+      return code as number | null;
+    });
+    const running: Running = {
+      output: () => output,
+      ended,
+      printed: (pattern) =>
+        new Promise((resolve, reject) => {
+          onOutput = () => pattern.test(output) && resolve();
+          onOutput();
+          void ended.then((code) => reject(new Error(`"${command}" ended with ${code}:\n${output}`)));
+        }),
+      signal: (name) => void process.kill(-(child.pid as number), name),
+    };
+    this.#running.add(running);
+    return running;
+  }
+
+  /** Presses Ctrl-C in each command that still runs, and waits for its end. */
+  async interruptAll(): Promise<void> {
+    const running = [...this.#running];
+    for (const { signal } of running) signal('SIGINT');
+    await Promise.all(running.map(({ ended }) => ended));
+  }
+
+  async close(): Promise<void> {
+    await this.interruptAll();
+    this.#network.stdin.end();
+  }
+}
