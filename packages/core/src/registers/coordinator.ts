@@ -147,10 +147,10 @@ export class Coordinator extends Archived {
     }
   }
 
-  /** The members have just changed. `onApplied` starts the request when this one takes part in majorities again. */
+  /** This member is still joining, or the members have just changed. `onApplied` starts the request once it votes. */
   #waitsForMembers({ level }: RegisterRequest): boolean {
-    const { store, votes } = this.#context;
-    return level === 'strong' && store.hasJoined && !votes;
+    const { store, votes, waitsForJoin } = this.#context;
+    return level === 'strong' && !votes && (store.hasJoined || waitsForJoin);
   }
 
   #start(operation: Operation): void {
@@ -491,8 +491,7 @@ export class Coordinator extends Archived {
     const { stage, request, version } = operation;
     const reached = reachedBy(this.#context, votesOf(this.#context, operation));
     this.#operations.delete(operation.number);
-    const isBehind = stage === 'waiting' && !this.#waitsForMembers(request);
-    const reason = code ?? (isBehind ? 'BehindToken' : stage === 'logging' ? 'TimedOut' : 'NoMajority');
+    const reason = code ?? this.#timeoutCode(stage, request);
     const repeated = repeatedTag(request);
     const mayHaveHappened = isWrite(request) && (version !== null || repeated !== null);
     if (!mayHaveHappened || !this.#context.rules.reportsUnknown) {
@@ -502,6 +501,12 @@ export class Coordinator extends Archived {
     // A repeated sibling would get another dot and stand beside the first copy, so the client gets no tag to repeat.
     const tag = request.type === 'write' ? (repeated ?? version?.tag ?? null) : null;
     this.#context.answer(operation.id, { type: 'Unknown', code: reason, reached, tag });
+  }
+
+  #timeoutCode(stage: Operation['stage'], request: RegisterRequest): FailureCode {
+    if (stage !== 'waiting') return stage === 'logging' ? 'TimedOut' : 'NoMajority';
+    if (!this.#waitsForMembers(request)) return 'BehindToken';
+    return this.#context.store.hasJoined ? 'NoMajority' : 'NotJoined';
   }
 
   /** Ends a request that has changed nothing. A range fails with the first of its keys. */

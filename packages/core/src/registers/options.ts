@@ -77,6 +77,11 @@ export interface RegistersOptions {
    * data.
    */
   readonly initial?: InitialData;
+  /**
+   * Whether strong requests wait for this member to join, until their time limit. Default: they fail immediately with
+   * `NotJoined`.
+   */
+  readonly waitsForJoin?: boolean;
   /** For tests that break one rule at a time. */
   readonly rules?: RegisterRules;
 }

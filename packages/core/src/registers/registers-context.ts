@@ -84,6 +84,7 @@ export class RegistersContext extends Archived {
   readonly timing: RegisterTiming;
   readonly limits: RegisterLimits;
   readonly rules: RegisterRules;
+  readonly waitsForJoin: boolean;
   readonly store: Store;
   readonly clockSkew: ClockSkewMonitor;
   #clock: HybridClock;
@@ -119,6 +120,7 @@ export class RegistersContext extends Archived {
     this.timing = options.timing ?? REGISTER_TIMING;
     this.limits = { ...REGISTER_LIMITS, ...options.limits };
     this.rules = options.rules ?? REGISTER_RULES;
+    this.waitsForJoin = options.waitsForJoin ?? false;
     this.#buckets = [...(options.buckets ?? [])].sort((a, b) => b.prefix.length - a.prefix.length);
     this.#initial = initialRecord(options.initial ?? new Map(), (key) => this.admits(key) === 'siblings');
     this.#maxDriftMs = options.maxDriftMs ?? MAX_DRIFT_MS;

@@ -62,6 +62,7 @@ export class RegistersEngine {
       directory: disk.identity.directory,
       world: this.#world,
       timing: TIMING,
+      waitsForJoin: true,
       onAnswer,
       onStopped: fail,
     });

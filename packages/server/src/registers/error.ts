@@ -49,7 +49,7 @@ function adviceFor(code: RegisterErrorCode): string {
     case 'BehindToken':
       return 'This member lacks writes that the session has seen. Try again, or ask the member that served the session before.';
     case 'NotJoined':
-      return 'This member is still joining and cannot serve strong requests. Start the other members and retry.';
+      return 'This member is still joining: it has not heard from enough members within the time limit. Check that they run and can reach it, or raise timeoutMs.';
     case 'ClockDrift':
       return 'The clock of this member differs too much from most others. Set the clock, or use level strong.';
     case 'LevelRefused':
