@@ -1,4 +1,6 @@
 /** @packageDocumentation Replicas as pure state machines, their driver, a simulated world and consistency checkers. */
+export type { Kind, KindsOf } from './base/argument-checks.ts';
+export * as argumentChecks from './base/argument-checks.ts';
 export { AssertionError, assert, defined, unreachable } from './base/assert.ts';
 export { ByteReader, ByteWriter, compareBytes, equalBytes, text, utf8 } from './base/bytes.ts';
 export { crc32c } from './base/crc32c.ts';

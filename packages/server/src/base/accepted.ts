@@ -3,27 +3,17 @@
  * into others. Unknown names and wrong types are refused, because ignoring them could mean no TLS, no lease or no time
  * limit.
  */
+import { argumentChecks, type Kind, type KindsOf } from '@polder/core';
 import { OperationError } from './errors.ts';
 import { isUnicode } from './unicode.ts';
 
-/** Returns what is wrong with a value, as a sentence that begins with its name, or null. */
-export type Kind = (value: unknown, name: string) => string | null;
+export type { Kind, KindsOf };
+export const { ANYTHING, COUNT, FLAG, FUNCTION, INTEGER, fields, kind, listOf, nearestOf, oneOf, orNull } =
+  argumentChecks;
 
-/** One entry for each field of `Given`, so that a new field does not compile until it is added. */
-export type KindsOf<Given> = { readonly [Name in keyof Given]-?: Kind };
-
-export function kind(fits: (value: unknown) => boolean, what: string): Kind {
-  return (value, name) => (fits(value) ? null : `${name} must be ${what}, and is ${shown(value)}`);
-}
-
-export const ANYTHING: Kind = () => null;
 export const TEXT = kind(isText, 'a string, with no half of a surrogate pair');
-export const FLAG = kind((value) => typeof value === 'boolean', 'true or false');
-export const FUNCTION = kind((value) => typeof value === 'function', 'a function');
-export const COUNT = kind((value) => Number.isSafeInteger(value) && Number(value) >= 0, 'a whole number from 0');
 export const BYTE_COUNT = kind((value) => Number.isSafeInteger(value) && Number(value) > 0, 'a number of bytes');
 export const PORT = kind((value) => Number.isInteger(value) && Number(value) >= 0 && Number(value) <= 65_535, 'a port');
-export const INTEGER = kind(Number.isSafeInteger, 'a whole number');
 export const MILLISECONDS = kind(isNumber, 'a number of milliseconds, such as 1000');
 export const MICROSECONDS = kind((value) => isNumber(value) && Number(value) >= 0, 'a number of microseconds');
 const SIGNAL = kind(isSignal, 'an AbortSignal, such as the `signal` of an AbortController');
@@ -33,87 +23,12 @@ export const WAITING = { signal: SIGNAL, timeoutMs: MILLISECONDS };
 
 export const PROPOSING = { ...WAITING, forward: FLAG };
 
-export function oneOf(...words: readonly string[]): Kind {
-  return kind((value) => words.some((word) => word === value), `one of ${words.join(', ')}`);
-}
-
-/** Also accepts null, if it has a meaning of its own for the option. */
-export function orNull(other: Kind): Kind {
-  return (value, name) => (value === null ? null : other(value, name));
-}
-
-export function listOf(each: Kind): Kind {
-  return (value, name) => {
-    if (!Array.isArray(value)) return `${name} must be a list, and is ${shown(value)}`;
-    return value.reduce<string | null>((wrong, one, at) => wrong ?? each(one, `${name}[${at}]`), null);
-  };
-}
-
-/**
- * Accepts an object with these fields and no others. An undefined field counts as missing. `needed`: fields that must
- * be there.
- */
-export function fields<Given>(kinds: KindsOf<Given>, ...needed: readonly (keyof Given & string)[]): Kind {
-  const known = new Map(Object.entries<Kind>(kinds as Readonly<Record<string, Kind>>));
-  return (value, name) => {
-    if (typeof value !== 'object' || value === null || Array.isArray(value)) {
-      return `${name} must be an object with ${listed([...known.keys()])}, and is ${shown(value)}`;
-    }
-    const given = value as Readonly<Record<string, unknown>>;
-    for (const field of Object.keys(given)) {
-      const kindOf = known.get(field);
-      if (kindOf === undefined) return `${name} has no field "${field}": ${advice(field, [...known.keys()])}`;
-      const wrong = given[field] === undefined ? null : kindOf(given[field], `${name}.${field}`);
-      if (wrong !== null) return wrong;
-    }
-    const missing = needed.find((field) => given[field] === undefined);
-    return missing === undefined ? null : `${name} lacks ${missing}`;
-  };
-}
-
-/** Throws `InvalidRequest` if the value is wrong. `name`: the name of the argument. */
-export function accept(of: Kind, value: unknown, name: string): void {
+/** Throws `InvalidRequest` if the value is wrong. `name`: the name of the argument. `usage`: a correct call. */
+export function accept(of: Kind, value: unknown, name: string, usage?: string): void {
   const wrong = of(value, name);
-  if (wrong !== null) throw new OperationError('InvalidRequest', 'notApplied', `${wrong}. Nothing was changed.`);
-}
-
-function advice(given: string, known: readonly string[]): string {
-  const nearest = nearestOf(given, known);
-  return nearest === null ? `there are ${listed(known)}` : `perhaps ${nearest} is meant`;
-}
-
-/** Returns the most similar name, or null if none is similar. */
-export function nearestOf(given: string, known: readonly string[]): string | null {
-  const distances = known.map((name) => [distance(given.toLowerCase(), name.toLowerCase()), name] as const);
-  const [best] = distances.sort(([one], [other]) => one - other);
-  return best !== undefined && best[0] <= Math.max(1, Math.floor(given.length / 3)) ? best[1] : null;
-}
-
-/** Returns how many letters must be inserted, deleted or replaced (Levenshtein distance). */
-function distance(one: string, other: string): number {
-  let row = Array.from({ length: other.length + 1 }, (_, at) => at);
-  for (let i = 1; i <= one.length; i++) {
-    const next = [i];
-    for (let j = 1; j <= other.length; j++) {
-      const replaced = (row[j - 1] ?? 0) + (one[i - 1] === other[j - 1] ? 0 : 1);
-      next.push(Math.min(replaced, (row[j] ?? 0) + 1, (next[j - 1] ?? 0) + 1));
-    }
-    row = next;
-  }
-  return row[other.length] ?? 0;
-}
-
-function listed(names: readonly string[]): string {
-  return names.length < 2 ? names.join('') : `${names.slice(0, -1).join(', ')} and ${names.at(-1)}`;
-}
-
-/** Describes a value briefly, without its content, which may be secret. */
-function shown(value: unknown): string {
-  if (typeof value === 'string') return JSON.stringify(value.length <= 40 ? value : `${value.slice(0, 40)}…`);
-  if (Array.isArray(value)) return 'a list';
-  if (typeof value === 'bigint') return `${value}n`;
-  if (typeof value === 'object' && value !== null) return 'an object';
-  return typeof value === 'function' ? 'a function' : String(value);
+  if (wrong === null) return;
+  const example = usage === undefined ? '' : ` Usage: ${usage}`;
+  throw new OperationError('InvalidRequest', 'notApplied', `${wrong}. Nothing was changed.${example}`);
 }
 
 /** Refuses text with half of a surrogate pair. It has no UTF-8 encoding, so different names could become equal. */
