@@ -1,8 +1,11 @@
 /** Connects members in one process without sockets, for tests and for first experiments. */
+import { generateKeyPairSync } from 'node:crypto';
 import { assert, PolderError } from '@polder/core';
+import { accept, listOf, TEXT } from '../base/accepted.ts';
 import { unfit } from '../base/errors.ts';
 import type { Hello } from '../transport/handshake.ts';
 import type { PeerTransport } from '../transport/peer-transport.ts';
+import type { SigningKeys } from './signatures.ts';
 
 /** What a member needs from the transport of its frames. */
 export type MemberTransport = Pick<PeerTransport, 'send' | 'listen' | 'reachable' | 'close' | 'ask' | 'setPeers'>;
@@ -37,19 +40,54 @@ interface Sent {
   readonly channel: number;
 }
 
+const NAMES = listOf(TEXT);
+
 /** Connects the members of one cluster that were started with this network. Frames arrive in order, in a later turn. */
 export class LocalNetwork {
   readonly #ports = new Map<number, Port>();
   readonly #names = new Map<string, number>();
   readonly #cut = new Set<number>();
+  /** The side of each member in the current partition. Members that are not listed share one side. */
+  #sides = new Map<number, number>();
+  readonly #keyPairs = new Map<string, { readonly privateKey: string; readonly publicKey: string }>();
 
   /** Drops all frames from and to this member. The member keeps running and does not notice. */
   cut(name: string): void {
-    this.#cut.add(this.#idOf(name));
+    this.#cut.add(this.#idOf(name, "network.cut('a')"));
   }
 
-  heal(name: string): void {
-    this.#cut.delete(this.#idOf(name));
+  /**
+   * Splits the network, as in `partition(['a', 'b'], ['c', 'd', 'e'])`: members reach only those of their own group.
+   * Members that are not named form one more group. It replaces an earlier partition.
+   */
+  partition(...groups: readonly (readonly string[])[]): void {
+    const usage = "network.partition(['a', 'b'], ['c', 'd', 'e'])";
+    const sides = new Map<number, number>();
+    accept(NAMES, groups[0], 'a group', usage);
+    for (const [side, names] of groups.entries()) {
+      accept(NAMES, names, 'a group', usage);
+      for (const name of names) {
+        const id = this.#idOf(name, usage);
+        if (sides.has(id))
+          throw unfit('InvalidRequest', `Member ${name} is named twice. Put each member into one group`);
+        sides.set(id, side);
+      }
+    }
+    this.#sides = sides;
+  }
+
+  /** Ends the partition and all cuts. With a name, it only undoes `cut` for that member. */
+  heal(name?: string): void {
+    if (name === undefined) {
+      this.#cut.clear();
+      this.#sides.clear();
+    } else this.#cut.delete(this.#idOf(name, "network.heal('a'), or network.heal() for all members"));
+  }
+
+  /** Called by a PBFT member that was given no keys. Each name keeps its generated key as long as this network exists. */
+  signingKeys(self: string, names: readonly string[]): SigningKeys {
+    const publicKeys = Object.fromEntries(names.map((name) => [name, this.#keyPairOf(name).publicKey]));
+    return { privateKey: this.#keyPairOf(self).privateKey, publicKeys };
   }
 
   /** Called by a member when it starts. */
@@ -66,8 +104,7 @@ export class LocalNetwork {
       setPeers: () => {},
       send: (to: number, frame: Uint8Array, channel?: number) =>
         this.#send({ from: id, to, directory, frame, channel: channel ?? 0 }),
-      reachable: () =>
-        this.#cut.has(id) ? [] : [...this.#ports.keys()].filter((to) => to !== id && !this.#cut.has(to)),
+      reachable: () => [...this.#ports.keys()].filter((to) => to !== id && this.#isConnected(id, to)),
       close: async () => {
         if (this.#ports.get(id)?.onFrame === onFrame) this.#ports.delete(id);
       },
@@ -84,14 +121,31 @@ export class LocalNetwork {
 
   #send({ from, to, directory, frame, channel }: Sent): void {
     setImmediate(() => {
-      if (this.#cut.has(from) || this.#cut.has(to)) return;
+      if (!this.#isConnected(from, to)) return;
       this.#ports.get(to)?.onFrame(from, directory, frame, channel);
     });
   }
 
-  #idOf(name: string): number {
+  #isConnected(from: number, to: number): boolean {
+    return !this.#cut.has(from) && !this.#cut.has(to) && this.#sides.get(from) === this.#sides.get(to);
+  }
+
+  #keyPairOf(name: string): { readonly privateKey: string; readonly publicKey: string } {
+    const pair =
+      this.#keyPairs.get(name) ??
+      generateKeyPairSync('ed25519', {
+        privateKeyEncoding: { type: 'pkcs8', format: 'pem' },
+        publicKeyEncoding: { type: 'spki', format: 'pem' },
+      });
+    this.#keyPairs.set(name, pair);
+    return pair;
+  }
+
+  #idOf(name: string, usage: string): number {
+    accept(TEXT, name, 'the name of a member', usage);
     const id = this.#names.get(name);
     if (id !== undefined) return id;
-    throw new PolderError('UnknownMember', `No member named ${name} was started on this network. Start it first.`);
+    const known = this.#names.size === 0 ? 'Start it first.' : `Its members are ${[...this.#names.keys()].join(', ')}.`;
+    throw new PolderError('UnknownMember', `No member named ${name} was started on this network. ${known}`);
   }
 }

@@ -54,7 +54,10 @@ export interface EmbeddedOptions {
    * one that lies (docs/PBFT.md). Default: "raft".
    */
   readonly consensus?: ProtocolName;
-  /** The keys with which members sign their messages. Only for PBFT, which needs them. */
+  /**
+   * The keys with which members sign their messages. Only for PBFT, which needs them. A `LocalNetwork` generates them for
+   * members without a `dataDirectory`.
+   */
   readonly signing?: SigningKeys;
   /** Connects members in one process without sockets. */
   readonly network?: LocalNetwork;
@@ -222,7 +225,7 @@ export function resolveOptions(
     const what = options.join === true ? 'who its members are never changes' : 'it has no lease reads';
     throw new PolderError('NeedsRaft', `A cluster that runs PBFT does not support this: ${what}. Omit the option.`);
   }
-  const seals = signs ? pbftSeals(options.signing, self, members) : null;
+  const seals = signs ? pbftSeals(options, self, members) : null;
   if (!signs && options.signing !== undefined) {
     throw new PolderError('InvalidOptions', 'signing is only for consensus "pbft". The member was not started.');
   }
@@ -246,7 +249,7 @@ export function resolveOptions(
 }
 
 function pbftSeals(
-  signing: SigningKeys | undefined,
+  { signing, network, dataDirectory }: EmbeddedOptions,
   self: MemberAddresses,
   members: readonly MemberAddresses[],
 ): Seals {
@@ -257,6 +260,11 @@ function pbftSeals(
     );
   }
   if (signing !== undefined) return sealsOf(signing, self, members);
+  // A data directory holds signatures, which would outlive generated keys.
+  if (network !== undefined && dataDirectory === undefined) {
+    const names = members.map(({ name }) => name);
+    return sealsOf(network.signingKeys(self.name, names), self, members);
+  }
   const why = 'Members that run PBFT sign their messages, so they need keys';
   throw new PolderError('InvalidOptions', `${why}: set signing (docs/PBFT.md). The member was not started.`);
 }

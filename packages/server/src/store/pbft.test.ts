@@ -43,7 +43,9 @@ it('a key can be replaced while the cluster runs', async () => {
 it('refuses to start with keys that do not fit', async () => {
   const network = new LocalNetwork();
   const { signing, ...rest } = optionsOf('a');
-  await expect(startMember({ ...rest, network })).rejects.toMatchObject({ code: 'InvalidOptions' });
+  await expect(startMember({ ...rest, network, dataDirectory: 'never-created' })).rejects.toMatchObject({
+    code: 'InvalidOptions',
+  });
   const wrong = { ...publicKeys, a: publicKeys['b'] as string };
   await expect(
     startMember({ ...rest, network, signing: { ...privateKeyOf('a'), publicKeys: wrong } }),
