@@ -2,10 +2,12 @@
  * A log of events with correct clocks (check-clocks.ts). The clocks are the index: event a happened before event b
  * exactly if b's clock counts a (Mattern 1989, §4; Fidge 1988). So no query scans the log.
  */
+import { checkArgument, INTEGER, ITERABLE, invalidArgument, STRING, shown } from '../../base/argument-checks.ts';
 import { assert, defined } from '../../base/assert.ts';
+import { PolderError } from '../../base/error.ts';
 import type { Causality } from '../vector-clock.ts';
 import { type ClockProblem, checkClocks } from './check-clocks.ts';
-import type { EventId, LoggedEvent, StoredEvent } from './event.ts';
+import { type EventId, type EventReference, LOGGED_EVENT, type LoggedEvent, type StoredEvent } from './event.ts';
 import { type EventRange, EventRanges } from './event-ranges.ts';
 import { EventTable } from './event-table.ts';
 
@@ -13,10 +15,16 @@ export type EventLogResult =
   | { readonly type: 'valid'; readonly log: EventLog }
   | { readonly type: 'malformed'; readonly problem: ClockProblem };
 
+const BUILD_USAGE = "EventLog.from([alice.local('starts'), alice.send('greets')])";
+const QUERY_USAGE = "log.past(event), with an event of an EventRecorder or the result of log.find('alice', 1)";
+
 /** Creates a log from events in any order. Throws `EventLogLimit` if there are too many. */
 export function buildEventLog(events: Iterable<LoggedEvent>): EventLogResult {
   const table = new EventTable();
-  for (const { process, clock, kind, key, text } of events) {
+  checkArgument(ITERABLE, events, 'events', BUILD_USAGE);
+  for (const each of events) {
+    checkArgument(LOGGED_EVENT, each, 'each event', BUILD_USAGE);
+    const { process, clock, kind = null, key = null, text } = each;
     const counts = clock.entries().map(([id, count]) => [table.slotOf(id), count] as const);
     const event = table.append(table.slotOf(process), kind, key, text, 0);
     for (const [slot, count] of counts) table.setCount(event, slot, count);
@@ -35,12 +43,22 @@ export class EventLog {
   readonly #bySequence: readonly Uint32Array[];
   readonly #find: (process: string, sequence: number) => EventId | null;
 
-  /** Use `buildEventLog` or `readShiViz`. */
+  /** Use `EventLog.from`, `buildEventLog` or `readShiViz`. */
   constructor(table: EventTable, bySequence: readonly Uint32Array[]) {
+    if (!(table instanceof EventTable)) throw invalidArgument('An EventLog is not created with new', BUILD_USAGE);
     assert(bySequence.length === table.processes.length, 'each process has its events');
     this.#table = table;
     this.#bySequence = bySequence;
     this.#find = (process, sequence) => this.find(process, sequence);
+  }
+
+  /** Creates a log from events in any order. Unlike `buildEventLog`, it throws `MalformedClock` if a clock is wrong. */
+  static from(events: Iterable<LoggedEvent>): EventLog {
+    const built = buildEventLog(events);
+    if (built.type === 'valid') return built.log;
+    const { process, text, reason } = built.problem;
+    const problem = `The clock of the event ${JSON.stringify(text)} of ${process} is wrong: ${reason}`;
+    throw new PolderError('MalformedClock', `${problem}. Pass all events of all processes, each once.`);
   }
 
   get size(): number {
@@ -58,15 +76,32 @@ export class EventLog {
 
   /** Returns the number of events of a process; 0 if it is not in the log. */
   eventCount(process: string): number {
+    checkArgument(STRING, process, 'process', "log.eventCount('alice')");
     return this.#bySequence[this.#table.findSlot(process)]?.length ?? 0;
   }
 
   /** Returns null if the process has no such event. */
   find(process: string, sequence: number): EventId | null {
+    checkArgument(STRING, process, 'process', "log.find('alice', 1)");
+    checkArgument(INTEGER, sequence, 'sequence', "log.find('alice', 1)");
     return this.#bySequence[this.#table.findSlot(process)]?.[sequence - 1] ?? null;
   }
 
-  event(event: EventId): StoredEvent {
+  /** Returns the id of an event. Throws `InvalidArgument` if it is not in this log. */
+  idOf(event: EventReference): EventId {
+    if (typeof event === 'number' && Number.isInteger(event) && event >= 0 && event < this.size) return event;
+    if (typeof event === 'number' || LOGGED_EVENT(event, 'event') !== null) {
+      const problem = `event must be an event of this log or an id below ${this.size}, and is ${shown(event)}`;
+      throw invalidArgument(problem, QUERY_USAGE);
+    }
+    const { process, clock } = event;
+    const id = this.find(process, clock.get(process));
+    if (id !== null && this.#table.clockOf(id).compare(clock) === 'equal') return id;
+    throw invalidArgument(`This log has no event of ${process} with the clock ${clock.toString()}`, QUERY_USAGE);
+  }
+
+  event(reference: EventReference): StoredEvent {
+    const event = this.idOf(reference);
     const slot = this.processSlotOf(event);
     const key = this.#table.keyOf(event);
     return {
@@ -80,26 +115,32 @@ export class EventLog {
     };
   }
 
-  /** Whether `a` can have influenced `b`. Reads one count of b's clock. */
-  happensBefore(a: EventId, b: EventId): boolean {
+  /** Whether the first event can have influenced the second. Reads one count of the second one's clock. */
+  happensBefore(first: EventReference, second: EventReference): boolean {
+    const a = this.idOf(first);
+    const b = this.idOf(second);
     const slot = this.processSlotOf(a);
     return a !== b && this.#table.count(b, slot) >= this.#table.count(a, slot);
   }
 
-  compare(a: EventId, b: EventId): Causality {
+  compare(first: EventReference, second: EventReference): Causality {
+    const a = this.idOf(first);
+    const b = this.idOf(second);
     if (a === b) return 'equal';
     if (this.happensBefore(a, b)) return 'before';
     return this.happensBefore(b, a) ? 'after' : 'concurrent';
   }
 
   /** Returns all events that happened before this one. O(processes). */
-  past(event: EventId): EventRanges {
+  past(reference: EventReference): EventRanges {
+    const event = this.idOf(reference);
     const own = this.processSlotOf(event);
     return this.#ranges((slot) => [1, this.#table.count(event, slot) - (slot === own ? 1 : 0)]);
   }
 
   /** Returns all events after this one. O(processes · log events). */
-  future(event: EventId): EventRanges {
+  future(reference: EventReference): EventRanges {
+    const event = this.idOf(reference);
     const own = this.processSlotOf(event);
     return this.#ranges((slot) => [
       slot === own ? this.sequenceOf(event) + 1 : this.firstAfter(event, slot),
@@ -108,7 +149,8 @@ export class EventLog {
   }
 
   /** Returns all events that happened neither before nor after this one. O(processes · log events). */
-  concurrent(event: EventId): EventRanges {
+  concurrent(reference: EventReference): EventRanges {
+    const event = this.idOf(reference);
     const own = this.processSlotOf(event);
     return this.#ranges((slot) =>
       slot === own ? [1, 0] : [this.#table.count(event, slot) + 1, this.firstAfter(event, slot) - 1],
@@ -145,7 +187,7 @@ export class EventLog {
   }
 
   processSlotOf(event: EventId): number {
-    return defined(this.#table.processOf[event], 'an event of this log');
+    return this.#table.processOf[this.idOf(event)] as number;
   }
 
   sequenceOf(event: EventId): number {

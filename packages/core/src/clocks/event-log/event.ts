@@ -1,4 +1,5 @@
-import type { VectorClock } from '../vector-clock.ts';
+import { kind } from '../../base/argument-checks.ts';
+import { VectorClock } from '../vector-clock.ts';
 
 /** What a process did; null in logs of other tools, which do not record it. */
 export type EventKind = 'local' | 'send' | 'receive';
@@ -21,3 +22,11 @@ export interface StoredEvent extends LoggedEvent {
 
 /** The number of an event, in the order in which the log was read. */
 export type EventId = number;
+
+/** An event's id, or the event as `EventRecorder` or `EventLog.event` returned it. */
+export type EventReference = EventId | LoggedEvent;
+
+export const LOGGED_EVENT = kind((value) => {
+  const { process, clock, text } = (value ?? {}) as Partial<LoggedEvent>;
+  return typeof process === 'string' && clock instanceof VectorClock && typeof text === 'string';
+}, 'an event with process, clock and text');

@@ -1,7 +1,7 @@
 export { directCauses, shortestChain } from './causal-chain.ts';
 export type { ClockProblem } from './check-clocks.ts';
-export type { EventId, EventKind, LoggedEvent, StoredEvent } from './event.ts';
-export { buildEventLog, type EventLog, type EventLogResult } from './event-log.ts';
+export type { EventId, EventKind, EventReference, LoggedEvent, StoredEvent } from './event.ts';
+export { buildEventLog, EventLog, type EventLogResult } from './event-log.ts';
 export { type EventRange, EventRanges } from './event-ranges.ts';
 export { checkProcessName, type EventDetails, EventRecorder, type EventRecorderOptions } from './event-recorder.ts';
 export {
