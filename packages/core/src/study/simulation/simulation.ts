@@ -16,6 +16,7 @@ import {
 import type { Codec } from '../../consensus/replica.ts';
 import { describeCallback, describeCrash, Refusal, Violation } from './errors.ts';
 import type { Ending } from './faults/fault.ts';
+import { randomSplit } from './faults/partitions.ts';
 import { SimulatedMember } from './member.ts';
 import type { Activity, Control, Protocol, ProtocolRun, ProtocolTypes } from './protocol.ts';
 import { EVENT_KINDS, EventQueue, type QueuedEvent } from './world/event-queue.ts';
@@ -29,7 +30,7 @@ import {
   SimulatedNetwork,
   type Weather,
 } from './world/network.ts';
-import { RandomStreams } from './world/random-streams.ts';
+import { CONCERN, RandomStreams } from './world/random-streams.ts';
 import { RollingHash } from './world/rolling-hash.ts';
 
 /** Options of a simulation. */
@@ -330,6 +331,13 @@ export class Simulation<Types extends ProtocolTypes> {
         this.network.block(right, left);
       }
     }
+  }
+
+  /** Splits the members into two groups that the seed chooses, cuts the links between them, and returns the groups. */
+  partitionRandomly(): [number[], number[]] {
+    const groups = randomSplit(this.ids, (bound) => this.decisions.below(CONCERN.nemesis, 0, bound));
+    this.partition(...groups);
+    return groups;
   }
 
   blockOneWay(from: number, to: number): void {

@@ -8,6 +8,12 @@ export function between(a: readonly number[], b: readonly number[]): Links {
   return a.flatMap((left) => b.flatMap((right) => [[left, right] as const, [right, left] as const]));
 }
 
+/** Returns two random groups in ascending order. Neither is empty, unless there is only one member. */
+export function randomSplit(ids: readonly number[], draw: Draw): [number[], number[]] {
+  const chosen = shuffled(ids, draw).slice(0, 1 + draw(Math.max(1, ids.length - 1)));
+  return [ids.filter((id) => chosen.includes(id)), ids.filter((id) => !chosen.includes(id))];
+}
+
 /**
  * Cuts links between members. Without a shape, each incident has a random one.
  *
