@@ -1,0 +1,61 @@
+import { execFile } from 'node:child_process';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import { describe, expect, test } from 'vitest';
+
+const folder = fileURLToPath(new URL('.', import.meta.url));
+const read = (path: string) => readFileSync(folder + path, 'utf8');
+const node = (...args: string[]) => promisify(execFile)(process.execPath, args, { cwd: folder, timeout: 120_000 });
+
+const page = read('../../docs/FUNDAMENTALS.md');
+const SAMPLE = /^```ts\n([^]*?)^```\n\n`npm run fundamentals -- ([\w-]+)`.*\n\n```text\n([^]*?)^```$/gm;
+const samples = [...page.matchAll(SAMPLE)].map(([, source = '', name = '', output = '']) => ({ source, name, output }));
+const sampleOf = (name: string) => samples.find((sample) => sample.name === name) ?? expect.unreachable(name);
+
+describe('docs/FUNDAMENTALS.md', () => {
+  test('shows all seven programs', () => {
+    const files = readdirSync(folder).filter((file) => /^(?!run\.)[\w-]+\.ts$/.test(file));
+    expect(samples.map(({ name }) => `${name}.ts`).toSorted()).toEqual(files.toSorted());
+    expect(files).toHaveLength(7);
+  });
+
+  test.each(samples)('shows the source of $name, in at most 25 lines with public imports', ({ name, source }) => {
+    expect(source).toBe(read(`${name}.ts`));
+    expect(source.trimEnd().split('\n').length).toBeLessThanOrEqual(25);
+    expect(source.match(/ from '(?!@polder\/|node:).*/g)).toBeNull();
+  });
+
+  test('links to lessons that exist', () => {
+    const lessons = [...page.matchAll(/#lessons\/(\w+)/g)].map(([, lesson = '']) => lesson);
+    const exists = (lesson: string) => existsSync(`${folder}../../packages/lab/src/rooms/lessons/lessons/${lesson}.ts`);
+    expect(lessons.length).toBeGreaterThanOrEqual(7);
+    expect(lessons.filter((lesson) => !exists(lesson))).toEqual([]);
+  });
+});
+
+describe.concurrent('npm run fundamentals', () => {
+  test('prints the output that the page shows, in its order', async () => {
+    const { stdout, stderr } = await node('run.ts');
+    expect(stdout.split(/^# .*\n/m).slice(1)).toEqual(samples.map(({ output }) => `${output}\n`));
+    expect(stderr).toBe('');
+  });
+
+  test('runs one program by name', async () => {
+    const { stdout } = await node('run.ts', 'retry');
+    expect(stdout.replace(/^# .*\n/, '')).toBe(`${sampleOf('retry').output}\n`);
+  });
+
+  test('lists the names when one is wrong, and runs nothing', async () => {
+    const names = expect.stringMatching(samples.map(({ name }) => `  ${name} .*`).join('\n')) as string;
+    await expect(node('run.ts', 'retry', 'rafts')).rejects.toMatchObject({ code: 2, stdout: '', stderr: names });
+  });
+
+  test.each(['paxos', 'pbft'])('the Raft program prints the same with one line changed to %s', async (protocol) => {
+    const { source, output } = sampleOf('raft');
+    const changed = source.replace("const consensus = 'raft';", `const consensus = '${protocol}';`);
+    expect(changed).not.toBe(source);
+    const { stdout } = await node('--input-type=module-typescript', '--eval', changed);
+    expect(stdout).toBe(output);
+  });
+});
