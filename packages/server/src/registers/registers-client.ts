@@ -185,7 +185,8 @@ export class RegistersClient {
 
   /** The current state of this member's registers. Throws `NotServed`. */
   status(): RegistersStatus {
-    return statusOf(this.#served(), this.#addressesOf, this.#self);
+    if (this.#service?.isMember !== true) throw new RegisterError('NotServed', 'notApplied');
+    return statusOf(this.#service, this.#addressesOf, this.#self);
   }
 
   /** Why the registers have stopped answering; null: they work, or this member has none. */
@@ -227,7 +228,7 @@ export class RegistersClient {
 
   /** `repeated`: tag of an earlier attempt, which may have taken effect. */
   #served(repeated?: string): RegistersService {
-    if (this.#service?.isMember === true) return this.#service;
+    if (this.#service !== null) return this.#service;
     if (repeated === undefined) throw new RegisterError('NotServed', 'notApplied');
     throw new RegisterError('NotServed', 'unknown', { tag: repeated });
   }

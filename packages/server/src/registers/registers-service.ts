@@ -1,4 +1,5 @@
 /** A member's registers with promises. If their engine fails, only the registers stop, and the member continues. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { memberOf, type Network } from '@polder/core';
 import {
   type HostStatus,
@@ -17,6 +18,9 @@ import { formatTag } from './tag.ts';
 
 /** Channel number of the registers' frames. The replica uses 0. */
 const CHANNEL = 1;
+const POLL_MS = 20;
+/** Maximum number of requests that wait for a new member's registers. Further ones fail immediately. */
+const HELD_MAX = 1_024;
 
 type Answer = Exclude<RegisterOutcome, { type: 'NotApplied' | 'Unknown' }>;
 
@@ -57,6 +61,7 @@ export class RegistersService {
   readonly #network: Network;
   readonly #waiting = new Map<number, Waiting>();
   #lastId = 0;
+  #held = 0;
   #stopped = false;
   #engine: RegistersEngine | null = null;
   /** null: this member has no registers yet. */
@@ -136,7 +141,7 @@ export class RegistersService {
   async ask(request: RegisterRequest, signal: AbortSignal | undefined): Promise<Answer> {
     const measured = this.metrics.begin(request);
     try {
-      const answer = await this.#ask(request, signal);
+      const answer = await this.#ask(this.#isPreparing(request) ? await this.#hold(request, signal) : request, signal);
       measured.answered(answer.level);
       return answer;
     } catch (error) {
@@ -145,10 +150,29 @@ export class RegistersService {
     }
   }
 
+  /** Whether this member, which is being added to the cluster, has yet to open or fetch what the request needs. */
+  #isPreparing(request: RegisterRequest): boolean {
+    if (this.#stopped || this.#failure !== null) return false;
+    return this.#engine === null || (!isWrite(request) && this.#lacksData);
+  }
+
+  /** Waits within the request's time limit until it can be served. Returns the request with the time that is left. */
+  async #hold(request: RegisterRequest, signal: AbortSignal | undefined): Promise<RegisterRequest> {
+    if (this.#held >= HELD_MAX) return request;
+    const deadlineMs = performance.now() + request.timeoutUs / 1_000;
+    const leftMs = (): number => deadlineMs - performance.now();
+    this.#held++;
+    while (this.#isPreparing(request) && signal?.aborted !== true && leftMs() > 0)
+      await sleep(Math.min(POLL_MS, leftMs()));
+    this.#held--;
+    return { ...request, timeoutUs: Math.max(1, Math.floor(leftMs() * 1_000)) };
+  }
+
   #ask(request: RegisterRequest, signal: AbortSignal | undefined): Promise<Answer> {
     const engine = this.#engine;
     const refusal = this.#refusal(request, signal);
-    if (refusal !== null || engine === null) return Promise.reject(refusal ?? this.#refused(request, 'Starting'));
+    if (refusal !== null || engine === null)
+      return Promise.reject(refusal ?? this.#refused(request, this.isMember ? 'Starting' : 'NotServed'));
     const id = ++this.#lastId;
     const cancel = (): void => engine.cancel(id);
     const answered = new Promise<Answer>((resolve, reject) => {

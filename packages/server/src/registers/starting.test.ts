@@ -1,0 +1,81 @@
+import { text } from '@polder/core';
+import { afterEach, describe, expect, it } from 'vitest';
+import { type Member, type MemberOptions, startMember } from '../embed/member.ts';
+import { LocalNetwork } from '../host/local-network.ts';
+
+const members = ['a', 'b', 'c'].map((name, at) => ({ name, id: at + 1 }));
+const STRONG = { level: 'strong', timeoutMs: 60_000 } as const;
+const BRIEF = { level: 'strong', timeoutMs: 100 } as const;
+let network = new LocalNetwork();
+let running: Member[] = [];
+
+async function start(name: string, options: Partial<MemberOptions> = {}): Promise<Member> {
+  const member = await startMember({ name, members, network, ...options } as MemberOptions);
+  running.push(member);
+  return member;
+}
+
+afterEach(async () => {
+  await Promise.all(running.map((member) => member.close({ handOver: false })));
+  running = [];
+  network = new LocalNetwork();
+});
+
+describe('a member of a new cluster', () => {
+  it.each(['raft', 'paxos', 'pbft'] as const)(
+    'holds strong requests until the others start (%s)',
+    async (consensus) => {
+      const { registers } = await start('a', { consensus });
+      const answers = Promise.all([
+        registers.write('written', 'v', STRONG),
+        registers.write('not degraded', 'v', { ...STRONG, degradeTo: 'eventual' }),
+        registers.delete('deleted', STRONG),
+        registers.read('read', STRONG),
+        registers.range('range', STRONG),
+      ]);
+      await expect(registers.read('k', BRIEF)).rejects.toMatchObject({ code: 'NotJoined', outcome: 'notApplied' });
+      await Promise.all([start('b', { consensus }), start('c', { consensus })]);
+      expect((await answers).map(({ level }) => level)).toEqual(Array.from({ length: 5 }, () => 'strong'));
+    },
+  );
+
+  it('degrades, cancels and stops the requests that it holds', async () => {
+    const member = await start('a');
+    const { registers } = member;
+    const controller = new AbortController();
+    const codeOf = (error: { code: string }) => error.code;
+    const cancelled = registers.write('k', 'v', { ...STRONG, signal: controller.signal }).catch(codeOf);
+    const stopped = registers.write('k', 'v', STRONG).catch(codeOf);
+    const degraded = await registers.read('k', { level: 'strong', degradeTo: 'eventual', timeoutMs: 4_000 });
+    expect(degraded).toMatchObject({ level: 'eventual', value: null });
+    controller.abort();
+    expect(await cancelled).toBe('Cancelled');
+    await member.close();
+    expect(await stopped).toBe('Stopped');
+  });
+});
+
+it('a member that is being added holds requests until it has the registers', async () => {
+  const [a] = await Promise.all([start('a'), start('b'), start('c')]);
+  await a.registers.write('k', 'v', STRONG);
+  const { registers } = await start('d', { members: [{ name: 'd', id: 4 }], join: true });
+  const reading = registers.read('k', { timeoutMs: 60_000 });
+  const writing = registers.write('other', 'v', STRONG);
+  await expect(registers.read('k', { timeoutMs: 50 })).rejects.toMatchObject({ code: 'NotServed' });
+  await expect(registers.read('k', { signal: AbortSignal.timeout(1) })).rejects.toMatchObject({ code: 'Cancelled' });
+  await a.membership.add({ name: 'd' }, { timeoutMs: 60_000 });
+  expect(text((await reading).value ?? new Uint8Array(0))).toBe('v');
+  expect(await writing).toMatchObject({ level: 'strong' });
+});
+
+it('a LocalNetwork separates groups from the unnamed members, and heal() ends partitions and cuts', async () => {
+  const [a, b, c] = await Promise.all([start('a'), start('b'), start('c')]);
+  for (const { registers } of running) await registers.read('k', STRONG);
+  network.partition(['a']);
+  await expect(a.registers.read('k', BRIEF)).rejects.toMatchObject({ code: 'NoMajority' });
+  await b.registers.write('k', 'v', STRONG);
+  network.cut('c');
+  await expect(b.registers.read('k', BRIEF)).rejects.toMatchObject({ code: 'NoMajority' });
+  network.heal();
+  for (const { registers } of [a, c]) expect((await registers.read('k', STRONG)).value).toEqual(Uint8Array.of(118));
+});
