@@ -20,6 +20,8 @@ export const FLAG = kind((value) => typeof value === 'boolean', 'true or false')
 export const FUNCTION = kind((value) => typeof value === 'function', 'a function');
 export const COUNT = kind((value) => Number.isSafeInteger(value) && Number(value) >= 0, 'a whole number from 0');
 export const INTEGER = kind(Number.isSafeInteger, 'a whole number');
+export const POSITIVE = kind((value) => Number.isSafeInteger(value) && Number(value) > 0, 'a whole number from 1');
+export const NON_NEGATIVE = kind((value) => typeof value === 'number' && value >= 0, 'a number from 0');
 export const BYTES = kind((value) => ArrayBuffer.isView(value), 'a Uint8Array');
 export const OBJECT = kind(
   (value) => typeof value === 'object' && value !== null && !Array.isArray(value),
@@ -54,6 +56,10 @@ export function orNull(other: Kind): Kind {
   return (value, name) => (value === null ? null : other(value, name));
 }
 
+export function optional(other: Kind): Kind {
+  return (value, name) => (value === undefined ? null : other(value, name));
+}
+
 export function listOf(each: Kind): Kind {
   return (value, name) => {
     if (!Array.isArray(value)) return `${name} must be a list, and is ${shown(value)}`;
@@ -80,6 +86,16 @@ export function fields<Given>(kinds: KindsOf<Given>, ...needed: readonly (keyof 
     }
     const missing = needed.find((field) => given[field] === undefined);
     return missing === undefined ? null : `${name} lacks ${missing}`;
+  };
+}
+
+/** Like `fields`, for options that callers share among several functions: it ignores fields that it does not know. */
+export function openFields(kinds: Readonly<Record<string, Kind>>, ...needed: readonly string[]): Kind {
+  const strict = fields<Record<string, unknown>>(kinds, ...needed);
+  return (value, name) => {
+    if (OBJECT(value, name) !== null) return strict(value, name);
+    const given = value as Readonly<Record<string, unknown>>;
+    return strict(Object.fromEntries(Object.keys(kinds).map((field) => [field, given[field]])), name);
   };
 }
 
@@ -119,6 +135,6 @@ export function shown(value: unknown): string {
   if (typeof value === 'string') return JSON.stringify(value.length <= 40 ? value : `${value.slice(0, 40)}…`);
   if (Array.isArray(value)) return 'a list';
   if (typeof value === 'bigint') return `${value}n`;
-  if (typeof value === 'object' && value !== null) return 'an object';
+  if (typeof value === 'object' && value !== null) return 'then' in value ? 'a promise' : 'an object';
   return typeof value === 'function' ? 'a function' : String(value);
 }

@@ -1,3 +1,4 @@
+import { BYTES, checkArgument, STRING } from './argument-checks.ts';
 import { assert } from './assert.ts';
 import { PolderError } from './error.ts';
 
@@ -13,6 +14,7 @@ export const EMPTY_BYTES = new Uint8Array(0);
 const SMALL_BYTES = 64;
 
 export function utf8(text: string): Uint8Array {
+  if (typeof text !== 'string') checkArgument(STRING, text, 'text', "utf8('hello')");
   if (text.length > SMALL_BYTES) return encoder.encode(text);
   const bytes = new Uint8Array(text.length);
   for (let i = 0; i < text.length; i++) {
@@ -24,6 +26,8 @@ export function utf8(text: string): Uint8Array {
 }
 
 export function text(bytes: Uint8Array): string {
+  if (!ArrayBuffer.isView(bytes))
+    checkArgument(BYTES, bytes, 'bytes', 'text(entry.value), if the entry and its value exist');
   if (bytes.length > SMALL_BYTES || !isAscii(bytes)) return decoder.decode(bytes);
   return String.fromCharCode.apply(null, bytes as unknown as number[]);
 }

@@ -6,11 +6,14 @@
  * An id stands for one incarnation of a member. A member that lost its state needs a new id. Otherwise it would use its
  * dots again, and one of two values with the same dot would disappear (zoo rule G6).
  */
+import { checkArgument, invalidArgument, kind } from '../base/argument-checks.ts';
 import { assert } from '../base/assert.ts';
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
 import { checkMemberId } from './member-id.ts';
-import { MAX_CLOCK_MEMBERS, VectorClock } from './vector-clock.ts';
+import { CLOCK, MAX_CLOCK_MEMBERS, VectorClock } from './vector-clock.ts';
+
+const SET = kind((value) => value instanceof DottedVersionVectorSet, 'a DottedVersionVectorSet');
 
 /** Maximum number of concurrent values per id. Otherwise a client that never reads could add values forever. */
 export const MAX_SIBLINGS_PER_ID = 1024;
@@ -28,6 +31,8 @@ export class DottedVersionVectorSet<Value> {
   readonly #entries: readonly Entry<Value>[];
 
   private constructor(entries: readonly Entry<Value>[]) {
+    if (!Array.isArray(entries))
+      throw invalidArgument('A set is not created with new', 'DottedVersionVectorSet.empty()');
     this.#entries = entries;
   }
 
@@ -45,6 +50,7 @@ export class DottedVersionVectorSet<Value> {
    * others stay. Throws `InvalidMemberId`, `ClockLimit`, `SiblingLimit`, `ClockOverflow`.
    */
   update(context: VectorClock, id: string, value: Value): DottedVersionVectorSet<Value> {
+    checkArgument(CLOCK, context, 'context', "set.update(set.join(), 'alice', value)");
     checkMemberId(id);
     const seen = this.discard(context);
     const { count, values } = seen.#entry(id);
@@ -63,17 +69,20 @@ export class DottedVersionVectorSet<Value> {
 
   /** Merges two replicas. A value is dropped only if one of them has seen it replaced. */
   sync(other: DottedVersionVectorSet<Value>): DottedVersionVectorSet<Value> {
+    checkArgument(SET, other, 'other', 'set.sync(other)');
     return new DottedVersionVectorSet(join(this.#entries, other.#entries, syncEntries));
   }
 
   /** Returns the set without the values that `context` covers. It then also knows everything in `context`. */
   discard(context: VectorClock): DottedVersionVectorSet<Value> {
+    checkArgument(CLOCK, context, 'context', 'set.discard(other.join())');
     const covered = context.entries().map(([id, count]): Entry<Value> => ({ id, count, values: [] }));
     return new DottedVersionVectorSet(join(this.#entries, covered, syncEntries));
   }
 
   /** Whether this set knows everything in `other`, so that merging would change nothing. */
   includes(other: DottedVersionVectorSet<Value>): boolean {
+    checkArgument(SET, other, 'other', 'set.includes(other)');
     return other.#entries.every(({ id, count, values }) => {
       const own = this.#entry(id);
       return own.count >= count && own.count - own.values.length >= count - values.length;

@@ -5,9 +5,15 @@
  * One wrong clock must not move the whole cluster into the future (zoo rule G10). So the clock refuses, and counts,
  * every received or new time that would put it too far ahead of its own physical time.
  */
+import { COUNT, checkArgument, kind, openFields } from '../base/argument-checks.ts';
 import { assert } from '../base/assert.ts';
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
+
+const OPTIONS = openFields({ maxDriftMs: COUNT }, 'maxDriftMs');
+const TIME = kind((value) => isHybridTime(value as HybridTime), 'a hybrid time, { physicalMs, logical }');
+const PHYSICAL_MS = kind((value) => isPhysicalMs(value as number), 'a whole number of milliseconds below 2^48');
+const PACKED = kind((value) => typeof value === 'bigint', 'a bigint');
 
 /** Milliseconds in 48 bits (until the year 10889), then a counter in 16 bits. */
 export interface HybridTime {
@@ -41,10 +47,7 @@ export class HybridClock {
   #refusedReceives = 0;
 
   constructor(options: HybridClockOptions) {
-    assert(
-      Number.isSafeInteger(options.maxDriftMs) && options.maxDriftMs >= 0,
-      'the drift bound is whole milliseconds',
-    );
+    checkArgument(OPTIONS, options, 'options', 'new HybridClock({ maxDriftMs: 500 })');
     this.#maxDriftMs = options.maxDriftMs;
   }
 
@@ -74,7 +77,7 @@ export class HybridClock {
 
   /** Returns the time at which a message from time `remote` is received, later than that and than all before it. */
   receive(remote: HybridTime, physicalMs: number): HybridReading {
-    assert(isHybridTime(remote), 'a received hybrid time is checked when it is decoded');
+    checkArgument(TIME, remote, 'remote', 'clock.receive(reading.time, Date.now())');
     const latest = compareHybridTimes(remote, this.#last) > 0 ? remote : this.#last;
     const reading = this.#advance(latest, physicalMs);
     if (reading.type === 'drift') this.#refusedReceives++;
@@ -98,7 +101,7 @@ export class HybridClock {
    * or the successor of `latest`.
    */
   #advance(latest: HybridTime, physicalMs: number): HybridReading {
-    assert(isPhysicalMs(physicalMs), 'physical time is whole milliseconds in 48 bits');
+    checkArgument(PHYSICAL_MS, physicalMs, 'physicalMs', 'clock.send(Date.now()), or clock.receive(time, Date.now())');
     // Physical time itself cannot be too far ahead.
     if (physicalMs > latest.physicalMs) return this.#accept({ physicalMs, logical: 0 });
     const aheadMs = latest.physicalMs + (latest.logical === MAX_LOGICAL ? 1 : 0) - physicalMs;
@@ -115,6 +118,7 @@ export class HybridClock {
 
 /** Returns the next time. If the counter is full, the milliseconds rise. Throws `ClockOverflow` after the last time. */
 export function successorOf(time: HybridTime): HybridTime {
+  checkArgument(TIME, time, 'time', 'successorOf(reading.time)');
   if (time.logical < MAX_LOGICAL) return { physicalMs: time.physicalMs, logical: time.logical + 1 };
   if (time.physicalMs === MAX_PHYSICAL_MS) {
     throw new PolderError('ClockOverflow', 'the last of all hybrid times has no successor: refuse what carries it');
@@ -124,17 +128,21 @@ export function successorOf(time: HybridTime): HybridTime {
 
 /** Returns a negative number if `a` is earlier, 0 if both are equal. */
 export function compareHybridTimes(a: HybridTime, b: HybridTime): number {
+  if (typeof a?.logical !== 'number' || typeof b?.logical !== 'number') {
+    for (const time of [a, b]) checkArgument(TIME, time, 'each time', 'compareHybridTimes(first.time, second.time)');
+  }
   return a.physicalMs - b.physicalMs || a.logical - b.logical;
 }
 
 /** Returns 64 bits that are ordered like the times. */
 export function packHybridTime(time: HybridTime): bigint {
-  assert(isHybridTime(time), 'a hybrid time is 48 and 16 bits');
+  checkArgument(TIME, time, 'time', 'packHybridTime(reading.time)');
   return (BigInt(time.physicalMs) << 16n) | BigInt(time.logical);
 }
 
 /** Throws `MalformedHybridTime` for what does not fit 64 unsigned bits. */
 export function unpackHybridTime(packed: bigint): HybridTime {
+  checkArgument(PACKED, packed, 'packed', 'unpackHybridTime(packHybridTime(time))');
   if (packed < 0n || packed > 0xffff_ffff_ffff_ffffn) {
     throw new PolderError('MalformedHybridTime', `${packed} is not 64 unsigned bits: ask its sender for a packed time`);
   }
@@ -170,6 +178,6 @@ function isPhysicalMs(value: number): boolean {
 
 export function isHybridTime(time: HybridTime): boolean {
   return (
-    isPhysicalMs(time.physicalMs) && Number.isInteger(time.logical) && time.logical >= 0 && time.logical <= MAX_LOGICAL
+    isPhysicalMs(time?.physicalMs) && Number.isInteger(time.logical) && time.logical >= 0 && time.logical <= MAX_LOGICAL
   );
 }

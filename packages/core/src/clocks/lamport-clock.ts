@@ -1,3 +1,4 @@
+import { COUNT, checkArgument } from '../base/argument-checks.ts';
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
 
@@ -46,6 +47,8 @@ export class LamportClock {
 }
 
 function checked(time: number): number {
+  if (typeof time !== 'number')
+    checkArgument(COUNT, time, 'time', 'new LamportClock(), then clock.tick() or clock.receive(sentAt)');
   if (Number.isSafeInteger(time) && time >= 0) return time;
   throw overflow(time);
 }

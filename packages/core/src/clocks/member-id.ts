@@ -1,3 +1,4 @@
+import { shown } from '../base/argument-checks.ts';
 import { utf8 } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
 
@@ -9,16 +10,16 @@ const LONE_SURROGATE = /\p{Surrogate}/u;
 
 /** Whether a clock may contain the id: 1 to 255 bytes of well-formed text, even `__proto__`. */
 export function isMemberId(id: string): boolean {
-  if (id.length === 0 || id.length > MAX_MEMBER_ID_BYTES || LONE_SURROGATE.test(id)) return false;
+  if (typeof id !== 'string' || id.length === 0 || id.length > MAX_MEMBER_ID_BYTES || LONE_SURROGATE.test(id))
+    return false;
   return id.length * 3 <= MAX_MEMBER_ID_BYTES || utf8(id).length <= MAX_MEMBER_ID_BYTES;
 }
 
 /** Throws `InvalidMemberId`. */
 export function checkMemberId(id: string): void {
   if (isMemberId(id)) return;
-  const shown = JSON.stringify(id.length > 40 ? `${id.slice(0, 40)}…` : id);
   throw new PolderError(
     'InvalidMemberId',
-    `${shown} is no member id: use 1 to ${MAX_MEMBER_ID_BYTES} bytes of well-formed text`,
+    `The member id must be a well-formed string of 1 to ${MAX_MEMBER_ID_BYTES} bytes, and is ${shown(id)}. Usage: clock.tick('alice')`,
   );
 }

@@ -2,11 +2,12 @@
  * Vector clocks as bytes and as JSON text. Each clock has exactly one form. Both have limits, because anybody can send
  * them.
  */
+import { BYTES, checkArgument, STRING } from '../base/argument-checks.ts';
 import { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
 import { checkMemberId, MAX_MEMBER_ID_BYTES } from './member-id.ts';
 import { Membership } from './membership.ts';
-import { MAX_CLOCK_MEMBERS, VectorClock } from './vector-clock.ts';
+import { CLOCK, MAX_CLOCK_MEMBERS, VectorClock } from './vector-clock.ts';
 
 /** Maximum length of a clock as text: enough for the largest clock with the longest ids, but quick to parse. */
 export const MAX_CLOCK_TEXT_LENGTH = 2 * MAX_CLOCK_MEMBERS * (MAX_MEMBER_ID_BYTES + 20);
@@ -73,6 +74,7 @@ function membershipOf(ids: readonly string[]): Membership {
 }
 
 export function encodeVectorClock(clock: VectorClock): Uint8Array {
+  checkArgument(CLOCK, clock, 'clock', 'encodeVectorClock(clock)');
   const writer = new ByteWriter(8 + clock.size * 20);
   writeVectorClock(writer, clock);
   return writer.finish();
@@ -83,6 +85,8 @@ export function encodeVectorClock(clock: VectorClock): Uint8Array {
  * as the receiver's own. If it has, no id is decoded, and both clocks share their membership.
  */
 export function decodeVectorClock(bytes: Uint8Array, known?: VectorClock): VectorClock {
+  checkArgument(BYTES, bytes, 'bytes', 'decodeVectorClock(encodeVectorClock(clock))');
+  if (known !== undefined) checkArgument(CLOCK, known, 'known', 'decodeVectorClock(bytes, ownClock)');
   const quick = known === undefined ? null : decodeWithMembership(bytes, known.membership);
   if (quick !== null) return quick;
   const reader = new ByteReader(bytes);
@@ -124,6 +128,7 @@ function varintAt(bytes: Uint8Array, cursor: { offset: number }): number {
 
 /** Reads `{"id": count, …}`. Throws `MalformedClock`, `InvalidMemberId` or `ClockLimit`. */
 export function parseVectorClock(json: string): VectorClock {
+  checkArgument(STRING, json, 'json', 'parseVectorClock(clock.toString())');
   if (json.length > MAX_CLOCK_TEXT_LENGTH) {
     throw new PolderError('ClockLimit', `a clock of ${json.length} characters came: it is not read`);
   }

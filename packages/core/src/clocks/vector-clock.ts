@@ -3,6 +3,7 @@
  * array of counts in the same order. Counts of zero are not stored, so equal clocks have equal arrays. No object has
  * ids as keys, so ids such as `__proto__` cause no problems.
  */
+import { checkArgument, ITERABLE, invalidArgument, objectWith, STRING, shown } from '../base/argument-checks.ts';
 import { PolderError } from '../base/error.ts';
 import { checkMemberId } from './member-id.ts';
 import { Membership } from './membership.ts';
@@ -12,12 +13,24 @@ export type Causality = 'before' | 'after' | 'equal' | 'concurrent';
 
 export const MAX_CLOCK_MEMBERS = 1024;
 
+export const CLOCK = objectWith('a VectorClock', 'tick', 'entries');
+const CREATE_USAGE = "VectorClock.empty.tick('alice'), or VectorClock.from([['alice', 2], ['bob', 1]])";
+const FROM_USAGE = "VectorClock.from([['alice', 2]]), or VectorClock.fromJson({ alice: 2 })";
+const NO_MEMBERS = new Membership([]);
+
 export class VectorClock {
   /** Can be replaced by an equal one that another clock uses, so that the next comparison is fast. */
   #membership: Membership;
   readonly #counts: readonly number[];
 
-  private constructor(membership: Membership, counts: readonly number[]) {
+  /** Without arguments, it creates an empty clock. For other clocks use `tick`, `from` or `fromJson`. */
+  constructor(membership: Membership = NO_MEMBERS, counts: readonly number[] = []) {
+    if (!(membership instanceof Membership)) {
+      throw invalidArgument(
+        'new VectorClock() takes no arguments: a clock has no owner and no fixed members',
+        CREATE_USAGE,
+      );
+    }
     this.#membership = membership;
     this.#counts = counts;
   }
@@ -33,7 +46,10 @@ export class VectorClock {
    */
   static from(entries: Iterable<readonly [string, number]>): VectorClock {
     const kept: (readonly [string, number])[] = [];
+    checkArgument(ITERABLE, entries, 'entries', FROM_USAGE);
     for (const entry of entries) {
+      if (!Array.isArray(entry))
+        throw invalidArgument(`An entry must be [id, count], and is ${shown(entry)}`, CREATE_USAGE);
       checkCount(entry[0], entry[1]);
       checkMemberId(entry[0]);
       if (entry[1] > 0) kept.push(entry);
@@ -74,6 +90,7 @@ export class VectorClock {
 
   /** Returns the number of known events of a member; 0 if the clock does not contain it. */
   get(id: string): number {
+    if (typeof id !== 'string') checkArgument(STRING, id, 'id', "clock.get('alice')");
     const slot = this.#membership.slotOf(id);
     return slot < 0 ? 0 : (this.#counts[slot] as number);
   }
@@ -143,7 +160,16 @@ export class VectorClock {
       .join(',')}}`;
   }
 
+  /** Lets Node's `console.log` show the counts, which are private. */
+  [Symbol.for('nodejs.util.inspect.custom')](): string {
+    return `VectorClock ${this.toString()}`;
+  }
+
   #sharesMembership(other: VectorClock): boolean {
+    if (!(other instanceof VectorClock)) {
+      const usage = 'clock.compare(other) or clock.merge(other); VectorClock.fromJson({ alice: 2 }) converts an object';
+      throw invalidArgument(`other must be a VectorClock, and is ${shown(other)}`, usage);
+    }
     if (this.#membership === other.#membership) return true;
     if (!this.#membership.equals(other.#membership)) return false;
     other.#membership = this.#membership;

@@ -1,4 +1,5 @@
 /** All protocols that the simulator knows. A new one adds its searches and its known mistakes. */
+import { checkArgument, oneOf } from '../base/argument-checks.ts';
 import { PAXOS_BUGS } from './paxos/mistakes/mistakes.ts';
 import { PAXOS_SEARCHES } from './paxos/searches.ts';
 import { PBFT_BUGS } from './pbft/mistakes/mistakes.ts';
@@ -23,6 +24,7 @@ export const SEARCHES = { ...PAXOS_SEARCHES, ...PBFT_SEARCHES, ...RAFT_SEARCHES,
 export type SearchName = keyof typeof SEARCHES;
 
 export function searchOf(name: SearchName): Scenario<ProtocolTypes> {
+  checkArgument(oneOf(...Object.keys(SEARCHES)), name, 'name', "searchOf('raft')");
   return SEARCHES[name]() as unknown as Scenario<ProtocolTypes>;
 }
 

@@ -1,12 +1,15 @@
+import { checkArgument } from '../../base/argument-checks.ts';
 import { defined } from '../../base/assert.ts';
-import type { EventId } from './event.ts';
-import type { EventLog } from './event-log.ts';
+import { type EventId, type EventReference } from './event.ts';
+import { type EventLog, LOG } from './event-log.ts';
 
 /**
  * Returns the events from which this one learned directly: those that it knows and its predecessor did not, except
  * events that another of these already knew. A message without news leaves no trace in a clock, so it cannot be found.
  */
-export function directCauses(log: EventLog, event: EventId): EventId[] {
+export function directCauses(log: EventLog, reference: EventReference): EventId[] {
+  checkArgument(LOG, log, 'log', 'directCauses(log, event)');
+  const event = log.idOf(reference);
   const own = log.processSlotOf(event);
   const sequence = log.sequenceOf(event);
   const previous = sequence === 1 ? null : (log.eventsOf(own)[sequence - 2] as number);
@@ -24,7 +27,9 @@ export function directCauses(log: EventLog, event: EventId): EventId[] {
  * Returns the shortest chain by which `from` can have influenced `to`, including both. Each step is the next event of a
  * process, or a message. null: `from` did not happen before `to`. Searches only events between the two.
  */
-export function shortestChain(log: EventLog, from: EventId, to: EventId): EventId[] | null {
+export function shortestChain(log: EventLog, first: EventReference, last: EventReference): EventId[] | null {
+  checkArgument(LOG, log, 'log', 'shortestChain(log, first, last)');
+  const [from, to] = [log.idOf(first), log.idOf(last)];
   if (from === to) return [from];
   if (!log.happensBefore(from, to)) return null;
   const next = new Map<EventId, EventId>();

@@ -2,7 +2,15 @@
  * A log of events with correct clocks (check-clocks.ts). The clocks are the index: event a happened before event b
  * exactly if b's clock counts a (Mattern 1989, §4; Fidge 1988). So no query scans the log.
  */
-import { checkArgument, INTEGER, ITERABLE, invalidArgument, STRING, shown } from '../../base/argument-checks.ts';
+import {
+  checkArgument,
+  INTEGER,
+  ITERABLE,
+  invalidArgument,
+  objectWith,
+  STRING,
+  shown,
+} from '../../base/argument-checks.ts';
 import { assert, defined } from '../../base/assert.ts';
 import { PolderError } from '../../base/error.ts';
 import type { Causality } from '../vector-clock.ts';
@@ -36,6 +44,8 @@ export function logOf(table: EventTable): EventLogResult {
   const checked = checkClocks(table);
   return checked.type === 'malformed' ? checked : { type: 'valid', log: new EventLog(table, checked.bySequence) };
 }
+
+export const LOG = objectWith('an EventLog, such as the result of EventLog.from(events)', 'past', 'idOf');
 
 export class EventLog {
   readonly #table: EventTable;

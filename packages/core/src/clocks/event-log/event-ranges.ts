@@ -1,3 +1,4 @@
+import { checkArgument, INTEGER, STRING } from '../../base/argument-checks.ts';
 import type { EventId } from './event.ts';
 
 /** The events of a process from sequence `from` up to and including `to`. */
@@ -26,6 +27,9 @@ export class EventRanges {
   }
 
   has(process: string, sequence: number): boolean {
+    const usage = "ranges.has('alice', 1)";
+    checkArgument(STRING, process, 'process', usage);
+    checkArgument(INTEGER, sequence, 'sequence', usage);
     return this.ranges.some((range) => range.process === process && range.from <= sequence && sequence <= range.to);
   }
 

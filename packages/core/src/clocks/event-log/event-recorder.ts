@@ -1,7 +1,12 @@
+import { checkArgument, FUNCTION, fields, openFields, orNull, STRING, shown } from '../../base/argument-checks.ts';
 import { PolderError } from '../../base/error.ts';
 import { isMemberId } from '../member-id.ts';
-import { VectorClock } from '../vector-clock.ts';
-import type { EventKind, LoggedEvent } from './event.ts';
+import { CLOCK, VectorClock } from '../vector-clock.ts';
+import { type EventKind, type LoggedEvent } from './event.ts';
+
+const OPTIONS = openFields({ process: STRING, sink: FUNCTION }, 'process', 'sink');
+const DETAILS = fields<EventDetails>({ key: orNull(STRING) });
+const SENT = orNull(CLOCK);
 
 export interface EventRecorderOptions {
   /**
@@ -29,6 +34,12 @@ export class EventRecorder {
 
   /** Throws `InvalidProcessName`. */
   constructor(options: EventRecorderOptions) {
+    checkArgument(
+      OPTIONS,
+      options,
+      'options',
+      "new EventRecorder({ process: 'alice', sink: (event) => events.push(event) })",
+    );
     checkProcessName(options.process);
     this.process = options.process;
     this.#sink = options.sink;
@@ -53,6 +64,7 @@ export class EventRecorder {
    * or `ForgottenPast` if the sender knows events that this process has not recorded. Then nothing is recorded.
    */
   receive(sent: VectorClock | null, text: string, details: EventDetails = {}): LoggedEvent {
+    checkArgument(SENT, sent, 'the received clock', "recorder.receive(sent.clock, 'gets the order')");
     if (sent === null) return this.#record('receive', this.#clock, text, details);
     const [claimed, own] = [sent.get(this.process), this.#clock.get(this.process)];
     if (claimed > own) {
@@ -65,6 +77,7 @@ export class EventRecorder {
   }
 
   #record(kind: EventKind, before: VectorClock, text: string, details: EventDetails): LoggedEvent {
+    checkEvent(text, details);
     const clock = before.tick(this.process);
     const event: LoggedEvent = { process: this.process, clock, kind, key: details.key ?? null, text };
     this.#sink(event);
@@ -73,11 +86,18 @@ export class EventRecorder {
   }
 }
 
+/** Checks the arguments that describe an event. Throws `InvalidArgument`. */
+export function checkEvent(text: string, details: EventDetails = {}): void {
+  const usage = "a description and optionally a key, as in local('charges the card', { key: 'order 17' })";
+  checkArgument(STRING, text, 'text', usage);
+  checkArgument(DETAILS, details, 'details', usage);
+}
+
 /** In log files a space follows the name, so it cannot contain one. Throws `InvalidProcessName`. */
 export function checkProcessName(process: string): void {
   if (isMemberId(process) && !/\s/.test(process)) return;
   throw new PolderError(
     'InvalidProcessName',
-    `${JSON.stringify(process.slice(0, 40))} cannot name a process in a log: use 1 to 255 bytes without white space`,
+    `The process name must be a string of 1 to 255 bytes without white space, such as "orders", and is ${shown(process)}.`,
   );
 }

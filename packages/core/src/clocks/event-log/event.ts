@@ -1,5 +1,5 @@
 import { kind } from '../../base/argument-checks.ts';
-import { VectorClock } from '../vector-clock.ts';
+import { CLOCK, type VectorClock } from '../vector-clock.ts';
 
 /** What a process did; null in logs of other tools, which do not record it. */
 export type EventKind = 'local' | 'send' | 'receive';
@@ -28,5 +28,5 @@ export type EventReference = EventId | LoggedEvent;
 
 export const LOGGED_EVENT = kind((value) => {
   const { process, clock, text } = (value ?? {}) as Partial<LoggedEvent>;
-  return typeof process === 'string' && clock instanceof VectorClock && typeof text === 'string';
+  return typeof process === 'string' && CLOCK(clock, 'clock') === null && typeof text === 'string';
 }, 'an event with process, clock and text');

@@ -3,7 +3,13 @@ export type { ClockProblem } from './check-clocks.ts';
 export type { EventId, EventKind, EventReference, LoggedEvent, StoredEvent } from './event.ts';
 export { buildEventLog, EventLog, type EventLogResult } from './event-log.ts';
 export { type EventRange, EventRanges } from './event-ranges.ts';
-export { checkProcessName, type EventDetails, EventRecorder, type EventRecorderOptions } from './event-recorder.ts';
+export {
+  checkEvent,
+  checkProcessName,
+  type EventDetails,
+  EventRecorder,
+  type EventRecorderOptions,
+} from './event-recorder.ts';
 export {
   BAGGAGE_HEADER,
   CLOCK_HEADER,

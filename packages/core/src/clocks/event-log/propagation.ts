@@ -3,8 +3,13 @@
  * ids in ascending order. It is the value of the header `polder-clock`, and of the member with that name in W3C
  * Baggage.
  */
+import { checkArgument, kind, OBJECT, oneOf, STRING } from '../../base/argument-checks.ts';
 import { PolderError } from '../../base/error.ts';
-import { MAX_CLOCK_MEMBERS, VectorClock } from '../vector-clock.ts';
+import { CLOCK, MAX_CLOCK_MEMBERS, VectorClock } from '../vector-clock.ts';
+
+/** A `Headers` or a `Map` does not keep its entries in properties, so the clock would be lost silently. */
+const HEADERS = kind((value) => OBJECT(value, '') === null && !(Symbol.iterator in Object(value)), 'a plain object');
+const PROPAGATION = oneOf('header', 'baggage');
 
 export const CLOCK_HEADER = 'polder-clock';
 export const BAGGAGE_HEADER = 'baggage';
@@ -19,6 +24,10 @@ export type Propagation = 'header' | 'baggage';
 
 /** Adds the clock to `headers` and keeps other members of a baggage. Throws `ClockLimit` if the clock is too large. */
 export function injectClock(clock: VectorClock, headers: Record<string, unknown>, how: Propagation = 'header'): void {
+  const usage = "injectClock(clock, headers), or injectClock(clock, headers, 'baggage')";
+  checkArgument(CLOCK, clock, 'clock', usage);
+  checkArgument(HEADERS, headers, 'headers', usage);
+  checkArgument(PROPAGATION, how, 'the third argument', usage);
   if (how === 'header') {
     headers[CLOCK_HEADER] = formatClockHeader(clock);
     return;
@@ -37,6 +46,12 @@ export function injectClock(clock: VectorClock, headers: Record<string, unknown>
  * Returns null if there is no clock. Throws `MalformedClock`, `ClockLimit` or `InvalidMemberId` if it cannot be read.
  */
 export function extractClock(headers: ClockHeaders): VectorClock | null {
+  checkArgument(
+    HEADERS,
+    headers,
+    'headers',
+    'extractClock(request.headers), or extractClock(Object.fromEntries(response.headers))',
+  );
   const header = textOf(headers[CLOCK_HEADER]);
   if (header !== null) return parseClockHeader(header);
   const baggage = textOf(headers[BAGGAGE_HEADER]);
@@ -52,6 +67,7 @@ export function extractClock(headers: ClockHeaders): VectorClock | null {
 
 /** Throws `ClockLimit` if the result is too long for a header. */
 export function formatClockHeader(clock: VectorClock): string {
+  checkArgument(CLOCK, clock, 'clock', 'formatClockHeader(clock)');
   const text = clock
     .entries()
     .map(([id, count]) => `${encodeURIComponent(id)}:${count}`)
@@ -62,6 +78,7 @@ export function formatClockHeader(clock: VectorClock): string {
 
 /** Throws `MalformedClock`, `ClockLimit` or `InvalidMemberId`. */
 export function parseClockHeader(text: string): VectorClock {
+  checkArgument(STRING, text, 'text', "parseClockHeader('alice:2|bob:1')");
   if (text.length > MAX_CLOCK_HEADER_LENGTH) throw tooLong(text.length);
   if (text === '') return VectorClock.empty;
   const parts = text.split('|', MAX_CLOCK_MEMBERS + 1);

@@ -1,5 +1,6 @@
-import type { EventId } from './event.ts';
-import type { EventLog } from './event-log.ts';
+import { checkArgument } from '../../base/argument-checks.ts';
+import { type EventId } from './event.ts';
+import { type EventLog, LOG } from './event-log.ts';
 
 /** Two concurrent events with the same key. Neither knew of the other, so their order was accidental. */
 export interface Race {
@@ -13,6 +14,7 @@ type KeyEvents = readonly EventId[][];
 
 /** Returns the number of races for each key that has any, without listing them. */
 export function countRaces(log: EventLog): { readonly key: string; readonly count: number }[] {
+  checkArgument(LOG, log, 'log', 'countRaces(log)');
   return eventsByKey(log)
     .map((events, key) => {
       let count = 0;
@@ -29,6 +31,7 @@ export function countRaces(log: EventLog): { readonly key: string; readonly coun
  * events.
  */
 export function* findRaces(log: EventLog): Generator<Race> {
+  checkArgument(LOG, log, 'log', '[...findRaces(log)]');
   const byKey = eventsByKey(log);
   for (let key = 0; key < byKey.length; key++) {
     const found: { event: EventId; others: readonly EventId[]; from: number; to: number }[] = [];

@@ -1,12 +1,16 @@
+import { checkArgument, kind, openFields, orNull, STRING } from '../../base/argument-checks.ts';
 import { decodeText } from '../../base/decode-text.ts';
 import { PolderError } from '../../base/error.ts';
 import { ClockScanner } from './clock-scanner.ts';
-import type { EventId, EventKind } from './event.ts';
+import { type EventId, type EventKind } from './event.ts';
 import { type EventLogResult, logOf } from './event-log.ts';
 import { EventTable, MAX_COUNT } from './event-table.ts';
 import { headerOf } from './shiviz-header.ts';
 import { compile, DEFAULT_PARSER, HOST_FIRST_PARSER, POLDER_PARSER, type ShiVizPatterns } from './shiviz-pattern.ts';
 import { unescapeText } from './shiviz-text.ts';
+
+const SOURCE = kind((value) => typeof value === 'string' || ArrayBuffer.isView(value), 'a string or a Uint8Array');
+const PATTERNS = openFields({ parser: STRING, delimiter: orNull(STRING) });
 
 /** One run of a system. A file with a delimiter can have several. */
 export interface Trace {
@@ -26,6 +30,9 @@ const KNOWN_PARSERS = [DEFAULT_PARSER, HOST_FIRST_PARSER, POLDER_PARSER];
  * expression runs without a time limit, so read only files that you trust.
  */
 export function readShiViz(source: string | Uint8Array, given: Partial<ShiVizPatterns> = {}): Trace[] {
+  const usage = "readShiViz(readFileSync('shop.log'))";
+  checkArgument(SOURCE, source, 'source', usage);
+  checkArgument(PATTERNS, given, 'patterns', usage);
   const decoded = decodeText(source);
   const { parser, delimiter, bodyStart } = headerOf(decoded, given);
   // These patterns require that a line ends after its clock or title.

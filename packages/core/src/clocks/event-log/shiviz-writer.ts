@@ -1,23 +1,32 @@
-import type { LoggedEvent } from './event.ts';
+import { checkArgument, ITERABLE, oneOf, openFields, STRING } from '../../base/argument-checks.ts';
+import { LOGGED_EVENT, type LoggedEvent } from './event.ts';
 import { checkProcessName } from './event-recorder.ts';
 import { DEFAULT_PARSER, POLDER_DELIMITER, POLDER_PARSER } from './shiviz-pattern.ts';
 import { escapeText, plainText } from './shiviz-text.ts';
+
+const FORMAT = oneOf('polder', 'default');
+const TRACE = openFields({ label: STRING, events: ITERABLE }, 'label', 'events');
 
 /** `polder` also has the kind and key of events. `default` is the format that ShiViz assumes without a pattern. */
 export type ShiVizFormat = 'polder' | 'default';
 
 /** Returns the first two lines of a file. */
-export function shiVizHeader(format: ShiVizFormat): string {
+export function shiVizHeader(format: ShiVizFormat = 'polder'): string {
+  checkArgument(FORMAT, format, 'format', "shiVizHeader('polder')");
   return `${format === 'polder' ? POLDER_PARSER : DEFAULT_PARSER}\n${POLDER_DELIMITER}\n`;
 }
 
 /** Returns the line before each trace in a file with several. */
 export function shiVizDelimiter(label: string): string {
+  checkArgument(STRING, label, 'label', "shiVizDelimiter('run 1')");
   return `=== ${plainText(label)} ===\n`;
 }
 
 /** Returns the two lines of an event. Throws `InvalidProcessName`. */
-export function formatShiViz(event: LoggedEvent, format: ShiVizFormat): string {
+export function formatShiViz(event: LoggedEvent, format: ShiVizFormat = 'polder'): string {
+  const usage = "formatShiViz(recorder.local('starts'))";
+  checkArgument(LOGGED_EVENT, event, 'event', usage);
+  checkArgument(FORMAT, format, 'format', usage);
   checkProcessName(event.process);
   const { process, clock, kind, key, text } = event;
   switch (format) {
@@ -33,8 +42,13 @@ export function writeShiViz(
   traces: Iterable<{ readonly label: string; readonly events: Iterable<LoggedEvent> }>,
   format: ShiVizFormat = 'polder',
 ): string {
+  const usage = "writeShiViz([{ label: 'run 1', events }])";
+  checkArgument(ITERABLE, traces, 'traces', usage);
+  checkArgument(FORMAT, format, 'format', usage);
   const parts = [shiVizHeader(format)];
-  for (const { label, events } of traces) {
+  for (const trace of traces) {
+    checkArgument(TRACE, trace, 'each trace', usage);
+    const { label, events } = trace;
     if (label !== '' || parts.length > 1) parts.push(shiVizDelimiter(label));
     for (const event of events) parts.push(formatShiViz(event, format));
   }

@@ -1,10 +1,13 @@
 /** Arranges a log as a chart with a row for each event, and draws it. */
+import { checkArgument, NON_NEGATIVE, objectWith } from '../../base/argument-checks.ts';
 import { withoutColours } from '../../base/decode-text.ts';
 import { type Chart, ChartBuilder } from '../chart.ts';
 import { chartSvg, chartText, shortened } from '../chart-drawing.ts';
 import { directCauses, stepsInto } from './causal-chain.ts';
-import type { EventId, StoredEvent } from './event.ts';
-import type { EventLog } from './event-log.ts';
+import { type EventId, type StoredEvent } from './event.ts';
+import { type EventLog, LOG } from './event-log.ts';
+
+const NUMBERED_EVENT = objectWith('an event with process and sequence', 'process', 'sequence');
 
 const MAX_NAME_LENGTH = 16;
 
@@ -26,7 +29,10 @@ export interface SpaceTime {
 }
 
 /** Returns rows in the log's order, except that causes are always above their effects. */
-export function layOut(log: EventLog, limit: number): SpaceTime {
+export function layOut(log: EventLog, limit: number = Number.POSITIVE_INFINITY): SpaceTime {
+  const usage = 'spaceTimeText(log), or spaceTimeSvg(log, 100) for the first 100 events';
+  checkArgument(LOG, log, 'log', usage);
+  checkArgument(NON_NEGATIVE, limit, 'limit', usage);
   const order = causalOrder(log, limit);
   const columns = new Map<string, number>();
   const rowOf = new Map(order.map((event, row) => [event, row] as const));
@@ -76,7 +82,7 @@ function chartOf({ processes, rows }: SpaceTime): Chart {
 }
 
 /** Returns a space-time diagram with at most `limit` events as plain text. */
-export function spaceTimeText(log: EventLog, limit: number): string {
+export function spaceTimeText(log: EventLog, limit: number = Number.POSITIVE_INFINITY): string {
   const spaceTime = layOut(log, limit);
   const chart = chartOf(spaceTime);
   const columns = chart.lanes.map(({ name }) => Array.from(shortened(name, MAX_NAME_LENGTH)).length + 2);
@@ -87,7 +93,7 @@ export function spaceTimeText(log: EventLog, limit: number): string {
 }
 
 /** Returns a space-time diagram with at most `limit` events as an SVG file. Tooltips show the clocks. */
-export function spaceTimeSvg(log: EventLog, limit: number): string {
+export function spaceTimeSvg(log: EventLog, limit: number = Number.POSITIVE_INFINITY): string {
   const spaceTime = layOut(log, limit);
   const title = `Space-time diagram: ${spaceTime.rows.length} events of ${spaceTime.processes.length} processes`;
   return chartSvg(chartOf(spaceTime), { title, notes: notesOf(spaceTime) });
@@ -98,8 +104,9 @@ function notesOf({ leftOut }: SpaceTime): string[] {
 }
 
 /** Returns a name such as `orders:3`, which `polder trace` also accepts. */
-export function eventName({ process, sequence }: { readonly process: string; readonly sequence: number }): string {
-  return `${process}:${sequence}`;
+export function eventName(event: { readonly process: string; readonly sequence: number }): string {
+  checkArgument(NUMBERED_EVENT, event, 'event', 'eventName(log.event(id))');
+  return `${event.process}:${event.sequence}`;
 }
 
 /** Replaces line breaks, and characters that control a terminal, by spaces. */

@@ -1,4 +1,5 @@
 /** PBFT with the key-value store and its leases, through the driver that real members use. */
+
 import { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { type Archive, Archived, archivePart } from '../../consensus/codecs.ts';
 import { PBFT_RULES } from '../../consensus/pbft/index.ts';
@@ -13,6 +14,7 @@ import {
   Lessor,
 } from '../../kv/index.ts';
 import type { DiskResult, World } from '../../world/world.ts';
+import { checkProtocolArguments } from '../simulation/argument-kinds.ts';
 import type { Control, Environment, Process, Protocol } from '../simulation/protocol.ts';
 import { LeasePromises } from '../store/lease-promises.ts';
 import { WrappedStateMachine } from '../store/observed.ts';
@@ -33,6 +35,7 @@ export interface PbftStoreTypes {
 
 /** Returns PBFT with the key-value store, as a protocol for `scenario`. */
 export function pbftStore(members: number, options: PbftSimulationOptions = {}): Protocol<PbftStoreTypes> {
+  checkProtocolArguments('pbftStore', members, options);
   const faults = PBFT_RULES.faults(members);
   const { liars = [] } = options;
   return {

@@ -1,7 +1,9 @@
 /** Simulates PBFT with the code that real members run. By default, as many members lie as the protocol can tolerate. */
+
 import { type ByteReader, type ByteWriter, equalBytes, text } from '../../base/bytes.ts';
 import type { Archived } from '../../consensus/codecs.ts';
 import { PBFT_RULES, type Request } from '../../consensus/pbft/index.ts';
+import { checkProtocolArguments } from '../simulation/argument-kinds.ts';
 import { shortMessage } from '../simulation/json-codecs.ts';
 import type {
   Environment,
@@ -21,6 +23,7 @@ import { type PbftSimulationOptions, type PbftStatusOfMember, type PbftTypes, SM
 
 /** Returns PBFT as a protocol for `scenario`. */
 export function pbft(members: number, options: PbftSimulationOptions = {}): Protocol<PbftTypes> {
+  checkProtocolArguments('pbft', members, options);
   const faults = PBFT_RULES.faults(members);
   const { liars = Array.from({ length: faults }, (_, i) => members - i) } = options;
   return {

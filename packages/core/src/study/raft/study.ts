@@ -1,9 +1,11 @@
 /** Raft with the key-value store, as the simulator runs it. */
 
+import { checkArgument, INTEGER, openFields } from '../../base/argument-checks.ts';
 import type { RaftMessage, RaftRules } from '../../consensus/raft/index.ts';
 import { RAFT } from '../../consensus/raft/protocol.ts';
 import { type ExplorationBounds, type ExplorationReport, exploreModel } from '../explore/exploration.ts';
 import { raftSystem, SystemModel } from '../explore/index.ts';
+import { MEMBER_COUNT } from '../simulation/argument-kinds.ts';
 import type { Protocol } from '../simulation/protocol.ts';
 import { type ClusterOptions as AnyClusterOptions, StudiedCluster } from '../store/cluster.ts';
 import { type StoreStudy, storeProtocol } from '../store/protocol.ts';
@@ -83,7 +85,10 @@ export class SimulatedCluster extends StudiedCluster<RaftMessage, RaftRules, Inv
   }
 }
 
-/** Creates a simulated Raft cluster in one line: `cluster(5, { seed: 7 })`. */
-export function cluster(members: number, options: Omit<ClusterOptions, 'members'>): SimulatedCluster {
-  return new SimulatedCluster({ ...options, members });
+/** Creates a simulated Raft cluster in one line: `cluster(5, { seed: 7 })`. The default seed is 1. */
+export function cluster(members: number, options: Partial<Omit<ClusterOptions, 'members'>> = {}): SimulatedCluster {
+  const usage = 'cluster(5, { seed: 7 })';
+  checkArgument(MEMBER_COUNT, members, 'members', usage);
+  checkArgument(openFields({ seed: INTEGER }), options, 'options', usage);
+  return new SimulatedCluster({ ...options, seed: options.seed ?? 1, members });
 }

@@ -1,9 +1,11 @@
 /** Simulates the leaderless registers with the code that real members run. */
+
 import { assert } from '../../base/assert.ts';
 import { ByteReader, type ByteWriter, equalBytes, text } from '../../base/bytes.ts';
 import { isWrite, REGISTER_MESSAGE_TYPES, type RegisterOutcome, type RegisterRequest } from '../../registers/index.ts';
 import { type RegisterMessage, readRegisterMessage } from '../../registers/message.ts';
 import type { Version } from '../../registers/version.ts';
+import { checkProtocolArguments } from '../simulation/argument-kinds.ts';
 import type {
   Answer,
   Environment,
@@ -22,6 +24,7 @@ import type { RegistersSimulationOptions, RegistersStatusOfMember, RegistersType
 
 /** Returns the leaderless registers as a protocol for `scenario`, with `members` at the beginning. */
 export function registers(members: number, options: RegistersSimulationOptions = {}): Protocol<RegistersTypes> {
+  checkProtocolArguments('registers', members, options);
   return {
     name: 'registers',
     members: members + (options.changes?.spares ?? 0),

@@ -1,4 +1,5 @@
 /** Finds where two runs part that should be the same. */
+import { checkArgument, listOf, objectWith } from '../../base/argument-checks.ts';
 import type { Step } from './step-log.ts';
 
 /** A run that can be asked about any of its events, such as a `Timeline`, or a run in another JavaScript engine. */
@@ -30,6 +31,12 @@ const STRIDE_EVENTS = 1_024;
  * because rolling hashes stay different once they differ.
  */
 export function firstDivergence(a: Strand, b: Strand): Divergence | null {
+  checkArgument(
+    listOf(objectWith('a timeline', 'hashAt')),
+    [a, b],
+    'timelines',
+    'firstDivergence(timeline, timeline.fork())',
+  );
   let low = 0;
   let high = STRIDE_EVENTS;
   while (a.hashAt(high) === b.hashAt(high)) {

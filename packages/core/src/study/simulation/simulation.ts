@@ -1,5 +1,21 @@
 /** A cluster in virtual time. The same options always give exactly the same run. */
-import { AssertionError, assert, defined } from '../../base/assert.ts';
+
+import {
+  ANYTHING,
+  BYTES,
+  checkArgument,
+  FLAG,
+  FUNCTION,
+  INTEGER,
+  invalidArgument,
+  type Kind,
+  kind,
+  listOf,
+  objectWith,
+  openFields,
+  shown,
+} from '../../base/argument-checks.ts';
+import { AssertionError, assert } from '../../base/assert.ts';
 import { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { PolderError } from '../../base/error.ts';
 import {
@@ -14,9 +30,10 @@ import {
   varint,
 } from '../../consensus/codecs.ts';
 import type { Codec } from '../../consensus/replica.ts';
+import { MEMBER_COUNT, MICROSECONDS, PROTOCOL } from './argument-kinds.ts';
 import { describeCallback, describeCrash, Refusal, Violation } from './errors.ts';
 import type { Ending } from './faults/fault.ts';
-import { randomSplit } from './faults/partitions.ts';
+import { between, randomSplit } from './faults/partitions.ts';
 import { SimulatedMember } from './member.ts';
 import type { Activity, Control, Protocol, ProtocolRun, ProtocolTypes } from './protocol.ts';
 import { EVENT_KINDS, EventQueue, type QueuedEvent } from './world/event-queue.ts';
@@ -70,7 +87,8 @@ export interface Observer extends NetworkObserver {
 type Callback = Extract<Activity, { type: 'callback' }>;
 
 const DISK_SPEED: DiskSpeed = { minLatencyUs: 20, maxLatencyUs: 400 };
-const MEMBERS_MAX = 31;
+const OPTIONS = openFields({ protocol: PROTOCOL, seed: INTEGER }, 'protocol', 'seed');
+const WEATHER = openFields(Object.fromEntries(Object.keys(CALM).map((name) => [name, ANYTHING])), ...Object.keys(CALM));
 /** Far more than members ever have in flight, unless each message leads to several others. */
 const QUEUED_MAX = 200_000;
 
@@ -127,8 +145,10 @@ export class Simulation<Types extends ProtocolTypes> {
   #asked = new Map<number, Asked>();
 
   constructor(options: SimulationOptions<Types>) {
+    const usage = 'new Simulation({ protocol: raft(5), seed: 1 })';
+    checkArgument(OPTIONS, options, 'options', usage);
     const { seed, protocol } = options;
-    assert(protocol.members >= 1 && protocol.members <= MEMBERS_MAX, 'a simulated cluster has 1 to 31 members');
+    checkArgument(MEMBER_COUNT, protocol.members, 'protocol.members', usage);
     this.seed = seed;
     this.protocol = protocol;
     this.ids = Array.from({ length: protocol.members }, (_, i) => i + 1);
@@ -225,7 +245,12 @@ export class Simulation<Types extends ProtocolTypes> {
   }
 
   member(id: number): SimulatedMember<Types> {
-    return defined(this.#members[id], 'a member has an id from 1 to n');
+    const member = this.#members[id];
+    if (member !== undefined && typeof id === 'number') return member;
+    throw invalidArgument(
+      `A member id must be a number from 1 to ${this.size}, and is ${shown(id)}`,
+      'simulation.crash(1)',
+    );
   }
 
   /**
@@ -273,8 +298,8 @@ export class Simulation<Types extends ProtocolTypes> {
     const atMs = this.#nowUs / 1_000;
     let next = this.#queue.pop();
     while (next !== null && next.event.type !== 'frame') next = this.#queue.pop();
-    const kind = next?.event.type === 'frame' ? this.protocol.kindOf(next.event.frame) : -1;
-    const example = `such as "${this.protocol.frameKinds[kind] ?? 'timer'}"`;
+    const frameKind = next?.event.type === 'frame' ? this.protocol.kindOf(next.event.frame) : -1;
+    const example = `such as "${this.protocol.frameKinds[frameKind] ?? 'timer'}"`;
     const what = `seed ${this.seed} does not end: at ${atMs} ms more than ${QUEUED_MAX} events are waiting, ${example}`;
     throw new PolderError('EndlessRun', `${what}; do members answer each message with several others?`);
   }
@@ -288,6 +313,7 @@ export class Simulation<Types extends ProtocolTypes> {
 
   /** Runs for this long in virtual time. */
   run(durationUs: number): void {
+    checkArgument(MICROSECONDS, durationUs, 'durationUs', 'simulation.run(seconds(1))');
     const endUs = this.#nowUs + durationUs;
     while (this.stepBy(endUs));
   }
@@ -297,6 +323,9 @@ export class Simulation<Types extends ProtocolTypes> {
    * `limitUs`.
    */
   runUntil(predicate: () => boolean, limitUs: number): boolean {
+    const usage = 'simulation.runUntil(() => simulation.leader() !== 0, seconds(10))';
+    checkArgument(FUNCTION, predicate, 'predicate', usage);
+    checkArgument(MICROSECONDS, limitUs, 'limitUs', usage);
     const endUs = this.#nowUs + limitUs;
     while (!predicate()) if (!this.stepBy(endUs)) return false;
     return true;
@@ -323,13 +352,18 @@ export class Simulation<Types extends ProtocolTypes> {
 
   // ── Faults. Each may be asked for at any time, and does nothing where it makes no sense ─────────────────────────
 
-  /** Cuts all links between the two groups, in both directions. */
-  partition(a: readonly number[], b: readonly number[]): void {
-    for (const left of a) {
-      for (const right of b) {
-        this.network.block(left, right);
-        this.network.block(right, left);
-      }
+  /** Cuts all links between the groups, in both directions. A single group is cut off from all other members. */
+  partition(...groups: readonly (readonly number[])[]): void {
+    const [first = [], ...others] = groups;
+    checkArgument(
+      listOf(listOf(this.#memberId())),
+      groups.length === 0 ? [undefined] : groups,
+      'groups',
+      'simulation.partition([1, 2], [3, 4, 5])',
+    );
+    const sides = others.length > 0 ? groups : [first, this.ids.filter((id) => !first.includes(id))];
+    for (const [at, side] of sides.entries()) {
+      for (const [from, to] of between(side, sides.slice(at + 1).flat())) this.network.block(from, to);
     }
   }
 
@@ -341,6 +375,9 @@ export class Simulation<Types extends ProtocolTypes> {
   }
 
   blockOneWay(from: number, to: number): void {
+    const usage = 'simulation.blockOneWay(1, 2)';
+    checkArgument(this.#memberId(), from, 'from', usage);
+    checkArgument(this.#memberId(), to, 'to', usage);
     this.network.block(from, to);
   }
 
@@ -350,6 +387,7 @@ export class Simulation<Types extends ProtocolTypes> {
   }
 
   setWeather(weather: Weather): void {
+    checkArgument(WEATHER, weather, 'weather', 'simulation.setWeather({ ...CALM, lossPerMillion: 100_000 })');
     this.network.setWeather(weather);
   }
 
@@ -366,6 +404,7 @@ export class Simulation<Types extends ProtocolTypes> {
    * may be lost, too.
    */
   crash(id: number, power = true): void {
+    checkArgument(FLAG, power, 'power', 'simulation.crash(1), or simulation.crash(1, false) to keep unsynced writes');
     if (!this.member(id).alive) return;
     this.#observer?.onCrash?.(id, false);
     this.member(id).crash(power);
@@ -443,6 +482,12 @@ export class Simulation<Types extends ProtocolTypes> {
    * order.
    */
   attach(actor: Actor<Types['outcome']>): number {
+    checkArgument(
+      objectWith('an actor', 'onOutcome'),
+      actor,
+      'actor',
+      'simulation.attach({ onTimer, onOutcome, save, load })',
+    );
     this.#actors.push(actor);
     return this.#actors.length - 1;
   }
@@ -467,6 +512,7 @@ export class Simulation<Types extends ProtocolTypes> {
    * Continues exactly where `save` was called. The simulation must have been created with the same options and actors.
    */
   load(bytes: Uint8Array): void {
+    checkArgument(BYTES, bytes, 'bytes', 'simulation.load(other.save())');
     const reader = new ByteReader(bytes);
     this.loadFrom(reader);
     reader.end();
@@ -474,6 +520,10 @@ export class Simulation<Types extends ProtocolTypes> {
 
   loadFrom(reader: ByteReader): void {
     this.#archive(loadingFrom(reader));
+  }
+
+  #memberId(): Kind {
+    return kind((id) => this.ids.includes(id as number), `a member id from 1 to ${this.size}`);
   }
 
   #archive(field: Archive): void {

@@ -5,6 +5,7 @@
  *   0 ──────■────────■────────■──► event      ■ checkpoint      ◆ a change: the run was altered here
  *                    └─ seek ─►
  */
+import { checkArgument, FUNCTION, NON_NEGATIVE } from '../../base/argument-checks.ts';
 import { assert, defined } from '../../base/assert.ts';
 import { PolderError } from '../../base/error.ts';
 import type { Strand } from './divergence.ts';
@@ -58,6 +59,7 @@ export class Timeline<Types extends ProtocolTypes> implements Strand {
 
   /** `begin` creates the run, the same one each time: `() => new Run(spec, seed)`. */
   constructor(begin: () => Run<Types>, options: TimelineOptions = {}) {
+    checkArgument(FUNCTION, begin, 'begin', 'scenario.timeline(7)');
     this.#begin = begin;
     this.#memoryBytesMax = options.memoryBytesMax ?? MEMORY_BYTES_MAX;
     this.#spacing = options.checkpointEvents ?? CHECKPOINT_EVENTS;
@@ -94,7 +96,7 @@ export class Timeline<Types extends ProtocolTypes> implements Strand {
    * Throws `RunDiffers` if the run does not behave as before.
    */
   seek(event: number): number {
-    assert(event >= 0, 'events are counted from 0');
+    checkArgument(NON_NEGATIVE, event, 'event', 'timeline.seek(500)');
     const nearest = this.#nearest(event);
     const behind = event < this.event || (event === this.event && !this.#exact);
     if (behind || nearest.event > this.event) this.#load(nearest);
@@ -116,6 +118,7 @@ export class Timeline<Types extends ProtocolTypes> implements Strand {
    * What was known about the future is dropped. Throws `RunIsOver` at the end of the run.
    */
   change(alter: (run: Run<Types>) => void): void {
+    checkArgument(FUNCTION, alter, 'alter', "timeline.change((run) => run.inject({ type: 'heal' }))");
     if (this.#run.over) {
       throw new PolderError(
         'RunIsOver',

@@ -1,6 +1,17 @@
+import {
+  BYTES,
+  COUNT,
+  checkArgument,
+  INTEGER,
+  listOf,
+  openFields,
+  POSITIVE,
+  STRING,
+} from '../../base/argument-checks.ts';
 import type { Codec } from '../../consensus/replica.ts';
 import { decodeFrame } from '../../driver/index.ts';
 import type { KvRequest } from '../../kv/index.ts';
+import { MEMBER_COUNT } from '../simulation/argument-kinds.ts';
 import { definedOf } from '../simulation/optional-fields.ts';
 import { Simulation, type SimulationOptions } from '../simulation/simulation.ts';
 import type { DiskSpeed } from '../simulation/world/member-world.ts';
@@ -9,6 +20,9 @@ import type { StoreInvariants } from './invariants.ts';
 import { exactly, voters } from './membership.ts';
 import { type StoreRun, type StoreStudy, storeProtocol } from './protocol.ts';
 import type { StoreOptions, StoreOutcome, StoreTypes } from './types.ts';
+
+const REQUEST = openFields({ type: STRING, key: BYTES, value: BYTES, rangeEnd: BYTES }, 'type');
+const OPTIONS = openFields({ members: MEMBER_COUNT, seed: INTEGER }, 'members', 'seed');
 
 /** The outcome of a request so far. */
 export type Outcome = { readonly type: 'pending' } | StoreOutcome;
@@ -63,10 +77,12 @@ export class StoreCluster<Message> extends Simulation<StoreTypes> {
 
   /** Returns the outcome of a request so far. */
   outcome(id: number): Outcome {
+    checkArgument(INTEGER, id, 'id', 'cluster.outcome(cluster.propose(member, request))');
     return this.#outcomes.get(id) ?? PENDING;
   }
 
   transferLeadership(from: number, to: number): void {
+    checkArgument(POSITIVE, to, 'to', 'cluster.transferLeadership(cluster.leader(), 2)');
     this.control(from, { type: 'transferLeadership', to });
   }
 
@@ -75,6 +91,7 @@ export class StoreCluster<Message> extends Simulation<StoreTypes> {
    * members ignore the request.
    */
   changeMembership(leader: number, ...changes: readonly string[]): void {
+    checkArgument(listOf(STRING), changes, 'changes', "cluster.changeMembership(1, 'promote 4', 'remove 2')");
     this.control(leader, exactly(...changes));
   }
 
@@ -86,10 +103,12 @@ export class StoreCluster<Message> extends Simulation<StoreTypes> {
 
   /** Sends every message that the filter held, `times` times. Returns how many were held. */
   releaseHeld(times = 1): number {
+    checkArgument(COUNT, times, 'times', 'cluster.releaseHeld(2)');
     return this.network.releaseHeld(this.nowUs, times);
   }
 
   #ask(member: number, kind: 'propose' | 'read', request: KvRequest): number {
+    checkArgument(REQUEST, request, 'request', "cluster.propose(1, { type: 'put', key: utf8('x'), value: utf8('1') })");
     const id = this.ask(member, { kind, request });
     if (id !== 0) return id;
     this.#outcomes.set(--this.#refused, { type: 'rejected', reason: 'NoLeader' });
@@ -114,6 +133,7 @@ export class StudiedCluster<
   Invariants extends StoreInvariants<Message>,
 > extends StoreCluster<Message> {
   constructor(study: StoreStudy<Message, Rules, Invariants>, options: ClusterOptions<Message, Rules>) {
+    checkArgument(OPTIONS, options, 'options', 'new SimulatedCluster({ members: 5, seed: 1 })');
     const { seed, members, diskSpeed, mayStop = false, ...others } = options;
     const protocol = storeProtocol(study, members, others);
     super({ protocol, seed, mayStop, ...definedOf({ diskSpeed }) }, study.protocol.codec);

@@ -2,6 +2,7 @@
  * Simulates the store with any protocol that replicates a log. The members run the code that real members run. The study of a protocol
  * adds what only the simulator needs.
  */
+
 import { assert, defined } from '../../base/assert.ts';
 import { ByteReader, equalBytes, text } from '../../base/bytes.ts';
 import { PolderError } from '../../base/error.ts';
@@ -12,6 +13,7 @@ import type { Codec, Configuration, Entry } from '../../consensus/replica.ts';
 import { decodeFrame } from '../../driver/frame.ts';
 import { decodeKvRequest, type KvRequest, type RequestOp } from '../../kv/index.ts';
 import type { ExplorationBounds, ExplorationReport } from '../explore/exploration.ts';
+import { checkProtocolArguments } from '../simulation/argument-kinds.ts';
 import { jsonMap, shortMessage } from '../simulation/json-codecs.ts';
 import type {
   Environment,
@@ -51,6 +53,7 @@ export function storeProtocol<Message extends object, Rules, Invariants extends 
   members: number,
   options: StoreOptions<Message, Rules>,
 ): Protocol<StoreTypes> {
+  checkProtocolArguments(study.name, members, options);
   const { name, protocol, fields, explore } = study;
   return {
     name,

@@ -7,6 +7,7 @@
  *   account.observe();
  *   account.steps;
  */
+import { checkArgument, objectWith } from '../../../base/argument-checks.ts';
 import type { HistoryEvent } from '../../checkers/index.ts';
 import type { Report } from '../deed.ts';
 import type { Activity, Json, ProtocolTypes } from '../protocol.ts';
@@ -78,6 +79,7 @@ export class Account<Types extends ProtocolTypes> implements Observer {
   readonly #losses = new Map<number, readonly AccountEvent[]>();
 
   constructor(run: Run<Types>) {
+    checkArgument(objectWith('a Run', 'simulation'), run, 'run', 'new Account(new Run(scenario.spec, 7))');
     this.#run = run;
     this.#lanes = run.simulation.ids.map(() => newLane());
     run.simulation.observe(this);

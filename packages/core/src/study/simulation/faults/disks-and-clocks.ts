@@ -1,3 +1,4 @@
+import { COUNT, checkArgument } from '../../../base/argument-checks.ts';
 import { segmentNumber } from '../../../log/format.ts';
 import type { DiskOperation } from '../../../world/world.ts';
 import { anyOf, type Draw, type FaultSource, now, type Scene, source } from './source.ts';
@@ -113,6 +114,7 @@ function placeOf(scene: Scene, draw: Draw): { member: number; file: string; offs
 export const clock = {
   /** A member's clocks run at another speed, up to `ppm` parts per million faster or slower. */
   drift(ppm: number): FaultSource {
+    checkArgument(COUNT, ppm, 'ppm', 'clock.drift(500)');
     return source('clock drift', 1, (scene, draw) => {
       const member = anyOf(scene.ids, draw);
       return now({ type: 'clock', member, driftPpm: draw(2 * ppm + 1) - ppm, stepMs: 0 });
@@ -121,6 +123,7 @@ export const clock = {
 
   /** A member's wall clock jumps by up to `ms` milliseconds, forward or back. */
   jump(ms: number): FaultSource {
+    checkArgument(COUNT, ms, 'ms', 'clock.jump(1000)');
     return source('clock jump', 1, (scene, draw) =>
       now({ type: 'clock', member: anyOf(scene.ids, draw), driftPpm: 0, stepMs: draw(2 * ms + 1) - ms }),
     );

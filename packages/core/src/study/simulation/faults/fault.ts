@@ -3,6 +3,7 @@
  * reader of scripts and the drawings follow from it. A fault that makes no sense at its moment, such as the crash of a member that
  * is down, does nothing. So a trace stays playable when other faults are removed from it.
  */
+import { checkArgument, objectWith, oneOf } from '../../../base/argument-checks.ts';
 import type { DiskOperation } from '../../../world/world.ts';
 import type { FaultKind } from '../../checkers/index.ts';
 import type { Control, ProtocolTypes } from '../protocol.ts';
@@ -397,11 +398,21 @@ export type Fault = {
 
 /** The row of a fault's kind. */
 function rowOf(fault: Fault): Row<Fault> {
+  if (!Object.hasOwn(FAULTS, fault?.type)) {
+    const usage = "applyFault(simulation, { type: 'crash', member: 1, power: true })";
+    checkArgument(oneOf(...Object.keys(FAULTS)), fault?.type, 'fault.type', usage);
+  }
   return FAULTS[fault.type] as Row<never> as Row<Fault>;
 }
 
 /** Lets a fault happen now. */
 export function applyFault<Types extends ProtocolTypes>(simulation: Simulation<Types>, fault: Fault): void {
+  checkArgument(
+    objectWith('a Simulation', 'network', 'crash'),
+    simulation,
+    'simulation',
+    "applyFault(simulation, { type: 'heal' })",
+  );
   rowOf(fault).happens(simulation, fault);
 }
 

@@ -1,3 +1,4 @@
+import { checkArgument, oneOf, optional } from '../../../base/argument-checks.ts';
 import type { Fault, Shape } from './fault.ts';
 import { type Draw, type FaultSource, now, type PlannedStep, type Scene, shuffled, source } from './source.ts';
 
@@ -26,6 +27,7 @@ export function randomSplit(ids: readonly number[], draw: Draw): [number[], numb
  */
 export function partition(shape?: Shape | 'flapping'): FaultSource {
   const shapes: readonly Shape[] = ['split', 'isolate', 'one-way', 'bridge', 'ring'];
+  checkArgument(optional(oneOf(...shapes, 'flapping')), shape, 'shape', "partition(), or partition('split')");
   return source(shape === undefined ? 'partition' : `partition ${shape}`, 3, (scene, draw) => {
     if (scene.ids.length < 2) return [];
     const flaps = shape === 'flapping' || (shape === undefined && draw(8) === 0);

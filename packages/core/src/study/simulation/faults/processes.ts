@@ -1,3 +1,4 @@
+import { ANYTHING, checkArgument, FLAG, FUNCTION, fields, STRING } from '../../../base/argument-checks.ts';
 import { PolderError } from '../../../base/error.ts';
 import type { Control } from '../protocol.ts';
 import { type Ending, FAULTS } from './fault.ts';
@@ -18,6 +19,12 @@ function anyDelay(longestUs: number, draw: Draw): number {
  * SQLite come inside of its calls, unless `aimed` is false.
  */
 export function crash(options: { readonly loseUnsynced?: boolean; readonly aimed?: boolean } = {}): FaultSource {
+  checkArgument(
+    fields({ loseUnsynced: FLAG, aimed: FLAG }),
+    options,
+    'options',
+    'crash(), or crash({ loseUnsynced: true }); the seed chooses the member',
+  );
   return source('crash', 2, (scene, draw) => {
     const stepping = scene.ids.filter((id) => (scene.steps?.(id).most ?? 0) > 0);
     if (options.aimed !== false && stepping.length > 0 && draw(2) === 0) {
@@ -78,6 +85,7 @@ export function restartAll(): FaultSource {
  * still runs after `graceMs` is killed. Default: ten paces.
  */
 export function rollingRestart(options: { readonly graceMs?: number } = {}): FaultSource {
+  checkArgument(fields({ graceMs: ANYTHING }), options, 'options', 'rollingRestart({ graceMs: 1000 })');
   const given = options.graceMs;
   if (given !== undefined && FAULTS.terminate.fields.graceMs.read(given) === undefined) {
     const wanted = FAULTS.terminate.fields.graceMs.text;
@@ -173,6 +181,9 @@ export function rumour(): FaultSource {
  * or be down.
  */
 export function operator(name: string, command: (to: number) => Control): FaultSource {
+  const usage = "operator('transfer', (to) => ({ type: 'transferLeadership', to }))";
+  checkArgument(STRING, name, 'name', usage);
+  checkArgument(FUNCTION, command, 'command', usage);
   return source(name, 1, (scene, draw) => {
     const leader = scene.leader();
     const to = anyOf(scene.ids, draw);

@@ -1,4 +1,6 @@
+import { checkArgument, FUNCTION, listOf, openFields, STRING } from '../../../base/argument-checks.ts';
 import { assert } from '../../../base/assert.ts';
+import { MEMBER_COUNT } from '../argument-kinds.ts';
 import { copyOf } from '../json-codecs.ts';
 import type { Answer, Json, Process, Protocol, ProtocolRun, RunContext } from '../protocol.ts';
 import type { Intent } from '../workloads/workload.ts';
@@ -7,6 +9,23 @@ import { Memory } from './memory.ts';
 import type { Message, ParticipantsOptions, Self, States } from './participant.ts';
 import { exploreParticipants } from './participants-model.ts';
 import { ParticipantProcess, type ParticipantStatus } from './process.ts';
+
+const OPTIONS = openFields(
+  {
+    name: STRING,
+    members: MEMBER_COUNT,
+    messages: listOf(STRING),
+    create: FUNCTION,
+    always: listOf(openFields({ name: STRING, holds: FUNCTION }, 'name', 'holds')),
+    remembers: FUNCTION,
+    settled: FUNCTION,
+    leads: FUNCTION,
+  },
+  'name',
+  'members',
+  'messages',
+  'create',
+);
 
 /** The types of requests, outcomes and status in protocols made of participants. */
 export interface ParticipantTypes {
@@ -19,6 +38,12 @@ export interface ParticipantTypes {
 export function participants<M extends Message, State = unknown>(
   options: ParticipantsOptions<M, State>,
 ): Protocol<ParticipantTypes> {
+  checkArgument(
+    OPTIONS,
+    options,
+    'options',
+    "participants({ name: 'echo', members: 3, messages: ['ping'], create: (self) => ({ state: {} }) })",
+  );
   return {
     name: options.name,
     members: options.members,

@@ -1,4 +1,5 @@
 /** Checks that judge the history of a run. */
+import { checkArgument, FUNCTION, fields, kind, NON_NEGATIVE, STRING } from '../../../base/argument-checks.ts';
 import {
   checkLinearizable,
   checkTransactions,
@@ -48,7 +49,14 @@ export const NOTHING = '';
  * every answer. The run ends at the first answer that cannot be explained. A history that needs more work than
  * `maxStates` allows (see `LinearizabilityChecker`) is undecided.
  */
-export function linearizable({ maxStates = MAX_STATES }: { readonly maxStates?: number } = {}): Check {
+export function linearizable(options: { readonly maxStates?: number } = {}): Check {
+  checkArgument(
+    fields({ maxStates: NON_NEGATIVE }),
+    options,
+    'options',
+    'linearizable(), or linearizable({ maxStates: 1_000_000 })',
+  );
+  const { maxStates = MAX_STATES } = options;
   return {
     begin: (model) => {
       const checker = new LinearizabilityChecker(model, { maxStates });
@@ -86,6 +94,7 @@ export function strictlySerializable(): Check {
 
 /** Checks that the balances in every `read` of all accounts add up to `total`. */
 export function conserved(total: number): Check {
+  checkArgument(kind(Number.isFinite, 'a number'), total, 'total', 'conserved(100)');
   return atEnd('Conservation', (history) => {
     let reads = 0;
     for (const { type, f, value, process } of history) {
@@ -120,6 +129,9 @@ export function check<State = unknown>(
   name: string,
   judge: (history: readonly HistoryEvent[], model: string, states: States<State>) => Judgement,
 ): Check {
+  const usage = "check('Unique', (history) => ({ result: 'valid', sentence: '' }))";
+  checkArgument(STRING, name, 'name', usage);
+  checkArgument(FUNCTION, judge, 'judge', usage);
   // It gets a copy, because a check that sorts a list would change what other checks and the report see.
   return atEnd(name, (history, model, states) => judge(copyOf(history), model, states as States<State>));
 }

@@ -1,5 +1,8 @@
 /** What the result of a campaign rests on. A campaign that judged nothing, or in which anything passes, proves nothing. */
+
+import { checkArgument } from '../../../base/argument-checks.ts';
 import { mix } from '../../../base/random.ts';
+import { REPORT } from '../argument-kinds.ts';
 import type { Protocol, ProtocolTypes } from '../protocol.ts';
 import { EVENT_KINDS, type QueuedEvent } from '../world/event-queue.ts';
 import type { Alterations } from './history-checks.ts';
@@ -65,8 +68,9 @@ export function noveltyOf({ evidence }: CampaignReport): Novelty | null {
 const ALTERATIONS_MIN = 4;
 
 /** Returns reasons to doubt a campaign without violations, as sentences. */
-export function doubts({ evidence }: CampaignReport): readonly string[] {
-  const { tried, noticed } = evidence?.alterations ?? { tried: 0, noticed: 0 };
+export function doubts(report: CampaignReport): readonly string[] {
+  checkArgument(REPORT, report, 'report', 'doubts(scenario.run({ seeds: 100 }))');
+  const { tried, noticed } = report.evidence?.alterations ?? { tried: 0, noticed: 0 };
   if (tried < ALTERATIONS_MIN || noticed > 0) return [];
   return [
     `The checks accept everything: ${tried} answers were altered in recorded histories, and no check objected to any. Make sure that they look at the answers.`,

@@ -4,10 +4,13 @@
  *
  *   members start ─ clients ask, things break (by seed or trace) ─► heal ─► writes succeed ─► idle ─► judged
  */
+
+import { checkArgument, INTEGER } from '../../../base/argument-checks.ts';
 import { defined, unreachable } from '../../../base/assert.ts';
 import { ByteReader, ByteWriter } from '../../../base/bytes.ts';
 import { scaled } from '../../../base/random.ts';
 import type { HistoryEvent } from '../../checkers/index.ts';
+import { SPEC } from '../argument-kinds.ts';
 import { booleanOf, Violation } from '../errors.ts';
 import { applyFault, budgetFor, type Fault, Nemesis } from '../faults/index.ts';
 import { recoverAll, sceneOf } from '../faults/nemesis.ts';
@@ -100,6 +103,9 @@ export class Run<Types extends ProtocolTypes> {
   #restlessAt = -1;
 
   constructor(spec: Spec<Types>, seed: number, options: RunOptions = {}) {
+    const usage = 'runOnce(scenario.spec, 7)';
+    checkArgument(SPEC, spec, 'spec', usage);
+    checkArgument(INTEGER, seed, 'seed', usage);
     this.#spec = spec;
     this.#options = options;
     this.#trace = options.trace ?? null;

@@ -3,9 +3,28 @@
  * Scenarios are immutable: each method returns a new one. The same scenario can run here, in worker threads or in a web
  * page.
  */
-import { assert } from '../../../base/assert.ts';
+
+import {
+  COUNT,
+  checkArgument,
+  FLAG,
+  FUNCTION,
+  fields,
+  INTEGER,
+  type Kind,
+  kind,
+  listOf,
+  NON_NEGATIVE,
+  OBJECT,
+  objectWith,
+  openFields,
+  orNull,
+  POSITIVE,
+  STRING,
+} from '../../../base/argument-checks.ts';
 import { PolderError } from '../../../base/error.ts';
 import type { ExplorationBounds, ExplorationReport } from '../../explore/exploration.ts';
+import { FAULT_SOURCE, MICROSECONDS, PROTOCOL, SPEC, TRACE, WORKLOAD } from '../argument-kinds.ts';
 import type { FaultSource } from '../faults/index.ts';
 import type { ProtocolTypes } from '../protocol.ts';
 import { Timeline, type TimelineOptions } from '../timeline.ts';
@@ -17,6 +36,43 @@ import { type CampaignOptions, type CampaignReport, runCampaign } from './search
 import { type ShrinkOptions, type Shrunk, shrink } from './shrink.ts';
 import type { Always, Eventually, Rule, ScenarioOptions, Sometimes, Spec } from './spec.ts';
 import { type Trace, variationsOf } from './trace.ts';
+
+const OPTIONS = fields<ScenarioOptions<ProtocolTypes>>(
+  {
+    name: STRING,
+    replicas: orFunction(PROTOCOL),
+    clients: COUNT,
+    thinkUs: MICROSECONDS,
+    timeoutUs: MICROSECONDS,
+    troubleUs: orFunction(MICROSECONDS),
+    paceUs: MICROSECONDS,
+    latency: OBJECT,
+    diskSpeed: OBJECT,
+    budget: OBJECT,
+    mayStop: FLAG,
+  },
+  'replicas',
+);
+const FAULT_OR_SWARM: Kind = (value, name) => ('swarm' in Object(value) ? null : FAULT_SOURCE(value, name));
+const OWN_INVARIANT = openFields({ name: STRING, holds: FUNCTION }, 'name', 'holds');
+const INVARIANT: Kind = (value, name) => ('rule' in Object(value) ? null : OWN_INVARIANT(value, name));
+const DEADLINE = fields<Omit<Eventually<ProtocolTypes>, 'name'>>(
+  {
+    withinUs: kind((value) => typeof value === 'number' && value > 0, 'a number of microseconds above 0'),
+    holds: orNull(FUNCTION),
+  },
+  'withinUs',
+);
+const CHECK = objectWith('a check, such as linearizable()', 'begin');
+const BOUNDS = openFields({
+  depth: NON_NEGATIVE,
+  maxStates: NON_NEGATIVE,
+  timeouts: COUNT,
+  crashes: COUNT,
+  duplicates: COUNT,
+  operations: listOf(OBJECT),
+  onProgress: FUNCTION,
+});
 
 /** Limits the variations of long traces, in events of all replays. */
 const VARIED_EVENTS_MAX = 100_000;
@@ -34,6 +90,7 @@ export interface Swarm {
 
 /** Gives each seed a random selection of these faults, because some bugs hide where everything breaks at once. */
 export function swarm(...sources: readonly FaultSource[]): Swarm {
+  checkArgument(listOf(FAULT_SOURCE), sources, 'faults', 'swarm(partition(), crash())');
   return { swarm: sources };
 }
 
@@ -42,6 +99,7 @@ export class Scenario<Types extends ProtocolTypes> {
   readonly spec: Spec<Types>;
 
   constructor(spec: Spec<Types>) {
+    checkArgument(SPEC, spec, 'spec', 'scenario({ replicas: raft(5) })');
     this.spec = spec;
   }
 
@@ -51,11 +109,13 @@ export class Scenario<Types extends ProtocolTypes> {
 
   /** Sets which operations the clients do. */
   workload(workload: Workload<Types['request']>): Scenario<Types> {
+    checkArgument(WORKLOAD, workload, 'workload', '.workload(kv.registers())');
     return this.#with({ workload });
   }
 
   /** Sets what may break. Each seed has all of these faults, or with `swarm(...)` a random selection. */
   faults(...faults: readonly (FaultSource | Swarm)[]): Scenario<Types> {
+    checkArgument(listOf(FAULT_OR_SWARM), faults, 'faults', '.faults(partition(), crash())');
     const sources = faults.flatMap((fault) => ('swarm' in fault ? fault.swarm : [fault]));
     return this.#with({ faults: { sources, swarm: faults.some((fault) => 'swarm' in fault) } });
   }
@@ -66,6 +126,7 @@ export class Scenario<Types extends ProtocolTypes> {
    * have it. After the fault, the members owe progress again. Needs an `eventually`.
    */
   afterwards(source: FaultSource): Scenario<Types> {
+    checkArgument(FAULT_SOURCE, source, 'fault', '.afterwards(crash())');
     return this.#with({ afterwards: source });
   }
 
@@ -74,6 +135,12 @@ export class Scenario<Types extends ProtocolTypes> {
    * protocol's own is named, all of them are checked.
    */
   always(...invariants: readonly (Rule | Always<Types>)[]): Scenario<Types> {
+    checkArgument(
+      listOf(INVARIANT),
+      invariants,
+      'invariants',
+      ".always(raft.logMatching, { name: 'my rule', holds: (view) => true })",
+    );
     const named = invariants.flatMap((invariant) => ('rule' in invariant ? [invariant.rule] : []));
     const own = invariants.flatMap((invariant) => ('rule' in invariant ? [] : [invariant]));
     const { rules, always } = this.spec;
@@ -88,6 +155,9 @@ export class Scenario<Types extends ProtocolTypes> {
    * meant to test (zoo rule D5).
    */
   sometimes(name: string, seen: Sometimes<Types>['seen']): Scenario<Types> {
+    const usage = ".sometimes('the leader changes', raft.leaderChanged)";
+    checkArgument(STRING, name, 'name', usage);
+    checkArgument(FUNCTION, seen, 'predicate', usage);
     return this.#with({ sometimes: [...this.spec.sometimes, { name, seen }] });
   }
 
@@ -97,14 +167,18 @@ export class Scenario<Types extends ProtocolTypes> {
    */
   eventually(
     name: string,
-    { withinUs, holds = null }: { readonly withinUs: number; readonly holds?: Eventually<Types>['holds'] },
+    options: { readonly withinUs: number; readonly holds?: Eventually<Types>['holds'] },
   ): Scenario<Types> {
-    assert(withinUs > 0, 'something owed is owed within some time');
+    const usage = ".eventually('all members agree', { withinUs: seconds(10) })";
+    checkArgument(STRING, name, 'name', usage);
+    checkArgument(DEADLINE, options, 'options', usage);
+    const { withinUs, holds = null } = options;
     return this.#with({ eventually: [...this.spec.eventually, { name, withinUs, holds }] });
   }
 
   /** Adds checks of the clients' history, such as `linearizable()`. */
   check(...checks: readonly Check[]): Scenario<Types> {
+    checkArgument(listOf(CHECK), checks, 'checks', '.check(linearizable())');
     return this.#with({ checks: [...this.spec.checks, ...checks] });
   }
 
@@ -115,11 +189,15 @@ export class Scenario<Types extends ProtocolTypes> {
 
   /** Runs one seed and records it. The report contains the trace. */
   record(seed: number): RunReport {
+    checkArgument(INTEGER, seed, 'seed', 'scenario.record(7)');
     return runOnce(this.spec, seed, { record: true });
   }
 
   /** Returns a run of a seed, or of a trace, in which you can go back and forth, and which you can fork and change. */
   timeline(seed: number, options: TimelineOptions & RunOptions = {}): Timeline<Types> {
+    const usage = 'scenario.timeline(7)';
+    checkArgument(INTEGER, seed, 'seed', usage);
+    checkArgument(openFields({ trace: TRACE, checkpointEvents: POSITIVE }), options, 'options', usage);
     return new Timeline(() => new Run(this.spec, seed, options), options);
   }
 
@@ -128,7 +206,11 @@ export class Scenario<Types extends ProtocolTypes> {
    * With `variations`, a trace that no longer breaks its rule is replayed up to that number of times more, with its
    * steps at slightly other times. The report is that of the first replay that breaks the rule, or else that of the trace.
    */
-  replay(trace: Trace, { variations = 0 }: ReplayOptions = {}): RunReport {
+  replay(trace: Trace, options: ReplayOptions = {}): RunReport {
+    const usage = 'scenario.replay(parseTrace(text))';
+    checkArgument(TRACE, trace, 'trace', usage);
+    checkArgument(openFields({ variations: COUNT }), options, 'options', usage);
+    const { variations = 0 } = options;
     const report = runOnce(this.spec, trace.seed, { trace });
     if (report.violation !== null || trace.violation === null) return report;
     let { events } = report;
@@ -143,11 +225,17 @@ export class Scenario<Types extends ProtocolTypes> {
 
   /** Makes a failing trace as small as possible. Throws `NothingToShrink` if it no longer fails. */
   shrink(trace: Trace, options: ShrinkOptions = {}): Shrunk {
+    const usage = 'scenario.shrink(parseTrace(text))';
+    checkArgument(TRACE, trace, 'trace', usage);
+    checkArgument(OBJECT, options, 'options', usage);
     return shrink((candidate) => this.replay(candidate), trace, options);
   }
 
   /** Explores every interleaving within small bounds. Throws `NotExplorable` if the protocol does not support this. */
   explore(bounds: ExplorationBounds = {}, seed = 1): ExplorationReport {
+    const usage = 'scenario.explore({ depth: 12 })';
+    checkArgument(BOUNDS, bounds, 'bounds', usage);
+    checkArgument(INTEGER, seed, 'seed', usage);
     const { replicas } = this.spec.options;
     const protocol = typeof replicas === 'function' ? replicas(seed) : replicas;
     if (protocol.explore === undefined) {
@@ -167,6 +255,12 @@ export class Scenario<Types extends ProtocolTypes> {
  * checked unless `always` names some.
  */
 export function scenario<Types extends ProtocolTypes>(options: ScenarioOptions<Types>): Scenario<Types> {
+  checkArgument(
+    OPTIONS,
+    options,
+    'options',
+    'scenario({ replicas: raft(5) }).workload(kv.registers()).faults(crash())',
+  );
   const { replicas, name } = options;
   return new Scenario({
     name: name ?? (typeof replicas === 'function' ? 'scenario' : replicas.name),
@@ -180,4 +274,8 @@ export function scenario<Types extends ProtocolTypes>(options: ScenarioOptions<T
     eventually: [],
     checks: [],
   });
+}
+
+function orFunction(other: Kind): Kind {
+  return (value, name) => (typeof value === 'function' ? null : other(value, name));
 }

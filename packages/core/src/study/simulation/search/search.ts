@@ -3,6 +3,8 @@
  * added.
  */
 
+import { checkArgument, FUNCTION, INTEGER, listOf, NON_NEGATIVE, openFields } from '../../../base/argument-checks.ts';
+import { REPORT } from '../argument-kinds.ts';
 import type { FaultType } from '../faults/index.ts';
 import { definedOf } from '../optional-fields.ts';
 import type { ProtocolTypes } from '../protocol.ts';
@@ -12,6 +14,8 @@ import type { Run } from './run.ts';
 import type { RunReport } from './run-state.ts';
 import type { Spec } from './spec.ts';
 import type { TracedViolation } from './trace.ts';
+
+const OPTIONS = openFields({ seeds: NON_NEGATIVE, from: INTEGER, onSeed: FUNCTION }, 'seeds');
 
 /** Options of a campaign. */
 export interface CampaignOptions {
@@ -63,6 +67,7 @@ export interface CampaignReport {
  * found.
  */
 export function unseen(report: CampaignReport): string[] {
+  checkArgument(REPORT, report, 'report', 'unseen(scenario.run({ seeds: 100 }))');
   return Object.keys(report.sometimes).filter((name) => report.sometimes[name] === 0);
 }
 
@@ -70,14 +75,18 @@ export function unseen(report: CampaignReport): string[] {
  * Returns the sources of faults that broke nothing in any seed, such as `leaderChurn` where no member says that it leads.
  * The search says nothing about these faults.
  */
-export function idleFaults({ struck = {} }: CampaignReport): string[] {
+export function idleFaults(report: CampaignReport): string[] {
+  checkArgument(REPORT, report, 'report', 'idleFaults(scenario.run({ seeds: 100 }))');
+  const { struck = {} } = report;
   return Object.keys(struck).filter((name) => struck[name] === 0);
 }
 
 /**
  * Returns the violations that a trace can show. There are none if a seed does not give the same run again.
  */
-export function traceable({ violations }: CampaignReport): readonly FoundViolation[] {
+export function traceable(report: CampaignReport): readonly FoundViolation[] {
+  checkArgument(REPORT, report, 'report', 'traceable(scenario.run({ seeds: 100 }))');
+  const { violations } = report;
   return violations.some(({ rule }) => rule === DETERMINISM) ? [] : violations.filter(({ ofScenario }) => !ofScenario);
 }
 
@@ -127,6 +136,7 @@ export function* campaign<Types extends ProtocolTypes>(
   spec: Spec<Types>,
   options: CampaignOptions,
 ): Trials<Types, CampaignReport> {
+  checkArgument(OPTIONS, options, 'options', 'scenario.run({ seeds: 100 })');
   const { seeds, from = 1, onSeed } = options;
   let total = emptyReport(spec);
   try {
@@ -174,6 +184,7 @@ export function reportOf<Types extends ProtocolTypes>(spec: Spec<Types>, run: Ru
 
 /** Adds the reports on two ranges of seeds. */
 export function addReports(a: CampaignReport, b: CampaignReport): CampaignReport {
+  checkArgument(listOf(REPORT), [a, b], 'reports', 'addReports(first, second)');
   const evidence = a.evidence === undefined || b.evidence === undefined ? null : mergeEvidence(a.evidence, b.evidence);
   // A flaw of the scenario shows in many seeds. One is enough.
   const known = new Set(a.violations.flatMap(({ rule, ofScenario }) => (ofScenario ? [rule] : [])));

@@ -1,4 +1,5 @@
 /** The parts of a scenario. */
+import { checkArgument, NON_NEGATIVE, STRING } from '../../../base/argument-checks.ts';
 import type { FaultBudget, FaultSource, FaultType } from '../faults/index.ts';
 import type { Protocol, ProtocolTypes } from '../protocol.ts';
 import type { Simulation } from '../simulation.ts';
@@ -48,6 +49,7 @@ export interface View<Types extends ProtocolTypes> {
 
 /** Returns a predicate for `sometimes`: the protocol has counted `name` at least once. */
 export function counted(name: string): (view: Pick<View<never>, 'counts'>) => boolean {
+  checkArgument(STRING, name, 'name', "counted('elections')");
   return ({ counts }) => (counts[name] ?? 0) > 0;
 }
 
@@ -93,10 +95,12 @@ export interface Spec<Types extends ProtocolTypes> {
 
 /** Converts seconds to microseconds. */
 export function seconds(count: number): number {
+  checkArgument(NON_NEGATIVE, count, 'count', 'seconds(5)');
   return count * 1_000_000;
 }
 
 /** Converts milliseconds to microseconds. */
 export function milliseconds(count: number): number {
+  checkArgument(NON_NEGATIVE, count, 'count', 'milliseconds(200)');
   return count * 1_000;
 }

@@ -4,7 +4,10 @@
  * within that kind since a moment, so a trace stays playable when unrelated code changes. Frames that the trace does not
  * name travel normally.
  */
+
+import { checkArgument, STRING } from '../../../base/argument-checks.ts';
 import { PolderError } from '../../../base/error.ts';
+import { TRACE } from '../argument-kinds.ts';
 import { FAULTS, type Fault } from '../faults/index.ts';
 import type { ProtocolTypes } from '../protocol.ts';
 import type { Simulation } from '../simulation.ts';
@@ -62,6 +65,7 @@ export interface TracedViolation {
 
 /** Writes a trace as JSON, with one line for each step and each frame. */
 export function formatTrace(trace: Trace): string {
+  checkArgument(TRACE, trace, 'trace', 'formatTrace(scenario.record(7).trace)');
   const { script, frames, ...head } = trace;
   const lines = (items: readonly unknown[]): string => items.map((item) => `    ${JSON.stringify(item)}`).join(',\n');
   const opening = JSON.stringify(head, null, 2).slice(0, -2);
@@ -70,6 +74,8 @@ export function formatTrace(trace: Trace): string {
 
 /** Reads a trace from JSON. Throws `MalformedTrace`. */
 export function parseTrace(text: string): Trace {
+  if (!ArrayBuffer.isView(text))
+    checkArgument(STRING, text, 'text', "parseTrace(readFileSync('bug.trace.json', 'utf8'))");
   let parsed: unknown;
   try {
     parsed = JSON.parse(text);

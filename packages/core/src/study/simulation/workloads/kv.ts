@@ -1,9 +1,14 @@
 /** Workloads for the key-value store. Each uses the operations of the checker's model that it names. */
 
+import { COUNT, checkArgument, FLAG, fields, NON_NEGATIVE, POSITIVE } from '../../../base/argument-checks.ts';
 import type { StoreRequest } from '../../store/types.ts';
 import type { Json } from '../protocol.ts';
 import { ask, askRead, found, get, holds, kvs, list, put, remove, succeeded, unchanged, when } from './kv-requests.ts';
 import { type Choice, done, type Intent, type Step, type Workload } from './workload.ts';
+
+const KEYS = { keys: POSITIVE, hot: FLAG };
+const KEY_OPTIONS = fields<KeyOptions>(KEYS);
+const MIX = fields<Mix>({ reads: NON_NEGATIVE, writes: NON_NEGATIVE }, 'reads', 'writes');
 
 type KvWorkload = Workload<StoreRequest>;
 type KvStep = Step<StoreRequest>;
@@ -37,6 +42,7 @@ function chooseKey(options: KeyOptions, { draw }: Choice): string {
 export const kv = {
   /** Reads, writes of unique values, and compare-and-sets: `read`, `write v`, `cas [old, new]`. */
   registers(options: KeyOptions & { readonly mix?: Mix } = {}): KvWorkload {
+    checkArgument(fields({ ...KEYS, mix: MIX }), options, 'options', 'kv.registers({ keys: 3, mix: READ_HEAVY })');
     const { reads, writes } = options.mix ?? BALANCED;
     return {
       name: 'registers',
@@ -62,6 +68,7 @@ export const kv = {
 
   /** A log of values: `append v`, and `read`, which returns all values in order. */
   appends(options: KeyOptions = {}): KvWorkload {
+    checkArgument(KEY_OPTIONS, options, 'options', 'kv.appends({ keys: 3 })');
     return {
       name: 'appends',
       model: 'append-log',
@@ -75,6 +82,7 @@ export const kv = {
 
   /** A counter: `add n`, and `read`, which returns the sum. */
   counters(options: KeyOptions = {}): KvWorkload {
+    checkArgument(KEY_OPTIONS, options, 'options', 'kv.counters({ keys: 3 })');
     return {
       name: 'counters',
       model: 'counter',
@@ -132,6 +140,7 @@ export const kv = {
    * The value identifies the hold.
    */
   locks(options: KeyOptions = {}): KvWorkload {
+    checkArgument(KEY_OPTIONS, options, 'options', 'kv.locks({ keys: 3 })');
     return {
       name: 'locks',
       model: 'lock',
@@ -155,6 +164,12 @@ export const kv = {
 
   /** Accounts whose total never changes: `transfer {from, to, amount}`, and `read`, which returns all balances. */
   bank(options: { readonly accounts?: number; readonly total?: number } = {}): KvWorkload {
+    checkArgument(
+      fields({ accounts: POSITIVE, total: COUNT }),
+      options,
+      'options',
+      'kv.bank({ accounts: 4, total: 100 })',
+    );
     const { accounts = 4, total = 100 } = options;
     return {
       name: 'bank',

@@ -1,6 +1,9 @@
 /** Adds clients' use of leases to another workload. */
+
+import { checkArgument, NON_NEGATIVE } from '../../../base/argument-checks.ts';
 import { utf8 } from '../../../base/bytes.ts';
 import type { StoreRequest } from '../../store/types.ts';
+import { WORKLOAD } from '../argument-kinds.ts';
 import { ask, askRead } from './kv-requests.ts';
 import { type Choice, done, type Intent, type Workload } from './workload.ts';
 
@@ -17,6 +20,9 @@ const FIRST_ID = 2n ** 62n;
  * and the protocol's own invariants check leases.
  */
 export function withLeases(workload: Workload<StoreRequest>, share = 15): Workload<StoreRequest> {
+  const usage = 'withLeases(kv.registers(), 15)';
+  checkArgument(WORKLOAD, workload, 'workload', usage);
+  checkArgument(NON_NEGATIVE, share, 'share', usage);
   return {
     ...workload,
     unrecorded: new Set(['grant', 'attach', 'keepAlive', 'revoke']),

@@ -1,3 +1,4 @@
+import { checkArgument, FUNCTION, STRING } from '../../../base/argument-checks.ts';
 import type { Completion, Json } from '../protocol.ts';
 
 /** What a client wants to do: one operation of a history. */
@@ -56,6 +57,11 @@ export function direct(
   begin: (choice: Choice) => Intent,
   isRead: (intent: Intent) => boolean = (intent) => intent.f === 'read',
 ): Workload<Intent> {
+  const usage = "direct('tickets', 'none', () => ({ f: 'take', key: '', value: null }))";
+  checkArgument(STRING, name, 'name', usage);
+  checkArgument(STRING, model, 'model', usage);
+  checkArgument(FUNCTION, begin, 'begin', usage);
+  checkArgument(FUNCTION, isRead, 'isRead', usage);
   return {
     name,
     model,

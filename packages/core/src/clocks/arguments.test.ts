@@ -1,0 +1,94 @@
+import { describe, expect, it } from 'vitest';
+import { text, utf8 } from '../base/bytes.ts';
+import * as clocks from './index.ts';
+
+const { DottedVersionVectorSet, EventLog, EventRecorder, HybridClock, LamportClock, VectorClock } = clocks;
+
+/** An argument that only a program without types can pass. */
+const wrong = (value?: unknown) => value as never;
+
+function conversation() {
+  const events: clocks.LoggedEvent[] = [];
+  const sink = (event: clocks.LoggedEvent) => events.push(event);
+  const alice = new EventRecorder({ process: 'alice', sink });
+  const bob = new EventRecorder({ process: 'bob', sink });
+  const sent = alice.send('greets');
+  const alone = bob.local('waits');
+  const received = bob.receive(sent.clock, 'hears');
+  return { alice, bob, events, sent, alone, received, log: EventLog.from(events) };
+}
+
+describe('a wrong argument is rejected with a correct call', () => {
+  const { alice, bob, events, sent, log } = conversation();
+  const { clock } = sent;
+  const hybrid = new HybridClock({ maxDriftMs: 5 });
+  const set = DottedVersionVectorSet.empty<number>();
+  const calls: [problem: string, call: () => unknown][] = [
+    ['new VectorClock() takes no arguments', () => new VectorClock(wrong('a'), wrong(['a', 'b']))],
+    ['entries must be a list, and is an object', () => VectorClock.from(wrong({ a: 1 }))],
+    ['An entry must be [id, count], and is "a"', () => VectorClock.from(wrong(['a', 'b']))],
+    ['The member id must be a well-formed string', () => clock.tick(wrong())],
+    ['bytes, and is 1.', () => clock.tick(wrong(1))],
+    ['id must be a string', () => clock.get(wrong(1))],
+    ['other must be a VectorClock, and is an object', () => clock.merge(wrong({ a: 1 }))],
+    ['other must be a VectorClock, and is missing', () => clock.compare(wrong())],
+    ['json must be a string', () => clocks.parseVectorClock(wrong({ a: 1 }))],
+    ['bytes must be a Uint8Array', () => clocks.decodeVectorClock(wrong('a'))],
+    ['time must be a whole number', () => new LamportClock(wrong('a'))],
+    ['options must be an object with maxDriftMs', () => new HybridClock(wrong())],
+    ['physicalMs must be a whole number', () => hybrid.send(wrong())],
+    ['remote must be a hybrid time', () => hybrid.receive(wrong(hybrid.send(1)), 1)],
+    ['each time must be a hybrid time', () => clocks.compareHybridTimes(wrong(1), wrong(2))],
+    ['context must be a VectorClock', () => set.update(wrong('a'), 'a', 1)],
+    ['other must be a DottedVersionVectorSet', () => set.sync(wrong(clock))],
+    ['options must be an object with process and sink', () => new EventRecorder(wrong('alice'))],
+    ['options lacks sink', () => new EventRecorder(wrong({ process: 'alice' }))],
+    ['text must be a string', () => alice.local(wrong())],
+    ['details must be an object with key', () => alice.send('greets', wrong('bob'))],
+    ['the received clock must be a VectorClock', () => bob.receive(wrong(sent), 'hears')],
+    ['An EventLog is not created with new', () => new EventLog(wrong(events), wrong())],
+    ['each event must be an event', () => clocks.buildEventLog(wrong([clock]))],
+    ['an id below 3, and is 3', () => log.past(3)],
+    ['an id below 3, and is null', () => log.future(wrong(log.find('carol', 1)))],
+    ['an id below 3, and is "alice:1"', () => log.compare(0, wrong('alice:1'))],
+    ['no event of alice with the clock {"alice":2}', () => log.past({ ...sent, clock: clock.tick('alice') })],
+    ['no event of alice with the clock {"alice":1,"bob":1}', () => log.past({ ...sent, clock: clock.tick('bob') })],
+    ['sequence must be a whole number', () => log.find('alice', wrong())],
+    ['log must be an EventLog', () => clocks.countRaces(wrong(clocks.buildEventLog(events)))],
+    ['headers must be a plain object', () => clocks.injectClock(clock, wrong(new Map()))],
+    ['clock must be a VectorClock', () => clocks.injectClock(wrong({}), wrong(clock))],
+    ['headers must be a plain object, and is missing', () => clocks.extractClock(wrong())],
+    ['each trace lacks label', () => clocks.writeShiViz(wrong(events))],
+    ['bytes must be a Uint8Array, and is null', () => text(wrong(null))],
+    ['text must be a string, and is 5', () => utf8(wrong(5))],
+  ];
+
+  it.each(calls)('%s', (problem, call) => {
+    expect(call).toThrow(problem);
+    expect(call).toThrow(/\. Usage: \S/);
+    expect(call).toThrow(expect.objectContaining({ code: expect.stringMatching(/^Invalid/) as string }));
+  });
+});
+
+it('a vector clock is empty without arguments, and shows its counts in the console', () => {
+  expect(new VectorClock().compare(VectorClock.empty)).toBe('equal');
+  const clock = new VectorClock().tick('a');
+  const inspect = Reflect.get(clock, Symbol.for('nodejs.util.inspect.custom')) as () => string;
+  expect(inspect.call(clock)).toBe('VectorClock {"a":1}');
+});
+
+it('a log answers the same for a recorded event as for its id', () => {
+  const { log, sent, alone, received } = conversation();
+  expect([sent, alone, received].map((event) => log.idOf(event))).toEqual([0, 1, 2]);
+  expect([...log.past(received).events()]).toEqual([0, 1]);
+  expect([...log.future(log.event(0)).events()]).toEqual([2]);
+  expect([...log.concurrent(sent).events()]).toEqual([1]);
+  expect([log.compare(sent, 0), log.compare(sent, received)]).toEqual(['equal', 'before']);
+  expect(clocks.shortestChain(log, sent, received)).toEqual([0, 2]);
+  expect(clocks.spaceTimeText(log)).toBe(clocks.spaceTimeText(log, 3));
+});
+
+it('EventLog.from throws if an event is missing', () => {
+  const { events } = conversation();
+  expect(() => EventLog.from(events.slice(1))).toThrow(/^The clock of the event "hears" of bob is wrong: /);
+});

@@ -1,0 +1,26 @@
+/** Validators for what users pass to the simulator. They test shapes, because a scenario may use another copy of this package. */
+import { checkArgument, kind, OBJECT, objectWith } from '../../base/argument-checks.ts';
+
+export const MEMBERS_MAX = 31;
+
+export const MEMBER_COUNT = kind(
+  (value) => Number.isInteger(value) && Number(value) >= 1 && Number(value) <= MEMBERS_MAX,
+  `a number of members from 1 to ${MEMBERS_MAX}`,
+);
+export const MICROSECONDS = kind((value) => typeof value === 'number' && value >= 0, 'a number of microseconds');
+export const PROTOCOL = objectWith(
+  'a protocol, such as raft(5) or the result of participants() or await program()',
+  'begin',
+  'members',
+);
+export const WORKLOAD = objectWith('a workload, such as kv.registers()', 'begin', 'next');
+export const FAULT_SOURCE = objectWith('a fault, such as crash() or network.any()', 'plan');
+export const SPEC = objectWith('the field spec of a scenario', 'options', 'checks');
+export const TRACE = objectWith('a trace, as parseTrace() returns it', 'seed', 'script');
+export const REPORT = objectWith('a report, as scenario.run() returns it', 'violations', 'sometimes');
+
+/** Checks the arguments of a function such as `raft(5, options)`. Throws `InvalidArgument`. */
+export function checkProtocolArguments(name: string, members: number, options: object): void {
+  checkArgument(MEMBER_COUNT, members, 'members', `${name}(5)`);
+  checkArgument(OBJECT, options, 'options', `${name}(5, {})`);
+}
