@@ -8,15 +8,28 @@ import { OperationError } from './errors.ts';
 import { isUnicode } from './unicode.ts';
 
 export type { Kind, KindsOf };
-export const { ANYTHING, COUNT, FLAG, FUNCTION, INTEGER, fields, kind, listOf, nearestOf, oneOf, orNull } =
-  argumentChecks;
+export const {
+  ANYTHING,
+  COUNT,
+  FLAG,
+  FUNCTION,
+  INTEGER,
+  OBJECT,
+  fields,
+  kind,
+  listOf,
+  nearestOf,
+  objectWith,
+  oneOf,
+  orNull,
+} = argumentChecks;
 
 export const TEXT = kind(isText, 'a string, with no half of a surrogate pair');
 export const BYTE_COUNT = kind((value) => Number.isSafeInteger(value) && Number(value) > 0, 'a number of bytes');
 export const PORT = kind((value) => Number.isInteger(value) && Number(value) >= 0 && Number(value) <= 65_535, 'a port');
 export const MILLISECONDS = kind(isNumber, 'a number of milliseconds, such as 1000');
 export const MICROSECONDS = kind((value) => isNumber(value) && Number(value) >= 0, 'a number of microseconds');
-const SIGNAL = kind(isSignal, 'an AbortSignal, such as the `signal` of an AbortController');
+export const SIGNAL = kind(isSignal, 'an AbortSignal, such as the `signal` of an AbortController');
 
 /** Options of every operation that waits. */
 export const WAITING = { signal: SIGNAL, timeoutMs: MILLISECONDS };

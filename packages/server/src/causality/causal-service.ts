@@ -2,10 +2,12 @@
  * Adds vector clocks to a Node service. Its incoming and outgoing requests carry the clock and are logged. Code that
  * runs while a request is handled can log to the right service without a reference to it.
  */
+
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { IncomingHttpHeaders, RequestListener, ServerResponse } from 'node:http';
 import { PolderError } from '@polder/core';
 import {
+  checkEvent,
   type EventDetails,
   EventRecorder,
   extractClock,
@@ -14,7 +16,14 @@ import {
   type Propagation,
   type VectorClock,
 } from '@polder/core/clocks';
+import { accept, FUNCTION, fields, oneOf, TEXT } from '../base/accepted.ts';
 import { EventFile } from './event-file.ts';
+
+const OPTIONS = fields<CausalServiceOptions>(
+  { process: TEXT, file: TEXT, propagation: oneOf('header', 'baggage') },
+  'process',
+  'file',
+);
 
 export interface CausalServiceOptions {
   /** Name of the process in the log. It must be new for each start; see `EventRecorderOptions`. */
@@ -57,6 +66,7 @@ export class CausalService {
 
   /** Throws `InvalidProcessName`, `EventLogExists` or the error of opening the file. */
   constructor(options: CausalServiceOptions) {
+    accept(OPTIONS, options, 'options', "new CausalService({ process: 'orders', file: 'orders.log' })");
     this.#recorder = new EventRecorder({ process: options.process, sink: (event) => this.#file.append(event) });
     this.#file = new EventFile(options.file);
     this.#propagation = options.propagation ?? 'header';
@@ -73,16 +83,20 @@ export class CausalService {
 
   /** Logs a local event. Returns null if the log has failed. */
   log(text: string, details?: EventDetails): LoggedEvent | null {
+    // A wrong argument is the caller's error, and must not end the log.
+    checkEvent(text, details);
     return this.#record(() => this.#recorder.local(text, details));
   }
 
   /** Runs code that no request has caused, such as a timer, so that `logEvent` and `causalFetch` use this service. */
   run<Result>(action: () => Result): Result {
+    accept(FUNCTION, action, 'action', "service.run(() => logEvent('starts'))");
     return current.run(this, action);
   }
 
   /** Wraps the listener of `http.createServer` or of a framework. Query strings are not logged. */
   handle(listener: RequestListener): RequestListener {
+    accept(FUNCTION, listener, 'listener', 'createServer(service.handle(listener))');
     return (request, response) => {
       const name = `${request.method ?? 'GET'} ${(request.url ?? '/').split('?', 1)[0]}`;
       this.#receive(request.headers, name);

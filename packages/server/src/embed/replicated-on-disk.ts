@@ -1,4 +1,5 @@
 /** Starts a member that replicates a user's own state machine, which keeps its state on disk. */
+
 import { PolderError, protocolOf } from '@polder/core';
 import { Host } from '../host/host.ts';
 import type { Place } from '../host/hosted.ts';
@@ -8,6 +9,7 @@ import { jsonCodec, ownBytes } from './codec.ts';
 import { encodeCommand } from './commands.ts';
 import { DiskMachine } from './disk-machine.ts';
 import type { Applied } from './execution.ts';
+import { checkedFactory } from './machine-factory.ts';
 import { type MachineOptions, REFUSED, REPLICATED_OPTIONS, Replicated, withSnapshots } from './replicated.ts';
 import type { Answered, Query } from './replicated-machine.ts';
 import type { CodecsOption, DiskStateMachine, NotAsync } from './state-machine.ts';
@@ -40,7 +42,8 @@ export async function hostOnDisk<Command, Result, View>(
     const message = 'A state on disk needs consensus "raft" or "paxos". The member was not started.';
     throw new PolderError('InvalidOptions', message);
   }
-  const { stateMachine: create, codecs = {}, version, skipEntries: skips = [] } = options;
+  const { codecs = {}, version, skipEntries: skips = [] } = options;
+  const create = checkedFactory(options.stateMachine, 'open', 'apply', 'commit');
   const commands = ownBytes(codecs.command) ?? jsonCodec<Command>();
   const results = ownBytes(codecs.result) ?? jsonCodec<Result>();
   const hosted = (place: Place) => {

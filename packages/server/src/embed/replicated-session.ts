@@ -1,4 +1,5 @@
 import { PolderError } from '@polder/core';
+import { accept, fields, WAITING } from '../base/accepted.ts';
 import { OperationError } from '../base/errors.ts';
 import type { CallOptions, Placed } from '../host/calls.ts';
 import {
@@ -69,7 +70,8 @@ export class ReplicatedSession<Command, Result> implements AsyncDisposable {
   }
 
   /** Ends the session, unless another holder has continued it. Later commands of an ended session are refused. */
-  close(options: CallOptions = {}): Promise<void> {
+  async close(options: CallOptions = {}): Promise<void> {
+    accept(fields<CallOptions>(WAITING), options, 'options', 'session.close({ timeoutMs: 1000 })');
     return this.#sequence.end(() => {
       const end: Envelope = { type: 'end', session: this.#id, settled: this.token.settled };
       return settled((each) => this.#propose(end, each), options);

@@ -1,4 +1,5 @@
 /** Starts a member that replicates a user's own state machine. */
+
 import type { SnapshotSealer, StateMachine } from '@polder/core';
 import {
   accept,
@@ -28,6 +29,7 @@ import { encodeCommand } from './commands.ts';
 import { type Envelope, encodeEnvelope } from './envelope.ts';
 import type { Applied } from './execution.ts';
 import { type Health, HealthMonitor } from './health.ts';
+import { checkedFactory } from './machine-factory.ts';
 import { type Answered, type Query, ReplicatedMachine } from './replicated-machine.ts';
 import { openSession, ReplicatedSession, type Translation } from './replicated-session.ts';
 import { StateComparison } from './state-comparison.ts';
@@ -190,12 +192,11 @@ export class Replicated<Command, Result, View> extends HostedMember {
    * Writes this member's state into a file, while commands go on. `restoreReplicated` begins a new cluster with it. Reads
    * the newest state first, or with `local: true` what this member has.
    */
-  async backup(
-    file: string,
-    { local = false, ...options }: CallOptions & { readonly local?: boolean } = {},
-  ): Promise<void> {
-    accept(TEXT, file, 'file');
-    accept(CALL_OPTIONS, options, 'options');
+  async backup(file: string, given: CallOptions & { readonly local?: boolean } = {}): Promise<void> {
+    const usage = "replicated.backup('counter.backup', { local: true })";
+    accept(TEXT, file, 'file', usage);
+    accept(fields({ ...WAITING, local: FLAG }), given, 'options', usage);
+    const { local = false, ...options } = given;
     const open = (): SnapshotSealer => this.#host.snapshot();
     await writeBackup(local ? open() : (await this.#host.whenCurrent(open, options)).value, file);
   }
@@ -328,7 +329,8 @@ export async function startReplicated<Command, Result, State, View>(
   environment: MemberEnvironment = {},
 ): Promise<Replicated<Command, Result, View>> {
   const resolved = resolveOptions(options, { ...REPLICATED_OPTIONS, ...REFUSED }, 'stateMachine');
-  const { codecs: given = {}, check, stateMachine: create, verifyDeterminism = false } = options;
+  const { codecs: given = {}, check, verifyDeterminism = false } = options;
+  const create = checkedFactory(options.stateMachine, 'apply', 'snapshot', 'restore');
   const codecs = {
     command: ownBytes(given.command) ?? jsonCodec<Command>(),
     result: ownBytes(given.result) ?? jsonCodec<Result>(),

@@ -1,12 +1,16 @@
 /** Creates a user with the role root, or changes a user's password, when nobody can log in to do that. */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { GrpcError } from '@polder/client/grpc/status';
 import { type AuthCommand, KV_ERRORS, type KvErrorCode, ROOT } from '@polder/core/kv';
 import { Passwords } from '../api/auth/passwords.ts';
+import { accept, type Kind, objectWith, SIGNAL, TEXT } from '../base/accepted.ts';
 import { OperationError } from '../base/errors.ts';
 import type { Member } from './member.ts';
 
 const RETRY_MS = 100;
+/** Unlike other validators, it does not show the value. */
+const PASSWORD: Kind = (value, name) => (typeof value === 'string' ? null : `${name} must be a string`);
 
 /**
  * The change goes through the log, so all members end with the same users. `member` runs in this process, which may do
@@ -18,6 +22,11 @@ export async function resetPassword(
   password: string,
   signal: AbortSignal,
 ): Promise<void> {
+  const usage = "resetPassword(member, 'root', password, AbortSignal.timeout(10_000))";
+  accept(objectWith('the result of startMember()', 'propose'), member, 'member', usage);
+  accept(TEXT, user, 'user', usage);
+  accept(PASSWORD, password, 'password', usage);
+  accept(SIGNAL, signal, 'signal', usage);
   const hash = await new Passwords().hash(password, signal);
   const added = await propose(member, { do: 'addUser', user, password: hash }, signal);
   if (added === 'userExists') await expectDone(member, { do: 'changePassword', user, password: hash }, signal);

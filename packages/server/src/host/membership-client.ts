@@ -1,5 +1,5 @@
 import { PolderError } from '@polder/core';
-import { accept, fields, WAITING } from '../base/accepted.ts';
+import { accept, fields, TEXT, WAITING } from '../base/accepted.ts';
 import { aborted, NotLeaderError, OperationError } from '../base/errors.ts';
 import type { MemberAddresses } from '../base/member-addresses.ts';
 import { type CallOptions, timerMs } from './calls.ts';
@@ -89,6 +89,7 @@ export class MembershipClient {
   }
 
   #named(type: NumberedChange['type'], name: string): NumberedChange {
+    accept(TEXT, name, 'the name of a member', "membership.remove('c'), or membership.replace('c', 'd')");
     const member = this.#host.clusterMembers.members.find((each) => each.name === name);
     if (member !== undefined) return { type, member: member.id };
     const names = this.#host.clusterMembers.members.map((each) => each.name).join(', ');

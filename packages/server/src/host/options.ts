@@ -150,7 +150,7 @@ export const ADDRESSES: KindsOf<MemberAddresses> & { readonly votes: Kind } = {
 };
 const OPTIONS: KindsOf<EmbeddedOptions & Placement> = {
   name: TEXT,
-  members: listOf(fields(ADDRESSES)),
+  members: listOf(fields(ADDRESSES, 'name')),
   cluster: TEXT,
   dataDirectory: TEXT,
   join: FLAG,

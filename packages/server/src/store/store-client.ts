@@ -14,7 +14,7 @@ import {
   type ResponseOp,
   upperBound,
 } from '@polder/core/kv';
-import { accept, COUNT } from '../base/accepted.ts';
+import { accept, COUNT, OBJECT } from '../base/accepted.ts';
 import { isUint8Array, ownCopy } from '../base/own-copy.ts';
 import type { CallOptions } from '../host/calls.ts';
 import type { CatchUp } from '../host/catch-up.ts';
@@ -188,6 +188,7 @@ export class StoreClient extends HostedMember {
    * `grantLease` are renewed automatically.
    */
   async keepAlive(lease: LeaseId | LeaseReference, options: CallOptions = {}): Promise<number> {
+    accept(OBJECT, options, 'options', 'member.keepAlive(lease, { timeoutMs: 1000 })');
     accept(KEEP_ALIVE, { lease, ...options }, 'options');
     return this.#leases.keepAlive(leaseIdOf(lease), options);
   }

@@ -130,7 +130,8 @@ export class StoreSession implements AsyncDisposable {
    * Deletes the session's key, unless another holder has continued the session. Later operations of the session are
    * refused.
    */
-  close(options: CallOptions = {}): Promise<void> {
+  async close(options: CallOptions = {}): Promise<void> {
+    accept(fields<CallOptions>(WAITING), options, 'options', 'session.close({ timeoutMs: 1000 })');
     return this.#sequence.end((next) => {
       const success: RequestOp[] = [{ type: 'deleteRange', key: this.#key }];
       const close: TxnRequest = { type: 'txn', compare: this.#before(next), success, failure: [] };

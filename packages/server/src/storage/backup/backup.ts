@@ -6,9 +6,11 @@
  * - zeros as padding, then the snapshot's length (8 bytes, little-endian), which ends a sector
  * - the SHA-256 of everything before it (32 bytes)
  */
+
 import { createHash } from 'node:crypto';
 import { type FileHandle, open } from 'node:fs/promises';
 import { crc32c, PolderError, type SnapshotSealer } from '@polder/core';
+import { accept, TEXT } from '../../base/accepted.ts';
 import { nextTurn } from '../../base/next-turn.ts';
 import { olderBackup } from '../unknown-format.ts';
 
@@ -73,6 +75,7 @@ export class Backup {
  * only after the last piece.
  */
 export async function* readBackup(path: string): AsyncGenerator<Uint8Array, void, void> {
+  accept(TEXT, path, 'path', "readBackup('store.backup')");
   const file = await open(path);
   try {
     const { size } = await file.stat();

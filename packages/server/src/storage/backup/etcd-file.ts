@@ -2,6 +2,7 @@
  * Converts a backup to an etcd database for `etcdctl snapshot restore`. etcd orders versions by revision and Polder by
  * key, so they are sorted here. The versions go to a temporary file, and only their positions are in memory.
  */
+
 import { createHash } from 'node:crypto';
 import { closeSync, createReadStream, openSync, readSync, rmSync, writeSync } from 'node:fs';
 import { appendFile } from 'node:fs/promises';
@@ -9,6 +10,7 @@ import { BinaryWriter } from '@bufbuild/protobuf/wire';
 import { KeyValue } from '@polder/client/generated/mvccpb/kv';
 import { SnapshotOpener } from '@polder/core';
 import { KvSnapshotInspector, type KvSnapshotSummary, type Lease, type Version } from '@polder/core/kv';
+import { accept, TEXT } from '../../base/accepted.ts';
 import { readBackup } from './backup.ts';
 import { BoltFile, type BoltItem } from './bolt-file.ts';
 
@@ -30,6 +32,9 @@ interface Place {
  * system.
  */
 export async function writeEtcdFile(backup: string, to: string): Promise<KvSnapshotSummary> {
+  const usage = "writeEtcdFile('store.backup', 'snapshot.db')";
+  accept(TEXT, backup, 'backup', usage);
+  accept(TEXT, to, 'to', usage);
   const versionsPath = `${to}.versions`;
   const versions = openSync(versionsPath, 'wx+', 0o600);
   try {

@@ -1,0 +1,22 @@
+import { argumentChecks, PolderError } from '@polder/core';
+
+/** Wraps the option `stateMachine`, so that it throws `InvalidOptions` if it is a class or its result lacks one of the methods. */
+export function checkedFactory<Machine extends object>(
+  create: () => Machine,
+  ...methods: readonly (keyof Machine & string)[]
+): () => Machine {
+  const invalid = (problem: string): PolderError =>
+    new PolderError(
+      'InvalidOptions',
+      `options.stateMachine ${problem}. The member was not started. Usage: stateMachine: () => new Counter()`,
+    );
+  if (/^class\b/.test(Function.prototype.toString.call(create))) throw invalid('must be a function, and is a class');
+  return () => {
+    const machine = create();
+    const missing = methods.find((method) => typeof machine?.[method] !== 'function');
+    if (missing === undefined) return machine;
+    throw invalid(
+      `must return an object with the method ${missing}, and its result is ${argumentChecks.shown(machine)}`,
+    );
+  };
+}
