@@ -1,4 +1,4 @@
-import { misused } from './error.ts';
+import { misused, typeOf } from './error.ts';
 import type { Duration } from './store.ts';
 
 const UNITS_MS: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
@@ -18,6 +18,6 @@ export function milliseconds(duration: Duration, name: string): number {
   const ms = typeof duration === 'number' ? duration : Number(amount) * (UNITS_MS[unit] ?? Number.NaN);
   if (Number.isFinite(ms) && ms >= 0) return ms;
   throw misused(
-    `${name} is ${String(duration)}, which is no duration. Give milliseconds, or a text such as '5s' or '200ms'.`,
+    `${name} is ${typeof duration === 'string' || typeof duration === 'number' ? duration : typeOf(duration)}, which is no duration. Give milliseconds, or a text such as '5s' or '200ms'.`,
   );
 }

@@ -56,6 +56,19 @@ export function misused(message: string): ClientError {
   return new ClientError('Misused', 'notApplied', message);
 }
 
+/** For an argument of the wrong type. It names only the type of the value, which may be secret. `usage`: a correct call. */
+export function wrongArgument(name: string, value: unknown, expected: string, usage: string): ClientError {
+  return misused(`${name} must be ${expected}, and is ${typeOf(value)}. Usage: ${usage}`);
+}
+
+/** Describes the type of a value, with its article. */
+export function typeOf(value: unknown): string {
+  if (value === undefined || value === null) return value === null ? 'null' : 'missing';
+  if (typeof value !== 'object') return value === '' ? 'empty' : `a ${typeof value}`;
+  if (Array.isArray(value)) return 'an array';
+  return 'then' in value ? 'a promise' : 'an object';
+}
+
 /** For calls of a store that the program has closed. */
 export function storeClosed(): ClientError {
   return new ClientError('Closed', 'notApplied', 'The store was closed.');

@@ -1,4 +1,5 @@
 /** The store of a member in the same process, without a server or a port. */
+
 import { type Clock, Moment, systemClock } from './clock.ts';
 import { milliseconds } from './duration.ts';
 import type {
@@ -12,10 +13,11 @@ import type {
   MemberTxn,
 } from './embedded-member.ts';
 import { changeOf } from './entry.ts';
-import { ClientError, type ErrorCode, type Outcome, storeClosed } from './error.ts';
+import { ClientError, type ErrorCode, type Outcome, storeClosed, wrongArgument } from './error.ts';
 import type { KeyRange } from './keyspace.ts';
 import { requestLease } from './lease.ts';
 import { LinkedController } from './linked-controller.ts';
+import { checkOptions } from './options.ts';
 import { withRecipes } from './recipes/index.ts';
 import type { BasicStore, Change, Lease, Store, Waiting } from './store.ts';
 import {
@@ -42,8 +44,11 @@ export interface EmbeddedStoreOptions {
  * The store of a member in this process, which `startMember` of `@polder/server` resolves to. Closing the store does not
  * close the member, which may serve others.
  */
-export function inProcess(member: EmbeddedMember, { prefix }: Pick<EmbeddedStoreOptions, 'prefix'> = {}): Store {
-  return withRecipes(embeddedStore(member, { prefix }));
+export function inProcess(member: EmbeddedMember, options: Pick<EmbeddedStoreOptions, 'prefix'> = {}): Store {
+  if (typeof member?.keepAlive !== 'function')
+    throw wrongArgument('The first argument of inProcess', member, 'a member', 'inProcess(await startMember())');
+  checkOptions('inProcess', options, ['prefix']);
+  return withRecipes(embeddedStore(member, options));
 }
 
 /** Without the recipes, and for tests with another clock. */

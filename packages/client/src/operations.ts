@@ -1,5 +1,7 @@
 /** The parts of a transaction. They are plain data, so that every kind of store can send them. */
-import { misused } from './error.ts';
+
+import { misused, wrongArgument } from './error.ts';
+import { checkOptions } from './options.ts';
 import type { Bytes, Found, Lease, Span } from './store.ts';
 
 /** What must hold for a transaction to happen. Made by `key(…)`, or taken from a lock's `held`. */
@@ -35,6 +37,21 @@ export function allOf(...conditions: readonly Condition[]): Condition {
 
 export function comparisonsOf(condition: Condition): readonly Comparison[] {
   return 'all' in condition ? (condition as Conjunction).all : [condition as Comparison];
+}
+
+/** Throws `Misused` unless `parts` is an array of conditions, or of operations. */
+export function checkParts(parts: unknown, name: string, kind: 'condition' | 'operation'): void {
+  const usage = "store.txn([key('a').isAbsent()], [put('a', '1')], [get('a')])";
+  if (!Array.isArray(parts)) throw wrongArgument(name, parts, `an array of ${kind}s`, usage);
+  for (const part of parts as readonly Partial<Condition & Operation>[]) {
+    if (part?.[kind] !== true)
+      throw wrongArgument(
+        `Each element of ${name.toLowerCase()}`,
+        part,
+        kind === 'condition' ? 'a condition' : 'an operation',
+        usage,
+      );
+  }
 }
 
 /** An operation as the stores read it. */
@@ -76,7 +93,17 @@ export function key(name: Bytes): {
     exists: () => compare('greater', { target: 'version', value: 0 }),
     is: (value) => compare('equal', { target: 'value', value: bytes(value) }),
     // A missing key has the revision 0.
-    unchangedSince: ({ entry }) => compare('equal', { target: 'mod', value: entry?.revision ?? 0 }),
+    unchangedSince: (read) => {
+      if (read?.entry === undefined) {
+        throw wrongArgument(
+          'The argument of unchangedSince',
+          read,
+          'the whole result of get',
+          "key('a').unchangedSince(await store.get('a'))",
+        );
+      }
+      return compare('equal', { target: 'mod', value: read.entry?.revision ?? 0 });
+    },
   };
 }
 
@@ -100,13 +127,14 @@ export function unchangedSince(span: Span, revision: number): Condition {
 }
 
 /** Without `lease`, the key is taken off the lease it had. */
-export function put(name: Bytes, value: Bytes, { lease }: { readonly lease?: Lease | undefined } = {}): Operation {
+export function put(name: Bytes, value: Bytes, options?: { readonly lease?: Lease | undefined }): Operation {
+  if (options !== undefined) checkOptions('put', options, ['lease']);
   const step: Step = {
     operation: true,
     type: 'put',
     key: keyBytes(name),
     value: bytes(value),
-    lease: lease?.id ?? NO_LEASE,
+    lease: options?.lease?.id ?? NO_LEASE,
   };
   return step;
 }
@@ -123,6 +151,14 @@ export function del(which: Bytes | Span): Operation {
 
 export function spanOf(which: Bytes | Span): KeySpan {
   if (typeof which === 'string' || which instanceof Uint8Array) return { from: keyBytes(which), to: null };
+  if (typeof which !== 'object' || which === null || !('prefix' in which || 'from' in which)) {
+    throw wrongArgument(
+      'The key',
+      which,
+      'a string, a Uint8Array, { prefix } or { from, to }',
+      "range({ prefix: 'users/' })",
+    );
+  }
   if ('prefix' in which) {
     const from = bytes(which.prefix);
     return { from, to: afterPrefix(from) };
@@ -168,7 +204,8 @@ function checkText(key: Uint8Array): void {
 
 export function bytes(value: Bytes): Uint8Array {
   if (value instanceof Uint8Array) return value;
-  if (typeof value !== 'string') throw misused(`Keys and values are texts or bytes, not ${typeof value}.`);
+  if (typeof value !== 'string')
+    throw wrongArgument('A key or value', value, 'a string or a Uint8Array', "put('key', JSON.stringify(value))");
   if (!value.isWellFormed()) throw misused('A text has half of a character, which UTF-8 cannot store. Give bytes.');
   return new TextEncoder().encode(value);
 }

@@ -1,6 +1,6 @@
 /** Checks options also for programs that no compiler has checked. */
 import { milliseconds } from './duration.ts';
-import { misused } from './error.ts';
+import { misused, typeOf, wrongArgument } from './error.ts';
 import type { Duration } from './store.ts';
 
 type Check = (value: unknown, name: string) => void;
@@ -15,6 +15,9 @@ const is = (type: string): Check => {
   return (value, name) => {
     if (typeof value !== type) throw misused(`${name} is ${String(value)}. Give a ${type}.`);
   };
+};
+const isSignal: Check = (value, name) => {
+  if (!(value instanceof AbortSignal)) throw misused(`${name} is no AbortSignal.`);
 };
 const isDuration: Check = (value, name) => void milliseconds(value as Duration, name);
 
@@ -31,9 +34,7 @@ function texts(allowed: readonly string[]): Check {
 
 /** An option means the same wherever it occurs. */
 const OPTIONS = {
-  signal: (value, name) => {
-    if (!(value instanceof AbortSignal)) throw misused(`${name} is no AbortSignal.`);
-  },
+  signal: isSignal,
   timeout: isDuration,
   ttl: isDuration,
   after: isDuration,
@@ -81,6 +82,18 @@ const OPTIONS = {
   needsLeader: is('boolean'),
   onConnection: is('function'),
   allow: is('function'),
+  address: is('function'),
+  fetch: is('function'),
+  budget: is('object'),
+  runtime: is('object'),
+  authority: is('string'),
+  idempotent: (value, name) => {
+    if (!Array.isArray(value)) throw wrongArgument(name, value, 'an array', "idempotent: ['package.Service/Method']");
+  },
+  until: isSignal,
+  replace: is('boolean'),
+  raiseRevision: is('boolean'),
+  onProgress: is('function'),
   /** Both are checked by the queue page. */
   hosts: () => undefined,
   queues: () => undefined,
@@ -90,9 +103,9 @@ type OptionName = keyof typeof OPTIONS;
 
 /** Throws `Misused` for options that `call` does not have, and for wrong values. */
 export function checkOptions(call: string, options: object, allowed: readonly OptionName[]): void {
-  if (typeof options !== 'object' || options === null) {
+  if (typeof options !== 'object' || options === null || Array.isArray(options)) {
     // A text may be a name with its password.
-    throw misused(`The options of ${call} are ${options === null ? 'null' : `a ${typeof options}`}. Give an object.`);
+    throw misused(`The options of ${call} are ${typeOf(options)}. Give an object such as { ${allowed.join(', ')} }.`);
   }
   for (const [name, value] of Object.entries(options)) {
     const known = allowed.find((each) => each === name);
@@ -106,5 +119,11 @@ export function checkOptions(call: string, options: object, allowed: readonly Op
 
 /** `name`: of the argument, for the error. */
 export function checkFunction(value: unknown, name: string): void {
-  if (typeof value !== 'function') throw misused(`${name} is ${String(value)}. Give a function.`);
+  if (typeof value !== 'function') throw misused(`${name} is ${typeOf(value)}. Give a function.`);
+}
+
+/** Throws `Misused` unless the value is a store. `usage`: a correct call. */
+export function checkStore(value: unknown, name: string, usage: string): void {
+  if (typeof (value as { readonly txn?: unknown } | null)?.txn === 'function') return;
+  throw wrongArgument(name, value, 'a store, such as the result of `await connect(…)`', usage);
 }

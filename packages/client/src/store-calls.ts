@@ -8,6 +8,7 @@ import {
   bytes,
   type Comparison,
   type Condition,
+  checkParts,
   comparisonsOf,
   type KeySpan,
   keyBytes,
@@ -123,6 +124,9 @@ export class StoreCalls implements BasicStore {
     otherwise: readonly Operation[] = [],
     options: Waiting = {},
   ): Promise<TxnAnswer> {
+    checkParts(when, 'The first argument of txn', 'condition');
+    checkParts(then, 'The second argument of txn', 'operation');
+    checkParts(otherwise, 'The third argument of txn', 'operation');
     checkOptions('txn', options, ['signal', 'timeout']);
     const request: StoreTxn = {
       type: 'txn',

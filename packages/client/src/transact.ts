@@ -5,7 +5,7 @@
 import { Moment } from './clock.ts';
 import { milliseconds } from './duration.ts';
 import { entryOf } from './entry.ts';
-import { ClientError, misused } from './error.ts';
+import { ClientError, misused, wrongArgument } from './error.ts';
 import type { Markers } from './markers.ts';
 import {
   type Comparison,
@@ -142,6 +142,9 @@ class Attempt implements Transaction {
 
   include(...parts: readonly (Condition | Operation)[]): void {
     for (const part of parts) {
+      if (!('condition' in Object(part) || 'operation' in Object(part))) {
+        throw wrongArgument('The argument of include', part, 'a condition or an operation', 't.include(lock.held)');
+      }
       if ('condition' in part) {
         this.#included.push(part);
         continue;

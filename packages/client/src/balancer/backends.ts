@@ -1,5 +1,5 @@
 import type { Platform } from '@polder/resilience';
-import { ClientError, misused, shownAddress } from '../error.ts';
+import { ClientError, misused, shownAddress, wrongArgument } from '../error.ts';
 import type { Entry } from '../store.ts';
 import { type BackendStatus, Choice, type Picked } from './choice.ts';
 
@@ -15,6 +15,7 @@ export interface BackendOptions {
 
 /** How long a call waits for the first list of registered services. */
 const FIRST_LIST_MS = 5_000;
+const USAGE = "balancer(['10.0.0.1:8080']), or balancer(store.follow({ prefix: 'services/api/' }))";
 
 /** The current backends, and the choice among them. */
 export class Backends {
@@ -33,7 +34,7 @@ export class Backends {
     this.#options = options;
     // Nobody may be waiting when it fails.
     this.#listed.promise.catch(() => {});
-    if (Symbol.asyncIterator in source) void this.#follow(source);
+    if (isAsyncIterable(source)) void this.#follow(source);
     else this.set(source);
   }
 
@@ -49,6 +50,8 @@ export class Backends {
   set(addresses: Iterable<string>): void {
     if (typeof addresses === 'string')
       throw misused(`The backends are the text "${shownAddress(addresses)}". Give a list of addresses.`);
+    if (!(Symbol.iterator in Object(addresses)))
+      throw wrongArgument('The list of backends', addresses, 'iterable', USAGE);
     const list = [...new Set(addresses)];
     for (const address of list) originOf(address);
     this.#addresses = list;
@@ -130,11 +133,16 @@ export class Backends {
 
 /** Reads an address: `host:port`, for which `protocol` decides, or a URL with http or https. */
 export function originOf(address: string, protocol = 'http:'): URL {
+  if (typeof address !== 'string') throw wrongArgument('The address of a backend', address, 'a string', USAGE);
   const url = URL.parse(address.includes('://') ? address : `${protocol}//${address}`);
   if (url !== null && /^https?:$/.test(url.protocol)) return url;
   throw misused(
     `"${shownAddress(address)}" is no address of a backend. Give host:port, or a URL that begins with http:// or https://.`,
   );
+}
+
+function isAsyncIterable(source: BackendSource): source is AsyncIterable<ReadonlyMap<string, Entry>> {
+  return Symbol.asyncIterator in Object(source);
 }
 
 function noList(): ClientError {

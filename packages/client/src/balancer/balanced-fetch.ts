@@ -1,5 +1,5 @@
 import { type Alarm, isTransient, type Outcome, type RetryBudget, type Runtime, retry } from '@polder/resilience';
-import { ClientError, misused, shownAddress } from '../error.ts';
+import { ClientError, misused, shownAddress, wrongArgument } from '../error.ts';
 import { type Backends, originOf } from './backends.ts';
 
 /** As for `fetch`, and whether the call may be repeated. */
@@ -22,6 +22,7 @@ const REFUSALS = new Set([425, 429]);
 /** The waits are short, because each attempt goes to another backend. */
 const WAITS = { baseDelay: 10, maxDelay: 250 } as const;
 const MAX_RETRIES = 2;
+const USAGE = "api.fetch('/users/7', { method: 'DELETE' })";
 
 /** One call with its attempts, each at another backend. */
 export class BalancedCall {
@@ -37,6 +38,10 @@ export class BalancedCall {
   readonly #tried = new Set<string>();
 
   constructor(backends: Backends, options: FetchOptions, input: string | URL | Request, init: BalancedInit) {
+    if (typeof input !== 'string' && !(input instanceof URL) && !(input instanceof Request)) {
+      throw wrongArgument('The first argument of fetch', input, 'a path, a URL or a Request', USAGE);
+    }
+    if (typeof init !== 'object') throw wrongArgument('The second argument of fetch', init, 'an object', USAGE);
     const { idempotent, ...rest } = init;
     this.#backends = backends;
     this.#options = options;

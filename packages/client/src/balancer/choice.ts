@@ -1,4 +1,5 @@
 /** Which backend gets the next call. Pure: it is given the time and random numbers, and sends nothing. */
+import { wrongArgument } from '../error.ts';
 
 export interface Platform {
   /** Milliseconds from any start, never going back. */
@@ -179,6 +180,9 @@ export class Choice {
     backend.startsMs += startedMs;
     let isOver = false;
     const end = (result: CallResult): void => {
+      if (result !== 'succeeded' && result !== 'failed' && result !== 'ignored') {
+        throw wrongArgument('The result', result, "'succeeded', 'failed' or 'ignored'", "picked.end('succeeded')");
+      }
       if (isOver) return;
       isOver = true;
       backend.calls--;

@@ -3,8 +3,10 @@
  * which chooses among the connected ones. Both use that package's experimental interface, which any version may change. Tested with
  * version 1.14.7.
  */
+
 import { experimental, Metadata, connectivityState as State, status as Status, type StatusObject } from '@grpc/grpc-js';
-import { misused } from '../error.ts';
+import { misused, wrongArgument } from '../error.ts';
+import { checkOptions } from '../options.ts';
 import { type Backends, originOf } from './backends.ts';
 import type { CallResult, Picked } from './choice.ts';
 
@@ -40,6 +42,9 @@ const targets = new Map<string, { readonly backends: Backends; readonly options:
 
 /** Returns the address for gRPC clients: `new Greeter(grpcTarget(api), credentials)`. Call it once for each service. */
 export function grpcTarget(backends: Backends, options: GrpcTargetOptions = {}): string {
+  if (typeof backends?.pick !== 'function')
+    throw wrongArgument('The first argument of grpcTarget', backends, 'a balancer', 'grpcTarget(balancer(addresses))');
+  checkOptions('grpcTarget', options, ['authority', 'idempotent']);
   if (!('statusOrFromValue' in experimental))
     throw misused('This version of @grpc/grpc-js is too old. Install 1.14 or newer.');
   if (targets.size === 0) {

@@ -1,6 +1,8 @@
 /** Sends each call to the better of two random backends. */
+
 import { type RetryBudget, type Runtime, retryBudget, systemRuntime } from '@polder/resilience';
 import { timeLimit } from '../duration.ts';
+import { checkOptions } from '../options.ts';
 import type { Duration } from '../store.ts';
 import { type BackendOptions, type BackendSource, Backends } from './backends.ts';
 import { BalancedCall, type BalancedInit } from './balanced-fetch.ts';
@@ -29,12 +31,13 @@ export class Balancer extends Backends implements Disposable {
   readonly fetch: (input: string | URL | Request, init?: BalancedInit) => Promise<Response>;
 
   constructor(source: BackendSource, options: BalancerOptions = {}) {
+    checkOptions('balancer', options, ['timeout', 'address', 'onRefused', 'fetch', 'budget', 'runtime']);
     const { runtime = systemRuntime, timeout, budget = retryBudget() } = options;
     super(source, options, runtime.platform);
     const timeoutMs = timeout === undefined ? null : timeLimit(timeout, 'timeout');
     const send = options.fetch ?? ((...request: Parameters<typeof fetch>) => fetch(...request));
-    this.fetch = async (input, init = {}) =>
-      new BalancedCall(this, { timeoutMs, fetch: send, runtime, budget }, input, init).run();
+    this.fetch = async (input, init) =>
+      new BalancedCall(this, { timeoutMs, fetch: send, runtime, budget }, input, init ?? {}).run();
   }
 
   [Symbol.dispose](): void {

@@ -3,9 +3,11 @@
  * differences, so an interrupted copy continues when it is called again. Then it follows the changes. In the end it compares once more: both
  * are equal when nothing is left to write.
  */
+
 import { type Clock, systemClock } from '../clock.ts';
 import { ClientError } from '../error.ts';
 import { LinkedController } from '../linked-controller.ts';
+import { checkOptions, checkStore } from '../options.ts';
 import type { BasicStore } from '../store.ts';
 import { type CallContext, persist } from './calls.ts';
 import { Comparison } from './comparison.ts';
@@ -57,6 +59,9 @@ export async function copy(
   options: CopyOptions = {},
   clock: Clock = systemClock,
 ): Promise<Copied> {
+  checkStore(source, 'The source', 'copy(source, target)');
+  checkStore(target, 'The target', 'copy(source, target)');
+  checkOptions('copy', options, ['until', 'signal', 'replace', 'raiseRevision', 'onProgress']);
   const stop = new LinkedController(options.signal);
   try {
     return await new Copy(source, target, options, { clock, signal: stop.signal }).run();

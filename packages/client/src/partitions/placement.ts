@@ -3,8 +3,10 @@
  * also stores the ids of all; the others store the id of the first. So programs may list the clusters in any order, and a program that
  * does not list all of them is refused.
  */
-import { type ClientError, misused } from '../error.ts';
+
+import { type ClientError, misused, wrongArgument } from '../error.ts';
 import { key, put } from '../operations.ts';
+import { checkStore } from '../options.ts';
 import type { BasicStore, Found } from '../store.ts';
 
 /** A key on every cluster, which programs do not see. */
@@ -82,6 +84,9 @@ async function join(located: readonly Located<BasicStore>[], move: Pick<Partitio
 }
 
 async function locate<Store extends BasicStore>(stores: readonly Store[]): Promise<readonly Located<Store>[]> {
+  const usage = 'partitioned([await connect(first), await connect(second)])';
+  if (!Array.isArray(stores as unknown)) throw wrongArgument('The list of stores', stores, 'an array', usage);
+  for (const store of stores) checkStore(store, 'Each element of the list', usage);
   if (stores.length === 0) throw misused('There are no stores. Give one for each cluster.');
   const located = await Promise.all(stores.map(identify));
   if (new Set(located.map(({ partition }) => partition.id)).size < located.length) {

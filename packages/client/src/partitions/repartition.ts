@@ -5,6 +5,7 @@ import { type CallContext, persist } from '../migration/calls.ts';
 import { Cursor } from '../migration/cursor.ts';
 import { raiseRevision } from '../migration/revision.ts';
 import { type Comparison, type Condition, type KeySpan, key, NO_LEASE, type Step } from '../operations.ts';
+import { checkOptions } from '../options.ts';
 import type { BasicStore, Entry } from '../store.ts';
 import { homeOf } from './home.ts';
 import { beginMove, endMove, PARTITION_KEY, readPlacement } from './placement.ts';
@@ -19,9 +20,11 @@ const BATCH_BYTES = 1_000_000;
  */
 export async function repartition(
   stores: readonly BasicStore[],
-  { signal }: { readonly signal?: AbortSignal | undefined } = {},
+  options: { readonly signal?: AbortSignal | undefined } = {},
   clock: Clock = systemClock,
 ): Promise<number> {
+  checkOptions('repartition', options, ['signal']);
+  const { signal } = options;
   const stop = new LinkedController(signal);
   const context: CallContext = { clock, signal: stop.signal };
   try {

@@ -1,28 +1,35 @@
 import { Moment } from '../clock.ts';
-import { ClientError } from '../error.ts';
+import { ClientError, wrongArgument } from '../error.ts';
 import { put } from '../operations.ts';
+import { checkFunction } from '../options.ts';
 import type { BreakerVote, BreakerVotes } from '../store.ts';
 import { answered, type RecipeContext, within } from './context.ts';
 import { keepUp, type State } from './follow.ts';
 import { granted } from './place.ts';
 
 const CAST_MS = 5_000;
+const USAGE = "votes.cast('payments', { observer: 'web-1', sequence: 1, forMs: 5000 })";
 
 /** Lets the processes of a `sharedBreaker` see each other's votes. A vote is a key whose lease ends with it. */
 export function breakerVotes(context: RecipeContext): BreakerVotes {
-  const prefixOf = (target: string): string => `breakers/${encodeURIComponent(target)}/`;
-  const keyOf = (target: string, observer: string): string => prefixOf(target) + encodeURIComponent(observer);
+  const prefixOf = (target: string): string => `breakers/${encoded(target, 'The target')}/`;
+  const keyOf = (target: string, observer: string): string => prefixOf(target) + encoded(observer, 'The observer');
   const late = (): ClientError =>
     new ClientError('Timeout', 'unknown', 'No member answered in time. The vote may not count.');
   return {
-    cast: (target, { observer, sequence, forMs }) =>
+    cast: (target, given) =>
       within(context, { timeoutMs: CAST_MS, late }, async (signal) => {
+        if (typeof given?.forMs !== 'number')
+          throw wrongArgument('The vote', given, '{ observer, sequence, forMs }', USAGE);
+        const { observer, sequence, forMs } = given;
+        const key = keyOf(target, observer);
         const lease = await granted(context, { ttlMs: forMs, isRenewed: false, signal });
-        const vote = put(keyOf(target, observer), JSON.stringify({ sequence, forMs }), { lease });
+        const vote = put(key, JSON.stringify({ sequence, forMs }), { lease });
         await answered(context, signal, (limits) => context.store.txn([], [vote], [], limits));
       }),
     withdraw: async (target, observer) => void (await context.store.delete(keyOf(target, observer))),
     watch: (target, listener) => {
+      checkFunction(listener, 'The second argument of watch');
       const released = new AbortController();
       const seen = new SeenVotes(context, prefixOf(target).length);
       const onState = (state: State): void => listener(seen.update(state));
@@ -39,6 +46,11 @@ export function breakerVotes(context: RecipeContext): BreakerVotes {
       return { release, [Symbol.dispose]: release };
     },
   };
+}
+
+function encoded(name: string, what: string): string {
+  if (typeof name !== 'string') throw wrongArgument(what, name, 'a string', USAGE);
+  return encodeURIComponent(name);
 }
 
 /** Remembers since when each vote is known here, because clocks of processes differ. */

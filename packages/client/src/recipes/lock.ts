@@ -1,5 +1,5 @@
 import { milliseconds } from '../duration.ts';
-import { misused } from '../error.ts';
+import { misused, typeOf } from '../error.ts';
 import { bytes } from '../operations.ts';
 import { checkOptions } from '../options.ts';
 import type { Held, Store } from '../store.ts';
@@ -28,6 +28,7 @@ export async function lock(
 }
 
 export function checkName(name: string, what: string): void {
-  if (typeof name !== 'string' || name === '') throw misused(`${what} needs a name, not ${JSON.stringify(name)}.`);
+  if (typeof name !== 'string' || name === '')
+    throw misused(`${what} needs a name, which is ${typeOf(name)}. Give a string that is not empty.`);
   bytes(name);
 }

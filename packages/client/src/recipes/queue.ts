@@ -1,5 +1,5 @@
 import { milliseconds } from '../duration.ts';
-import { ClientError, misused } from '../error.ts';
+import { ClientError, misused, wrongArgument } from '../error.ts';
 import { checkFunction, checkOptions } from '../options.ts';
 import type { AddOptions, Queue, Transaction, WorkOptions } from '../store.ts';
 import { activeTrace } from '../telemetry/spans.ts';
@@ -70,6 +70,10 @@ class StoredQueue<T> implements Queue<T> {
   }
 
   async addAll(...[jobs, options = {}]: Parameters<Queue<T>['addAll']>): Promise<number> {
+    const usage = 'queue.addAll([{ value: 1 }, { value: 2 }])';
+    if (typeof jobs !== 'object' || !(Symbol.iterator in Object(jobs) || Symbol.asyncIterator in Object(jobs))) {
+      throw wrongArgument('The first argument of addAll', jobs, 'an iterable of jobs', usage);
+    }
     checkOptions('addAll', options, ['signal']);
     const adding: Promise<{ readonly isNew: boolean }>[] = [];
     let added = 0;
@@ -77,7 +81,9 @@ class StoredQueue<T> implements Queue<T> {
       if ((await adding.shift())?.isNew === true) added++;
     };
     try {
-      for await (const { value, ...own } of jobs) {
+      for await (const job of jobs) {
+        if (!('value' in Object(job))) throw wrongArgument('Each job', job, 'an object with the field value', usage);
+        const { value, ...own } = job;
         if (options.signal?.aborted === true) throw abortError(options.signal);
         const one = this.add(value, own);
         // Its error is thrown when its turn comes.
@@ -136,10 +142,12 @@ class StoredQueue<T> implements Queue<T> {
   }
 
   async retry(id: string): Promise<boolean> {
+    checkName(id, 'A job');
     return (await this.#control()).retry(id);
   }
 
   async discard(id: string): Promise<boolean> {
+    checkName(id, 'A job');
     return (await this.#control()).discard(id);
   }
 

@@ -1,5 +1,5 @@
 import { milliseconds } from '../duration.ts';
-import { ClientError, misused } from '../error.ts';
+import { ClientError, misused, typeOf } from '../error.ts';
 import { key, put } from '../operations.ts';
 import { checkOptions } from '../options.ts';
 import type { Found, Lease, Registration, Store } from '../store.ts';
@@ -45,7 +45,9 @@ export function jsonOf(value: unknown): string {
     throw misused(`JSON cannot hold this value: ${(error as Error).message}`);
   }
   if (json === undefined)
-    throw misused(`JSON cannot hold ${String(value)}. Give an object, a list, a text, a number, true, false or null.`);
+    throw misused(
+      `The value is ${typeOf(value)}, which JSON cannot hold. Give an object, a list, a text, a number, true, false or null.`,
+    );
   return json;
 }
 

@@ -67,6 +67,7 @@ class KeptValue<T> implements Value<T> {
   }
 
   async update(change: (value: T) => T): Promise<T> {
+    checkFunction(change, 'The argument of update, which returns the new value,');
     const written = await this.#context.transact(
       async (t) => {
         const json = jsonOf(change(this.#valueOf(await t.get(this.#key))));
