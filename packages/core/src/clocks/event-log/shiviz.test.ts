@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { utf8 } from '../../base/bytes.ts';
 import { PolderError } from '../../base/error.ts';
+import { VectorClock } from '../vector-clock.ts';
 import type { LoggedEvent } from './event.ts';
 import type { EventLog } from './event-log.ts';
 import { randomRun } from './random-run.test-support.ts';
@@ -93,7 +94,7 @@ describe('what Polder writes', () => {
 
   test('starts with the patterns, where ShiViz expects them in a file (SV3)', () => {
     const event: LoggedEvent = { process: 'a', clock: [] as never, kind: 'send', key: 'k 1', text: 'asks\nb' };
-    const clock = { toString: () => '{"a":1}' } as never;
+    const clock = VectorClock.empty.tick('a');
     expect(formatShiViz({ ...event, clock }, 'polder')).toBe('a {"a":1} send k%201\nasks\\nb\n');
     expect(formatShiViz({ ...event, clock }, 'default')).toBe('asks b\na {"a":1}\n');
     expect(writeShiViz([]).split('\n')).toEqual([POLDER_PARSER, '^=== (?<trace>.*) ===$', '']);

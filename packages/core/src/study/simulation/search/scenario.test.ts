@@ -82,7 +82,7 @@ describe('a scenario', () => {
   });
 
   it('cannot demand something within no time', () => {
-    expect(() => quick().eventually('now', { withinUs: 0 })).toThrow('within some time');
+    expect(() => quick().eventually('now', { withinUs: 0 })).toThrow('microseconds above 0');
   });
 
   it('can be explored only if its protocol supports it', () => {
