@@ -1,5 +1,5 @@
 import { type Clock, systemClock } from './clock.ts';
-import { checkOptions } from './options.ts';
+import { checkOptions, is } from './options.ts';
 import { withRecipes } from './recipes/index.ts';
 import type { ConnectOptions } from './remote/connect-options.ts';
 import { checkSchemes, Endpoints } from './remote/endpoints.ts';
@@ -26,7 +26,9 @@ export async function openCalls(
   options: ConnectOptions,
   clock: Clock,
 ): Promise<BasicStore & Pick<RemoteStore, 'members' | 'status'>> {
-  checkOptions('connect', options, ['signal', 'timeout', 'tls', 'user', 'prefix', 'batch', 'onConnection']);
+  checkOptions('connect', options, ['signal', 'timeout', 'tls', 'user', 'prefix', 'onConnection'], {
+    batch: is('boolean'),
+  });
   const { tls, user, prefix, batch = false, onConnection } = options;
   const random = (): number => clock.random();
   const shared = { endpoints: new Endpoints(endpoints, tls !== undefined, random), clock, tls, user };

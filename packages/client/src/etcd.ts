@@ -6,7 +6,7 @@ import { systemClock } from './clock.ts';
 import { ClientError } from './error.ts';
 import * as rpc from './generated/etcdserverpb/rpc.ts';
 import type { KeyRange } from './keyspace.ts';
-import { checkOptions } from './options.ts';
+import { checkOptions, is } from './options.ts';
 import { Calls, type CallType } from './remote/calls.ts';
 import type { ConnectOptions } from './remote/connect-options.ts';
 import { Endpoints } from './remote/endpoints.ts';
@@ -57,7 +57,10 @@ export class EtcdClient {
   readonly #closed = new AbortController();
 
   constructor(endpoints: readonly string[], options: EtcdClientOptions = {}) {
-    checkOptions('EtcdClient', options, ['tls', 'user', 'onConnection', 'waitForReady', 'needsLeader']);
+    checkOptions('EtcdClient', options, ['tls', 'user', 'onConnection'], {
+      waitForReady: is('boolean'),
+      needsLeader: is('boolean'),
+    });
     const { tls, user, onConnection = () => undefined, waitForReady, needsLeader } = options;
     this.#members = new Failover({
       endpoints: new Endpoints(endpoints, tls !== undefined, () => systemClock.random()),

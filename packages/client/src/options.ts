@@ -11,12 +11,12 @@ const isWhole = (least: number): Check => {
     throw misused(`${name} is ${String(value)}. Give a whole number from ${least} on.`);
   };
 };
-const is = (type: string): Check => {
+export const is = (type: string): Check => {
   return (value, name) => {
     if (typeof value !== type) throw misused(`${name} is ${String(value)}. Give a ${type}.`);
   };
 };
-const isSignal: Check = (value, name) => {
+export const isSignal: Check = (value, name) => {
   if (!(value instanceof AbortSignal)) throw misused(`${name} is no AbortSignal.`);
 };
 const isDuration: Check = (value, name) => void milliseconds(value as Duration, name);
@@ -56,8 +56,6 @@ const OPTIONS = {
   key: is('string'),
   value: is('string'),
   prefix: is('string'),
-  cron: is('string'),
-  timeZone: is('string'),
   parse: is('function'),
   onRefused: is('function'),
   onError: is('function'),
@@ -76,44 +74,34 @@ const OPTIONS = {
     if (typeof value !== 'function') texts(['ca', 'cert', 'key'])(value, name);
   },
   user: texts(['name', 'password']),
-  isCertificateUser: is('boolean'),
-  batch: is('boolean'),
-  waitForReady: is('boolean'),
-  needsLeader: is('boolean'),
   onConnection: is('function'),
-  allow: is('function'),
-  address: is('function'),
-  fetch: is('function'),
-  budget: is('object'),
-  runtime: is('object'),
-  authority: is('string'),
-  idempotent: (value, name) => {
-    if (!Array.isArray(value)) throw wrongArgument(name, value, 'an array', "idempotent: ['package.Service/Method']");
-  },
-  until: isSignal,
-  replace: is('boolean'),
-  raiseRevision: is('boolean'),
-  onProgress: is('function'),
-  /** Both are checked by the queue page. */
-  hosts: () => undefined,
+  /** Checked by the queue page. */
   queues: () => undefined,
 } satisfies Record<string, Check>;
 
 type OptionName = keyof typeof OPTIONS;
 
-/** Throws `Misused` for options that `call` does not have, and for wrong values. */
-export function checkOptions(call: string, options: object, allowed: readonly OptionName[]): void {
+/**
+ * Throws `Misused` for options that `call` does not have, and for wrong values. `own`: options that only this call has.
+ * They are not in the shared table, so that web pages need not load them.
+ */
+export function checkOptions(
+  call: string,
+  options: object,
+  shared: readonly OptionName[],
+  own?: Readonly<Record<string, Check>>,
+): void {
+  const allowed: readonly string[] = own === undefined ? shared : [...shared, ...Object.keys(own)];
   if (typeof options !== 'object' || options === null || Array.isArray(options)) {
     // A text may be a name with its password.
     throw misused(`The options of ${call} are ${typeOf(options)}. Give an object such as { ${allowed.join(', ')} }.`);
   }
   for (const [name, value] of Object.entries(options)) {
-    const known = allowed.find((each) => each === name);
-    if (known === undefined) {
+    if (!allowed.includes(name)) {
       const those = allowed.length === 0 ? 'It has none.' : `It has ${allowed.join(', ')}.`;
       throw misused(`${call} has no option "${name}". ${those}`);
     }
-    if (value !== undefined) OPTIONS[known](value, `The option ${name} of ${call}`);
+    if (value !== undefined) (own?.[name] ?? OPTIONS[name as OptionName])(value, `The option ${name} of ${call}`);
   }
 }
 
@@ -124,6 +112,6 @@ export function checkFunction(value: unknown, name: string): void {
 
 /** Throws `Misused` unless the value is a store. `usage`: a correct call. */
 export function checkStore(value: unknown, name: string, usage: string): void {
-  if (typeof (value as { readonly txn?: unknown } | null)?.txn === 'function') return;
+  if (typeof (value as { readonly get?: unknown } | null)?.get === 'function') return;
   throw wrongArgument(name, value, 'a store, such as the result of `await connect(…)`', usage);
 }

@@ -6,7 +6,7 @@ import { ClientError, misused, shownAddress } from './error.ts';
 import { certificateProof, PROOF_HEADER } from './grpc/certificate-proof.ts';
 import { whyNotTrusted } from './grpc/reasons.ts';
 import { MEMBERSHIP_PATH, type MembershipRequest } from './membership.ts';
-import { checkOptions } from './options.ts';
+import { checkOptions, is } from './options.ts';
 import type { Certificates, User } from './remote/connect-options.ts';
 
 export { ClientError } from './error.ts';
@@ -67,7 +67,7 @@ export class PolderMember {
 
   /** `url`: such as `http://10.0.0.1:2379`. */
   constructor(url: string, options: PolderMemberOptions = {}) {
-    checkOptions('PolderMember', options, ['tls', 'user', 'isCertificateUser']);
+    checkOptions('PolderMember', options, ['tls', 'user'], { isCertificateUser: is('boolean') });
     this.#url = url;
     this.#options = options;
   }

@@ -6,7 +6,7 @@
 
 import { experimental, Metadata, connectivityState as State, status as Status, type StatusObject } from '@grpc/grpc-js';
 import { misused, wrongArgument } from '../error.ts';
-import { checkOptions } from '../options.ts';
+import { checkOptions, is } from '../options.ts';
 import { type Backends, originOf } from './backends.ts';
 import type { CallResult, Picked } from './choice.ts';
 
@@ -44,7 +44,12 @@ const targets = new Map<string, { readonly backends: Backends; readonly options:
 export function grpcTarget(backends: Backends, options: GrpcTargetOptions = {}): string {
   if (typeof backends?.pick !== 'function')
     throw wrongArgument('The first argument of grpcTarget', backends, 'a balancer', 'grpcTarget(balancer(addresses))');
-  checkOptions('grpcTarget', options, ['authority', 'idempotent']);
+  checkOptions('grpcTarget', options, [], {
+    authority: is('string'),
+    idempotent: (value, name) => {
+      if (!Array.isArray(value)) throw wrongArgument(name, value, 'an array', "idempotent: ['package.Service/Method']");
+    },
+  });
   if (!('statusOrFromValue' in experimental))
     throw misused('This version of @grpc/grpc-js is too old. Install 1.14 or newer.');
   if (targets.size === 0) {

@@ -2,7 +2,7 @@
 
 import { type RetryBudget, type Runtime, retryBudget, systemRuntime } from '@polder/resilience';
 import { timeLimit } from '../duration.ts';
-import { checkOptions } from '../options.ts';
+import { checkOptions, is } from '../options.ts';
 import type { Duration } from '../store.ts';
 import { type BackendOptions, type BackendSource, Backends } from './backends.ts';
 import { BalancedCall, type BalancedInit } from './balanced-fetch.ts';
@@ -31,7 +31,12 @@ export class Balancer extends Backends implements Disposable {
   readonly fetch: (input: string | URL | Request, init?: BalancedInit) => Promise<Response>;
 
   constructor(source: BackendSource, options: BalancerOptions = {}) {
-    checkOptions('balancer', options, ['timeout', 'address', 'onRefused', 'fetch', 'budget', 'runtime']);
+    checkOptions('balancer', options, ['timeout', 'onRefused'], {
+      address: is('function'),
+      fetch: is('function'),
+      budget: is('object'),
+      runtime: is('object'),
+    });
     const { runtime = systemRuntime, timeout, budget = retryBudget() } = options;
     super(source, options, runtime.platform);
     const timeoutMs = timeout === undefined ? null : timeLimit(timeout, 'timeout');

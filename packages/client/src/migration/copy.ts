@@ -7,7 +7,7 @@
 import { type Clock, systemClock } from '../clock.ts';
 import { ClientError } from '../error.ts';
 import { LinkedController } from '../linked-controller.ts';
-import { checkOptions, checkStore } from '../options.ts';
+import { checkOptions, checkStore, is, isSignal } from '../options.ts';
 import type { BasicStore } from '../store.ts';
 import { type CallContext, persist } from './calls.ts';
 import { Comparison } from './comparison.ts';
@@ -61,7 +61,12 @@ export async function copy(
 ): Promise<Copied> {
   checkStore(source, 'The source', 'copy(source, target)');
   checkStore(target, 'The target', 'copy(source, target)');
-  checkOptions('copy', options, ['until', 'signal', 'replace', 'raiseRevision', 'onProgress']);
+  checkOptions('copy', options, ['signal'], {
+    until: isSignal,
+    replace: is('boolean'),
+    raiseRevision: is('boolean'),
+    onProgress: is('function'),
+  });
   const stop = new LinkedController(options.signal);
   try {
     return await new Copy(source, target, options, { clock, signal: stop.signal }).run();

@@ -4,7 +4,7 @@
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { ClientError } from '../error.ts';
-import { checkFunction, checkOptions } from '../options.ts';
+import { checkFunction, checkOptions, is } from '../options.ts';
 import type { QueueControl } from '../recipes/queue-control.ts';
 import type { BasicStore } from '../store.ts';
 import { Catalogue } from './catalogue.ts';
@@ -54,7 +54,10 @@ export function queuePage<Request extends IncomingMessage = IncomingMessage>(
   store: BasicStore,
   options: QueuePageOptions<Request>,
 ): (request: Request, response: ServerResponse) => void {
-  checkOptions('queuePage', options, ['allow', 'hosts', 'queues', 'onError']);
+  checkOptions('queuePage', options, ['queues', 'onError'], {
+    allow: is('function'), // `Guard` checks the hosts.
+    hosts: () => undefined,
+  });
   const { allow, onError = (error) => process.emitWarning(`The queue page has failed: ${String(error)}`) } = options;
   checkFunction(allow, 'The option allow of queuePage, which decides who gets in,');
   const guard = new Guard(options.hosts);

@@ -3,7 +3,7 @@ import { milliseconds } from '../duration.ts';
 import { misused } from '../error.ts';
 import { LinkedController } from '../linked-controller.ts';
 import { put } from '../operations.ts';
-import { checkFunction, checkOptions } from '../options.ts';
+import { checkFunction, checkOptions, is } from '../options.ts';
 import type { Held, Store } from '../store.ts';
 import { answered, lasting, type RecipeContext } from './context.ts';
 import { campaign } from './lead.ts';
@@ -30,7 +30,10 @@ export async function schedule(
 ): Promise<void> {
   checkName(name, 'A schedule');
   checkFunction(work, 'The second argument of schedule');
-  checkOptions('schedule', options, ['every', 'cron', 'timeZone', 'signal', 'ttl', 'onError']);
+  checkOptions('schedule', options, ['every', 'signal', 'ttl', 'onError'], {
+    cron: is('string'),
+    timeZone: is('string'),
+  });
   const { signal, ttl = DEFAULT_TTL_MS, onError = (error) => warn(name, error) } = options;
   const ttlMs = milliseconds(ttl, 'The option ttl of schedule');
   const times = await timesOf(options);
