@@ -1,3 +1,4 @@
+import { checkArgument, oneOf, optional } from '../../../base/argument-checks.ts';
 import type { Fault, Shape } from './fault.ts';
 import { type Draw, type FaultSource, now, type PlannedStep, type Scene, shuffled, source } from './source.ts';
 
@@ -6,6 +7,12 @@ type Links = readonly (readonly [number, number])[];
 /** Returns every link between the two groups, in both directions. */
 export function between(a: readonly number[], b: readonly number[]): Links {
   return a.flatMap((left) => b.flatMap((right) => [[left, right] as const, [right, left] as const]));
+}
+
+/** Returns two random groups in ascending order. Neither is empty, unless there is only one member. */
+export function randomSplit(ids: readonly number[], draw: Draw): [number[], number[]] {
+  const chosen = shuffled(ids, draw).slice(0, 1 + draw(Math.max(1, ids.length - 1)));
+  return [ids.filter((id) => chosen.includes(id)), ids.filter((id) => !chosen.includes(id))];
 }
 
 /**
@@ -20,6 +27,7 @@ export function between(a: readonly number[], b: readonly number[]): Links {
  */
 export function partition(shape?: Shape | 'flapping'): FaultSource {
   const shapes: readonly Shape[] = ['split', 'isolate', 'one-way', 'bridge', 'ring'];
+  checkArgument(optional(oneOf(...shapes, 'flapping')), shape, 'shape', "partition(), or partition('split')");
   return source(shape === undefined ? 'partition' : `partition ${shape}`, 3, (scene, draw) => {
     if (scene.ids.length < 2) return [];
     const flaps = shape === 'flapping' || (shape === undefined && draw(8) === 0);
