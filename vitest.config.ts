@@ -81,7 +81,7 @@ const long = [
   'examples/sqlite/*.test.ts',
   'examples/simulation/{chain-replication,examples,orders,print-service,quorum-register}.test.ts',
   'test/{comparison-page,deploy,etcd-alerts,simulation-guide,stories,year}.test.ts',
-  'test/installed.test.ts',
+  'test/{installed,readme}.test.ts',
   'test/node-parallel/*.test.ts',
   'test/page/client.test.ts',
 ];

@@ -86,6 +86,12 @@ test.each(pages.filter((path) => !GENERATED.includes(path)))('%s has at most 4,0
   expect(wordsIn(text(path))).toBeLessThanOrEqual(4000);
 });
 
+test('the README has at most 800 words, and links to every page of the manual', () => {
+  const readme = text('README.md');
+  expect(wordsIn(readme)).toBeLessThanOrEqual(800);
+  expect(pages.filter((path) => path.startsWith('docs/') && !readme.includes(`](${path}`))).toEqual([]);
+});
+
 describe('GitHub shows', () => {
   const texts = walk().filter((path) => path.endsWith('.md'));
   const found = (find: (page: string) => string[]) =>

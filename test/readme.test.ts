@@ -1,0 +1,108 @@
+/** Follows the README as a new user does: every command and sample in order, as typed. Needs Linux, iproute2 and npm's registry. */
+import { execFileSync } from 'node:child_process';
+import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { canIsolateNetwork, Terminal } from './terminal.test-support.ts';
+import { root, text } from './tree.ts';
+
+const TIMEOUT_MS = 1_200_000;
+
+type Step = { readonly command: string } | { readonly file: string; readonly code: string };
+
+/** What the README says about a command. A server is ready once it prints `staysUp`. Only the samples' cluster is left running. */
+const EXPECTED: [command: RegExp, expected: { prints?: RegExp; exitCode?: number; staysUp?: RegExp }][] = [
+  [/^(mkdir|npm (ci|init|install))\b/, {}],
+  [/^npm start$/, { prints: /elect a leader[^]*kill -9[^]*cut off[^]*tour PASSED/, staysUp: /stays up/ }],
+  [/^npm run fundamentals/, { prints: /leader/ }],
+  [/^npx polder lab$/, { staysUp: /http:\/\/127\.0\.0\.1:\d+/ }],
+  [/^npx polder up /, { prints: /m1 +http:\/\/127\.0\.0\.1:2379/, staysUp: /stays up/ }],
+  [/^node lock\.mjs$/, { prints: /^fencing token \d+\n$/ }],
+  [/^node counter\.mjs$/, { prints: /^1\n$/ }],
+  [/^npx polder hunt --init$/, { prints: /program +server\.mjs[^]*guarantees\.\nRun it with/ }],
+  [/^npx polder hunt --scenario /, { prints: /loses power[^]*visits\.json[^]*holds nothing/, exitCode: 1 }],
+];
+
+/** Returns the samples, whose first line names their file, and the commands in blocks and in the prose. */
+function stepsOf(page: string): Step[] {
+  return [...page.matchAll(/^```(\w*)\n(.*?)^```|`((?:npm|npx|node) [^`]+)`/gms)].flatMap(
+    ([, language, block, span]): Step[] => {
+      const code = block ?? span ?? '';
+      if (language === 'js')
+        return [{ file: /^\/\/ (\S+)\n/.exec(code)?.[1] ?? expect.fail(`No file name: ${code}`), code }];
+      const commands = code.trim().split(/\n| && /);
+      return commands.filter((command) => command !== 'npm test').map((command) => ({ command }));
+    },
+  );
+}
+
+/** Commits the files of this checkout, uncommitted changes included, to a new repository. */
+function publishTo(repository: string): void {
+  const git = (cwd: string, ...args: string[]) => execFileSync('git', args, { cwd, encoding: 'utf8' });
+  const files = git(root, 'ls-files', '-z', '--cached', '--others', '--exclude-standard').split('\0').slice(0, -1);
+  for (const file of files) if (existsSync(join(root, file))) cpSync(join(root, file), join(repository, file));
+  git(repository, 'init', '--quiet');
+  git(repository, 'add', '--all');
+  git(repository, '-c', 'user.name=Test', '-c', 'user.email=test@example.org', 'commit', '--quiet', '--message=All');
+}
+
+describe.runIf(canIsolateNetwork)('the README', () => {
+  const steps = stepsOf(text('README.md'));
+  const gitInstall = steps.findIndex((step) => 'command' in step && step.command.includes('git+'));
+  let scratch: string;
+  let terminal: Terminal;
+
+  beforeAll(async () => {
+    scratch = mkdtempSync(join(tmpdir(), 'polder-readme-'));
+    publishTo(join(scratch, 'origin'));
+    terminal = await Terminal.open(scratch);
+  });
+
+  afterEach(() => terminal.interruptAll());
+
+  afterAll(async () => {
+    await terminal.close();
+    rmSync(scratch, { recursive: true, force: true });
+  });
+
+  async function type(command: string): Promise<void> {
+    const [, expected] =
+      EXPECTED.find(([pattern]) => pattern.test(command)) ?? expect.fail(`Unknown command: ${command}`);
+    const { prints = /^/, exitCode = 0, staysUp } = expected;
+    const typed = command.replace('REPOSITORY_URL', `file://${scratch}/origin`);
+    const running = terminal.start(typed, { needsRegistry: /^npm (ci|install)\b/.test(command) });
+    if (staysUp === undefined) expect(await running.ended, `${command}\n${running.output()}`).toBe(exitCode);
+    else await running.printed(staysUp);
+    expect(running.output(), command).toMatch(prints);
+    if (staysUp !== undefined && !command.includes('polder up')) await terminal.interruptAll();
+  }
+
+  async function follow(some: readonly Step[]): Promise<void> {
+    for (const step of some) {
+      if ('file' in step) writeFileSync(join(terminal.directory, step.file), step.code);
+      else if (step.command.startsWith('cd ')) terminal.directory = resolve(terminal.directory, step.command.slice(3));
+      else await type(step.command);
+    }
+  }
+
+  test('works in a fresh clone and a project beside it, where npx builds nothing', {
+    timeout: TIMEOUT_MS,
+  }, async () => {
+    execFileSync('git', ['clone', '--quiet', 'origin', 'polder'], { cwd: scratch });
+    terminal.directory = join(scratch, 'polder');
+    const builtAt = () => statSync(join(scratch, 'polder/packages/cli/dist/bundle/start.cjs')).mtimeMs;
+    const firstNpx = steps.findIndex((step) => 'command' in step && step.command.startsWith('npx '));
+    await follow(steps.slice(0, firstNpx));
+    const before = builtAt();
+    await follow(steps.toSpliced(gitInstall, 1).slice(firstNpx));
+    expect(builtAt()).toBe(before);
+  });
+
+  test('works in a project that installs the git URL', { timeout: TIMEOUT_MS }, async () => {
+    expect(gitInstall).toBeGreaterThan(0);
+    terminal.directory = join(scratch, 'elsewhere', 'project');
+    mkdirSync(terminal.directory, { recursive: true });
+    await follow([{ command: 'npm init -y' }, ...steps.slice(gitInstall)]);
+  });
+});
