@@ -24,7 +24,7 @@ export interface BreakerRules {
   readonly window: Window | null;
   /** Of the window's calls; above 1 for none. */
   readonly failureRate: number;
-  /** Rates of fewer calls than this mean nothing. */
+  /** Rates need this many calls in the window. With fewer, this many failed or slow calls in a row open the breaker. */
   readonly minimumCalls: number;
   /** From how long on a call is slow; Infinity for none. */
   readonly slowAfterMs: number;
@@ -63,6 +63,7 @@ export interface BreakerSnapshot {
   readonly state: BreakerState;
   readonly openings: number;
   readonly remainingMs: number;
+  /** Failures in a row while closed; otherwise those that keep it open. */
   readonly consecutive: number;
 }
 
@@ -86,6 +87,9 @@ export class BreakerCore {
   #serial = 0;
   #epoch = 0;
   #consecutive = 0;
+  #consecutiveSlow = 0;
+  /** While not closed: the failures that opened it, and the probes that failed since. */
+  #failuresWhileOpen = 0;
   /** How often in a row it opened without closing. */
   #openings = 0;
   #openUntilMs = 0;
@@ -114,8 +118,9 @@ export class BreakerCore {
     return this.#lastFailureMs;
   }
 
-  /** Failures that count now: in a row, or in the window. */
+  /** While closed, the failures in a row or in the window. Otherwise those that opened it, and the probes that failed since. */
   failures(now: number): number {
+    if (this.#state !== 'closed') return this.#failuresWhileOpen;
     this.rules.window?.advance(now);
     return this.rules.window?.failures ?? this.#consecutive;
   }
@@ -178,6 +183,7 @@ export class BreakerCore {
     if (this.rules.mode === 'forced-closed') return;
     const wasOpen = this.#state === 'open';
     this.#openUntilMs = wasOpen ? Math.max(this.#openUntilMs, now + forMs) : now + forMs;
+    this.#failuresWhileOpen = this.failures(now);
     if (!wasOpen) this.#change('open', 'votes');
   }
 
@@ -195,7 +201,7 @@ export class BreakerCore {
       state: this.#state,
       openings: this.#openings,
       remainingMs: this.#state === 'open' ? Math.max(0, this.#openUntilMs - now) : 0,
-      consecutive: this.#consecutive,
+      consecutive: this.#state === 'closed' ? this.#consecutive : this.#failuresWhileOpen,
     };
   }
 
@@ -205,6 +211,7 @@ export class BreakerCore {
     this.#epoch = ++this.#serial;
     this.#openings = snapshot.openings;
     this.#consecutive = snapshot.consecutive;
+    this.#failuresWhileOpen = snapshot.consecutive;
     this.#state = snapshot.state === 'closed' ? 'closed' : 'open';
     // A snapshot from elsewhere cannot keep it open longer than it would stay open by itself.
     const longestMs = this.rules.maxOpenForMs * (1 + this.rules.jitter);
@@ -228,12 +235,15 @@ export class BreakerCore {
     const slow = durationMs >= rules.slowAfterMs;
     if (!failed) this.#consecutive = 0;
     else this.#consecutive++;
+    this.#consecutiveSlow = slow ? this.#consecutiveSlow + 1 : 0;
     this.turnstile.heedsSuccess = rules.window !== null || this.#consecutive > 0;
     rules.window?.record(now, failed, slow);
     // Only what counts against the target can trip it.
     if (!failed && !slow) return;
     const reason = this.#trippedBy(now);
-    if (reason !== null && rules.mode !== 'forced-closed') this.#open(now, reason);
+    if (reason === null || rules.mode === 'forced-closed') return;
+    this.#failuresWhileOpen = reason === 'failures' ? this.#consecutive : this.failures(now);
+    this.#open(now, reason);
   }
 
   #trippedBy(now: number): BreakerChange['reason'] | null {
@@ -242,7 +252,11 @@ export class BreakerCore {
     const window = rules.window;
     if (window === null) return null;
     window.advance(now);
-    if (window.calls < rules.minimumCalls) return null;
+    if (window.calls < rules.minimumCalls) {
+      // A target that is seldom called never fills the window.
+      if (rules.failureRate <= 1 && this.#consecutive >= rules.minimumCalls) return 'failures';
+      return rules.slowRate <= 1 && this.#consecutiveSlow >= rules.minimumCalls ? 'slow-rate' : null;
+    }
     if (window.failures >= rules.failureRate * window.calls) return 'failure-rate';
     return window.slow >= rules.slowRate * window.calls ? 'slow-rate' : null;
   }
@@ -253,6 +267,7 @@ export class BreakerCore {
     this.#probes.splice(index, 1);
     if (verdict === 'ignored') return;
     const { rules } = this;
+    if (verdict === 'failure') this.#failuresWhileOpen++;
     if (verdict === 'success' && durationMs < rules.slowAfterMs) this.#probeSuccesses++;
     else this.#probeFailures++;
     if (this.#probeSuccesses >= rules.successes) {
@@ -283,6 +298,7 @@ export class BreakerCore {
 
   #forget(): void {
     this.#consecutive = 0;
+    this.#consecutiveSlow = 0;
     this.#probes = [];
     this.#probeSuccesses = 0;
     this.#probeFailures = 0;

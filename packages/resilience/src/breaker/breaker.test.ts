@@ -8,6 +8,7 @@ import { pipeline } from '../pipeline/pipeline.ts';
 import { retry } from '../retry/retry.ts';
 import { retryBudget } from '../retry/retry-core.ts';
 import type { Runtime } from '../runtime/runtime.ts';
+import { prometheusText } from '../telemetry/prometheus.ts';
 import { Deferred, failure, refused, status, VirtualPlatform, watch } from '../testing/support.test-support.ts';
 import { timeout } from '../timeout/timeout.ts';
 import { type BreakerOptions, breaker } from './breaker.ts';
@@ -43,9 +44,10 @@ describe('a closed breaker', () => {
   });
 
   test('P5: failures spread over hours do not open a breaker that samples a window of time', async () => {
-    const { clock, guard, bad } = setUp({ failureRate: 0.5, window: '30s', minimumCalls: 5 });
+    const { clock, guard, ok, bad } = setUp({ failureRate: 0.5, window: '30s', minimumCalls: 5 });
     for (let hour = 0; hour < 50; hour++) {
       await bad();
+      await ok();
       await clock.advance(3_600_000);
     }
     expect(guard.state.state).toBe('closed');
@@ -540,4 +542,59 @@ describe('a breaker under orders', () => {
     expect(wrong({ consecutiveFailures: 1, window: '10s' })).toThrow(misconfigured);
     expect(wrong({ failureRate: 0.5, window: '10s', calls: 5 })).toThrow(misconfigured);
   });
+});
+
+describe('a breaker whose target is seldom called', () => {
+  const slow = { after: '1s', rate: 0.5 } as const;
+
+  test.each<[BreakerOptions, 'fails' | 'is slow', number]>([
+    [{ failureRate: 0.5 }, 'fails', 10],
+    [{ failureRate: 1, window: '1s', minimumCalls: 3 }, 'fails', 3],
+    [{ failureRate: 0.5, calls: 4 }, 'fails', 4],
+    [{ failureRate: 0.5, slow }, 'fails', 10],
+    [{ failureRate: 0.5, slow }, 'is slow', 10],
+    [{ slow }, 'is slow', 10],
+    [{ slow }, 'fails', 50],
+    [{ failureRate: 0.5 }, 'is slow', 50],
+  ])('with %j and a target that %s, %i of 50 calls pass', async (options, fault, expected) => {
+    const { clock, guard } = setUp({ openFor: '24h', ...options });
+    let calls = 0;
+    for (let minute = 0; minute < 50; minute++) {
+      await guard.tryRun(() => {
+        calls++;
+        if (fault === 'fails') throw failure();
+        clock.advanceSynchronously(2_000);
+      });
+      await clock.advance(60_000);
+    }
+    expect(calls).toBe(expected);
+  });
+
+  test('a busy one goes by its rate, whatever fails in a row', async () => {
+    const { guard, ok, bad } = setUp({ failureRate: 0.5 });
+    for (let call = 0; call < 100; call++) await ok();
+    for (let call = 0; call < 20; call++) await bad();
+    expect(guard.state.state).toBe('closed');
+  });
+});
+
+test.each<BreakerOptions>([
+  { consecutiveFailures: 5 },
+  { failureRate: 0.5, minimumCalls: 5 },
+  { failureRate: 1, calls: 5 },
+])('with %j, the failures are reported until the breaker closes, also after a restart', async (options) => {
+  const { clock, guard, ok, bad } = setUp({ probes: 2, ...options });
+  for (let call = 0; call < 7; call++) await bad();
+  await clock.advance(60_000);
+  expect(guard.state).toMatchObject({ state: 'open', failures: 5 });
+  await bad();
+  const restarted = setUp(options).guard;
+  restarted.hydrate(guard.snapshot());
+  expect(restarted.state).toMatchObject({ state: 'open', failures: 6 });
+  await clock.advance(60_000);
+  await ok();
+  expect(prometheusText({ inspect: () => [pipeline('users', guard).inspect()] })).toMatch(/breaker_failures\{.*\} 6\n/);
+  expect(guard.state).toMatchObject({ state: 'half-open', failures: 6 });
+  await ok();
+  expect(guard.state).toMatchObject({ state: 'closed', failures: 0 });
 });

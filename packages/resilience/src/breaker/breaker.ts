@@ -44,7 +44,7 @@ interface AnyBreakerOptions extends PolicyOptions {
   readonly window?: Duration;
   /** The rates are those of the last so many calls, instead of those of a time. */
   readonly calls?: number;
-  /** Rates of fewer calls mean nothing. Default: 10, or `calls` if that is less. */
+  /** Rates need this many calls in the window. With fewer, this many failed (or slow) calls in a row open it, however far apart. Default: 10, or `calls` if that is less. */
   readonly minimumCalls?: number;
   /** How long it stays open at least, the first time. Doubles with each failed probing. Default: 5s, unless you set a shorter `maxOpenFor`. */
   readonly openFor?: Duration;
@@ -105,7 +105,7 @@ export const BREAKER_DEFAULTS = {
 
 export interface BreakerInspection extends Readonly<Record<string, unknown>> {
   readonly state: BreakerState | 'isolated';
-  /** In a row, or in the window. */
+  /** While closed, in a row or in the window. Otherwise those that opened it, and the probes that failed since. */
   readonly failures: number;
   /** In a row, or as a share of the window's calls; null when only slow calls open it. */
   readonly threshold: number | null;
