@@ -1,7 +1,7 @@
 export { isTargetFailure, isTransient } from './base/classify.ts';
 export type { Hold } from './base/listeners.ts';
 export type { Duration } from './base/options.ts';
-export type { Degradation, Failure, Outcome, OutcomePredicate, Success } from './base/outcome.ts';
+export type { Degradation, Failure, GiveUpReason, Outcome, OutcomePredicate, Success } from './base/outcome.ts';
 export { isResilienceError, type ResilienceCode, ResilienceError } from './base/outcome.ts';
 export { retryAfterOf } from './base/response.ts';
 export {
@@ -32,7 +32,7 @@ export type { Context } from './pipeline/context.ts';
 export type { RefusedSlot, Slot, SlotResult } from './pipeline/pipeline.ts';
 export { type Pipeline, type PipelineInspection, pipeline } from './pipeline/pipeline.ts';
 export type { AnyPolicy, Policy, PolicyOptions } from './pipeline/policy.ts';
-export type { GiveUpReason, PipelineCounters, PipelineEvent } from './pipeline/reporter.ts';
+export type { PipelineCounters, PipelineEvent } from './pipeline/reporter.ts';
 export { Registry, registry } from './registry/registry.ts';
 export { type Retry, type RetryEvent, type RetryOptions, retry } from './retry/retry.ts';
 export type { Growth, Jitter } from './retry/retry-core.ts';

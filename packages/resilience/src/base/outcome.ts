@@ -3,6 +3,9 @@
 /** How a value came to be when it is not the call's own answer. */
 export type Degradation = 'fallback' | 'stale';
 
+/** Why a retry policy lets a failure stand. */
+export type GiveUpReason = 'not-retryable' | 'not-idempotent' | 'retried-within' | 'attempts' | 'deadline' | 'budget';
+
 /** A call's end as a value. */
 export type Outcome<T> = Success<T> | Failure;
 
@@ -11,6 +14,8 @@ export interface Success<T> {
   readonly value: T;
   /** Set when a fallback or a stale cache supplied the value. */
   readonly degraded?: Degradation;
+  /** Set when `retry` or `hedge` took the value for a failure, and returns it because it may not try again. */
+  readonly gaveUp?: GiveUpReason;
 }
 
 export interface Failure {

@@ -214,7 +214,8 @@ class HedgeRace {
     if (failure !== null && failure !== end) releaseResponse(failure.outcome);
     const losers = this.#controllers.filter((controller) => controller !== end.controller);
     this.#cancel(losers, new Error('another start of this work has answered'));
-    this.#resolve(end.outcome);
+    const { outcome } = end;
+    this.#resolve(outcome.ok && end === failure ? { gaveUp: 'attempts', ...outcome } : outcome);
   }
 
   #cancel(controllers: readonly AbortController[], reason: unknown): void {

@@ -1,6 +1,7 @@
 import { misconfigured, shown } from '../base/options.ts';
 import {
   type Degradation,
+  type GiveUpReason,
   isResilienceError,
   type Outcome,
   type ResilienceCode,
@@ -67,6 +68,7 @@ export class Call {
   value: unknown = undefined;
   error: unknown = undefined;
   degraded: Degradation | undefined = undefined;
+  gaveUp: GiveUpReason | undefined = undefined;
 
   // The attempt.
   attempt = 1;
@@ -187,6 +189,7 @@ export class Call {
     this.ok = true;
     this.value = value;
     this.error = undefined;
+    this.gaveUp = undefined;
   }
 
   fail(error: unknown): void {
@@ -209,12 +212,14 @@ export class Call {
     }
     this.succeed(outcome.value);
     this.degraded = outcome.degraded;
+    this.gaveUp = outcome.gaveUp;
   }
 
   outcome(): Outcome<unknown> {
     if (!this.ok) return { ok: false, error: this.error };
-    if (this.degraded === undefined) return { ok: true, value: this.value };
-    return { ok: true, value: this.value, degraded: this.degraded };
+    const { value, degraded, gaveUp } = this;
+    const success = degraded === undefined ? ({ ok: true, value } as const) : ({ ok: true, value, degraded } as const);
+    return gaveUp === undefined ? success : { ...success, gaveUp };
   }
 
   /** Starts an attempt at the work. False when the call has been cancelled meanwhile. */

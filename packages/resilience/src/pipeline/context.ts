@@ -1,7 +1,12 @@
+import type { GiveUpReason } from '../base/outcome.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 
 /** Attempts of this process, so that it is known which of two began first. */
 let attempts = 0;
+
+export function lastAttemptSerial(): number {
+  return attempts;
+}
 
 /** What a pipeline tells the work it runs; one per attempt. Pass it on as `parent` to a pipeline that is called from within. */
 export class Context {
@@ -108,6 +113,8 @@ export class FailedResponse extends Error {
   readonly status: number;
   readonly headers: unknown;
   readonly response: object;
+  /** Set by the retry policy that lets this response stand. */
+  gaveUp: GiveUpReason | undefined = undefined;
 
   constructor(status: number, response: object) {
     super(`HTTP ${status}`);

@@ -1,8 +1,5 @@
 import { Listeners } from '../base/listeners.ts';
-import type { Degradation, Outcome, ResilienceCode } from '../base/outcome.ts';
-
-/** Why a retry policy lets a failure stand. */
-export type GiveUpReason = 'not-retryable' | 'not-idempotent' | 'retried-within' | 'attempts' | 'deadline' | 'budget';
+import type { Degradation, GiveUpReason, Outcome, ResilienceCode } from '../base/outcome.ts';
 
 /** What happens to a pipeline's calls besides their outcomes. */
 export type PipelineEvent =

@@ -1,5 +1,5 @@
 import { complete, numberWithin } from '../base/options.ts';
-import type { GiveUpReason } from '../pipeline/reporter.ts';
+import type { GiveUpReason } from '../base/outcome.ts';
 
 export const GROWTHS = ['constant', 'linear', 'exponential'] as const;
 export const JITTERS = ['full', 'equal', 'decorrelated', 'none'] as const;
@@ -154,6 +154,8 @@ export interface FailedAttempt {
   readonly idempotent: boolean;
   /** A retry policy further in has tried and given up. */
   readonly retriedWithin: boolean;
+  /** The retry costs no budget. */
+  readonly isFree?: boolean;
   readonly retryAfterMs: number | undefined;
   /** When the call's time ends; Infinity without. */
   readonly deadline: number;
@@ -189,7 +191,7 @@ export class RetryCore {
     const delayMs = Math.max(backoff, Math.min(failed.retryAfterMs ?? 0, rules.maxRetryAfterMs));
     // Waking up at the deadline would leave no time for the work.
     if (now + delayMs >= failed.deadline) return giveUp('deadline');
-    if (rules.budget !== null && !rules.budget.tryWithdraw(now)) return giveUp('budget');
+    if (failed.isFree !== true && rules.budget?.tryWithdraw(now) === false) return giveUp('budget');
     return { type: 'retry', delayMs };
   }
 }

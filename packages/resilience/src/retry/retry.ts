@@ -10,13 +10,13 @@ import {
   positiveDurationMs,
   wholeNumber,
 } from '../base/options.ts';
-import { type Outcome, type OutcomePredicate, ResilienceError } from '../base/outcome.ts';
+import { type GiveUpReason, type Outcome, type OutcomePredicate, ResilienceError } from '../base/outcome.ts';
+import { mayFollowRedirect, observeRedirects } from '../base/redirects.ts';
 import { releaseResponse, retryAfterOf } from '../base/response.ts';
 import { endedSafeRequest, type OwnRetries, ownRetriesOf } from '../base/service-error.ts';
 import type { Call } from '../pipeline/call.ts';
 import { type Context, FailedResponse } from '../pipeline/context.ts';
 import { type Part, Policy, type PolicyOptions } from '../pipeline/policy.ts';
-import type { GiveUpReason } from '../pipeline/reporter.ts';
 import { ADMITTED, type Admission, AGAIN, type Departure, PASSED, type Stage, Turnstile } from '../pipeline/stage.ts';
 import {
   GROWTHS,
@@ -48,7 +48,7 @@ export interface RetryOptions extends PolicyOptions {
   readonly jitter?: Jitter;
   /** For all attempts and waits together: no wait goes past it. It stops no attempt; `timeout` does. Default: no limit. */
   readonly deadline?: Duration;
-  /** Limits the retries; null: no limit. Share one among all that call the target. Default: a `retryBudget()` of its own. */
+  /** Limits the retries; null: no limit. Share one among all that call the target. Default: a `retryBudget()` of its own, which does not limit polling. */
   readonly budget?: RetryBudget | null;
   /**
    * What to try again. Default: every error but programming errors, aborts and client errors (4xx, or a database's violated
@@ -128,6 +128,7 @@ export class Retry extends Policy {
       deadlineMs: deadline === undefined ? Infinity : positiveDurationMs(deadline, 'deadline'),
       budget: budget === undefined ? new RetryBudget() : budget,
     });
+    observeRedirects();
     if (given.onRetry !== undefined) this.#listeners.subscribe(given.onRetry);
   }
 
@@ -200,11 +201,15 @@ class RetryStage implements Stage {
     const retryAfterMs = this.#retryAfterMs(call, outcome);
     const wasTurnedAway = ending === 'unavailable' && retryAfterMs !== undefined;
     const isOver = call.options?.once === true && call.begun;
+    const isRedirected = call.begun && call.context !== null && mayFollowRedirect(call.context, outcome);
     const failed = {
       retryable: retryable && ending !== 'aborted' && ending !== 'final',
-      ambiguous: isOver || (meaningOf(ending).ambiguous && !wasTurnedAway),
-      idempotent: !isOver && this.#isIdempotent(call, outcome),
+      ambiguous:
+        isOver || (meaningOf(ending).ambiguous && !wasTurnedAway) || (isRedirected && mayBeHttp(ending, outcome)),
+      idempotent: !isOver && this.#isIdempotent(call, outcome, isRedirected),
       retriedWithin: this.#options.nested !== true && !outcome.ok && wasRetriedWithin(serial, outcome.error),
+      // Polling a target that works is no retry storm. A budget that the user gave limits it all the same.
+      isFree: ending === 'success' && this.#options.budget === undefined,
       retryAfterMs,
       deadline: Math.min(call.deadline, progress.deadline),
     };
@@ -223,12 +228,16 @@ class RetryStage implements Stage {
     }
     call.reporter.gaveUp(attempt, decision.reason, outcome);
     if (!outcome.ok) this.#fail(call, outcome.error, decision.reason, { first: progress.first, last: serial });
+    // Other calls may have used up the budget, and nothing in this value would tell the caller.
+    else if (decision.reason === 'budget' && ending === 'success') call.fail(budgetExhausted(outcome.value));
+    else call.gaveUp = decision.reason;
     return PASSED;
   }
 
-  #isIdempotent(call: Call, outcome: Outcome<unknown>): boolean {
+  /** After a redirect, an error may name the GET that followed a POST. */
+  #isIdempotent(call: Call, outcome: Outcome<unknown>, isRedirected: boolean): boolean {
     const told = call.options?.idempotent ?? this.#options.idempotent;
-    return told ?? (!outcome.ok && endedSafeRequest(outcome.error));
+    return told ?? (!outcome.ok && !isRedirected && endedSafeRequest(outcome.error));
   }
 
   #retryAfterMs(call: Call, outcome: Outcome<unknown>): number | undefined {
@@ -239,9 +248,8 @@ class RetryStage implements Stage {
   #fail(call: Call, error: unknown, reason: GiveUpReason, attempts: GivenUp): void {
     const isFinal = reason === 'attempts' || reason === 'deadline';
     if (isFinal && typeof error === 'object' && error !== null) givenUp.set(error, attempts);
-    if (reason !== 'budget' || error instanceof FailedResponse) return;
-    const message = 'the call failed (see cause), and the retry budget allows no other attempt: let the target recover';
-    call.fail(new ResilienceError('BUDGET_EXHAUSTED', message, undefined, { cause: error }));
+    if (error instanceof FailedResponse) error.gaveUp = reason;
+    else if (reason === 'budget') call.fail(budgetExhausted(error));
   }
 
   #progress(call: Call): RetryNote {
@@ -251,6 +259,17 @@ class RetryStage implements Stage {
     call.notes[this.#depth] = fresh;
     return fresh;
   }
+}
+
+/** Whether an HTTP request can have ended like this. Unclassified errors of clients, such as those of TLS, have a code. */
+function mayBeHttp(ending: Ending, outcome: Outcome<unknown>): boolean {
+  if (ending !== 'failed') return ending === 'refused' || ending === 'limited' || ending === 'unavailable';
+  return outcome.ok || typeof (outcome.error as { readonly code?: unknown } | null | undefined)?.code === 'string';
+}
+
+function budgetExhausted(cause: unknown): ResilienceError {
+  const message = 'the call failed (see cause), and the retry budget allows no other attempt: let the target recover';
+  return new ResilienceError('BUDGET_EXHAUSTED', message, undefined, { cause });
 }
 
 function note(deadline: number): RetryNote {

@@ -103,8 +103,11 @@ export function observe(source: Inspectable, meter: Meter = metrics.getMeter(SCO
   const open = meter.createObservableGauge('resilience.breaker.open', {
     description: '1 while a breaker is not closed',
   });
+  const failures = meter.createObservableGauge('resilience.breaker.failures', {
+    description: 'Failures that count against a breaker, or that keep it open',
+  });
   const inFlight = meter.createObservableUpDownCounter('resilience.calls.in_flight', { unit: '{call}' });
-  const all = [calls, retries, refused, open, inFlight];
+  const all = [calls, retries, refused, open, failures, inFlight];
   const collect: Parameters<Meter['addBatchObservableCallback']>[0] = (result) => {
     for (const { name, counters, inFlight: running, policies } of source.inspect()) {
       const attributes = { 'resilience.pipeline': name };
@@ -117,7 +120,9 @@ export function observe(source: Inspectable, meter: Meter = metrics.getMeter(SCO
       }
       for (const policy of policies.filter((each) => each.kind === 'breaker')) {
         const isOpen = policy.state['state'] === 'closed' ? 0 : 1;
-        result.observe(open, isOpen, { ...attributes, 'resilience.policy': policy.name });
+        const ofPolicy = { ...attributes, 'resilience.policy': policy.name };
+        result.observe(open, isOpen, ofPolicy);
+        result.observe(failures, policy.state['failures'] as number, ofPolicy);
       }
     }
   };
@@ -127,7 +132,8 @@ export function observe(source: Inspectable, meter: Meter = metrics.getMeter(SCO
 
 function describe(outcome: Outcome<unknown>): Attributes {
   if (!outcome.ok) return { 'error.type': errorType(outcome.error) };
-  return outcome.degraded === undefined ? {} : { 'resilience.degraded': outcome.degraded };
+  const { degraded, gaveUp } = outcome;
+  return { ...(degraded && { 'resilience.degraded': degraded }), ...(gaveUp && { 'resilience.gave_up': gaveUp }) };
 }
 
 /** OpenTelemetry asks for few distinct values: a code, or a class. */

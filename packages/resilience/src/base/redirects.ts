@@ -1,0 +1,45 @@
+/**
+ * HTTP clients follow redirects. So "connection refused" or a 429 may come from the second request, after a POST was carried out, and
+ * the error does not show it. In Node, the diagnostics channels of undici and `node:http` do. They do not say on whose behalf a request
+ * was sent, so a redirect casts doubt on all attempts that are in flight at that time.
+ */
+import { type Context, lastAttemptSerial } from '../pipeline/context.ts';
+import type { Outcome } from './outcome.ts';
+import { isSafeMethod } from './service-error.ts';
+
+interface Exchange {
+  readonly request: { readonly method: string };
+  readonly response: { readonly statusCode: number };
+}
+
+interface DiagnosticsChannels {
+  subscribe(name: string, listener: (exchange: Exchange) => void): void;
+}
+
+const REDIRECT_STATUSES = [301, 302, 303, 307, 308];
+
+/** Undefined before the first use, and null on platforms without them. */
+let channels: DiagnosticsChannels | null | undefined;
+/** The serial number of the newest attempt when an unsafe request was last redirected. */
+let redirectedAtSerial = -1;
+
+/** Must be called before the attempts that `mayFollowRedirect` is asked about. */
+export function observeRedirects(): void {
+  if (channels !== undefined) return;
+  const { process } = globalThis as { process?: { getBuiltinModule?(name: string): DiagnosticsChannels | undefined } };
+  channels = process?.getBuiltinModule?.('node:diagnostics_channel') ?? null;
+  for (const name of ['undici:request:headers', 'http.client.response.finish']) channels?.subscribe(name, onResponse);
+}
+
+function onResponse({ request, response }: Exchange): void {
+  if (REDIRECT_STATUSES.includes(response.statusCode) && !isSafeMethod(request.method)) {
+    redirectedAtSerial = lastAttemptSerial();
+  }
+}
+
+/** Whether the attempt may have ended at the target of a redirect, after a request with an unsafe method had reached its server. */
+export function mayFollowRedirect(attempt: Context, outcome: Outcome<unknown>): boolean {
+  if (channels !== null) return redirectedAtSerial >= attempt.serial;
+  const response = outcome.ok ? outcome.value : (outcome.error as { readonly response?: unknown } | null)?.response;
+  return (response as { readonly redirected?: unknown } | null | undefined)?.redirected === true;
+}
