@@ -22,7 +22,11 @@ interface Request {
   readonly method: string;
   readonly signal: AbortSignal;
   readonly body: object | null;
+  readonly headers: unknown;
+  readonly referrer: string;
+  readonly referrerPolicy: string;
 }
+declare const Request: { new (input: Request): Request };
 interface RequestInit {
   method?: string;
   body?: unknown;

@@ -1,6 +1,6 @@
 /** What an error or a returned response says: whether the work was done, whether doing it again can help, and whose fault it was. */
 import type { Call } from '../pipeline/call.ts';
-import { byConnection, isBadJson, tellsOfLoss } from './connection-error.ts';
+import { byConnection, isBadJson, isInvalidRequest, tellsOfLoss } from './connection-error.ts';
 import { byDatabase } from './database-error.ts';
 import { isResilienceError, type Outcome, type OutcomePredicate, type ResilienceCode } from './outcome.ts';
 import { byService, statusOf, statusOfError } from './service-error.ts';
@@ -75,8 +75,9 @@ function judgeError(error: unknown, seen: Set<unknown>): Ending {
   if (typeof error !== 'object' || error === null || seen.has(error) || seen.size >= MAX_LINKS) return 'failed';
   seen.add(error);
   if (isResilienceError(error)) return POLICY_ENDINGS.get(error.code) ?? 'final';
-  const { name, code, message } = error as { name?: unknown; code?: unknown; message?: unknown };
+  const { name, code, message, cause } = error as Readonly<Record<string, unknown>>;
   const text = typeof message === 'string' ? message : '';
+  if (text === 'fetch failed' && isInvalidRequest(cause)) return 'bug';
   const definite = byConnection(name, code, text) ?? byDatabase(error, text) ?? byService(error, text);
   if (definite !== undefined) return definite;
 

@@ -131,6 +131,17 @@ export function tellsOfLoss(text: string, isBug: boolean): boolean {
   return FETCH_FAILED.test(text) || (!isBug && LOST_TEXT.test(text));
 }
 
+/** Why undici's `fetch` does not send a request or follow a redirect. It reports that like a network error. */
+const INVALID_REQUEST_CODE = /^UND_ERR_(INVALID_ARG|NOT_SUPPORTED|REQ_CONTENT_LENGTH_MISMATCH)$/;
+const INVALID_REQUEST_TEXT =
+  /^(unknown scheme|bad port|unexpected redirect|not implemented|about scheme|invalid method)/;
+
+/** Whether the cause of a failed `fetch` lies in its arguments, so that a retry would fail in the same way. */
+export function isInvalidRequest(cause: unknown): boolean {
+  const { code, message } = (cause ?? {}) as { readonly code?: unknown; readonly message?: unknown };
+  return INVALID_REQUEST_CODE.test(String(code)) || INVALID_REQUEST_TEXT.test(String(message));
+}
+
 export function isBadJson(name: unknown, text: string): boolean {
   return name === 'SyntaxError' && BAD_JSON.test(text);
 }

@@ -3,6 +3,7 @@ import {
   complete,
   type Duration,
   misconfigured,
+  oneOf,
   optionalFunction,
   positiveDurationMs,
   shown,
@@ -18,6 +19,7 @@ import type { AddsOf, AnyPolicy, Need, NeedsOf, OptionsFor } from '../pipeline/p
 import { retry } from '../retry/retry.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import { timeout } from '../timeout/timeout.ts';
+import { copyFetchArguments } from './fetch-arguments.ts';
 
 type Fetch = (input: string | URL | Request, init?: RequestInit) => Promise<Response>;
 
@@ -88,15 +90,14 @@ export class Service<Adds = never, Needs extends Need = never> extends Pipeline<
    * Works like the global `fetch`. Repeats a GET, HEAD or OPTIONS, and others only if they are `idempotent`; never a request whose body
    * can be sent only once. If the service goes on failing, the last response is returned. Clients that take a `fetch` can have this one.
    */
-  readonly fetch = (input: string | URL | Request, ...[init]: InitFor<Needs>): Promise<Response | Adds> => {
-    const { idempotent, key, ...rest } = (init ?? {}) as ServiceInit;
-    const request = typeof input === 'object' && 'method' in input ? input : null;
-    const mayRepeat = idempotent ?? isSafeMethod(rest.method ?? request?.method ?? 'GET');
-    const signal = rest.signal ?? request?.signal;
-    const once = !mayRepeat || !hasRepeatableBody(rest.body, request);
-    const options: CallOptions = { signal, key, idempotent: !once, once };
-    const work: Work<Response> = (context) => this.#fetch(input, { ...rest, signal: context.signal });
-    return this.run(work, ...([options] as unknown as OptionsFor<Needs>));
+  readonly fetch = async (input: string | URL | Request, ...[init]: InitFor<Needs>): Promise<Response | Adds> => {
+    const request = copyFetchArguments(input, init, ['idempotent', 'key']);
+    const { idempotent, key } = (init ?? {}) as ServiceInit;
+    const mayRetry = oneOf(idempotent ?? isSafeMethod(request.method), 'idempotent', [true, false]);
+    const once = !mayRetry || !request.isReplayable;
+    const options: CallOptions = { signal: request.signal, key, idempotent: !once, once };
+    const work: Work<Response> = ({ signal }) => this.#fetch(request.input, { ...request.init, signal });
+    return await this.run(work, ...([options] as unknown as OptionsFor<Needs>));
   };
 
   override async run<T>(work: Work<T>, ...options: OptionsFor<Needs>): Promise<T | Adds> {
@@ -111,7 +112,8 @@ export class Service<Adds = never, Needs extends Need = never> extends Pipeline<
   override async tryRun<T>(work: Work<T>, ...options: OptionsFor<Needs>): Promise<Outcome<T | Adds>> {
     const outcome = await super.tryRun(failing(work), ...options);
     if (outcome.ok || !(outcome.error instanceof FailedResponse)) return outcome;
-    return { ok: true, value: outcome.error.response as T };
+    const { response, gaveUp } = outcome.error;
+    return { ok: true, value: response as T, ...(gaveUp === undefined ? {} : { gaveUp }) };
   }
 }
 
@@ -163,11 +165,4 @@ function failing<T>(work: Work<T>): Work<T> {
     if (status === undefined) return value;
     throw new FailedResponse(status, value as object);
   };
-}
-
-/** Streams can be sent only once, and each body of a `Request` is one. */
-function hasRepeatableBody(body: unknown, request: Request | null): boolean {
-  if (body === undefined || body === null) return body === null || (request?.body ?? null) === null;
-  if (typeof body === 'string' || body instanceof ArrayBuffer || ArrayBuffer.isView(body)) return true;
-  return /^\[object (Blob|File|FormData|URLSearchParams)\]$/.test(Object.prototype.toString.call(body));
 }

@@ -1,0 +1,137 @@
+/**
+ * `fetch` reads its arguments when it is called (Fetch Standard, 5.4), but a service may send the request later, and more than once. So
+ * it copies them. The copies keep their form, because they may go to any implementation of `fetch`, which also validates them.
+ */
+import { shown } from '../base/options.ts';
+
+type Fields = Record<PropertyKey, unknown>;
+
+/** The arguments of one call of `fetch`, which nobody else can change. */
+export interface FetchArguments {
+  readonly input: string | URL | Request;
+  readonly init: RequestInit;
+  readonly method: string;
+  readonly signal: AbortSignal | undefined;
+  /** False if the body is a stream, which can be sent only once. */
+  readonly isReplayable: boolean;
+  /** The caller's `Request`. Its signal follows the caller's controller only until it is garbage collected. */
+  readonly original: Request | null;
+}
+
+/** The members of `RequestInit` that are converted to strings. */
+const STRING_MEMBERS = 'method referrer referrerPolicy mode credentials cache redirect integrity duplex priority'.split(
+  ' ',
+);
+/** `fetch` also finds these on a prototype, as in a `Request`. `dispatcher` is undici's. */
+const MEMBERS = [...STRING_MEMBERS, 'headers', 'body', 'keepalive', 'signal', 'window', 'dispatcher'];
+
+/** Throws a `TypeError` for arguments that cannot be converted, as `fetch` would reject with. `ignored` members are not copied. */
+export function copyFetchArguments(input: unknown, given: unknown, ignored: readonly string[]): FetchArguments {
+  const original = tagOf(input) === 'Request' ? (input as Request) : null;
+  const target = original ?? (tagOf(input) === 'URL' ? construct<URL>(input, input) : `${input as string}`);
+  const { signal = original?.signal, ...init } = copyInit(given, ignored);
+  if (signal !== undefined && signal !== null && typeof (signal as Fields)['addEventListener'] !== 'function') {
+    throw invalid(`signal is ${shown(signal)}: give an AbortSignal, such as controller.signal`);
+  }
+  const usesOwnBody = (init['body'] ?? null) === null && (original?.body ?? null) !== null;
+  // A new Request takes the body over, so that the caller can no longer read it.
+  const request = usesOwnBody && original instanceof Request ? new Request(original) : original;
+  if (original !== null) {
+    // Any member of `init` resets the referrer, and each attempt adds a signal.
+    if (MEMBERS.every((name) => (given as Fields | null | undefined)?.[name] === undefined)) {
+      const { referrer, referrerPolicy } =
+        original instanceof Request && !usesOwnBody ? new Request(original) : (request as Request);
+      Object.assign(init, { referrer, referrerPolicy });
+    }
+    if (init['headers'] === undefined) init['headers'] = copyHeaders(original.headers);
+  }
+  return {
+    input: request ?? target,
+    init,
+    method: String(init['method'] === undefined ? (original?.method ?? 'GET') : init['method']),
+    signal: (signal ?? undefined) as AbortSignal | undefined,
+    isReplayable: !usesOwnBody && !isStream(init['body']),
+    original,
+  };
+}
+
+/** Own members that the standard does not know are kept for other implementations, such as the `agent` of node-fetch. */
+function copyInit(given: unknown, ignored: readonly string[]): Fields {
+  const init: Fields = {};
+  if (given === undefined || given === null) return init;
+  if (!isObject(given)) throw invalid(`init is ${shown(given)}: give an object, as in fetch(url, { method: 'POST' })`);
+  for (const name of new Set([...MEMBERS, ...Object.keys(given)])) {
+    const value = ignored.includes(name) ? undefined : given[name];
+    if (value === undefined) continue;
+    if (name === 'headers') init[name] = copyHeaders(value);
+    else if (name === 'body') init[name] = copyBody(value);
+    else init[name] = STRING_MEMBERS.includes(name) ? toPrimitive(value) : value;
+  }
+  return init;
+}
+
+function copyHeaders(headers: unknown): unknown {
+  if (!isObject(headers)) return headers;
+  if (tagOf(headers) === 'Headers') return construct(headers, headers);
+  if (isIterable(headers))
+    return Array.from(headers, (pair) => (isIterable(pair) ? Array.from(pair, toPrimitive) : pair));
+  const record = { ...headers };
+  for (const name of Object.keys(record)) record[name] = toPrimitive(record[name]);
+  return record;
+}
+
+function copyBody(body: unknown): unknown {
+  if (!isObject(body) || isStream(body)) return body;
+  // The `slice` of a Buffer does not copy.
+  if (body instanceof Uint8Array) return Uint8Array.prototype.slice.call(body);
+  if (ArrayBuffer.isView(body)) return new Uint8Array(body.buffer, body.byteOffset, body.byteLength).slice();
+  switch (tagOf(body)) {
+    case 'Blob':
+    case 'File':
+      return body;
+    case 'ArrayBuffer':
+    case 'SharedArrayBuffer':
+      return (body as object as ArrayBuffer).slice(0);
+    case 'URLSearchParams':
+      return construct(body, body);
+    case 'FormData': {
+      const form = construct<{ append(name: string, value: unknown): void }>(body);
+      for (const [name, value] of body as object as Iterable<[string, unknown]>) form.append(name, value);
+      return form;
+    }
+    default:
+      return toPrimitive(body);
+  }
+}
+
+function isStream(body: unknown): boolean {
+  return isObject(body) && (Symbol.asyncIterator in body || 'getReader' in body || 'pipe' in body);
+}
+
+/** Makes an instance of the model's own class, since an implementation of `fetch` may accept no other. */
+function construct<T>(model: unknown, ...parameters: unknown[]): T {
+  let prototype = Object.getPrototypeOf(model) as Fields;
+  // The constructor of a subclass may take other parameters.
+  while (!Object.hasOwn(prototype, Symbol.toStringTag)) prototype = Object.getPrototypeOf(prototype) as Fields;
+  return new (prototype.constructor as new (...all: unknown[]) => T)(...parameters);
+}
+
+function toPrimitive(value: unknown): unknown {
+  return isObject(value) ? String(value) : value;
+}
+
+function isObject(value: unknown): value is Fields {
+  return Object(value) === value;
+}
+
+function isIterable(value: unknown): value is Iterable<unknown> {
+  return isObject(value) && typeof value[Symbol.iterator] === 'function';
+}
+
+function tagOf(value: unknown): string {
+  return Object.prototype.toString.call(value).slice('[object '.length, -1);
+}
+
+function invalid(message: string): TypeError {
+  return Object.assign(new TypeError(message), { code: 'MISCONFIGURED' });
+}

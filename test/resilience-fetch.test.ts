@@ -1,0 +1,326 @@
+/** `service().fetch` with the global `fetch` as its oracle, and retries behind redirects, on a loopback server. */
+import { createServer, request as httpRequest, type IncomingMessage, type Server } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { Readable } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { bulkhead, hedge, isTransient, retry, service } from '../packages/resilience/src/index.ts';
+
+type Call = (input?: unknown, init?: unknown) => Promise<Response>;
+/** Calls `fetch`, and may then change what it has passed. */
+type Form = (call: Call, url: string) => Promise<Response>;
+
+let server: Server;
+let origin = '';
+let closedOrigin = '';
+let received: unknown[] = [];
+/** What the server does with the first request of a test. */
+let first: 'answer' | 'fail' | 'hang' = 'answer';
+
+async function listen(each: Server): Promise<string> {
+  await new Promise<void>((resolve) => each.listen(0, '127.0.0.1', resolve));
+  return `http://127.0.0.1:${(each.address() as AddressInfo).port}`;
+}
+
+async function describeRequest(request: IncomingMessage): Promise<unknown> {
+  const { method, url, headers } = request;
+  const all = JSON.stringify({ method, url, headers, body: (await buffer(request)).toString('latin1') });
+  const boundary = /boundary=([\w-]+)/.exec(all)?.[1];
+  return JSON.parse(boundary === undefined ? all : all.replaceAll(boundary, 'BOUNDARY'));
+}
+
+beforeAll(async () => {
+  server = createServer((request, response) => {
+    const answer = (description: unknown): void => {
+      const action = received.push(description) === 1 ? first : 'answer';
+      const query = new URL(request.url ?? '', origin).searchParams;
+      if (action === 'hang') return;
+      response.statusCode = action === 'fail' ? 503 : Number(query.get('status') ?? 200);
+      response
+        .setHeader('location', query.get('to') ?? '/')
+        .setHeader('retry-after', '0')
+        .end('done');
+    };
+    describeRequest(request).then(answer, () => {});
+  });
+  origin = await listen(server);
+  const closed = createServer();
+  closedOrigin = await listen(closed);
+  closed.close();
+});
+
+afterAll(() => server.close().closeAllConnections());
+
+/** Passes the value to `use`, and then changes it. */
+function changing<T>(value: T, use: (value: T) => Promise<Response>, change: (value: T) => unknown): Promise<Response> {
+  const response = use(value);
+  change(value);
+  return response;
+}
+
+const withBody =
+  <T>(make: () => T, change: (body: T) => unknown = () => {}): Form =>
+  (call, url) =>
+    changing(make(), (body) => call(url, { method: 'PUT', body, duplex: 'half' }), change);
+const withHeaders =
+  <T>(make: () => T, change: (headers: T) => unknown = () => {}): Form =>
+  (call, url) =>
+    changing(make(), (headers) => call(url, { headers }), change);
+const withInit =
+  (init: unknown): Form =>
+  (call, url) =>
+    call(url, init);
+
+class Init {
+  get method(): string {
+    return 'DELETE';
+  }
+
+  get headers(): object {
+    return { authorization: 'token' };
+  }
+}
+
+function form(): FormData {
+  const data = new FormData();
+  data.append('name', 'ann');
+  data.append('photo', new Blob(['x'], { type: 'image/png' }), 'ann.png');
+  return data;
+}
+
+const stringer = (text: string) => ({
+  text,
+  method: 'POST',
+  toString(): string {
+    return this.text;
+  },
+});
+const overwrite = (value: { text: string }): string => (value.text = 'changed');
+const DELETE = { method: 'DELETE', headers: { authorization: 'token' } };
+const POST = { method: 'POST', body: 'x' };
+
+const REPLAYABLE: Record<string, Form> = {
+  'a string': (call, url) => call(url),
+  'a URL': (call, url) => changing(new URL(url), call, (each) => each.searchParams.set('page', '2')),
+  'an object with toString': (call, url) => changing(stringer(url), call, overwrite),
+  'a Request': (call, url) => changing(new Request(url, DELETE), call, (each) => each.headers.set('late', '1')),
+  'a Request with a referrer': (call, url) => call(new Request(url, { referrer: `${url}/from` })),
+  'a Request and headers': (call, url) => call(new Request(url, DELETE), { headers: { other: '1' } }),
+  'a Request whose body is replaced': (call, url) => call(new Request(url, POST), { body: 'y' }),
+  'a Request whose signal is removed': (call, url) =>
+    call(new Request(url, { signal: AbortSignal.abort() }), { signal: null }),
+  'a Request as init': (call, url) => call(url, new Request(`${url}/other`, DELETE)),
+  'an init with getters': withInit(new Init()),
+  'an init that inherits': withInit(Object.create(DELETE)),
+  'a null init': withInit(null),
+  'undefined members': withInit({ method: undefined, headers: undefined, body: undefined }),
+  'an init that changes': (call, url) =>
+    changing(
+      { ...DELETE },
+      (init) => call(url, init),
+      (init) => (init.method = 'PUT'),
+    ),
+  'a method with toString': (call, url) => changing(stringer('delete'), (method) => call(url, { method }), overwrite),
+  Headers: withHeaders(
+    () => new Headers({ a: '1' }),
+    (headers) => headers.set('a', '2'),
+  ),
+  'headers as pairs': withHeaders(
+    () => [
+      ['a', '1'],
+      ['a', '2'],
+    ],
+    (pairs) => pairs[0]?.fill('b'),
+  ),
+  'headers as a Map': withHeaders(
+    () => new Map([['a', '1']]),
+    (map) => map.clear(),
+  ),
+  'headers as an iterator': withHeaders(() => new Map([['a', '1']]).entries()),
+  'headers as an object': withHeaders(
+    () => ({ a: 1, b: ['x'] }),
+    (headers) => headers.b.push('y'),
+  ),
+  'a string body': withBody(() => 'grüße'),
+  'a number body': withBody(() => 7),
+  'a body with toString': withBody(() => stringer('x'), overwrite),
+  'a Buffer': withBody(
+    () => Buffer.from('abc'),
+    (bytes) => bytes.fill(0),
+  ),
+  'a part of a Uint16Array': withBody(
+    () => new Uint16Array([1, 2, 3]).subarray(1),
+    (words) => words.fill(0),
+  ),
+  'a DataView': withBody(
+    () => new DataView(new ArrayBuffer(4), 1, 2),
+    (view) => view.setUint8(0, 9),
+  ),
+  'an ArrayBuffer': withBody(
+    () => new ArrayBuffer(2),
+    (bytes) => new Uint8Array(bytes).fill(9),
+  ),
+  'a Blob': withBody(() => new Blob(['x'], { type: 'text/csv' })),
+  URLSearchParams: withBody(
+    () => new URLSearchParams('a=1'),
+    (query) => query.set('a', '2'),
+  ),
+  FormData: withBody(form, (data) => data.delete('name')),
+};
+
+const STREAMED: Record<string, Form> = {
+  'a web stream': withBody(() => new Blob(['x']).stream()),
+  'a stream of Node': withBody(() => Readable.from([Buffer.from('x')])),
+  'the body of a Request': (call, url) => changing(new Request(url, POST), call, (each) => each.text().catch(() => {})),
+  'the body of a Request, beside a null body': (call, url) => call(new Request(url, POST), { body: null }),
+  'the body of a Request as init': (call, url) => call(url, new Request(url, POST)),
+};
+
+const REJECTED: Record<string, Form> = {
+  'no arguments': (call) => call(),
+  null: (call) => call(null),
+  'a symbol': (call) => call(Symbol('url')),
+  'a relative URL': (call) => call('/users'),
+  'an unknown scheme': (call, url) => call(url.replace('http', 'unknown')),
+  'a string as init': withInit('POST'),
+  'a getter that throws': withInit(Object.defineProperty({}, 'method', { get: () => JSON.parse('{') })),
+  'an invalid method': withInit({ method: 'G T' }),
+  'a GET with a body': withInit({ body: 'x' }),
+  'an invalid header': withInit({ headers: { 'a b': '1' } }),
+  'a header that cannot be sent': withInit({ headers: { 'transfer-encoding': 'gzip' } }),
+  'strings as header pairs': withInit({ headers: ['ab'] }),
+  'null headers': withInit({ headers: null }),
+  'an invalid signal': withInit({ signal: {} }),
+  'an aborted signal': withInit({ signal: AbortSignal.abort() }),
+  'an aborted Request': (call, url) => call(new Request(url, { signal: AbortSignal.abort() })),
+  'an aborted Request as init': (call, url) => call(url, new Request(url, { signal: AbortSignal.abort() })),
+  'a used Request': (call, url) => {
+    const request = new Request(url, POST);
+    void request.text();
+    return call(request);
+  },
+};
+
+async function observe(each: Form, call: Call, action: typeof first = 'answer') {
+  [received, first] = [[], action];
+  const result = await each(call, `${origin}/users`).then(
+    async (response) => `${response.status} ${await response.text()}`,
+    (error: Error) => error.name,
+  );
+  return { result, requests: received };
+}
+
+/** Declares the request idempotent without changing the form of `init`. */
+function idempotent(call: unknown): Call {
+  return (input, init) => {
+    const target = (init ?? {}) as object;
+    return (call as Call)(
+      input,
+      new Proxy(target, { get: (_, name) => name === 'idempotent' || Reflect.get(target, name) }),
+    );
+  };
+}
+
+const quickRetry = () => retry({ baseDelay: 0 });
+const PATIENT = { timeout: '60s' } as const;
+
+describe('service().fetch sends what the global fetch sends', () => {
+  test.each(Object.entries({ ...REPLAYABLE, ...STREAMED }))('after waiting for a slot: %s', async (_, each) => {
+    const expected = await observe(each, fetch as Call);
+    expect(expected.result).toBe('200 done');
+    const users = service('users', { ...PATIENT, limit: bulkhead({ limit: 1, queue: 1 }) });
+    const slot = users.tryAcquire();
+    const seen = observe(each, users.fetch as Call);
+    slot[Symbol.dispose]();
+    expect(await seen).toEqual(expected);
+  });
+
+  test.each(Object.entries(REPLAYABLE))('in retries and hedges: %s', async (_, each) => {
+    const { result, requests } = await observe(each, fetch as Call);
+    const twice = { result, requests: [...requests, ...requests] };
+    const retrying = service('users', { ...PATIENT, retry: quickRetry() });
+    expect(await observe(each, idempotent(retrying.fetch), 'fail')).toEqual(twice);
+    const hedging = service('users', { ...PATIENT, perAttempt: [hedge({ after: 1, idempotent: true })] });
+    expect(await observe(each, idempotent(hedging.fetch), 'hang')).toEqual(twice);
+  });
+
+  test.each(Object.entries(STREAMED))('only once: %s', async (_, each) => {
+    const { requests } = await observe(each, fetch as Call);
+    const users = service('users', { ...PATIENT, retry: quickRetry() });
+    expect(await observe(each, idempotent(users.fetch), 'fail')).toEqual({ result: '503 done', requests });
+  });
+
+  test.each(Object.entries(REJECTED))('nothing, and rejects without a retry: %s', async (_, each) => {
+    const expected = await observe(each, fetch as Call);
+    expect(expected).toEqual({ result: expect.stringMatching(/Error$/), requests: [] });
+    const users = service('users', PATIENT);
+    expect(await observe(each, users.fetch as Call)).toEqual(expected);
+    expect(users.counters().retries).toBe(0);
+  });
+
+  test('through the dispatcher of an init, of its prototype or of a Request', async () => {
+    let dispatched = 0;
+    const dispatcher = {
+      dispatch: () => {
+        dispatched++;
+        throw new Error('no route');
+      },
+    };
+    const users = service('users', { ...PATIENT, retry: quickRetry() });
+    const inRequest: Form = (call, url) => call(new Request(url, { dispatcher } as object));
+    for (const each of [withInit({ dispatcher }), withInit(Object.create({ dispatcher })), inRequest]) {
+      expect(await observe(each, users.fetch as Call)).toEqual(await observe(each, fetch as Call));
+    }
+    expect(dispatched).toBe(3 * (4 + 1));
+  });
+});
+
+describe('behind a redirect', () => {
+  const throwing = async (url: string, method: string): Promise<Response> => {
+    const response = await fetch(url, { method });
+    if (response.ok) return response;
+    throw Object.assign(new Error(`HTTP ${response.status}`), { headers: response.headers });
+  };
+  /** Follows redirects with a GET, and names the last request in its errors, as got does. */
+  const viaNodeHttp = (url: string, method: string): Promise<unknown> =>
+    new Promise((resolve, reject) => {
+      const fail = (error: Error): void => reject(Object.assign(error, { options: { method } }));
+      const follow = (response: IncomingMessage): void => {
+        const { statusCode = 0, headers } = response.resume();
+        if (statusCode >= 400) fail(Object.assign(new Error(`HTTP ${statusCode}`), { headers }));
+        else resolve(viaNodeHttp(headers.location ?? '', 'GET'));
+      };
+      httpRequest(url, { method }, follow).on('error', fail).end();
+    });
+  const CLIENTS: Record<string, (url: string, method: string) => Promise<unknown>> = {
+    'service().fetch': (url, method) => service('a', { ...PATIENT, retry: quickRetry() }).fetch(url, { method }),
+    'fetch in service().run': (url, method) =>
+      service('a', { ...PATIENT, retry: quickRetry() }).run(() => fetch(url, { method })),
+    'fetch that throws': (url, method) => quickRetry().run(() => throwing(url, method)),
+    'fetch with isTransient': (url, method) =>
+      retry({ baseDelay: 0, on: isTransient }).run(() => fetch(url, { method })),
+    'node:http': (url, method) => quickRetry().run(() => viaNodeHttp(url, method)),
+  };
+
+  test.each(Object.entries(CLIENTS))('a POST reaches its server once, and a GET is retried: %s', async (_, send) => {
+    for (const status of [302, 303, 307]) {
+      for (const target of [closedOrigin, `${origin}/?status=429`, `${origin}/?status=503`]) {
+        for (const [method, count] of [
+          ['POST', 1],
+          ['GET', 4],
+        ] as const) {
+          [received, first] = [[], 'answer'];
+          await send(`${origin}/charges?status=${status}&to=${encodeURIComponent(target)}`, method).catch(() => {});
+          const charges = received.filter((each) => (each as { url: string }).url.startsWith('/charges'));
+          expect(charges, `${method}, ${status}, ${target}`).toHaveLength(count);
+        }
+      }
+    }
+  });
+
+  test('a POST whose own connection was refused is still retried', async () => {
+    let attempts = 0;
+    await quickRetry().tryRun(() => (attempts++, fetch(closedOrigin, POST)));
+    expect(attempts).toBe(4);
+  });
+});
