@@ -2,6 +2,7 @@
 import type { Call } from '../pipeline/call.ts';
 import { byConnection, isBadJson, isInvalidRequest, tellsOfLoss } from './connection-error.ts';
 import { byDatabase } from './database-error.ts';
+import { checkOutcome } from './options.ts';
 import { isResilienceError, type Outcome, type OutcomePredicate, type ResilienceCode } from './outcome.ts';
 import { byService, statusOf, statusOfError } from './service-error.ts';
 
@@ -138,6 +139,7 @@ const TRANSIENT: ReadonlySet<Ending> = new Set<Ending>(['refused', 'limited', 'h
  * 500, 502, 503, 504, 520 and 524, of an error or of a returned response. An error that tells nothing is not among them.
  */
 export function isTransient(outcome: Outcome<unknown>): boolean {
+  checkOutcome(outcome, 'isTransient');
   return TRANSIENT.has(classify(outcome));
 }
 
@@ -146,6 +148,7 @@ export function isTransient(outcome: Outcome<unknown>): boolean {
  * against another transaction, a programming error, nor what a policy refused of itself. Returned responses count by their status.
  */
 export function isTargetFailure(outcome: Outcome<unknown>): boolean {
+  checkOutcome(outcome, 'isTargetFailure');
   return targetOf(outcome) === 'fails';
 }
 

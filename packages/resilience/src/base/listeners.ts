@@ -1,3 +1,5 @@
+import { checkUsage } from './options.ts';
+
 /** Ends what it was given for, once; `using` does so at the end of the block. */
 export interface Hold extends Disposable {
   release(): void;
@@ -28,6 +30,7 @@ export class Listeners<Event> {
   }
 
   subscribe(listener: (event: Event) => void): Hold {
+    checkUsage(typeof listener === 'function', 'subscribe((event) => { … })');
     // A wrapper of its own, so that subscribing one function twice means two subscriptions.
     const own = (event: Event): void => listener(event);
     this.#listeners = [...this.#listeners, own];

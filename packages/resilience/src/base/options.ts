@@ -1,4 +1,4 @@
-import { ResilienceError } from './outcome.ts';
+import { type Outcome, ResilienceError } from './outcome.ts';
 
 type Unit = 'ms' | 's' | 'm' | 'h';
 
@@ -44,6 +44,8 @@ export function misconfigured(message: string): ResilienceError<'MISCONFIGURED'>
 /** A wrong value for a message. Texts are quoted, so that '5' does not look like a number. */
 export function shown(value: unknown): string {
   if (typeof value === 'string') return `'${value}'`;
+  if (typeof value === 'function') return 'a function';
+  if (Array.isArray(value)) return 'an array';
   return typeof value === 'object' && value !== null ? 'an object' : String(value);
 }
 
@@ -77,7 +79,7 @@ export function complete<Options extends object, Defaults extends DefaultsOf<Opt
   defaults: Defaults,
 ): Completed<Options, Defaults> {
   const known = Object.keys(defaults);
-  if (typeof options !== 'object' || options === null) {
+  if (typeof options !== 'object' || options === null || Array.isArray(options)) {
     const list = known.length === 0 ? 'name' : known.join(', ');
     throw misconfigured(`${policy} got ${shown(options)}: give an object with its options, which are ${list}`);
   }
@@ -88,10 +90,33 @@ export function complete<Options extends object, Defaults extends DefaultsOf<Opt
   }
   const given = options as Readonly<Record<string, unknown>>;
   if (given['name'] !== undefined) checkText(given['name'], 'name');
-  if (given['runtime'] !== undefined) checkMethods(given['runtime'], 'runtime', ['now', 'random']);
+  if (given['runtime'] !== undefined) {
+    checkMethods(given['runtime'], 'runtime', ['now', 'random']);
+    // A platform has these methods, too.
+    checkUsage(
+      'platform' in (given['runtime'] as object),
+      '{ runtime: new Runtime(platform) }, or the runtime of a VirtualPlatform',
+    );
+  }
   const all = defaults as Readonly<Record<string, unknown>>;
   const entries = names.map((name) => [name, all[name] === undefined ? given[name] : (given[name] ?? all[name])]);
   return Object.fromEntries(entries) as Completed<Options, Defaults>;
+}
+
+/** Throws MISCONFIGURED with a correct call, unless the arguments are valid. */
+export function checkUsage(isValid: boolean, usage: string): void {
+  if (!isValid) throw misconfigured(`Invalid arguments. Usage: ${usage}`);
+}
+
+/** Whether all values are numbers of at least 0. */
+export function areAmounts(...values: readonly unknown[]): boolean {
+  return values.every((value) => typeof value === 'number' && value >= 0);
+}
+
+/** Rejects the bare error or response that is easily given in place of an outcome. */
+export function checkOutcome(outcome: Outcome<unknown>, caller: string): void {
+  if (outcome?.ok === true ? !('status' in outcome) : outcome?.ok === false && 'error' in outcome) return;
+  checkUsage(false, `${caller}({ ok: false, error }) or ${caller}({ ok: true, value: response })`);
 }
 
 export function checkText(value: unknown, option: string): void {
@@ -128,7 +153,9 @@ export function checkPolicy(value: unknown, option: string): void {
 
 /** Throws MISCONFIGURED unless a pipeline has a name and at least one policy. */
 export function checkPolicies(name: unknown, policies: readonly unknown[]): void {
-  checkText(name, 'the name of a pipeline');
+  if (typeof name !== 'string') {
+    throw misconfigured(`the name of a pipeline is ${shown(name)}. Usage: pipeline('users', timeout('5s'), retry())`);
+  }
   if (policies.length === 0) throw misconfigured(`The pipeline "${name}" has no policies: give at least one.`);
   for (const [index, policy] of policies.entries()) {
     checkPolicy(policy, `policy ${index + 1} of "${name}"`);

@@ -1,5 +1,6 @@
 import type { Platform } from '../runtime/runtime.ts';
 import { systemRuntime } from '../runtime/system.ts';
+import { checkOutcome } from './options.ts';
 import { isResilienceError, type Outcome } from './outcome.ts';
 
 /** Responses of HTTP clients: reading them for several callers, ending them unread, and when they ask to be called again. */
@@ -103,6 +104,7 @@ export function retryAfterOf(
   outcome: Outcome<unknown>,
   platform: Pick<Platform, 'unixMs'> = systemRuntime.platform,
 ): number | undefined {
+  checkOutcome(outcome, 'retryAfterOf');
   let subject = outcome.ok ? outcome.value : outcome.error;
   // Programs wrap the errors of their clients.
   for (let link = 0; link < MAX_LINKS; link++) {

@@ -1,4 +1,5 @@
 import type { Verdict } from '../base/classify.ts';
+import { areAmounts, checkUsage } from '../base/options.ts';
 import { Turnstile } from '../pipeline/stage.ts';
 import type { Window } from './window.ts';
 
@@ -75,6 +76,17 @@ interface Probe {
   readonly expiresMs: number;
 }
 
+const NUMERIC_RULES = [
+  ...(['consecutiveFailures', 'failureRate', 'minimumCalls', 'slowAfterMs', 'slowRate', 'openForMs'] as const),
+  ...(['maxOpenForMs', 'jitter', 'probes', 'successes', 'probeForMs'] as const),
+];
+
+function hasAllRules(rules: BreakerRules): boolean {
+  return (
+    NUMERIC_RULES.every((name) => areAmounts(rules?.[name])) && rules.window !== undefined && rules.mode !== undefined
+  );
+}
+
 export class BreakerCore {
   readonly rules: BreakerRules;
   /** Open to calls while closed, with the epoch as their permit. */
@@ -100,6 +112,10 @@ export class BreakerCore {
   #lastFailureMs: number | null = null;
 
   constructor(rules: BreakerRules, random: () => number, onChange: (change: BreakerChange) => void) {
+    checkUsage(
+      hasAllRules(rules) && typeof random === 'function' && typeof onChange === 'function',
+      `new BreakerCore({ ${NUMERIC_RULES.join(', ')}, window, mode }, random, onChange)`,
+    );
     this.rules = rules;
     this.#random = random;
     this.#onChange = onChange;

@@ -1,3 +1,5 @@
+import { areAmounts, checkUsage } from '../base/options.ts';
+
 /** What a breaker remembers of the calls while it is closed. Counts only: size and cost do not grow with traffic. */
 export interface Window {
   /** Whether `record` needs the time. */
@@ -22,6 +24,7 @@ export class CountWindow implements Window {
   slow = 0;
 
   constructor(size: number) {
+    checkUsage(Number.isSafeInteger(size) && size > 0, 'new CountWindow(100)');
     this.#ring = new Uint8Array(size);
   }
 
@@ -64,6 +67,7 @@ export class TimeWindow implements Window {
   slow = 0;
 
   constructor(durationMs: number) {
+    checkUsage(areAmounts(durationMs) && durationMs > 0, 'new TimeWindow(30_000)');
     this.#bucketMs = durationMs / BUCKETS;
   }
 

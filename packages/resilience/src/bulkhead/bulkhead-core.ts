@@ -1,3 +1,4 @@
+import { areAmounts, checkUsage } from '../base/options.ts';
 import { Turnstile } from '../pipeline/stage.ts';
 
 /** Someone in a queue. */
@@ -19,6 +20,7 @@ export class BulkheadCore {
   readonly #queue: Waiting[] = [];
 
   constructor(limit: number, queueSize: number) {
+    checkUsage(areAmounts(limit, queueSize), 'new BulkheadCore(limit, queueSize)');
     this.turnstile.limit = limit;
     this.#queueSize = queueSize;
   }

@@ -1,4 +1,5 @@
-import { backoffMs, type Jitter } from '../retry/retry-core.ts';
+import { areAmounts, checkUsage } from '../base/options.ts';
+import { backoffMs, JITTERS, type Jitter } from '../retry/retry-core.ts';
 import { VirtualPlatform } from '../testing/virtual-platform.ts';
 
 /** The exponential wait and up to a tenth more, as many tutorials show it. */
@@ -16,6 +17,8 @@ export interface ContentionResult {
  * was faster. Brooker, Exponential Backoff and Jitter, 2015: one way takes 10 ms on average, waits start at 5 ms and end at 2 s.
  */
 export function simulateContention(clients: number, jitter: ContentionJitter, seed: number): ContentionResult {
+  const isValid = areAmounts(clients) && [...JITTERS, 'tenth'].includes(jitter);
+  checkUsage(isValid, "simulateContention(100, 'full', seed)");
   const clock = new VirtualPlatform(seed);
   const random = (): number => clock.random();
   const wayMs = (): number => Math.max(0, 10 + 2 * normal(random));

@@ -1,8 +1,9 @@
+import { areAmounts, checkUsage } from '../base/options.ts';
 import { BreakerCore, NO_PERMIT } from '../breaker/breaker-core.ts';
 import { TimeWindow } from '../breaker/window.ts';
 import { GradientLimit, type LimitAlgorithm } from '../limits/limit-algorithm.ts';
 import { ThrottleCore } from '../limits/throttle-core.ts';
-import { type Jitter, RetryBudget, RetryCore } from '../retry/retry-core.ts';
+import { JITTERS, type Jitter, RetryBudget, RetryCore } from '../retry/retry-core.ts';
 import { VirtualPlatform } from '../testing/virtual-platform.ts';
 
 export interface BackendOptions {
@@ -74,6 +75,10 @@ export const BROWNOUT: Omit<FleetOptions, 'policies'> = {
 
 /** Runs a fleet through a brown-out, with the very cores that serve. The same options give the same samples, anywhere. */
 export function simulateFleet(options: FleetOptions): FleetSample[] {
+  checkUsage(
+    isFleet(options),
+    "simulateFleet({ ...BROWNOUT, policies: { maxRetries: 3, jitter: 'full', budgetRatio: 0.2, breaker: true, adaptiveLimit: false, throttle: false } })",
+  );
   const clock = new VirtualPlatform(options.seed);
   const random = (): number => clock.random();
   const backend = new Backend(clock, options.backend, random);
@@ -91,6 +96,26 @@ export function simulateFleet(options: FleetOptions): FleetSample[] {
   }
   clock.advanceSynchronously(options.untilMs);
   return tally.samples();
+}
+
+function isFleet(options: FleetOptions | undefined): boolean {
+  const { clients, callsPerSecond, timeoutMs, untilMs, sampleMs, backend, brownout, policies } = options ?? {};
+  return (
+    [clients, callsPerSecond, timeoutMs, untilMs, sampleMs].every(
+      (value) => Number.isFinite(value) && Number(value) >= 0,
+    ) &&
+    sampleMs !== 0 &&
+    areAmounts(
+      backend?.workers,
+      backend?.serviceMs,
+      backend?.queue,
+      brownout?.fromMs,
+      brownout?.toMs,
+      brownout?.workers,
+    ) &&
+    areAmounts(policies?.maxRetries, policies?.budgetRatio ?? 0) &&
+    JITTERS.includes(policies?.jitter as Jitter)
+  );
 }
 
 const NOTHING = { offered: 0, load: 0, goodput: 0, refused: 0, retries: 0, served: 0, servedMs: 0 };

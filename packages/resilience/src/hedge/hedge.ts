@@ -69,7 +69,7 @@ export class Hedge extends Policy {
       this.#percentile = null;
       this.#initialMs = durationMs(after, 'after');
     }
-    if (budget) checkMethods(budget, 'budget', ['deposit', 'tryWithdraw']);
+    if (budget !== undefined && budget !== null) checkMethods(budget, 'budget', ['deposit', 'tryWithdraw']);
     this.#maxHedges = wholeNumber(maxHedges, 'maxHedges', 1);
     this.#budget = budget === undefined ? new RetryBudget({ ratio: 0.1 }) : budget;
     this.#on = optionalFunction(on, 'on') ?? isError;

@@ -1,3 +1,5 @@
+import { areAmounts, checkUsage } from '../base/options.ts';
+
 /** One call's end, for an algorithm that finds out how many calls at a time do good. */
 export interface LimitSample {
   readonly durationMs: number;
@@ -27,6 +29,7 @@ export class AimdLimit implements LimitAlgorithm {
   #limit: number;
 
   constructor(bounds: LimitBounds) {
+    checkUsage(areAmounts(bounds?.initial, bounds?.least, bounds?.most), 'new AimdLimit({ initial, least, most })');
     this.#bounds = bounds;
     this.#limit = bounds.initial;
   }
@@ -73,6 +76,7 @@ export class GradientLimit implements LimitAlgorithm {
   #first = true;
 
   constructor(bounds: LimitBounds) {
+    checkUsage(areAmounts(bounds?.initial, bounds?.least, bounds?.most), 'new GradientLimit({ initial, least, most })');
     this.#bounds = bounds;
     this.#limit = bounds.initial;
   }

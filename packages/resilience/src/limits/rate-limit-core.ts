@@ -1,3 +1,5 @@
+import { areAmounts, checkUsage } from '../base/options.ts';
+
 /** A token bucket (Turner, 1986): `permits` per `perMs` in the long run, `burst` at once after quiet times. */
 export class RateLimitCore {
   readonly permits: number;
@@ -8,6 +10,7 @@ export class RateLimitCore {
   #filledMs: number | null = null;
 
   constructor(permits: number, perMs: number, burst: number) {
+    checkUsage(areAmounts(permits, perMs, burst), 'new RateLimitCore(permits, perMs, burst)');
     this.permits = permits;
     this.perMs = perMs;
     this.burst = burst;

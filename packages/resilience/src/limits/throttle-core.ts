@@ -1,3 +1,4 @@
+import { areAmounts, checkUsage } from '../base/options.ts';
 import { TimeWindow } from '../breaker/window.ts';
 
 /** With fewer calls let through, it would notice a recovery late. */
@@ -13,6 +14,7 @@ export class ThrottleCore {
   #refused = 0;
 
   constructor(ratio: number, windowMs: number) {
+    checkUsage(areAmounts(ratio, windowMs), 'new ThrottleCore(ratio, windowMs)');
     this.ratio = ratio;
     this.#window = new TimeWindow(windowMs);
   }

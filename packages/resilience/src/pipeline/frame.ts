@@ -1,3 +1,4 @@
+import { misconfigured, shown } from '../base/options.ts';
 import type { Outcome } from '../base/outcome.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import { Call, type CallOptions, type Work } from './call.ts';
@@ -63,6 +64,8 @@ export class Frame {
   run(work: Work<unknown>, given: CallOptions | null | undefined, throws: boolean): Promise<unknown> {
     // Programs in JavaScript may give null.
     const options = given ?? undefined;
+    const error = this.#outermost ? usageErrorOf(work, options) : null;
+    if (error !== null) return throws ? Promise.reject(error) : Promise.resolve({ ok: false, error });
     if (this.#outermost) this.#reporter.calls++;
     if (options === undefined && this.#light) return this.#enterLight(work, throws);
     const call = new Call(this.#runtime, this.#reporter, options, throws);
@@ -160,6 +163,26 @@ export class Frame {
     const context = call.context as Context;
     return within === null ? work(context) : within.branch.execute(within.inner, work, call, context);
   }
+}
+
+function usageErrorOf(work: unknown, options: CallOptions | undefined): Error | null {
+  const problem = typeof work === 'function' ? problemOf(options) : `work is ${shown(work)}, not a function`;
+  if (problem === null) return null;
+  const usage =
+    "run(({ signal }) => query(signal), { signal, idempotent: true, key: 'a', priority: 1, parent: context })";
+  return misconfigured(`${problem}. Usage: ${usage}`);
+}
+
+/** Unknown fields are allowed, because callers may pass on their own options. */
+function problemOf(options: CallOptions | undefined): string | null {
+  if (options === undefined) return null;
+  if (typeof options !== 'object') return `options is ${shown(options)}`;
+  if ('aborted' in options) return 'options is an AbortSignal';
+  const { idempotent, key, priority, parent } = options;
+  if (typeof (idempotent ?? true) !== 'boolean') return `idempotent is ${shown(idempotent)}`;
+  if (typeof (key ?? '') === 'object') return `key is ${shown(key)}`;
+  if (typeof (priority ?? 0) !== 'number' || Number.isNaN(priority)) return `priority is ${shown(priority)}`;
+  return parent && typeof parent.deadline !== 'number' ? `parent is ${shown(parent)}, not a context` : null;
 }
 
 /** Predicates and caches are the user's code: what they throw is the outcome, and the stages further out are left all the same. */

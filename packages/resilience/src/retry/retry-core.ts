@@ -1,4 +1,4 @@
-import { complete, numberWithin } from '../base/options.ts';
+import { areAmounts, checkUsage, complete, numberWithin } from '../base/options.ts';
 import type { GiveUpReason } from '../base/outcome.ts';
 
 export const GROWTHS = ['constant', 'linear', 'exponential'] as const;
@@ -22,6 +22,8 @@ export interface Backoff {
 
 /** The wait in ms after the `failures`-th failure, from 1; `previousMs` is the wait before it, 0 at first. */
 export function backoffMs(backoff: Backoff, failures: number, previousMs: number, random: () => number): number {
+  const isValid = isBackoff(backoff) && areAmounts(failures, previousMs) && typeof random === 'function';
+  checkUsage(isValid, 'backoffMs({ growth, jitter, baseMs, maxMs }, failures, previousMs, random)');
   const { baseMs, maxMs } = backoff;
   const fullMs = Math.min(maxMs, baseMs * multiplier(backoff.growth, failures));
   switch (backoff.jitter) {
@@ -36,6 +38,12 @@ export function backoffMs(backoff: Backoff, failures: number, previousMs: number
       return Math.min(maxMs, baseMs + random() * (lastMs * 3 - baseMs));
     }
   }
+}
+
+function isBackoff(backoff: Backoff): boolean {
+  return (
+    GROWTHS.includes(backoff?.growth) && JITTERS.includes(backoff.jitter) && areAmounts(backoff.baseMs, backoff.maxMs)
+  );
 }
 
 function multiplier(growth: Growth, failures: number): number {
@@ -170,6 +178,10 @@ export class RetryCore {
   readonly rules: RetryRules;
 
   constructor(rules: RetryRules) {
+    checkUsage(
+      isBackoff(rules?.backoff) && areAmounts(rules.maxRetries, rules.maxRetryAfterMs),
+      'new RetryCore({ maxRetries, backoff: { growth, jitter, baseMs, maxMs }, maxRetryAfterMs, deadlineMs, budget })',
+    );
     this.rules = rules;
   }
 

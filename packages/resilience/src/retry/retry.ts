@@ -112,7 +112,8 @@ export class Retry extends Policy {
     const { budget, deadline, maxRetryAfter } = given;
     for (const option of ['on', 'retryAfter', 'onRetry', 'beforeRetry'] as const)
       optionalFunction(given[option], option);
-    if (budget) checkMethods(budget, 'budget', ['deposit', 'tryWithdraw']);
+    for (const option of ['idempotent', 'nested'] as const) oneOf(given[option] ?? false, option, [true, false]);
+    if (budget !== undefined && budget !== null) checkMethods(budget, 'budget', ['deposit', 'tryWithdraw']);
     super('retry', given);
     const maxMs = durationMs(given.maxDelay, 'maxDelay');
     this.options = given;

@@ -1,3 +1,5 @@
+import { checkMethods } from '../base/options.ts';
+
 /** A timer that was asked for. */
 export interface Alarm {
   cancel(): void;
@@ -22,6 +24,7 @@ export class Runtime {
   readonly platform: Platform;
 
   constructor(platform: Platform) {
+    checkMethods(platform, 'the platform of a Runtime', ['now', 'schedule', 'random']);
     this.platform = platform;
   }
 

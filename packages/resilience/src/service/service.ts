@@ -1,5 +1,6 @@
 import {
   checkPolicy,
+  checkUsage,
   complete,
   type Duration,
   misconfigured,
@@ -78,6 +79,7 @@ export class Service<Adds = never, Needs extends Need = never> extends Pipeline<
   readonly #fetch: Fetch;
 
   constructor(name: string, options: ServiceOptions<readonly AnyPolicy[]> = {}) {
+    checkUsage(typeof name === 'string', "service('users', { timeout: '5s' })");
     const given = complete('service', options, SERVICE_DEFAULTS);
     optionalFunction(given.fetch, 'fetch');
     super(name, policiesOf(given));
@@ -133,7 +135,8 @@ function policiesOf(options: ServiceOptions<readonly AnyPolicy[]>): readonly [An
   const limitMs = timeLimit(options.timeout, 'timeout', TIMEOUT_MS);
   const attemptMs = timeLimit(options.attemptTimeout, 'attemptTimeout', limitMs && limitMs * ATTEMPT_SHARE);
   const queueFor = limitMs === null ? {} : { queueFor: limitMs * QUEUE_SHARE };
-  for (const option of ['retry', 'limit'] as const) if (options[option]) checkPolicy(options[option], option);
+  for (const option of ['retry', 'limit'] as const)
+    if ((options[option] ?? null) !== null) checkPolicy(options[option], option);
   for (const option of ['perCall', 'perAttempt'] as const) {
     const given: unknown = options[option] ?? [];
     if (!Array.isArray(given)) throw misconfigured(`${option} is ${shown(given)}: give a list of policies`);
@@ -159,6 +162,8 @@ function timeLimit(given: Duration | null | undefined, option: string, otherwise
 
 /** Throws the responses that are failures, so that each policy sees them as errors. */
 function failing<T>(work: Work<T>): Work<T> {
+  // The pipeline rejects it.
+  if (typeof work !== 'function') return work;
   return async (context) => {
     const value = await work(context);
     const status = failedStatusOf(value);

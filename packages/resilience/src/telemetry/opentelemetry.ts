@@ -17,7 +17,7 @@ import type { Call, Work } from '../pipeline/call.ts';
 import type { Context } from '../pipeline/context.ts';
 import type { Branch, Frame } from '../pipeline/frame.ts';
 import { type Part, Policy, type PolicyOptions } from '../pipeline/policy.ts';
-import type { Inspectable } from './prometheus.ts';
+import { checkInspectable, type Inspectable } from './prometheus.ts';
 
 const SCOPE = '@polder/resilience';
 
@@ -97,6 +97,8 @@ export function telemetry(options?: TelemetryOptions): Telemetry {
 
 /** Reports counters and states when the meter collects, so that calls pay nothing for it. */
 export function observe(source: Inspectable, meter: Meter = metrics.getMeter(SCOPE)): Hold {
+  checkInspectable(source, 'observe');
+  checkMethods(meter, 'meter', ['createObservableCounter']);
   const calls = meter.createObservableCounter('resilience.calls', { description: 'Calls that ended', unit: '{call}' });
   const retries = meter.createObservableCounter('resilience.retries', { description: 'Retries', unit: '{attempt}' });
   const refused = meter.createObservableCounter('resilience.refused', { description: 'Refused calls', unit: '{call}' });

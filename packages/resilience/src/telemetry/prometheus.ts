@@ -1,8 +1,16 @@
+import { checkUsage } from '../base/options.ts';
 import type { PipelineInspection } from '../pipeline/pipeline.ts';
 
 /** Anything that can be looked at: a registry, or an object that inspects the pipelines of one's choice. */
 export interface Inspectable {
   inspect(): readonly PipelineInspection[];
+}
+
+/** @internal */
+export function checkInspectable(source: Inspectable, caller: string): void {
+  // A pipeline has `inspect` too, but that returns no array.
+  const isValid = typeof source?.inspect === 'function' && !('run' in source);
+  checkUsage(isValid, `${caller}(registry) or ${caller}({ inspect: () => [users.inspect()] })`);
 }
 
 type Labels = Readonly<Record<string, string>>;
@@ -28,6 +36,7 @@ class Families {
 
 /** The state of every pipeline in Prometheus's text format (version 0.0.4). It costs nothing until it is asked for. */
 export function prometheusText(source: Inspectable): string {
+  checkInspectable(source, 'prometheusText');
   const families = new Families();
   for (const pipeline of source.inspect()) {
     addCounters(families, pipeline);

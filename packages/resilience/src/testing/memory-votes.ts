@@ -1,4 +1,5 @@
 import { type Hold, hold } from '../base/listeners.ts';
+import { checkUsage } from '../base/options.ts';
 import type { BreakerVote, BreakerVotes } from '../breaker/shared-breaker.ts';
 
 type Listener = (votes: readonly BreakerVote[]) => void;
@@ -12,6 +13,7 @@ export class MemoryVotes implements BreakerVotes {
   readonly #listeners = new Map<string, Set<Listener>>();
 
   constructor(clock: { now(): number }) {
+    checkUsage(typeof clock?.now === 'function', 'new MemoryVotes(new VirtualPlatform())');
     this.#clock = clock;
   }
 

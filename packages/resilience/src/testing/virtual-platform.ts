@@ -1,3 +1,4 @@
+import { areAmounts, checkUsage } from '../base/options.ts';
 import { type Alarm, type Platform, Runtime } from '../runtime/runtime.ts';
 
 /** Microtasks that may follow from one alarm; a chain of promises longer than this is none of ours. */
@@ -35,6 +36,7 @@ export class VirtualPlatform implements Platform {
   readonly #heap: VirtualAlarm[] = [];
 
   constructor(seed = 1) {
+    checkUsage(typeof seed === 'number', 'new VirtualPlatform(seed), with a number');
     this.#seed = seed >>> 0;
     this.runtime = new Runtime(this);
   }
@@ -44,6 +46,7 @@ export class VirtualPlatform implements Platform {
   }
 
   schedule(delayMs: number, callback: () => void): Alarm {
+    checkUsage(typeof delayMs === 'number' && typeof callback === 'function', 'schedule(delayMs, callback)');
     const alarm = new VirtualAlarm(this.#nowMs + delayMs, this.#order++, callback);
     const heap = this.#heap;
     let at = heap.length;
@@ -74,6 +77,7 @@ export class VirtualPlatform implements Platform {
 
   /** Lets time pass: every alarm rings at its time, and what follows from it happens before the next. */
   async advance(forMs: number): Promise<void> {
+    checkUsage(areAmounts(forMs), 'advance(5_000), in milliseconds');
     const untilMs = this.#nowMs + forMs;
     await this.settle();
     while (this.#ringNext(untilMs)) await this.settle();
@@ -82,6 +86,7 @@ export class VirtualPlatform implements Platform {
 
   /** As advance, for code without promises: nothing is awaited. */
   advanceSynchronously(forMs: number): void {
+    checkUsage(areAmounts(forMs), 'advanceSynchronously(5_000), in milliseconds');
     const untilMs = this.#nowMs + forMs;
     while (this.#ringNext(untilMs));
     this.#nowMs = untilMs;
