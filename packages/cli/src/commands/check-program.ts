@@ -5,7 +5,7 @@ import type { ExitCode } from '../exit-code.ts';
 import { integer } from '../integer-flag.ts';
 import type { Terminal } from '../terminal.ts';
 import { visibleTerminal } from '../visible-text.ts';
-import { CHECK_MODELS, type CheckFileOptions, checkFile } from './check.ts';
+import { CHECK_MODELS, type CheckFileOptions, checkFile, verdictJson } from './check.ts';
 import { addFirstValue } from './check-first-value.ts';
 
 export function addCheck(program: Command, terminal: Terminal, setExit: (code: ExitCode) => void): void {
@@ -34,9 +34,9 @@ export function addCheck(program: Command, terminal: Terminal, setExit: (code: E
     )
     .option('--max-states <n>', 'stop the search for a key after n states', integer(1, Number.MAX_SAFE_INTEGER))
     .option('--json', 'print the complete verdict as JSON')
-    .action((path: string, options: CheckFileOptions & { json?: boolean }) => {
+    .action((path: string, { json, ...options }: CheckFileOptions & { json?: boolean }) => {
       const { exitCode, verdict, text } = checkFile(path, options);
-      visibleTerminal(terminal).data(options.json ? JSON.stringify(verdict) : text);
+      visibleTerminal(terminal).data(json ? verdictJson(verdict) : text);
       setExit(exitCode);
     });
   withExitCodes(command, { 0: 'no violation', 1: 'violation found', 2: 'undecided, unreadable file, or wrong usage' });

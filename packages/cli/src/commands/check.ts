@@ -1,6 +1,7 @@
 import { PolderError } from '@polder/core';
 import {
   checkKv,
+  clientOf,
   FORMATS,
   formatOf,
   type HistoryEvent,
@@ -8,6 +9,7 @@ import {
   isKvHistory,
   type KvVerdict,
   MODELS,
+  type Operation,
   type RecordedHistory,
   readHistory,
   type TransactionVerdict,
@@ -68,6 +70,15 @@ export function checkFile(path: string, { format, model, ...limits }: CheckFileO
     const advice = format === undefined ? formatAdvice(content, cause) : '';
     throw new CommandError(ExitCode.unknown, `Cannot check ${path}: ${systemReason(cause)}${advice}`, { cause });
   }
+}
+
+/** Returns the verdict as JSON, in which each `process` is what the file calls the client. */
+export function verdictJson(verdict: CheckOutput['verdict']): string {
+  return JSON.stringify(verdict, function named(this: Partial<Operation>, name, value: unknown) {
+    // Users' values may have fields of these names, too.
+    if (this.invokedAt === undefined || this.processName === undefined) return value;
+    return name === 'process' ? this.processName : name === 'processName' ? undefined : value;
+  });
 }
 
 /** Says in which format a line could not be read, because many files are no histories at all. */
@@ -141,9 +152,10 @@ function violationLines({ prefixLength, order }: Violation): string[] {
   lines.push(
     `an order that explains everything before that${left > 0 ? ` (the last ${SHOWN_OPERATIONS} of it)` : ''}:`,
   );
-  for (const { process, f, value, outcome } of order.slice(-SHOWN_OPERATIONS)) {
+  for (const operation of order.slice(-SHOWN_OPERATIONS)) {
+    const { f, value, outcome } = operation;
     const unknown = outcome === 'ok' ? '' : ' (outcome unknown)';
-    lines.push(`  process ${process} ${f}${value === null ? '' : ` ${JSON.stringify(value)}`}${unknown}`);
+    lines.push(`  process ${clientOf(operation)} ${f}${value === null ? '' : ` ${JSON.stringify(value)}`}${unknown}`);
   }
   return lines;
 }

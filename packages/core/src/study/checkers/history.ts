@@ -9,6 +9,8 @@ import { PolderError } from '../../base/error.ts';
 export interface HistoryEvent {
   readonly index: number;
   readonly process: number;
+  /** The client's name, if the history has one in place of a number. `process` then only tells clients apart. */
+  readonly processName?: string;
   readonly type: 'invoke' | 'ok' | 'fail' | 'info';
   /**
    * What the operation does, such as `read`, `write`, `cas` or `append`. Each model lists the functions that it knows.
@@ -32,6 +34,8 @@ export interface Operation {
   readonly f: string;
   readonly key: string;
   readonly process: number;
+  /** The client's name, if the history has one in place of a number. `process` then only tells clients apart. */
+  readonly processName?: string;
   readonly outcome: Outcome;
   /**
    * The value that a `read` returned. For other functions, the value of the `ok`, or that of the invocation if the `ok`
@@ -51,12 +55,19 @@ export type Where = (position: number) => string;
 
 export const byPosition: Where = (position) => `the event at position ${position}`;
 
+/** Returns what the history calls the client of an event or operation: its name, or else its number. */
+export function clientOf({ process, processName }: Pick<HistoryEvent, 'process' | 'processName'>): string | number {
+  return processName ?? process;
+}
+
 const TYPES: readonly string[] = ['invoke', 'ok', 'fail', 'info'];
 
 /** Writes a history as JSON lines. `parseHistory` reads them back as the same events. */
 export function formatHistory(history: readonly HistoryEvent[]): string {
   let lines = '';
-  for (const { index, process, type, f, key, value, time } of history) {
+  for (const event of history) {
+    const { index, type, f, key, value, time } = event;
+    const process = clientOf(event);
     lines += `${JSON.stringify({ index, process, type, f, key, value: value ?? null, time })}\n`;
   }
   return lines;
@@ -88,7 +99,7 @@ export class EventPairs {
     }
     if (current === undefined) {
       const advice = 'record the invocation before the request is sent';
-      const what = `completes an operation that process ${event.process} never invoked: ${advice}`;
+      const what = `completes an operation that process ${clientOf(event)} never invoked: ${advice}`;
       throw malformed(this.#where(position), what);
     }
     const { invoke } = current;
@@ -98,14 +109,14 @@ export class EventPairs {
   }
 
   #stillOpen(event: HistoryEvent, position: number, before: number): PolderError {
-    const open = `process ${event.process} still has the operation of ${this.#where(before)} open`;
+    const open = `process ${clientOf(event)} still has the operation of ${this.#where(before)} open`;
     return malformed(this.#where(position), `invokes, but ${open}: complete it (info if unknown) first`);
   }
 
   #mismatch(invoke: HistoryEvent, event: HistoryEvent, position: number): PolderError {
     const began = `${invoke.f} of key ${JSON.stringify(invoke.key)}`;
     const ended = `${event.f} of key ${JSON.stringify(event.key)}`;
-    const what = `completes a ${ended}, but process ${event.process} invoked a ${began}: make them the same`;
+    const what = `completes a ${ended}, but process ${clientOf(event)} invoked a ${began}: make them the same`;
     return malformed(this.#where(position), what);
   }
 }
@@ -148,6 +159,7 @@ export function operationOf(
     f: invoke.f,
     key: invoke.key,
     process: invoke.process,
+    ...(invoke.processName === undefined ? null : { processName: invoke.processName }),
     outcome,
     value: valueOf(invoke, outcome === 'ok' ? complete : null),
     invokeIndex: invoke.index,
@@ -171,8 +183,9 @@ export function checkEvent(value: unknown, position: number, where: Where): Hist
   if (!Number.isSafeInteger(event.index) || (event.index as number) < 0) {
     throw malformed(where(position), 'has no index: number the events from 0');
   }
-  if (!Number.isSafeInteger(event.process) || (event.process as number) < 0) {
-    throw malformed(where(position), 'has no process: give each client a non-negative integer');
+  // Programs in JavaScript may name their clients here. The checkers only compare and print them.
+  if (!Number.isFinite(event.process) && (typeof event.process !== 'string' || event.process === '')) {
+    throw malformed(where(position), 'has no process: give each client a number or a name');
   }
   if (!TYPES.includes(event.type as string)) {
     const known = `use one of ${TYPES.join(', ')}`;

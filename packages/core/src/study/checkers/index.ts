@@ -23,6 +23,7 @@ export { parseHistory } from './formats/json-lines.ts';
 export { FORMATS, formatOf, type HistoryFormat, readHistory } from './formats/read-history.ts';
 export type { RecordedHistory } from './formats/recorded.ts';
 export {
+  clientOf,
   formatHistory,
   type HistoryEvent,
   type Operation,

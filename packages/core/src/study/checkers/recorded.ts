@@ -1,5 +1,5 @@
 import { PolderError } from '../../base/error.ts';
-import { canonical, storedAs, textOf } from './history.ts';
+import { canonical, clientOf, storedAs, textOf } from './history.ts';
 
 /**
  * What the checkers of consistency levels need to know about an operation. The `Operation` of a paired history has it.
@@ -7,6 +7,8 @@ import { canonical, storedAs, textOf } from './history.ts';
  */
 export interface RecordedOperation {
   readonly process: number;
+  /** The client's name, if the history has one in place of a number. `process` then only tells clients apart. */
+  readonly processName?: string;
   readonly f: string;
   readonly key: string;
   /**
@@ -61,8 +63,8 @@ export function atKey(key: string): string {
 
 /** Describes an operation, for example: process 1's write of 2 to "x" (event 4). */
 export function described(operation: RecordedOperation): string {
-  const { process, f, key, value, invokedAt } = operation;
-  return `process ${process}'s ${f} of ${shown(value)} at ${atKey(key)} (event ${invokedAt})`;
+  const { f, key, value, invokedAt } = operation;
+  return `process ${clientOf(operation)}'s ${f} of ${shown(value)} at ${atKey(key)} (event ${invokedAt})`;
 }
 
 export function malformedOperation(operation: RecordedOperation, what: string): PolderError {

@@ -1,4 +1,5 @@
 import type { Digraph, Edge } from '../graph/digraph.ts';
+import { clientOf } from '../history.ts';
 import { described, shown } from '../recorded.ts';
 import type { Access, CausalHistory } from './history.ts';
 import { ORDER } from './model.ts';
@@ -39,9 +40,9 @@ export function pathInWords(history: CausalHistory, path: readonly Edge[]): stri
     const [before, after] = [history.access(edge.from), history.access(edge.to)];
     if (edge.label === ORDER.program) {
       if (previous === ORDER.program) words.pop();
-      words.push(`then process ${after.operation.process} did its ${stepOf(after)}`);
+      words.push(`then process ${clientOf(after.operation)} did its ${stepOf(after)}`);
     } else if (edge.label === ORDER.readsFrom) {
-      words.push(`process ${after.operation.process} read that (event ${after.operation.invokedAt})`);
+      words.push(`process ${clientOf(after.operation)} read that (event ${after.operation.invokedAt})`);
     } else {
       const reader = history.access(edge.evidence[0]);
       const saw = `${nameOf(reader)} saw ${stepOf(after)} and not ${shown(before.value)}, which came before that read`;

@@ -2,6 +2,7 @@ import { assert } from '../../../base/assert.ts';
 import { componentsOf } from '../graph/components.ts';
 import { CycleSearch } from '../graph/cycles.ts';
 import type { Digraph } from '../graph/digraph.ts';
+import { clientOf } from '../history.ts';
 import { identityOf, type RecordedOperation, writtenBy } from '../recorded.ts';
 import { Clocks } from './clocks.ts';
 import { nameOf, pathBetween, pathInWords } from './explain.ts';
@@ -114,7 +115,7 @@ export function cycleOf(
 function meaningOf(pattern: CausalPattern, history: CausalHistory, reader: number): string {
   if (pattern === 'CyclicCO') return 'causes go round in a circle';
   if (pattern === 'CyclicCF') return 'no single order of concurrent writes explains what was read';
-  return `no order explains all that process ${history.access(reader).operation.process} read`;
+  return `no order explains all that process ${clientOf(history.access(reader).operation)} read`;
 }
 
 export function violation(pattern: CausalPattern, accesses: readonly Access[], sentence: string): CausalViolation {
@@ -124,6 +125,6 @@ export function violation(pattern: CausalPattern, accesses: readonly Access[], s
 
 export function initialReadSentence(history: CausalHistory, graph: Digraph, write: Access, read: Access): string {
   const path = pathInWords(history, pathBetween(graph, write.id, read.id, CAUSAL | ORDER.happenedBefore));
-  const who = `process ${read.operation.process}`;
+  const who = `process ${clientOf(read.operation)}`;
   return `${nameOf(read)} saw the initial value, yet in all that ${who} read ${nameOf(write)} came before it: ${path}.`;
 }

@@ -1,3 +1,4 @@
+import { clientOf } from '../history.ts';
 import {
   atKey,
   type ConsistencyVerdict,
@@ -40,10 +41,11 @@ export function checkConvergence(
 ): ConvergenceVerdict {
   const ordered = inInvocationOrder(operations);
   const quietFrom = options.quietFrom ?? endOfWrites(ordered);
-  const final = new Map<string, Map<number, unknown>>();
-  for (const { process, f, key, value, outcome, invokedAt } of ordered) {
+  const final = new Map<string, Map<number, RecordedOperation>>();
+  for (const operation of ordered) {
+    const { process, f, key, outcome, invokedAt } = operation;
     if (f !== 'read' || outcome !== 'ok' || invokedAt < quietFrom) continue;
-    final.set(key, (final.get(key) ?? new Map<number, unknown>()).set(process, value));
+    final.set(key, (final.get(key) ?? new Map<number, RecordedOperation>()).set(process, operation));
   }
   const violations: ConvergenceViolation[] = [];
   const excused: string[] = [];
@@ -52,8 +54,11 @@ export function checkConvergence(
   for (const [key, values] of final) {
     if (values.size < 2) continue;
     keys++;
-    for (const value of values.values()) anything ||= value !== null && value !== undefined;
-    const held = [...values].map(([process, value]) => ({ holder: `process ${process}`, value: value ?? null }));
+    for (const { value } of values.values()) anything ||= value !== null && value !== undefined;
+    const held = [...values.values()].map((read) => ({
+      holder: `process ${clientOf(read)}`,
+      value: read.value ?? null,
+    }));
     const difference = differenceOf(key, held);
     if (difference === null) continue;
     const late = options.settled === true ? [] : ordered.filter((each) => each.key === key && isLateWrite(each));

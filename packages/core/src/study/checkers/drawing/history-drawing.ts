@@ -6,6 +6,7 @@ export interface DrawnOperation {
   readonly f: string;
   readonly key: string;
   readonly process: number;
+  readonly processName?: string;
   readonly outcome: Outcome;
   readonly value: unknown;
   /** Positions of events in the history, from 0. `completedAt` is Infinity if the outcome is unknown. */

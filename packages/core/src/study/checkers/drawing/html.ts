@@ -1,11 +1,13 @@
 /** Arranges a history as a chart, and puts its drawing into a page. */
+
 import { type Chart, ChartBuilder, type ChartSpan, type ChartTone } from '../../../clocks/chart.ts';
 import { chartSvg, escapeMarkup } from '../../../clocks/chart-drawing.ts';
+import { clientOf } from '../history.ts';
 import { type Excerpt, excerptOf } from './excerpt.ts';
 import type { DrawnOperation, FaultKind, FaultSpan, HistoryDrawing } from './history-drawing.ts';
 import { drawSpaceTimeSvg } from './space-time.ts';
 import { drawText } from './text.ts';
-import { durationWords, millisecondsOf, plural, printable, sentenceOf } from './words.ts';
+import { clientLabel, durationWords, millisecondsOf, plural, printable, sentenceOf } from './words.ts';
 
 const DEFAULT_MAX_OPERATIONS = 300;
 const LONGEST_LISTED_ORDER = 200;
@@ -74,7 +76,7 @@ function orderOf({ violation }: HistoryDrawing, { marks }: Chart): string {
   const skipped = Math.max(0, order.length - LONGEST_LISTED_ORDER);
   const drawn = new Set(marks.map(({ id }) => id));
   const items = order.slice(skipped).map((operation) => {
-    const words = `${safe(sentenceOf(operation))} (p${operation.process})`;
+    const words = `${safe(sentenceOf(operation))} (${safe(clientLabel(operation))})`;
     return `<li>${drawn.has(operation.invokedAt) ? linkTo(operation, words) : words}</li>`;
   });
   return `<h2>The longest legal order</h2><p>Up to here one order explains every answer; nothing can come next that explains the marked one.</p>
@@ -121,13 +123,10 @@ function arrange(drawing: HistoryDrawing, { rows, leaders, faults, axis }: Excer
       'm',
       spans.flatMap(({ members }) => members),
     ),
-    ...namesOf(
-      'p',
-      operations.map(({ process }) => process),
-    ),
   ];
   const builder = new ChartBuilder();
-  for (const name of names) builder.lanes.push({ name, type: name.startsWith('p') ? 'client' : 'process' });
+  for (const name of names) builder.lanes.push({ name, type: 'process' });
+  const clientLanes = addClientLanes(builder, operations);
   // Several spans may begin or end at one rank of the axis, and each needs a row.
   const ends = [
     ...spans.flatMap((span) => {
@@ -155,7 +154,7 @@ function arrange(drawing: HistoryDrawing, { rows, leaders, faults, axis }: Excer
     const [x = 0, endX = (nextRows.get(process) ?? ends.length + 1) - 1] = rowsOf(operation);
     nextRows.set(process, x);
     const words = describe(operation, drawing);
-    const from = builder.mark({ id: invokedAt, lane: names.indexOf(`p${process}`), x, ...words });
+    const from = builder.mark({ id: invokedAt, lane: clientLanes.get(process) ?? 0, x, ...words });
     builder.bar(from, -1, endX, words.label, outcome);
   }
   const times = drawing.timesUs === undefined ? [] : ends.map(({ atUs }) => durationWords(atUs));
@@ -182,7 +181,7 @@ function describe(
   operation: DrawnOperation,
   { violation, timesUs }: HistoryDrawing,
 ): { label: string; text: string; tone: ChartTone } {
-  const { process, invokedAt, completedAt, outcome } = operation;
+  const { invokedAt, completedAt, outcome } = operation;
   const when = (position: number): string => {
     const timeUs = timesUs?.[position];
     return timeUs === undefined ? `event ${position}` : `${durationWords(timeUs)} (event ${position})`;
@@ -192,8 +191,18 @@ function describe(
   const isViolation = violation?.operation.invokedAt === invokedAt;
   const verdict = isViolation ? ` The first that cannot be placed: ${printable(violation.sentence)}` : '';
   return {
-    label: `p${process} ${sentenceOf(operation)}${place < 0 ? '' : ` (number ${place + 1} of the order)`}`,
-    text: `Process ${process}: ${sentenceOf(operation)}. Invoked at ${when(invokedAt)}, ${ends}.${verdict}`,
+    label: `${clientLabel(operation)} ${sentenceOf(operation)}${place < 0 ? '' : ` (number ${place + 1} of the order)`}`,
+    text: `Process ${printable(String(clientOf(operation)))}: ${sentenceOf(operation)}. Invoked at ${when(invokedAt)}, ${ends}.${verdict}`,
     tone: isViolation ? 'bad' : TONES[outcome],
   };
+}
+
+/** Returns the lane of each process. Its label cannot identify it, because a client may be named like a member. */
+function addClientLanes(builder: ChartBuilder, operations: readonly DrawnOperation[]): Map<number, number> {
+  const lanes = new Map<number, number>();
+  for (const operation of operations.toSorted((a, b) => a.process - b.process)) {
+    if (lanes.has(operation.process)) continue;
+    lanes.set(operation.process, builder.lanes.push({ name: clientLabel(operation), type: 'client' }) - 1);
+  }
+  return lanes;
 }

@@ -1,7 +1,19 @@
 import { assert } from '../../../base/assert.ts';
 import { type Excerpt, excerptOf } from './excerpt.ts';
 import type { DrawnOperation, FaultSpan, HistoryDrawing, LeaderSpan } from './history-drawing.ts';
-import { ascii, columnsOf, cut, durationWords, pad, plural, printable, sentenceOf, wordsOf, wrap } from './words.ts';
+import {
+  ascii,
+  clientLabel,
+  columnsOf,
+  cut,
+  durationWords,
+  pad,
+  plural,
+  printable,
+  sentenceOf,
+  wordsOf,
+  wrap,
+} from './words.ts';
 
 /** A drawing of a history, with options for text. */
 export interface TextDrawing extends HistoryDrawing {
@@ -88,7 +100,7 @@ class TextPicture {
     for (const row of excerpt.rows) {
       if (row.type === 'gap') continue;
       isOpen ||= row.operation.outcome === 'info';
-      process = Math.max(process, `p${row.operation.process}`.length);
+      process = Math.max(process, columnsOf(this.#client(row.operation)));
       label = Math.max(label, columnsOf(this.#plain(sentenceOf(row.operation))));
     }
     for (const span of excerpt.faults) label = Math.max(label, columnsOf(this.#plain(span.label)) - process - 1);
@@ -123,7 +135,7 @@ class TextPicture {
         continue;
       }
       const { operation, isViolation } = row;
-      const process = `p${operation.process}`.padEnd(this.#processColumns);
+      const process = pad(this.#client(operation), this.#processColumns);
       const mark = isViolation ? this.#strokes.arrow : ' ';
       lines.push(`${mark} ${process} ${this.#label(operation)}  ${this.#bar(operation, isViolation)}`);
       if (isViolation) lines.push(...this.#paragraph(this.#drawing.violation?.sentence ?? '', ' '.repeat(4)));
@@ -139,12 +151,16 @@ class TextPicture {
     if (faultsLeftOut > 0) remarks.push(`${plural(faultsLeftOut, 'fault')} outside this picture left out.`);
     const order = this.#drawing.violation?.longestOrder ?? [];
     if (order.length > 0) {
-      const last = order.slice(-LAST_OF_ORDER).map((each) => `${sentenceOf(each)} (p${each.process})`);
+      const last = order.slice(-LAST_OF_ORDER).map((each) => `${sentenceOf(each)} (${clientLabel(each)})`);
       const before = order.length > last.length ? `${order.length - last.length} earlier, ` : '';
       remarks.push(`Longest legal order, ${plural(order.length, 'operation')}: ${before}${last.join(', ')}.`);
     }
     const paragraphs = [...remarks, ...(this.#drawing.notes ?? [])].flatMap((text) => this.#paragraph(text, '  '));
     return paragraphs.length === 0 ? [] : ['', ...paragraphs];
+  }
+
+  #client(operation: DrawnOperation): string {
+    return cut(this.#plain(clientLabel(operation)), Math.floor(this.#widthColumns / 5));
   }
 
   #label(operation: DrawnOperation): string {

@@ -2,7 +2,7 @@
  * Describes operations, values and times in words that are safe to print: without control characters or text that
  * changes the writing direction.
  */
-import { canonical } from '../history.ts';
+import { canonical, clientOf } from '../history.ts';
 import type { DrawnOperation } from './history-drawing.ts';
 
 const UNPRINTABLE = /[\p{C}\p{Zl}\p{Zp}]/gu;
@@ -45,6 +45,12 @@ export function wordsOf(operation: DrawnOperation, shortened = true): Words {
 export function sentenceOf(operation: DrawnOperation): string {
   const { deed, ending } = wordsOf(operation, false);
   return ending === '' ? deed : `${deed} ${ending}`;
+}
+
+/** Returns the label of an operation's client: `p3`, or its name. */
+export function clientLabel(operation: DrawnOperation): string {
+  const client = clientOf(operation);
+  return typeof client === 'number' ? `p${client}` : printable(client);
 }
 
 function nameOf(value: unknown): string {

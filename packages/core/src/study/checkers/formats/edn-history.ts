@@ -1,8 +1,8 @@
 import { roughNumber } from '../../../base/exact-json.ts';
 import { type HistoryEvent, malformed } from '../history.ts';
 import { EdnError, EdnReader } from './edn.ts';
-import { textIn } from './edn-values.ts';
-import { clientOf, EventCollector, isNemesis, typeNamed } from './events.ts';
+import { clientName, textIn } from './edn-values.ts';
+import { EventCollector, isNemesis, typeNamed } from './events.ts';
 import { withoutFrame } from './plain-lines.ts';
 import type { RecordedHistory } from './recorded.ts';
 
@@ -57,8 +57,9 @@ function addEvent(reader: EdnReader, collector: EventCollector): void {
     if (fields[name] !== undefined) return fields[name];
     throw malformed(where, `has no ${name}: write {:process :type :f :value}`);
   };
-  if (isNemesis(fields[':process'])) return collector.leaveOut('events of the nemesis', line);
-  const process = clientOf(required(':process'), where);
+  const client = required(':process');
+  if (isNemesis(client)) return collector.leaveOutNemesis(wordOf(fields[':type']), wordOf(fields[':f']), line);
+  const process = collector.processOf(clientName(client), line);
   const type = typeNamed(wordOf(required(':type')));
   if (type === undefined) throw malformed(where, 'has an unknown :type: use one of :invoke, :ok, :fail, :info');
   const f = wordOf(fields[':f'] ?? collector.functionOf(process, type, fields[':value']) ?? required(':f'));

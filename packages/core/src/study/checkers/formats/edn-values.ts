@@ -108,3 +108,9 @@ export function keyText(key: unknown, namespace: string): string {
   }
   return LIKE_A_KEY.test(key) ? JSON.stringify(key) : key;
 }
+
+/** Returns the name in a string, keyword, symbol or UUID. Anything else stays as it is. */
+export function clientName(value: unknown): unknown {
+  if (typeof value === 'string') return textIn(value) ?? value.replace(/^[:']/, '');
+  return (value as { readonly '#uuid'?: unknown } | null)?.['#uuid'] ?? value;
+}

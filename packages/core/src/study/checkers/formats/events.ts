@@ -26,18 +26,16 @@ export function typeNamed(name: string): HistoryEvent['type'] | undefined {
   return TYPES.get(name);
 }
 
-/** Throws `MalformedHistory` if this is not a client's number. */
-export function clientOf(process: unknown, where: string): number {
-  if (Number.isSafeInteger(process) && (process as number) >= 0) return process as number;
-  const what = process === undefined || process === null ? '' : ` number, but ${canonical(process)}`;
-  throw malformed(where, `has no process${what}: give each client a non-negative integer`);
-}
-
 /**
  * Whether this is Jepsen's process that causes faults. It is not a client, so its events say nothing about the object.
  */
 export function isNemesis(process: unknown): boolean {
   return process === ':nemesis' || process === 'nemesis';
+}
+
+/** Returns the number in a string, since some programs write all numbers as strings. */
+export function unquoted(value: unknown): unknown {
+  return typeof value === 'string' && /^\d{1,15}$/.test(value) ? Number(value) : value;
 }
 
 /** Collects the events of a file, and counts what is left out. */
@@ -46,6 +44,10 @@ export class EventCollector {
   readonly #lines: number[] = [];
   readonly #leftOut = new Map<string, { count: number; firstLine: number }>();
   readonly #keys = new Map<string, unknown>();
+  /** The provisional process of each named client: -1, -2 and so on. */
+  readonly #named = new Map<string, number>();
+  /** The first line in which the nemesis invokes each function. */
+  readonly #nemesisCalls = new Map<unknown, number>();
   #doubt: string | null = null;
   #lastIndex = -1;
 
@@ -57,6 +59,28 @@ export class EventCollector {
     const said = type === 'fail' || type === 'info' ? null : value;
     const index = this.events.length;
     this.add({ index, process, type, f, key, value: said, time: time ?? index }, line);
+  }
+
+  /**
+   * Returns the process for a client's number or name. Some programs write all numbers as strings, so "1" is 1. A name
+   * gets a provisional number until `finish` knows which ones are free. Throws `MalformedHistory`.
+   */
+  processOf(client: unknown, line: number): number {
+    const plain = unquoted(client);
+    if (Number.isSafeInteger(plain) && (plain as number) >= 0) return plain as number;
+    const isNumber = typeof plain === 'number' || JSON.isRawJSON(plain);
+    const name = isNumber ? canonical(plain) : plain;
+    if (typeof name !== 'string' || name.trim() === '') {
+      const found = client === undefined || client === null ? '' : `, but ${canonical(client)}`;
+      throw malformed(`line ${line}`, `has no process${found}: give each client a number or a name`);
+    }
+    if (!this.#named.has(name)) this.#named.set(name, -1 - this.#named.size);
+    return this.#named.get(name) as number;
+  }
+
+  leaveOutNemesis(type: unknown, f: unknown, line: number): void {
+    this.leaveOut('events of the nemesis', line);
+    if (type === 'invoke' && !this.#nemesisCalls.has(f)) this.#nemesisCalls.set(f, line);
   }
 
   add(event: HistoryEvent, line: number): void {
@@ -114,7 +138,12 @@ export class EventCollector {
   finish(translate?: (event: HistoryEvent) => HistoryEvent): RecordedHistory {
     const lines = this.#lines;
     const where: Where = (position) => `line ${lines[position] ?? '?'}`;
-    const translated = translate === undefined ? this.events : this.events.map(translate);
+    for (const [f, line] of this.#nemesisCalls) {
+      if (!this.events.some((event) => event.f === f)) continue;
+      this.doubt(`line ${line} is a ${canonical(f)} of "nemesis", which is left out: if that is a client, rename it`);
+    }
+    const named = this.#withNames();
+    const translated = translate === undefined ? named : named.map(translate);
     const events = setsAsLists(separateKeys(translated, where, (key) => this.keyText(key)));
     try {
       pairOperations(events, where);
@@ -124,6 +153,19 @@ export class EventCollector {
     }
     const leftOut = [...this.#leftOut].map(([what, found]): LeftOut => ({ what, ...found }));
     return { events, where, leftOut, doubt: this.#doubt };
+  }
+
+  /** Gives the named clients the lowest numbers that no other client has. */
+  #withNames(): HistoryEvent[] {
+    if (this.#named.size === 0) return this.events;
+    const taken = new Set(this.events.map(({ process }) => process));
+    const clients = new Map<number, Pick<HistoryEvent, 'process' | 'processName'>>();
+    let process = 0;
+    for (const [processName, provisional] of this.#named) {
+      while (taken.has(process)) process++;
+      clients.set(provisional, { process: process++, processName });
+    }
+    return this.events.map((event) => ({ ...event, ...clients.get(event.process) }));
   }
 }
 

@@ -8,12 +8,14 @@ import type { RecordedHistory } from './recorded.ts';
  * An operation, such as `0<tab>:invoke<tab>:cas<tab>[0 1]`, with blanks or tabs between the columns and anything before
  * them.
  */
-const OPERATION = /(?:^|\s)(:?[\w.+-]+)\s+:(invoke|ok|fail|info)\s+:([^\s]+)(?:\s+(.*))?$/;
+const OPERATION = /(?:^|\s)("[^"]+"|[^\s"]+)\s+:(invoke|ok|fail|info)\s+:([^\s]+)(?:\s+(.*))?$/;
 /** Matches lines that look like a damaged operation. */
 const LIKE_AN_OPERATION =
   /(?:^|\s):(?:invoke|ok|fail|info)\s+:\w|(?:^|\s)\d+\s+:(?:invoke|ok|fail|info)\s|^\s*"?\d+(?:\.\d+)?"?(?:\t|\s{2,})\S/;
 /** Spreadsheets may write 1 as 1.0 or 1E+00. */
 const PROCESS = /^\d{1,15}(?:\.0+)?(?:E\+0+)?$/;
+/** A client's name as a string, keyword or symbol. `:type` before `:invoke` belongs to a map, and `-` ends a log's prefix. */
+const NAME = /^"([^"]+)"$|^(?!:type$|jepsen\.):?([^\s"{}[\]]*\p{L}[^\s"{}[\]]*|-\d+)$/u;
 
 /**
  * Reads the operations in a log of Jepsen and leaves out other lines. Throws `MalformedHistory` with the line if a
@@ -26,13 +28,12 @@ export function parseJepsenLog(text: string): RecordedHistory {
     const content = unquoted(withoutColours(written));
     const [, process = '', type = '', f = '', rest = ''] = OPERATION.exec(content.trimEnd()) ?? [];
     const known = typeNamed(type);
-    if (known !== undefined && PROCESS.test(process)) {
-      collector.addForeign(
-        { process: Number(process), type: known, f, key: '', value: valueOf(rest, known, line) },
-        line,
-      );
-    } else if (isNemesis(process)) {
-      collector.leaveOut('events of the nemesis', line);
+    const client = clientIn(process);
+    if (isNemesis(client)) {
+      collector.leaveOutNemesis(type, f, line);
+    } else if (known !== undefined && client !== undefined) {
+      const value = valueOf(rest, known, line);
+      collector.addForeign({ process: collector.processOf(client, line), type: known, f, key: '', value }, line);
     } else if (content.trim() !== '') {
       collector.leaveOut('lines without an operation', line);
       if (LIKE_AN_OPERATION.test(content)) {
@@ -43,6 +44,12 @@ export function parseJepsenLog(text: string): RecordedHistory {
   if (collector.events.length > 0) return collector.finish();
   const advice = 'name the format if it is another, or write lines such as "0 :invoke :read nil"';
   throw malformed('the file', `holds no operation as Jepsen logs them: ${advice}`);
+}
+
+function clientIn(column: string): number | string | undefined {
+  if (PROCESS.test(column)) return Number(column);
+  const [, quoted, bare] = NAME.exec(column) ?? [];
+  return quoted ?? bare;
 }
 
 /** Removes the quotes that a spreadsheet puts around cells, and those that it doubles within them. */

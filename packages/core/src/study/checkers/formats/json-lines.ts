@@ -1,7 +1,7 @@
 import { decodeText } from '../../../base/decode-text.ts';
 import { roughNumber } from '../../../base/exact-json.ts';
 import { checkEvent, type HistoryEvent } from '../history.ts';
-import { clientOf, EventCollector, isNemesis } from './events.ts';
+import { EventCollector, isNemesis, unquoted } from './events.ts';
 import { jsonValues } from './json-values.ts';
 import { completionOfMaelstrom, invocationOfMaelstrom, isOfMaelstrom } from './maelstrom-history.ts';
 import { withoutFrame } from './plain-lines.ts';
@@ -30,13 +30,12 @@ export function parseJsonLines(text: string): RecordedHistory {
       continue;
     }
     if (isNemesis(value['process'])) {
-      collector.leaveOut('events of the nemesis', line);
+      collector.leaveOutNemesis(value['type'], value['f'], line);
       continue;
     }
     const isCompletion = isOfMaelstrom(value);
     fromMaelstrom ||= isCompletion;
-    const event = completed(isCompletion ? completionOfMaelstrom(value, line) : value, collector);
-    clientOf(event.process, `line ${line}`);
+    const event = completed(isCompletion ? completionOfMaelstrom(value, line) : value, collector, line);
     collector.add(
       checkEvent(event, 0, () => `line ${line}`),
       line,
@@ -48,9 +47,10 @@ export function parseJsonLines(text: string): RecordedHistory {
 function completed(
   { index, process: client, type: word, f, key, value, time }: Readonly<Record<string, unknown>>,
   collector: EventCollector,
+  line: number,
 ): Readonly<Record<string, unknown>> {
   const place = (collector.events.at(-1)?.index ?? -1) + 1;
-  const process = unquoted(client);
+  const process = collector.processOf(client, line);
   const plain = typeof word === 'string' ? word.trim().toLowerCase() : word;
   // An unknown word is reported as it stands in the file.
   const type = EVENT_TYPES.includes(plain) ? plain : word;
@@ -73,11 +73,6 @@ function millisecondsOf(time: unknown): unknown {
   // oxlint-disable-next-line no-restricted-globals
   const milliseconds = new Date(time).getTime();
   return Number.isNaN(milliseconds) ? time : milliseconds;
-}
-
-/** Returns the number in a text, since some programs write all numbers as texts. */
-function unquoted(value: unknown): unknown {
-  return typeof value === 'string' && /^\d{1,15}$/.test(value) ? Number(value) : value;
 }
 
 function isObject(value: unknown): value is Readonly<Record<string, unknown>> {

@@ -44,7 +44,7 @@ export function readHistory(source: string | Uint8Array, format?: string): Recor
  */
 const MAP = /^(?:#[\w./]+\s*)?[[(]?\s*(?:#[\w./]+\s*)?\{\s*(.)/;
 /** The columns of Jepsen's log. `:type :ok` before `:f` means EDN. */
-const COLUMNS = /(?:^|\s)"?(?!:type\s):?[\w.+-]+"?\s+"?:(?:invoke|ok|fail|info)"?\s+"?:/m;
+const COLUMNS = /(?:^|\s)"?(?!:type\s)[^\s"{}]+"?\s+"?:(?:invoke|ok|fail|info)"?\s+"?:/m;
 const FIRST_MAP = /^[ \t]*(?:#[\w./]+\s*)?[[({]/m;
 
 /** Returns the format by the first event. Unknown content is treated as JSON lines. */

@@ -1,4 +1,4 @@
-import { canonical, type Operation } from '../history.ts';
+import { canonical, clientOf, type Operation } from '../history.ts';
 import type { Model } from '../models/model.ts';
 import { firstOfRegister, isRegister } from '../models/registers.ts';
 
@@ -42,14 +42,14 @@ function doing(operation: Operation): string {
 /** Describes an operation that was reported as failed although its effect was seen. */
 export function failedSentence(operation: Operation): string {
   const what = `${operation.f}${operation.value === null ? '' : ` of ${canonical(operation.value)}`}`;
-  const told = `Process ${operation.process} was told at event ${operation.completeIndex} that its ${what} had failed`;
+  const told = `Process ${clientOf(operation)} was told at event ${operation.completeIndex} that its ${what} had failed`;
   return `${told}${atKey(operation.key)}, but the answers before that can be explained only if it happened.`;
 }
 
 function registerSentence(operation: Operation, ofKey: readonly Operation[], first: string): string {
-  const { key, process, invokeIndex, completeIndex } = operation;
+  const { key, invokeIndex, completeIndex } = operation;
   const observed = canonical(operation.f === 'cas' ? (operation.value as unknown[])[0] : operation.value);
-  const who = `Process ${process} ${operation.f === 'cas' ? 'swapped' : 'read'} ${shown(observed)}`;
+  const who = `Process ${clientOf(operation)} ${operation.f === 'cas' ? 'swapped' : 'read'} ${shown(observed)}`;
   const start = `${who}${atKey(key)} (events ${invokeIndex} to ${completeIndex})`;
   const writers = ofKey.filter((other) => other !== operation && other.f !== 'read' && written(other) === observed);
   const inTime = writers.filter((other) => other.invokedAt < operation.completedAt && other.outcome !== 'fail');
@@ -60,7 +60,7 @@ function registerSentence(operation: Operation, ofKey: readonly Operation[], fir
   const before = ofKey.filter((other) => other.f !== 'read' && other.completedAt < operation.invokedAt);
   const latest = before.filter((other) => other.outcome === 'ok').sort((a, b) => b.completedAt - a.completedAt)[0];
   if (latest !== undefined && written(latest) !== observed) {
-    const did = `process ${latest.process}'s ${latest.f} of ${shown(written(latest))}`;
+    const did = `process ${clientOf(latest)}'s ${latest.f} of ${shown(written(latest))}`;
     const acknowledged = `was acknowledged at event ${latest.completeIndex}, before that began`;
     return `${start}, but ${did} ${acknowledged}, and no order of the operations brings ${shown(observed)} back.`;
   }
@@ -80,7 +80,9 @@ function missingElement(operation: Operation, ofKey: readonly Operation[], first
   return missing === undefined ? null : `nobody had put ${canonical(missing)} there by then`;
 }
 
-function did({ process, f, key, value }: Operation): string {
+function did(operation: Operation): string {
+  const { f, key, value } = operation;
+  const process = clientOf(operation);
   const what = value === null ? '' : ` ${canonical(value)}`;
   const at = atKey(key);
   switch (f) {

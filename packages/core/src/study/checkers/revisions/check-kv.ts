@@ -2,6 +2,7 @@ import { assert } from '../../../base/assert.ts';
 import {
   byPosition,
   canonical,
+  clientOf,
   type HistoryEvent,
   malformed,
   type Operation,
@@ -129,6 +130,7 @@ function whyUnknown(found: ReplayResult, maxStates: number, ok: number, minimumO
   return `only ${ok} operations succeeded, and ${minimumOk} are the least that says anything: run for longer`;
 }
 
-function sentenceOf({ process, f, value, invokeIndex, completeIndex }: Operation, why: string): string {
-  return `Process ${process}'s ${f} (events ${invokeIndex} to ${completeIndex}) answered ${canonical(value)}, but ${why}.`;
+function sentenceOf(operation: Operation, why: string): string {
+  const { f, value, invokeIndex, completeIndex } = operation;
+  return `Process ${clientOf(operation)}'s ${f} (events ${invokeIndex} to ${completeIndex}) answered ${canonical(value)}, but ${why}.`;
 }

@@ -1,5 +1,5 @@
 import { addTo } from '../add-to.ts';
-import { canonical } from '../history.ts';
+import { canonical, clientOf } from '../history.ts';
 import type { Call } from './calls.ts';
 import type { KeySeen, KvAnswered } from './kv-operation.ts';
 import { fits, KvState, keyFits } from './kv-state.ts';
@@ -209,6 +209,6 @@ function tooOld(call: Call, latest: number, latestCall: Call | undefined): strin
   return `${named(latestCall)} had returned at revision ${latestCall.answered?.revision} before that began`;
 }
 
-function named({ operation: { process, f, invokeIndex } }: Call): string {
-  return `process ${process}'s ${f} of event ${invokeIndex}`;
+function named({ operation }: Call): string {
+  return `process ${clientOf(operation)}'s ${operation.f} of event ${operation.invokeIndex}`;
 }

@@ -1,6 +1,6 @@
 import { assert, defined } from '../../../base/assert.ts';
 import type { Edge } from '../graph/digraph.ts';
-import { canonical } from '../history.ts';
+import { canonical, clientOf } from '../history.ts';
 import { LABELS, RW_IN_TIME } from './dependencies.ts';
 import type { Anomaly, Dependency, DependencyType, Transaction, TransactionViolation } from './model.ts';
 import { INITIAL, type Interned, type TransactionHistory } from './parse.ts';
@@ -32,7 +32,7 @@ export function explainCycle(
     return { type: typeOf(edge), from: at, to, sentence };
   });
   const who = members.map(({ operation }, at) => {
-    return `T${at + 1} is process ${operation.process}'s ${canonical(operation.value)} (event ${operation.invokedAt})`;
+    return `T${at + 1} is process ${clientOf(operation)}'s ${canonical(operation.value)} (event ${operation.invokedAt})`;
   });
   const meaning = MEANING[anomaly.replace(/-(process|realtime)$/, '') as Anomaly] ?? '';
   const why = dependencies.map(({ from, to, sentence }) => `T${from + 1} comes before T${to + 1}, for ${sentence}`);
@@ -55,7 +55,7 @@ function sentenceOf(type: DependencyType, { evidence: [one, other] }: Edge, inte
       return (before, after) =>
         `${before} read ${key} when its newest value was ${value(one)}, without ${value(other)}, which ${after} ${wrote} later`;
     case 'process':
-      return (before, after, { operation }) => `process ${operation.process} ran ${before} and then ${after}`;
+      return (before, after, { operation }) => `process ${clientOf(operation)} ran ${before} and then ${after}`;
     case 'realtime':
       return (before, after, first, second) =>
         `${before} was over (event ${first.operation.completedAt}) when ${after} began (event ${second.operation.invokedAt})`;

@@ -1,3 +1,4 @@
+import { clientOf } from '../history.ts';
 import { shown } from '../recorded.ts';
 import type { Transaction, TransactionViolation } from './model.ts';
 import { INITIAL, type Interned } from './parse.ts';
@@ -5,7 +6,7 @@ import { INITIAL, type Interned } from './parse.ts';
 const LONGEST_LIST = 12;
 
 export function nameOf({ operation }: Transaction): string {
-  return `process ${operation.process}'s transaction (event ${operation.invokedAt})`;
+  return `process ${clientOf(operation)}'s transaction (event ${operation.invokedAt})`;
 }
 
 export function keyShown(interned: Interned, key: number): string {
