@@ -51,7 +51,8 @@ export function checkTransactions(
   const findings = new Findings(maxOfEach);
   const dependencies = new Dependencies(history.transactions, history.interned);
   const Analysis = history.type === 'list-append' ? ListAnalysis : RegisterAnalysis;
-  findLostUpdates(new Analysis(history, dependencies, findings).run(), history.interned, findings);
+  const allowsDirtyReads = !FORBIDDEN[model].has('G1a');
+  findLostUpdates(new Analysis(history, dependencies, findings).run(allowsDirtyReads), history.interned, findings);
   const timeOrder = TIME_ORDER[model];
   if (history.type === 'register') addVersionOrder(history, dependencies, timeOrder);
   if (timeOrder === 'realtime') addRealtimeOrder(dependencies.builder, history.transactions);

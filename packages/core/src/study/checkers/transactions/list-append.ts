@@ -37,7 +37,7 @@ export class ListAnalysis {
   }
 
   /** Adds the dependencies, and the anomalies that need no cycle. Returns the updates. */
-  run(): Update[] {
+  run(allowsDirtyReads: boolean): Update[] {
     const updates: Update[] = [];
     for (const transaction of this.#transactions) this.#sortSteps(transaction, updates);
     for (const list of this.#keys) {
@@ -48,6 +48,8 @@ export class ListAnalysis {
       }
       const order = this.#orderOf(list);
       if (order !== null) this.#addOrder(list, order);
+      // Reads that disagree are tolerated then, and must not hide a G0.
+      else if (allowsDirtyReads) this.#addWriteOrder(longestOf(list.reads)?.elements ?? []);
     }
     return updates;
   }
@@ -133,8 +135,7 @@ export class ListAnalysis {
   /** Returns the order of the key's versions, or null if its reads contradict each other. */
   #orderOf({ key, reads }: ListKey): readonly number[] | null {
     const interned = this.#interned;
-    let longest: ListRead | null = null;
-    for (const read of reads) if (read.elements.length > (longest?.elements.length ?? -1)) longest = read;
+    const longest = longestOf(reads);
     if (longest === null) return [];
     let agreed = true;
     for (const read of reads) {
@@ -171,8 +172,7 @@ export class ListAnalysis {
     this.#checkDirtyUpdate(order);
     this.#checkOwnOrder(order);
     const observed = new Set(order);
-    const live = order.filter((element) => dependencies.isLive(element));
-    for (const [at, element] of live.entries()) if (at > 0) dependencies.follows(live[at - 1] ?? INITIAL, element);
+    const live = this.#addWriteOrder(order);
     const late: number[] = [];
     for (const { transaction, element } of appends) {
       if (dependencies.hasHappened(transaction.id) && !observed.has(element)) late.push(element);
@@ -187,6 +187,14 @@ export class ListAnalysis {
       const element = order[length - 1] ?? INITIAL;
       if (dependencies.isLive(element)) next = [element];
     }
+  }
+
+  /** Adds the ww dependencies between the elements whose writers did not fail, and returns these elements. */
+  #addWriteOrder(order: readonly number[]): readonly number[] {
+    const live = order.filter((element) => this.#dependencies.isLive(element));
+    for (const [at, element] of live.entries())
+      if (at > 0) this.#dependencies.follows(live[at - 1] ?? INITIAL, element);
+    return live;
   }
 
   /** Checks that the appends of one transaction to a key are in their order and complete. */
@@ -225,6 +233,12 @@ export class ListAnalysis {
     const writer = this.#interned.writerOf[element] ?? NOBODY;
     return writer === NOBODY ? null : (this.#transactions[writer] ?? null);
   }
+}
+
+function longestOf(reads: readonly ListRead[]): ListRead | null {
+  let longest: ListRead | null = null;
+  for (const read of reads) if (read.elements.length > (longest?.elements.length ?? -1)) longest = read;
+  return longest;
 }
 
 /**

@@ -44,14 +44,18 @@ export type TransactionModel =
 /** The order in time that a model requires transactions to keep. */
 export type TimeOrder = 'none' | 'process' | 'realtime';
 
-const READ_UNCOMMITTED: readonly Anomaly[] = [
-  'thin-air-read',
-  'duplicate-elements',
+/** Adya's PL-1 forbids only G0. The other two cannot occur in any of his histories. */
+const READ_UNCOMMITTED: readonly Anomaly[] = ['thin-air-read', 'duplicate-elements', 'G0'];
+/** PL-2 forbids G1. Elle counts dirty updates and incompatible orders as G1a, and future reads as G1c. */
+const READ_COMMITTED: readonly Anomaly[] = [
+  ...READ_UNCOMMITTED,
   'incompatible-order',
   'dirty-update',
-  'G0',
+  'G1a',
+  'G1b',
+  'G1c',
+  'future-read',
 ];
-const READ_COMMITTED: readonly Anomaly[] = [...READ_UNCOMMITTED, 'G1a', 'G1b', 'G1c', 'future-read'];
 const SNAPSHOT: readonly Anomaly[] = [...READ_COMMITTED, 'internal', 'lost-update', 'G-single', 'G-nonadjacent'];
 const SERIALIZABLE: readonly Anomaly[] = [...SNAPSHOT, 'G2-item'];
 

@@ -40,10 +40,10 @@ export class RegisterAnalysis {
   }
 
   /** Adds the dependencies, and the anomalies that need no cycle. Returns the updates. */
-  run(): Update[] {
+  run(allowsDirtyReads: boolean): Update[] {
     const updates: Update[] = [];
     for (const transaction of this.#transactions) this.#sortSteps(transaction, updates);
-    for (const register of this.#keys) this.#addOrder(register);
+    for (const register of this.#keys) this.#addOrder(register, allowsDirtyReads);
     return updates;
   }
 
@@ -105,7 +105,7 @@ export class RegisterAnalysis {
     }
   }
 
-  #addOrder({ key, readers, replacements, blind }: RegisterKey): void {
+  #addOrder({ key, readers, replacements, blind }: RegisterKey, allowsDirtyReads: boolean): void {
     const dependencies = this.#dependencies;
     const first: number[] = [];
     const certain = (element: number): boolean => dependencies.hasHappened(dependencies.writer(element));
@@ -116,7 +116,8 @@ export class RegisterAnalysis {
         this.#checkDirtyUpdate(key, version, elements);
         continue;
       }
-      for (const element of elements) if (certain(element)) dependencies.follows(version, element);
+      // Below PL-2, a transaction may read a version that is installed after its own.
+      for (const element of elements) if (certain(element) && !allowsDirtyReads) dependencies.follows(version, element);
       dependencies.overwritten(readers.get(version) ?? [], version, elements.filter(certain));
     }
     dependencies.overwritten(readers.get(INITIAL) ?? [], INITIAL, first);
