@@ -46,19 +46,27 @@ export function transactionsText(verdict: TransactionVerdict): string {
   const kinds = [...new Set(tolerated.map(({ anomaly }) => anomaly))];
   if (verdict.result === 'invalid') {
     lines.push(...violations.slice(0, SHOWN_VIOLATIONS).map(({ anomaly, sentence }) => `  ${anomaly}: ${sentence}`));
-    if (violations.length > SHOWN_VIOLATIONS) lines.push(`  … and ${violations.length - SHOWN_VIOLATIONS} more`);
+    const more = countViolations(verdict) - SHOWN_VIOLATIONS;
+    if (more > 0) lines.push(`  … and ${more} more`);
     if (violations.some(({ anomaly }) => anomaly === 'thin-air-read')) lines.push(EMPTY_AT_FIRST);
   }
   if (kinds.length > 0) lines.push(`seen too, but ${model} allows it: ${kinds.join(', ')}`);
   return lines.join('\n');
 }
 
-function resultLine({ result, reason, model, violations }: TransactionVerdict): string {
+/** Counts also those that the verdict does not describe. */
+function countViolations({ violations, anomalies }: TransactionVerdict): number {
+  return [...new Set(violations.map(({ anomaly }) => anomaly))].reduce((sum, kind) => sum + (anomalies[kind] ?? 0), 0);
+}
+
+function resultLine(verdict: TransactionVerdict): string {
+  const { result, reason, model } = verdict;
+  const count = countViolations(verdict);
   switch (result) {
     case 'valid':
       return `${model}: nothing that the transactions read contradicts it`;
     case 'invalid':
-      return `NOT ${model}: ${violations.length === 1 ? 'one anomaly' : `${violations.length} anomalies`}`;
+      return `NOT ${model}: ${count === 1 ? 'one anomaly' : `${count} anomalies`}`;
     case 'unknown':
       return `unknown: ${reason ?? 'the search gave up'}`;
   }

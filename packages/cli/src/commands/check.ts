@@ -135,22 +135,23 @@ function kvText(verdict: KvVerdict, firstRevision?: number): string {
   if (verdict.result !== 'invalid' || verdict.violation === undefined) return lines.join('\n');
   if (firstRevision === undefined)
     lines.push('this assumes that the store was empty at revision 1; see --first-revision');
-  return [...lines, prefixLine(verdict.violation.prefixLength)].join('\n');
+  return [...lines, prefixLine(verdict.violation.prefixLength, verdict.reason)].join('\n');
 }
 
 function textOf(verdict: Verdict, events: readonly HistoryEvent[]): string {
   const lines = [`${verdict.model}: ${countLines(verdict).join('')}`, resultLine(verdict)];
   if (verdict.result === 'invalid' && verdict.violation !== undefined)
-    lines.push(...assumedLines(events, verdict), ...violationLines(verdict.violation));
+    lines.push(...assumedLines(events, verdict), ...violationLines(verdict.violation, verdict));
   return lines.join('\n');
 }
 
-function violationLines({ prefixLength, order }: Violation): string[] {
-  const lines = [prefixLine(prefixLength)];
+function violationLines({ key, prefixLength, order }: Violation, { reason, keys }: Verdict): string[] {
+  const lines = [prefixLine(prefixLength, reason)];
   if (order.length === 0) return lines;
+  const scope = keys > 1 ? ` at key ${JSON.stringify(key)}` : '';
   const left = order.length - SHOWN_OPERATIONS;
   lines.push(
-    `an order that explains everything before that${left > 0 ? ` (the last ${SHOWN_OPERATIONS} of it)` : ''}:`,
+    `an order that explains everything${scope} before that${left > 0 ? ` (the last ${SHOWN_OPERATIONS} of it)` : ''}:`,
   );
   for (const operation of order.slice(-SHOWN_OPERATIONS)) {
     const { f, value, outcome } = operation;
@@ -160,6 +161,8 @@ function violationLines({ prefixLength, order }: Violation): string[] {
   return lines;
 }
 
-function prefixLine(length: number): string {
-  return `the first ${length} events cannot be explained, the first ${length - 1} can`;
+/** `reason`: why a shorter prefix may be inexplicable too, or null. */
+function prefixLine(length: number, reason: string | null): string {
+  const shorter = reason === null ? `, the first ${length - 1} can` : `; ${reason}`;
+  return `the first ${length} events cannot be explained${shorter}`;
 }

@@ -4,7 +4,7 @@ import { callOf, complain } from './linearizable/columns.ts';
 import { FrontierSearch, type Pending } from './linearizable/frontier-search.ts';
 import { machineOf } from './linearizable/machine.ts';
 import { ObjectStream } from './linearizable/object-stream.ts';
-import { failedSentence, unexplained, whyUnknown } from './linearizable/sentences.ts';
+import { failedSentence, unexplained, whyMaybeEarlier, whyUnknown } from './linearizable/sentences.ts';
 import type { Verdict, Violation } from './linearizable.ts';
 import { type FirstValues, modelByKey } from './models/first-value.ts';
 import { inWordsOf, ModelInference, modelNamed } from './models/infer.ts';
@@ -107,7 +107,9 @@ export class LinearizabilityChecker {
       if (object.state === 'gaveUp' || !object.sawEverything) unfinished.push(key);
     }
     const summary = { model: model.name, operations, keys: this.#objects.size, states };
-    if (this.#violation !== null) return { result: 'invalid', reason: null, ...summary, violation: this.#violation };
+    if (this.#violation !== null) {
+      return { result: 'invalid', reason: whyMaybeEarlier(unfinished), ...summary, violation: this.#violation };
+    }
     const ok = Object.values(operations).reduce((sum, each) => sum + each.ok, 0);
     const limit = `${this.#maxStates} states for one return and ${this.#maxOpenReturns} returns for one open operation`;
     const reason = whyUnknown(unfinished, limit, ok, this.#minimumOk);

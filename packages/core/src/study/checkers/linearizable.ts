@@ -11,7 +11,7 @@ import {
 import { type Columns, columnsOf } from './linearizable/columns.ts';
 import { EveryKey } from './linearizable/every-key.ts';
 import { KeyHistory } from './linearizable/key-history.ts';
-import { sentenceOf, whyUnknown } from './linearizable/sentences.ts';
+import { sentenceOf, whyMaybeEarlier, whyUnknown } from './linearizable/sentences.ts';
 import { assumedOf, type FirstValues, firstValueOf, modelByKey } from './models/first-value.ts';
 import { inWordsOf, isForeign, ModelInference, modelNamed } from './models/infer.ts';
 import type { Model } from './models/model.ts';
@@ -37,7 +37,7 @@ export interface CheckOptions extends FirstValues {
 /** The result of a linearizability check. */
 export interface Verdict {
   readonly result: 'valid' | 'invalid' | 'unknown';
-  /** Why the result is `unknown`, or null. */
+  /** Why the result is `unknown`, or why the violation of an `invalid` one may not be the first. Otherwise null. */
   readonly reason: string | null;
   /** Name of the model. */
   readonly model: string;
@@ -57,7 +57,7 @@ export interface Verdict {
 /** Where a history stops being linearizable. */
 export interface Violation {
   readonly key: string;
-  /** Length of the shortest part of the history, from its start, that cannot be explained. */
+  /** Length of a prefix of the history that cannot be explained. It is the shortest, unless the verdict has a `reason`. */
   readonly prefixLength: number;
   /** The first operation that fits into no order. */
   readonly operation: Operation;
@@ -97,7 +97,7 @@ export function checkLinearizable(recorded: readonly HistoryEvent[], options: Ch
   if (first !== null) {
     return {
       result: 'invalid',
-      reason: null,
+      reason: whyMaybeEarlier(search.unprovenKeys().map((key) => columns.keys[key] as string)),
       ...summary,
       ...violationOf(history, columns, first, modelOfKey, options),
     };

@@ -35,6 +35,8 @@ export class EveryKey {
   readonly #history: readonly HistoryEvent[];
   readonly #columns: Columns;
   readonly #modelOf: (key: string) => Model;
+  /** Searches that reached a limit or were abandoned. */
+  readonly #cutShort: Unfinished[] = [];
   #lastState = Number.POSITIVE_INFINITY;
 
   constructor(history: readonly HistoryEvent[], columns: Columns, modelOf: (key: string) => Model) {
@@ -61,12 +63,23 @@ export class EveryKey {
       if (!this.#continue(each, FIRST_TURN)) unfinished.push(each);
     }
     for (let turn = FIRST_TURN * GROWTH; unfinished.length > 0; turn *= GROWTH) {
-      unfinished = unfinished.filter((each) => this.states < this.#lastState && !this.#continue(each, turn));
+      unfinished = unfinished.filter((each) => {
+        if (this.states < this.#lastState) return !this.#continue(each, turn);
+        this.#cutShort.push(each);
+        return false;
+      });
     }
   }
 
+  /** Returns the keys that may have a violation before the one that was found. */
+  unprovenKeys(): number[] {
+    const before = this.#positionOfViolation();
+    return this.#cutShort.filter(({ search }) => !search.hasExplained(before)).map(({ key }) => key);
+  }
+
   /** Continues the search of one key. Returns false if the key needs another turn. */
-  #continue({ key, history, search }: Unfinished, turn: number): boolean {
+  #continue(unfinished: Unfinished, turn: number): boolean {
+    const { key, history, search } = unfinished;
     const { maxStates } = history;
     const before = search.states;
     let found = search.run(Math.min(turn, maxStates), this.#positionOfViolation());
@@ -74,7 +87,10 @@ export class EveryKey {
     if (found === null && turn < maxStates) return false;
     if (found?.type === 'invalid') found = history.firstImpossible(found.operation);
     if (found?.type === 'invalid') this.#found(key, found.operation);
-    else if (found?.type !== 'valid') this.undecided.push({ key, lacks: found === null ? 'states' : 'memory' });
+    else if (found?.type !== 'valid') {
+      this.undecided.push({ key, lacks: found === null ? 'states' : 'memory' });
+      this.#cutShort.push(unfinished);
+    }
     return true;
   }
 

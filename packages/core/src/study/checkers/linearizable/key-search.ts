@@ -86,7 +86,7 @@ export class KeySearch {
    */
   run(last: number, before = Number.POSITIVE_INFINITY): Found | null {
     this.#before = before;
-    if (this.#returned >= 0 && this.#isOver(this.#returned)) return { type: 'valid' };
+    if (this.hasExplained(before)) return { type: 'valid' };
     const search = this.#search;
     while (this.#bestFirst === null) {
       if (search.effort >= last) return null;
@@ -115,6 +115,11 @@ export class KeySearch {
       case 'interrupted':
         return null;
     }
+  }
+
+  /** Whether the search has already explained all returns before this position. */
+  hasExplained(before: number): boolean {
+    return this.#returned >= 0 && (this.#columns.completedAt[this.#returned] as number) >= before;
   }
 
   /** Searches again, with all orders of more returns, so that nothing needs to be forgotten before it is settled. */

@@ -27,12 +27,22 @@ export function whyUnknown(
   minimumOk: number,
 ): string | null {
   if (unfinished.length > 0) {
-    const keys = `key ${JSON.stringify(unfinished[0])}${unfinished.length > 1 ? ` and ${unfinished.length - 1} more` : ''}`;
+    const keys = keysShown(unfinished);
     if (limit === null) return `${keys}: so many orders are possible that they do not fit into memory; ${FEWER_ORDERS}`;
     return `${keys}: no answer within ${limit}; raise maxStates, or ${FEWER_ORDERS}`;
   }
   if (ok >= minimumOk) return null;
   return `only ${ok} operations succeeded, and ${minimumOk} are the least that says anything: run for longer`;
+}
+
+/** Explains why a violation may not be the first, or returns null if it is. `unproven`: keys without a result up to it. */
+export function whyMaybeEarlier(unproven: readonly string[]): string | null {
+  if (unproven.length === 0) return null;
+  return `the search of ${keysShown(unproven)} was cut short, so there may be an earlier violation`;
+}
+
+function keysShown(keys: readonly string[]): string {
+  return `key ${JSON.stringify(keys[0])}${keys.length > 1 ? ` and ${keys.length - 1} more` : ''}`;
 }
 
 function doing(operation: Operation): string {

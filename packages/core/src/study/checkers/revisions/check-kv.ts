@@ -28,6 +28,7 @@ export interface KvOptions {
 /** The result of `checkKv`. */
 export interface KvVerdict {
   readonly result: 'valid' | 'invalid' | 'unknown';
+  /** Why the result is `unknown`, or why the violation of an `invalid` one may not be the first. Otherwise null. */
   readonly reason: string | null;
   readonly operations: Readonly<Record<string, Readonly<Record<Outcome, number>>>>;
   /** The last revision that an answer mentions. */
@@ -38,7 +39,7 @@ export interface KvVerdict {
 
 /** Where a history stops being linearizable. */
 export interface KvViolation {
-  /** Length of the shortest part of the history, from its start, that cannot be explained, whatever follows. */
+  /** Length of a prefix that cannot be explained, whatever follows. It is the shortest, unless the verdict has a `reason`. */
   readonly prefixLength: number;
   /** The last operation of that part. */
   readonly operation: Operation;
@@ -67,7 +68,8 @@ export function checkKv(history: readonly HistoryEvent[], options: KvOptions = {
     states: found.states,
   };
   if (found.type === 'invalid') {
-    return { result: 'invalid', reason: null, ...summary, violation: shortest(calls, history.length, judge) };
+    const { reason, violation } = shortest(calls, history.length, judge);
+    return { result: 'invalid', reason, ...summary, violation };
   }
   const ok = operations.filter((operation) => operation.outcome === 'ok').length;
   const reason = whyUnknown(found, maxStates, ok, minimumOk);
@@ -83,17 +85,26 @@ export function isKvHistory(history: readonly HistoryEvent[]): boolean {
 }
 
 /** Finds the shortest part that cannot be explained. Nothing that follows can explain it, so halving works. */
-function shortest(calls: readonly Call[], length: number, judge: (end: number) => ReplayResult): KvViolation {
+function shortest(
+  calls: readonly Call[],
+  length: number,
+  judge: (end: number) => ReplayResult,
+): { reason: string | null; violation: KvViolation } {
   let [legal, illegal] = [0, length];
+  let isProven = true;
   while (illegal - legal > 1) {
     const middle = Math.floor((legal + illegal) / 2);
-    if (judge(middle).type === 'invalid') illegal = middle;
-    else legal = middle;
+    const { type } = judge(middle);
+    if (type === 'invalid') illegal = middle;
+    else [legal, isProven] = [middle, type !== 'unknown'];
   }
   const last = calls.find((call) => call.operation.completedAt === illegal - 1);
   const found = judge(illegal);
   assert(last !== undefined && found.type === 'invalid', 'only a return can make a history impossible');
-  return { prefixLength: illegal, operation: last.operation, sentence: sentenceOf(last.operation, found.why) };
+  return {
+    reason: isProven ? null : 'the search of a shorter prefix was cut short, so there may be an earlier violation',
+    violation: { prefixLength: illegal, operation: last.operation, sentence: sentenceOf(last.operation, found.why) },
+  };
 }
 
 function checkValues(history: readonly HistoryEvent[], operations: readonly Operation[], where: Where): void {

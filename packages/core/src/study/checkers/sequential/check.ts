@@ -74,7 +74,7 @@ export function checkSequential(
         return `${described(step.operation)}, where ${shown(program.values[value])} ${why}`;
       });
       const placed = found.order.length;
-      const start = `No order that keeps each process's own explains every answer: the longest places ${placed} operations`;
+      const start = `No order that keeps each process's own explains every answer: the longest found places ${placed} operations`;
       const sentence = `${start}, and then none of these fits: ${met.join('; ')}.`;
       const stuck = found.stuck.map(({ step }) => step.operation);
       return { ...verdictOf([{ longestOrder: found.order, stuck, sentence }], null), states, order: null };
