@@ -229,3 +229,40 @@ test('a store with revisions may begin at any revision, and may have transaction
   expect((await check(lines, '--first-revision', '57')).code).toBe(0);
   expect((await check(LOG, '--first-revision', '57')).progress).toContain('only for the model kv');
 });
+
+/** Operations that begin together, and then end in their order. */
+function overlapping(key: string, f: string, values: readonly unknown[], process?: string): string[] {
+  return ['invoke', 'ok'].flatMap((type) =>
+    values.map((value, at) => {
+      const said = type === 'invoke' && f === 'dequeue' ? null : value;
+      return JSON.stringify({ process: process ?? at, type, f, key, value: said });
+    }),
+  );
+}
+
+test('check calls clients by their names, in text and in JSON', async () => {
+  const history = [...overlapping('a', 'enqueue', [1], 'ann'), ...overlapping('a', 'dequeue', [2], 'bob')].join('\n');
+  expect((await check(history)).out).toMatch(/Process bob dequeued 2.*process ann enqueue 1/s);
+  const { violation } = JSON.parse((await check(history, '--json')).out);
+  expect(violation).toMatchObject({ operation: { process: 'bob' }, order: [{ process: 'ann' }] });
+});
+
+test('check claims that a prefix can be explained only if all searches got that far', async () => {
+  const hard = [
+    ...overlapping('a', 'enqueue', [0, 1, 2, 3, 4, 5]),
+    ...[0, 1, 2, 3, 4, 5, 0].flatMap((value) => overlapping('a', 'dequeue', [value])),
+  ];
+  const ghost = overlapping('b', 'dequeue', ['ghost']);
+  const { code, out } = await check([...hard, ...ghost].join('\n'), '--max-states', '20');
+  expect(code).toBe(1);
+  expect(out).toContain('the first 28 events cannot be explained; the search of key "a" was cut short');
+  expect((await check([...hard, ...ghost].join('\n'))).out).toContain(
+    '26 events cannot be explained, the first 25 can',
+  );
+  expect((await check([...ghost, ...hard].join('\n'), '--max-states', '20')).out).toContain('the first 1 can');
+});
+
+test('check counts also the anomalies that it does not describe', async () => {
+  const reads = Array.from({ length: 20 }, (_, value) => [['r', 'x', value]]);
+  expect((await check(overlapping('', 'txn', reads).join('\n'))).out).toMatch(/20 anomalies.*and 15 more/s);
+});

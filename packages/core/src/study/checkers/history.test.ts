@@ -42,7 +42,7 @@ const MALFORMED: [string, unknown[], RegExp][] = [
     /^line 2 has the unknown f "append": use one of read, write, cas/,
   ],
   ['a read without an answer', [READ, { ...READ, index: 1, type: 'ok' }], /^line 2 completes a read without a value/],
-  ['no process', [{ ...LINE, process: 'p' }], /^line 1 has no process/],
+  ['no process', [{ ...LINE, process: '' }], /^line 1 has no process/],
   ['no key', [{ ...LINE, key: {} }], /^line 1 has no key/],
   ['no time', [{ ...LINE, time: null }], /^line 1 has no time/],
   ['no index', [{ ...LINE, index: -1 }], /^line 1 has no index/],

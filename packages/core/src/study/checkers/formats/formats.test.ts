@@ -104,7 +104,7 @@ describe('EDN (F2)', () => {
     ['\n{:process 0 :type :begin :f :read}', /^line 2 has an unknown :type/],
     ['{:type :invoke :f :read}', /^line 1 has no :process/],
     ['{:process 0 :type :ok :f :read :value 1}', /^line 1 completes an operation that process 0 never invoked/],
-    ['{:process 1.5 :type :invoke :f :read :value 1}', /^line 1 has no process/],
+    ['{:process [1] :type :invoke :f :read :value 1}', /^line 1 has no process/],
   ])('hostile text %# is refused with its line (F3)', (text, message) => {
     expect(() => readHistory(text, 'edn')).toThrow(message);
   });

@@ -16,6 +16,9 @@ const LIKE_AN_OPERATION =
 const PROCESS = /^\d{1,15}(?:\.0+)?(?:E\+0+)?$/;
 /** A client's name as a string, keyword or symbol. `:type` before `:invoke` belongs to a map, and `-` ends a log's prefix. */
 const NAME = /^"([^"]+)"$|^(?!:type$|jepsen\.):?([^\s"{}[\]]*\p{L}[^\s"{}[\]]*|-\d+)$/u;
+const FIRST_CELL = /^(?:[^\t]* - )?([^\t]+)\t:(?:invoke|ok|fail|info)\t/;
+/** Matches what is not only a name: a time, a log level, or a damaged number. */
+const LOG_PREFIX = /^[\d[+.,-]|\d:\d|\b(?:INFO|DEBUG|WARN)\b|^$/;
 
 /**
  * Reads the operations in a log of Jepsen and leaves out other lines. Throws `MalformedHistory` with the line if a
@@ -28,7 +31,7 @@ export function parseJepsenLog(text: string): RecordedHistory {
     const content = unquoted(withoutColours(written));
     const [, process = '', type = '', f = '', rest = ''] = OPERATION.exec(content.trimEnd()) ?? [];
     const known = typeNamed(type);
-    const client = clientIn(process);
+    const client = clientIn(process, content);
     if (isNemesis(client)) {
       collector.leaveOutNemesis(type, f, line);
     } else if (known !== undefined && client !== undefined) {
@@ -46,10 +49,12 @@ export function parseJepsenLog(text: string): RecordedHistory {
   throw malformed('the file', `holds no operation as Jepsen logs them: ${advice}`);
 }
 
-function clientIn(column: string): number | string | undefined {
-  if (PROCESS.test(column)) return Number(column);
-  const [, quoted, bare] = NAME.exec(column) ?? [];
-  return quoted ?? bare;
+/** `word` is the last one before the type. Between tabs, a name may have several. */
+function clientIn(word: string, line: string): number | string | undefined {
+  if (PROCESS.test(word)) return Number(word);
+  const [, quoted, bare] = NAME.exec(word) ?? [];
+  const cell = FIRST_CELL.exec(line)?.[1]?.trim();
+  return quoted ?? (cell === undefined || LOG_PREFIX.test(cell) ? bare : cell.replace(/^:/, ''));
 }
 
 /** Removes the quotes that a spreadsheet puts around cells, and those that it doubles within them. */

@@ -1,0 +1,102 @@
+import { expect, test } from 'vitest';
+import { drawHtml, drawText } from '../drawing/index.ts';
+import { clientOf, formatHistory, pairOperations } from '../history.ts';
+import {
+  checkCausal,
+  checkConvergence,
+  checkLinearizable,
+  checkSequential,
+  checkSessions,
+  checkTransactions,
+} from '../index.ts';
+import { LinearizabilityChecker } from '../linearizable-stream.ts';
+import { readHistory } from './read-history.ts';
+
+type Row = readonly [client: unknown, f: string, value: unknown];
+
+function jsonLines(...rows: readonly Row[]): string {
+  const lines = rows.flatMap(([process, f, value]) => [
+    { process, type: 'invoke', f, value: f === 'read' ? null : value },
+    { process, type: 'ok', f, value },
+  ]);
+  return lines.map((line) => JSON.stringify(line)).join('\n');
+}
+
+const edn = (client: string): string =>
+  `{:process ${client} :type :invoke :f :write :value 1}\n{:process ${client} :type :ok :f :write :value 1}`;
+const log = (start: string, gap = ' '): string =>
+  ['invoke', 'ok'].map((type) => [start, `:${type}`, ':write', '1'].join(gap)).join('\n');
+const UUID = 'f81d4fae-7dec-11d0-a765-00a0c91e6bf6';
+
+test.each([
+  ['ann', jsonLines(['ann', 'write', 1])],
+  ['-1', jsonLines([-1, 'write', 1])],
+  [1, jsonLines(['1', 'write', 1])],
+  [1, edn('"1"')],
+  ['ann', edn(':ann')],
+  ['ann', edn('ann')],
+  ['Ann Lee', edn('"Ann Lee"')],
+  [UUID, edn(`#uuid "${UUID}"`)],
+  ['ann', log('INFO  jepsen.util - :ann')],
+  ['n1:7000/ann', log('n1:7000/ann')],
+  ['Ann Lee', log('"Ann Lee"')],
+  ['Ann Lee', log('Ann Lee', '\t')],
+  ['Ann Lee', log('INFO  jepsen.util - Ann Lee', '\t')],
+  ['ann', log('12:00:01 INFO ann', '\t')],
+])('reads the client %j and writes it back (%#)', (client, text) => {
+  const { events, doubt } = readHistory(text);
+  expect([events.map(clientOf), doubt]).toEqual([[client, client], null]);
+  expect(readHistory(formatHistory(events)).events.map(clientOf)).toEqual([client, client]);
+});
+
+test('a name never shares a process with a number, also with one that comes later', () => {
+  const { events } = readHistory(
+    jsonLines(['ann', 'write', 1], [0, 'write', 2], ['bob', 'write', 3], ['2', 'write', 4]),
+  );
+  expect(pairOperations(events).map(({ process }) => process)).toEqual([1, 0, 3, 2]);
+});
+
+test('a nemesis that does what clients do casts doubt on the verdict', () => {
+  const doubtAfter = (f: string) => readHistory(jsonLines(['nemesis', f, 1], ['ann', 'write', 2])).doubt;
+  expect([doubtAfter('partition'), doubtAfter('write')]).toEqual([
+    null,
+    expect.stringMatching(/^line 1 .* rename it$/),
+  ]);
+});
+
+test('the sentences of all checkers use the names', () => {
+  const rows: Row[] = [
+    ['ann', 'write', 1],
+    ['bob', 'read', 1],
+    ['bob', 'read', null],
+    ['ann', 'read', 1],
+  ];
+  const { events } = readHistory(jsonLines(...rows));
+  const operations = pairOperations(events);
+  const stream = new LinearizabilityChecker('register');
+  const skew = jsonLines(['bob', 'txn', [['append', 'x', 1]]], ['bob', 'txn', [['r', 'x', []]]]);
+  const verdicts = [
+    ...[checkCausal, checkSessions, checkSequential, checkConvergence].map((check) => check(operations)),
+    checkTransactions(pairOperations(readHistory(skew).events), { model: 'strong-session-serializable' }),
+  ];
+  const violations = [
+    checkLinearizable(events).violation,
+    events.map((event) => stream.add(event)).at(-1),
+    ...verdicts.map((verdict) => verdict.violations[0]),
+  ];
+  for (const violation of violations) {
+    expect(violation?.sentence).toMatch(/process bob/i);
+    expect(violation?.sentence).not.toMatch(/process \d/i);
+  }
+});
+
+test('drawings show names as text, within their width', () => {
+  const operations = pairOperations(
+    readHistory(jsonLines(['<b>ann', 'write', 1], ['名'.repeat(60), 'read', 1])).events,
+  );
+  expect(drawHtml({ operations })).toContain('&lt;b&gt;ann');
+  expect(drawHtml({ operations })).not.toContain('<b>ann');
+  const text = drawText({ operations, ascii: true });
+  expect(text).toContain('<b>ann');
+  expect(Math.max(...text.split('\n').map((line) => line.length))).toBeLessThanOrEqual(80);
+});

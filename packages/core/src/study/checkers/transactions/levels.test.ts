@@ -1,0 +1,49 @@
+import { expect, test } from 'vitest';
+import { checkTransactions } from './check.ts';
+import type { TransactionModel } from './model.ts';
+
+const LEVELS: readonly TransactionModel[] = [
+  'read-uncommitted',
+  'read-committed',
+  'snapshot-isolation',
+  'serializable',
+  'strong-session-serializable',
+  'strict-serializable',
+];
+
+/** Transactions run one after the other, each as "PROCESS OUTCOME: STEP, STEP". A step is "append x 1" or "r x [1]". */
+function parse(history: string) {
+  return history.split('; ').map((transaction, at) => {
+    const [head = '', steps = ''] = transaction.split(': ');
+    const value = steps.split(', ').map((step) => step.split(' ').map((word, i) => (i < 2 ? word : JSON.parse(word))));
+    const outcome = head.endsWith('fail') ? ('fail' as const) : ('ok' as const);
+    return { process: Number(head[0]), f: 'txn', key: '', value, outcome, invokedAt: 2 * at, completedAt: 2 * at + 1 };
+  });
+}
+
+// The levels follow Adya's definitions and the tables in Elle's `consistency_model.clj`.
+test.each<[string, TransactionModel, string]>([
+  ['G0', 'read-uncommitted', '0: append x 1, append y 1; 1: append x 2, append y 2; 2: r x [1,2], r y [2,1]'],
+  [
+    'G0 beside a read that was rolled back',
+    'read-uncommitted',
+    '3 fail: append x 9; 4: r x [9]; 0: append x 1, append y 1; 1: append x 2, append y 2; 2: r x [1,2], r y [2,1]',
+  ],
+  ['a duplicate', 'read-uncommitted', '0: append x 1; 1: r x [1,1]'],
+  ['a dirty update', 'read-committed', '0 fail: append x 1; 1: append x 2; 2: r x [1,2]'],
+  ['an incompatible order', 'read-committed', '0 fail: append x 1; 1: r x [1]; 2: append x 2; 3: r x [2]'],
+  ['G1a', 'read-committed', '0 fail: w x 1; 1: r x 1'],
+  ['G1b', 'read-committed', '0: w x 1, w x 2; 1: r x 1'],
+  ['G1c of registers', 'read-committed', '0: r x 2, w x 1; 1: r x 1, w x 2'],
+  ['a future read', 'read-committed', '0: r x 1, w x 1'],
+  ['a non-repeatable read', 'snapshot-isolation', '0: w x 1; 1: r x null, r x 1'],
+  ['a lost update', 'snapshot-isolation', '0: r x null, w x 1; 1: r x null, w x 2'],
+  ['G-single', 'snapshot-isolation', '0: w x 1, w y 1; 1: r x 1, r y null'],
+  ['G-nonadjacent', 'snapshot-isolation', '0: w x 1; 1: w y 1; 2: r x 1, r y null; 3: r x null, r y 1'],
+  ['G2-item', 'serializable', '0: r x null, w y 1; 1: r y null, w x 1'],
+  ['a stale read of the writer', 'strong-session-serializable', '0: w x 1; 0: r x null'],
+  ['a stale read of another client', 'strict-serializable', '0: w x 1; 1: r x null'],
+])('%s is forbidden from %s on', (_, weakest, history) => {
+  const results = LEVELS.map((model) => checkTransactions(parse(history), { model }).result);
+  expect(results).toEqual(LEVELS.map((__, at) => (at < LEVELS.indexOf(weakest) ? 'valid' : 'invalid')));
+});
