@@ -1,5 +1,7 @@
+import { checkArgument, FUNCTION } from '../../base/argument-checks.ts';
 import { assert } from '../../base/assert.ts';
 import { PolderError } from '../../base/error.ts';
+import { checkEvents } from './arguments.ts';
 
 /**
  * One line of a history, in the form of Jepsen's operations. The events are in the order in which clients saw them.
@@ -64,6 +66,7 @@ const TYPES: readonly string[] = ['invoke', 'ok', 'fail', 'info'];
 
 /** Writes a history as JSON lines. `parseHistory` reads them back as the same events. */
 export function formatHistory(history: readonly HistoryEvent[]): string {
+  checkEvents(history, 'formatHistory(events)');
   let lines = '';
   for (const event of history) {
     const { index, type, f, key, value, time } = event;
@@ -126,6 +129,8 @@ export class EventPairs {
  * together.
  */
 export function pairOperations(history: readonly HistoryEvent[], where: Where = byPosition): Operation[] {
+  checkEvents(history, 'pairOperations(events, where)');
+  checkArgument(FUNCTION, where, 'where', 'pairOperations(events, where)');
   const pairs = new EventPairs(where);
   const operations: Operation[] = [];
   const slots = new Map<number, number>();

@@ -1,4 +1,6 @@
+import { checkArgument, fields, orNull } from '../../base/argument-checks.ts';
 import { assert } from '../../base/assert.ts';
+import { MODEL, POSITIVE, SEARCH_OPTIONS } from './arguments.ts';
 import { byPosition, EventPairs, type HistoryEvent, type Outcome, operationOf, type Where } from './history.ts';
 import { callOf, complain } from './linearizable/columns.ts';
 import { FrontierSearch, type Pending } from './linearizable/frontier-search.ts';
@@ -66,10 +68,12 @@ export class LinearizabilityChecker {
 
   /** `model` is a model, its name, or null to let the operations decide. Throws `UnknownModel`. */
   constructor(model: Model | string | null = null, options: StreamOptions = {}) {
+    const usage = "new LinearizabilityChecker('register', { maxStates: 100_000 })";
+    checkArgument(orNull(MODEL), model, 'model', usage);
+    checkArgument(fields<StreamOptions>({ ...SEARCH_OPTIONS, maxOpenReturns: POSITIVE }), options, 'options', usage);
     this.#maxStates = options.maxStates ?? DEFAULT_MAX_STATES;
     this.#maxOpenReturns = options.maxOpenReturns ?? DEFAULT_MAX_OPEN_RETURNS;
     this.#minimumOk = options.minimumOk ?? 1;
-    assert(this.#minimumOk >= 1, 'minimumOk is a positive integer: nothing proves nothing');
     this.#where = options.where ?? byPosition;
     this.#firstValues = options;
     this.#pairs = new EventPairs(this.#where);

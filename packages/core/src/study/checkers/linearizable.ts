@@ -1,4 +1,6 @@
+import { checkArgument, fields } from '../../base/argument-checks.ts';
 import { assert } from '../../base/assert.ts';
+import { checkEvents, MODEL, SEARCH_OPTIONS } from './arguments.ts';
 import {
   byPosition,
   checkEvent,
@@ -70,6 +72,8 @@ export interface Violation {
   readonly sentence: string;
 }
 
+const USAGE = "checkLinearizable(events, { model: 'register' })";
+const OPTIONS = /* @__PURE__ */ fields<CheckOptions>({ ...SEARCH_OPTIONS, model: MODEL });
 const DEFAULT_MAX_STATES = 1_000_000;
 const DEFAULT_STATES_PER_EVENT = 10;
 
@@ -79,8 +83,9 @@ const DEFAULT_STATES_PER_EVENT = 10;
  * independent (section 3.3). Throws `MalformedHistory` and `UnknownModel`.
  */
 export function checkLinearizable(recorded: readonly HistoryEvent[], options: CheckOptions = {}): Verdict {
+  checkEvents(recorded, USAGE);
+  checkArgument(OPTIONS, options, 'options', USAGE);
   const { minimumOk = 1, where = byPosition } = options;
-  assert(Number.isSafeInteger(minimumOk) && minimumOk >= 1, 'minimumOk is a positive integer: nothing proves nothing');
   const model = modelOf(recorded, options, where);
   const history = recorded.some(({ f }) => isForeign(f, model))
     ? recorded.map((event) => inWordsOf(model, event))
@@ -125,7 +130,6 @@ function modelOf(history: readonly HistoryEvent[], { model }: CheckOptions, wher
 
 function maxStatesOf(events: Int32Array, maxStates: number | undefined): number {
   if (maxStates === undefined) return Math.max(DEFAULT_MAX_STATES, DEFAULT_STATES_PER_EVENT * events.length);
-  assert(maxStates >= 1, 'maxStates is a positive number');
   return maxStates;
 }
 

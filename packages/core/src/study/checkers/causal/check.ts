@@ -1,4 +1,5 @@
-import { assert } from '../../../base/assert.ts';
+import { checkArgument, fields, oneOf } from '../../../base/argument-checks.ts';
+import { checkOperations, POSITIVE } from '../arguments.ts';
 import { inInvocationOrder, type RecordedOperation, verdictOf, whyNothing } from '../recorded.ts';
 import { Clocks } from './clocks.ts';
 import { CausalHistory } from './history.ts';
@@ -16,6 +17,8 @@ export interface CausalOptions {
   readonly maxCells?: number;
 }
 
+const USAGE = "checkCausal(operations, { model: 'CC' })";
+const OPTIONS = /* @__PURE__ */ fields<CausalOptions>({ model: oneOf('CC', 'CCv', 'CM'), maxCells: POSITIVE });
 const DEFAULT_MAX_CELLS = 100_000_000;
 
 /**
@@ -25,8 +28,9 @@ const DEFAULT_MAX_CELLS = 100_000_000;
  * something came between the two is not checked. Throws `MalformedHistory`.
  */
 export function checkCausal(operations: readonly RecordedOperation[], options: CausalOptions = {}): CausalVerdict {
+  checkOperations(operations, USAGE);
+  checkArgument(OPTIONS, options, 'options', USAGE);
   const { model = 'CC', maxCells = DEFAULT_MAX_CELLS } = options;
-  assert(Number.isSafeInteger(maxCells) && maxCells >= 1, 'maxCells is a positive integer');
   const history = new CausalHistory(inInvocationOrder(operations));
   const reason = history.unusable ?? whyNothing(operations);
   if (reason !== null) return verdictOf<CausalViolation>([], reason);

@@ -1,3 +1,5 @@
+import { checkArgument, FLAG, fields, ITERABLE, kind, listOf, objectWith } from '../../../base/argument-checks.ts';
+import { checkOperations } from '../arguments.ts';
 import { clientOf } from '../history.ts';
 import {
   atKey,
@@ -29,6 +31,12 @@ export interface ConvergenceVerdict extends ConsistencyVerdict<ConvergenceViolat
   readonly keys: number;
 }
 
+const USAGE = 'checkConvergence(operations, { settled: true })';
+const OPTIONS = /* @__PURE__ */ fields<ConvergenceOptions>({
+  quietFrom: kind((value) => typeof value === 'number', 'a number'),
+  settled: FLAG,
+});
+
 /**
  * Checks that all processes read the same value last, for each key, after the writes had ended. This is the safety part
  * of eventual consistency (Shapiro, Preguiça, Baquero and Zawirski, "Conflict-free replicated data types", 2011). A
@@ -39,6 +47,8 @@ export function checkConvergence(
   operations: readonly RecordedOperation[],
   options: ConvergenceOptions = {},
 ): ConvergenceVerdict {
+  checkOperations(operations, USAGE);
+  checkArgument(OPTIONS, options, 'options', USAGE);
   const ordered = inInvocationOrder(operations);
   const quietFrom = options.quietFrom ?? endOfWrites(ordered);
   const final = new Map<string, Map<number, RecordedOperation>>();
@@ -70,6 +80,9 @@ export function checkConvergence(
 
 /** Checks that replicas have the same state, key by key. A key that a replica does not have counts as a difference. */
 export function checkReplicaStates(replicas: readonly ReplicaState[]): ConvergenceVerdict {
+  const usage = "checkReplicaStates([{ name: 'a', entries: new Map([['x', 1]]) }, …])";
+  checkArgument(listOf(objectWith('an object with name and entries', 'name', 'entries')), replicas, 'replicas', usage);
+  for (const { entries } of replicas) checkArgument(ITERABLE, entries, 'entries', usage);
   const states = replicas.map(({ name, entries }) => ({ name, entries: new Map(entries) }));
   const keys = new Set(states.flatMap(({ entries }) => [...entries.keys()]));
   const violations: ConvergenceViolation[] = [];

@@ -2,6 +2,7 @@
 
 import { type Chart, ChartBuilder, type ChartSpan, type ChartTone } from '../../../clocks/chart.ts';
 import { chartSvg, escapeMarkup } from '../../../clocks/chart-drawing.ts';
+import { checkHistoryDrawing } from '../arguments.ts';
 import { clientOf } from '../history.ts';
 import { type Excerpt, excerptOf } from './excerpt.ts';
 import type { DrawnOperation, FaultKind, FaultSpan, HistoryDrawing } from './history-drawing.ts';
@@ -24,6 +25,7 @@ th { padding-right: 16px; font-weight: 400; text-align: right; vertical-align: t
  * values are always treated as text.
  */
 export function drawHtml(drawing: HistoryDrawing): string {
+  checkHistoryDrawing(drawing, 'drawHtml');
   const { operations, violation, notes = [], faults = [], story } = drawing;
   const { chart, times } = arrange(drawing, excerptOf(drawing, drawing.maxOperations ?? DEFAULT_MAX_OPERATIONS));
   const title = safe(story?.title ?? (violation === undefined ? 'A history' : 'No order explains this history'));

@@ -1,7 +1,9 @@
 /** A space-time diagram, as Lamport drew it: messages between members, and how the state of members changed. */
-import { assert } from '../../../base/assert.ts';
+
+import { checkArgument } from '../../../base/argument-checks.ts';
 import { type Chart, ChartBuilder, type ChartSpan, type ChartTone } from '../../../clocks/chart.ts';
 import { chartSvg, chartText, type Strokes } from '../../../clocks/chart-drawing.ts';
+import { ARRAY, WIDTH } from '../arguments.ts';
 import { ascii, columnsOf, cut, durationWords, pad, plural, printable } from './words.ts';
 
 /** How a member's lane looks. */
@@ -66,8 +68,14 @@ const DEFAULT_MAX_MOMENTS = { text: 60, svg: 200 } as const;
  * change. A lane is `│` for a follower, `┊` for a candidate, `║` for a leader, `·` while paused, and blank while down.
  */
 export function drawSpaceTimeText(drawing: SpaceTimeText): string {
+  checkDrawing(drawing, 'drawSpaceTimeText');
   const { members, widthColumns = 80 } = drawing;
-  assert(widthColumns >= 40, 'a text drawing needs 40 columns');
+  checkArgument(
+    WIDTH,
+    widthColumns,
+    'widthColumns',
+    'drawSpaceTimeText({ members, messages, changes, widthColumns: 80 })',
+  );
   const plain = (text: string): string => (drawing.ascii === true ? ascii(text) : text);
   const { chart, times, leftOut } = arrange(drawing, drawing.maxMoments ?? DEFAULT_MAX_MOMENTS.text);
   const pitch = Math.max(4, Math.min(10, Math.floor((widthColumns * 0.5) / Math.max(members.length, 1))));
@@ -93,9 +101,16 @@ export function drawSpaceTimeText(drawing: SpaceTimeText): string {
  * a lane, and each message an arrow from where it was sent to where it arrived.
  */
 export function drawSpaceTimeSvg(drawing: SpaceTimeDrawing): string {
+  checkDrawing(drawing, 'drawSpaceTimeSvg');
   const { chart, times, leftOut } = arrange(drawing, drawing.maxMoments ?? DEFAULT_MAX_MOMENTS.svg);
   const title = `Messages between ${plural(drawing.members.length, 'member')}; time runs down`;
   return chartSvg(chart, { title, times, notes: leftOut === 0 ? [] : [`${plural(leftOut, 'earlier line')} left out`] });
+}
+
+function checkDrawing(drawing: SpaceTimeDrawing | undefined, name: string): void {
+  for (const field of ['members', 'messages', 'changes'] as const) {
+    checkArgument(ARRAY, drawing?.[field], `drawing.${field}`, `${name}({ members, messages, changes })`);
+  }
 }
 
 /** Something that has its own line. A message has it at its arrival or, if it is lost, when it was sent. */

@@ -1,4 +1,5 @@
-import { assert } from '../../../base/assert.ts';
+import { checkArgument } from '../../../base/argument-checks.ts';
+import { checkHistoryDrawing, WIDTH } from '../arguments.ts';
 import { type Excerpt, excerptOf } from './excerpt.ts';
 import type { DrawnOperation, FaultSpan, HistoryDrawing, LeaderSpan } from './history-drawing.ts';
 import {
@@ -68,8 +69,9 @@ const LAST_OF_ORDER = 8;
  * spaces.
  */
 export function drawText(drawing: TextDrawing): string {
+  checkHistoryDrawing(drawing, 'drawText');
   const widthColumns = drawing.widthColumns ?? 80;
-  assert(widthColumns >= 40, 'a text drawing needs 40 columns');
+  checkArgument(WIDTH, widthColumns, 'widthColumns', 'drawText({ operations, widthColumns: 80 })');
   const excerpt = excerptOf(drawing, drawing.maxOperations ?? DEFAULT_MAX_OPERATIONS);
   const picture = new TextPicture(drawing, excerpt, widthColumns);
   const lines = [...picture.spans(), ...picture.timeLine(), ...picture.operations(), ...picture.remarks()];

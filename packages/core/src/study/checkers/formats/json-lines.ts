@@ -1,5 +1,7 @@
+import { checkArgument } from '../../../base/argument-checks.ts';
 import { decodeText } from '../../../base/decode-text.ts';
 import { roughNumber } from '../../../base/exact-json.ts';
+import { TEXT_OR_BYTES } from '../arguments.ts';
 import { checkEvent, type HistoryEvent } from '../history.ts';
 import { EventCollector, isNemesis, unquoted } from './events.ts';
 import { jsonValues } from './json-values.ts';
@@ -14,6 +16,7 @@ const EVENT_TYPES: readonly unknown[] = ['invoke', 'ok', 'fail', 'info'] satisfi
  * the line and what to do.
  */
 export function parseHistory(jsonl: string): HistoryEvent[] {
+  checkArgument(TEXT_OR_BYTES, jsonl, 'jsonl', "parseHistory(readFileSync(path, 'utf8'))");
   return parseJsonLines(decodeText(jsonl)).events;
 }
 

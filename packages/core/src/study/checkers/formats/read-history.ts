@@ -1,5 +1,7 @@
+import { checkArgument, STRING } from '../../../base/argument-checks.ts';
 import { decodeText } from '../../../base/decode-text.ts';
 import { PolderError } from '../../../base/error.ts';
+import { TEXT_OR_BYTES } from '../arguments.ts';
 import { malformed } from '../history.ts';
 import { parseEdnHistory } from './edn-history.ts';
 import { parseJepsenLog } from './jepsen-log.ts';
@@ -19,6 +21,7 @@ export type HistoryFormat = (typeof FORMATS)[number];
  * Throws `MalformedHistory`, `UnknownFormat` and `UnreadableText`.
  */
 export function readHistory(source: string | Uint8Array, format?: string): RecordedHistory {
+  checkArgument(TEXT_OR_BYTES, source, 'source', "readHistory(readFileSync(path), 'jsonl')");
   const text = decodeText(source);
   const named = format ?? recognized(text);
   switch (named) {
@@ -49,6 +52,7 @@ const FIRST_MAP = /^[ \t]*(?:#[\w./]+\s*)?[[({]/m;
 
 /** Returns the format by the first event. Unknown content is treated as JSON lines. */
 export function formatOf(text: string): HistoryFormat {
+  checkArgument(STRING, text, 'text', "formatOf(readFileSync(path, 'utf8'))");
   return recognized(text) ?? 'jsonl';
 }
 

@@ -1,5 +1,6 @@
 import { PolderError } from '../../../base/error.ts';
 import { addTo } from '../add-to.ts';
+import { checkEvents } from '../arguments.ts';
 import { canonical, type HistoryEvent, type Operation, pairOperations } from '../history.ts';
 import { IMPOSSIBLE, type Model } from './model.ts';
 import { isRegister, registerWith } from './registers.ts';
@@ -30,6 +31,7 @@ export function firstValueOf(key: string, { firstValue, firstValues }: FirstValu
  * only for recordings of stores in use, since a value that came from nowhere looks the same. Throws `MalformedHistory`.
  */
 export function firstValuesSeen(history: readonly HistoryEvent[]): ReadonlyMap<string, unknown> {
+  checkEvents(history, 'firstValuesSeen(events)');
   const found = new Map<string, unknown>();
   const byKey = new Map<string, Operation[]>();
   for (const operation of pairOperations(history)) {

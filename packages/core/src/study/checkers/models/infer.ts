@@ -1,4 +1,6 @@
+import { checkArgument, STRING } from '../../../base/argument-checks.ts';
 import { PolderError } from '../../../base/error.ts';
+import { checkEvents } from '../arguments.ts';
 import { type HistoryEvent, malformed, type Where } from '../history.ts';
 import { APPEND_LOG } from './append-log.ts';
 import { COUNTER } from './counter.ts';
@@ -27,6 +29,7 @@ export function modelNamed(name: string): Model {
 
 /** Returns a history with the models' own names for `get` and `put`, for programs that show it. */
 export function inModelWords(history: readonly HistoryEvent[]): readonly HistoryEvent[] {
+  checkEvents(history, 'inModelWords(events)');
   if (!history.some(({ f }) => STORE_WORDS.has(f))) return history;
   return history.map((event) => ({ ...event, f: STORE_WORDS.get(event.f) ?? event.f }));
 }
@@ -52,6 +55,9 @@ export function inWordsOf(model: Model, event: HistoryEvent): HistoryEvent {
  * inferred. If one does, only people know what the object is.
  */
 export function otherModels(history: readonly HistoryEvent[], inferred: string): readonly Model[] {
+  const usage = 'otherModels(events, verdict.model)';
+  checkEvents(history, usage);
+  checkArgument(STRING, inferred, 'inferred', usage);
   const functions = [...new Set(history.map(({ f }) => STORE_WORDS.get(f) ?? f))];
   return MODELS.filter(({ name, functions: known }) => {
     // A cas-register also covers a register, and a text that nobody appends to.

@@ -1,4 +1,6 @@
+import { COUNT, checkArgument, FUNCTION, fields } from '../../../base/argument-checks.ts';
 import { assert } from '../../../base/assert.ts';
+import { checkEvents, POSITIVE } from '../arguments.ts';
 import {
   byPosition,
   canonical,
@@ -46,6 +48,13 @@ export interface KvViolation {
   readonly sentence: string;
 }
 
+const USAGE = 'checkKv(events, { firstRevision: 1 })';
+const OPTIONS = /* @__PURE__ */ fields<KvOptions>({
+  firstRevision: COUNT,
+  maxStates: POSITIVE,
+  minimumOk: COUNT,
+  where: FUNCTION,
+});
 const DEFAULT_MAX_STATES = 1_000_000;
 
 /**
@@ -55,6 +64,8 @@ const DEFAULT_MAX_STATES = 1_000_000;
  * revision. An operation that began after another one returned must not be older. Throws `MalformedHistory`.
  */
 export function checkKv(history: readonly HistoryEvent[], options: KvOptions = {}): KvVerdict {
+  checkEvents(history, USAGE);
+  checkArgument(OPTIONS, options, 'options', USAGE);
   const { where = byPosition, minimumOk = 1, maxStates = DEFAULT_MAX_STATES } = options;
   const firstRevision = options.firstRevision ?? 1;
   const operations = pairOperations(history, where);
@@ -78,6 +89,7 @@ export function checkKv(history: readonly HistoryEvent[], options: KvOptions = {
 
 /** Whether these look like the operations of a store with revisions, as far as their names show. */
 export function isKvHistory(history: readonly HistoryEvent[]): boolean {
+  checkEvents(history, 'isKvHistory(events)');
   if (history.length === 0) return false;
   return history.every(({ f, type, value }) => {
     return KV_FUNCTIONS.includes(f) && (type !== 'invoke' || (typeof value === 'object' && !Array.isArray(value)));

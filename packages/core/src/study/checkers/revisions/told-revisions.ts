@@ -8,6 +8,7 @@
  * `checkKv` finds out what writes of unknown outcome have done, and so needs the whole history of all clients. Here the
  * watches tell it, so a long run can be checked while it goes on.
  */
+import { checkArgument, FUNCTION, objectWith, oneOf } from '../../../base/argument-checks.ts';
 import { assert } from '../../../base/assert.ts';
 import type { KeySeen, KvAnswered, RangeAsked } from './kv-operation.ts';
 import { NO_END } from './kv-state.ts';
@@ -54,6 +55,8 @@ export type Told =
   /** The member has restarted without a majority, and says that its reads may be old until it has caught up. */
   | { readonly type: 'alone'; readonly member: string };
 
+const TOLD_TYPE = /* @__PURE__ */ oneOf('read', 'watch', 'changes', 'compacted', 'alone');
+
 type ToldRead = Extract<Told, { type: 'read' }>;
 
 /** Everything that `ToldRevisions` knows, in plain JSON. */
@@ -92,8 +95,16 @@ export class ToldRevisions {
 
   /** `violated` is called for each broken promise. With `state`, the object continues where another one was. */
   constructor(violated: (rule: ToldRule, sentence: string) => void, state?: ToldState) {
+    const usage = 'new ToldRevisions((rule, sentence) => { … }, savedState)';
+    checkArgument(FUNCTION, violated, 'violated', usage);
     this.#violated = violated;
     if (state === undefined) return;
+    checkArgument(
+      objectWith('a saved state', 'revisions', 'watches', 'newest', 'alone', 'waiting'),
+      state,
+      'state',
+      usage,
+    );
     for (const [revision, member, changes] of state.revisions) this.#learn(revision, member, changes);
     for (const [watch, member, through] of state.watches) this.#watches.set(watch, { member, through });
     for (const [member, revision] of state.newest) this.#newest.set(member, revision);
@@ -132,6 +143,12 @@ export class ToldRevisions {
   }
 
   add(told: Told): void {
+    checkArgument(
+      TOLD_TYPE,
+      (told as Told | undefined)?.type,
+      'type',
+      "add({ type: 'changes', watch, changes, through })",
+    );
     switch (told.type) {
       case 'read':
         return this.#onRead(told);

@@ -1,4 +1,5 @@
-import { assert } from '../../../base/assert.ts';
+import { checkArgument, fields } from '../../../base/argument-checks.ts';
+import { checkOperations, POSITIVE } from '../arguments.ts';
 import {
   type ConsistencyVerdict,
   described,
@@ -36,6 +37,8 @@ export interface SequentialVerdict extends ConsistencyVerdict<SequentialViolatio
   readonly order: readonly RecordedOperation[] | null;
 }
 
+const USAGE = 'checkSequential(operations, { maxStates: 500_000 })';
+const OPTIONS = /* @__PURE__ */ fields<SequentialOptions>({ maxStates: POSITIVE });
 const DEFAULT_MAX_STATES = 500_000;
 
 /**
@@ -47,8 +50,9 @@ export function checkSequential(
   operations: readonly RecordedOperation[],
   options: SequentialOptions = {},
 ): SequentialVerdict {
+  checkOperations(operations, USAGE);
+  checkArgument(OPTIONS, options, 'options', USAGE);
   const { maxStates = DEFAULT_MAX_STATES } = options;
-  assert(Number.isSafeInteger(maxStates) && maxStates >= 1, 'maxStates is a positive integer');
   const program = new Program(inInvocationOrder(operations));
   const nothing = { states: 0, order: null };
   const reason = whyNothing(operations);

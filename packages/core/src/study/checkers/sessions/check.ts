@@ -1,4 +1,6 @@
+import { checkArgument, fields, listOf, oneOf } from '../../../base/argument-checks.ts';
 import { addTo } from '../add-to.ts';
+import { checkOperations } from '../arguments.ts';
 import { checkRegisterOperation, described, inInvocationOrder, thinAir, verdictOf, whyAmbiguous } from '../recorded.ts';
 import {
   GUARANTEES,
@@ -16,6 +18,9 @@ export interface SessionOptions {
   readonly guarantees?: readonly SessionGuarantee[];
 }
 
+const USAGE = "checkSessions(operations, { guarantees: ['read-your-writes'] })";
+const OPTIONS = /* @__PURE__ */ fields<SessionOptions>({ guarantees: listOf(oneOf(...GUARANTEES)) });
+
 /**
  * Checks the session guarantees, key by key. If the successful operations of a key have versions, these give the order;
  * only a read of an absent key may have none. Otherwise, each value of the key must be written once and none may be
@@ -23,6 +28,8 @@ export interface SessionOptions {
  * `MalformedHistory` for functions other than read, write and cas.
  */
 export function checkSessions(operations: readonly VersionedOperation[], options: SessionOptions = {}): SessionVerdict {
+  checkOperations(operations, USAGE);
+  checkArgument(OPTIONS, options, 'options', USAGE);
   const guarantees = new Set(options.guarantees ?? GUARANTEES);
   const byKey = new Map<string, VersionedOperation[]>();
   for (const operation of inInvocationOrder(operations)) {

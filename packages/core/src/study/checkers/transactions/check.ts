@@ -1,4 +1,5 @@
-import { assert } from '../../../base/assert.ts';
+import { checkArgument, fields, oneOf } from '../../../base/argument-checks.ts';
+import { checkOperations, POSITIVE } from '../arguments.ts';
 import { inInvocationOrder, type RecordedOperation, shown, verdictOf } from '../recorded.ts';
 import { findCycles } from './cycles.ts';
 import { Dependencies } from './dependencies.ts';
@@ -25,6 +26,12 @@ export interface TransactionOptions {
   readonly maxOfEach?: number;
 }
 
+const USAGE = "checkTransactions(operations, { model: 'serializable' })";
+const OPTIONS = /* @__PURE__ */ fields<TransactionOptions>({
+  model: oneOf(...Object.keys(FORBIDDEN)),
+  maxVisits: POSITIVE,
+  maxOfEach: POSITIVE,
+});
 const DEFAULT_MAX_VISITS = 20_000_000;
 const DEFAULT_MAX_OF_EACH = 8;
 
@@ -38,9 +45,9 @@ export function checkTransactions(
   operations: readonly RecordedOperation[],
   options: TransactionOptions = {},
 ): TransactionVerdict {
+  checkOperations(operations, USAGE);
+  checkArgument(OPTIONS, options, 'options', USAGE);
   const { model = 'serializable', maxVisits = DEFAULT_MAX_VISITS, maxOfEach = DEFAULT_MAX_OF_EACH } = options;
-  assert(Number.isSafeInteger(maxVisits) && maxVisits >= 1, 'maxVisits is a positive integer');
-  assert(Number.isSafeInteger(maxOfEach) && maxOfEach >= 1, 'maxOfEach is a positive integer');
   const history = parseTransactions(inInvocationOrder(operations));
   const transactions = { ok: 0, fail: 0, info: 0 };
   for (const { outcome } of history.transactions) transactions[outcome]++;

@@ -1,0 +1,50 @@
+import { expect, test } from 'vitest';
+import * as checkers from './index.ts';
+
+const ENTRY_POINTS: Record<string, unknown> = checkers;
+/** `clientOf` only reads a field. */
+const FUNCTIONS = Object.keys(checkers).filter(
+  (name) => typeof ENTRY_POINTS[name] === 'function' && name !== 'clientOf',
+);
+const REJECTED = expect.objectContaining({
+  code: expect.stringMatching(/^(InvalidArgument|MalformedHistory|UnknownModel)$/),
+  message: expect.stringMatching(/Usage: |use one of /),
+});
+
+function call(name: string, ...given: unknown[]): unknown {
+  const entry = ENTRY_POINTS[name] as () => unknown;
+  return /^[A-Z]/.test(name) ? Reflect.construct(entry, given) : Reflect.apply(entry, undefined, given);
+}
+
+test.each(FUNCTIONS)('%s rejects wrong and missing arguments with its usage', (name) => {
+  const missing = name === 'LinearizabilityChecker' ? [] : [undefined, null];
+  for (const wrong of [...missing, 5, true, {}, [null], Promise.resolve([])]) {
+    expect(() => call(name, wrong), JSON.stringify(wrong)).toThrow(REJECTED);
+  }
+});
+
+const history = checkers.readHistory('0 :invoke :read nil\n0 :ok :read nil');
+const { events } = history;
+const operations = checkers.pairOperations(events);
+
+test.each<[string, string, ...unknown[]]>([
+  ['checkLinearizable', 'a whole RecordedHistory', history],
+  ['checkLinearizable', 'a model in place of the options', events, 'register'],
+  ['checkLinearizable', 'a misspelled option', events, { modle: 'queue' }],
+  ['checkLinearizable', 'an incomplete model', events, { model: { name: 'gauge' } }],
+  ['checkLinearizable', 'first values as an object', events, { firstValues: { x: 1 } }],
+  ['checkKv', 'a string as a revision', [], { firstRevision: '1' }],
+  ['checkTransactions', 'events', events],
+  ['checkTransactions', 'an unknown level', operations, { model: 'repeatable-read' }],
+  ['checkCausal', 'events', events],
+  ['checkCausal', 'an unknown model', operations, { model: 'ccv' }],
+  ['checkSessions', 'an unknown guarantee', operations, { guarantees: ['ryw'] }],
+  ['checkSequential', 'no states', operations, { maxStates: 0 }],
+  ['checkConvergence', 'a string as a flag', operations, { settled: 'true' }],
+  ['checkReplicaStates', 'entries as an object', [{ name: 'a', entries: { x: 1 } }]],
+  ['LinearizabilityChecker', 'options in place of the model', { model: 'register' }],
+  ['drawText', 'events', { operations: events }],
+  ['drawText', 'too few columns', { operations, widthColumns: 10 }],
+])('%s rejects %s', (name, _, ...given) => {
+  expect(() => call(name, ...given)).toThrow(REJECTED);
+});
