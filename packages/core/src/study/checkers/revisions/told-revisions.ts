@@ -8,8 +8,8 @@
  * `checkKv` finds out what writes of unknown outcome have done, and so needs the whole history of all clients. Here the
  * watches tell it, so a long run can be checked while it goes on.
  */
-import { checkArgument, FUNCTION, objectWith, oneOf } from '../../../base/argument-checks.ts';
 import { assert } from '../../../base/assert.ts';
+import { PolderError } from '../../../base/error.ts';
 import type { KeySeen, KvAnswered, RangeAsked } from './kv-operation.ts';
 import { NO_END } from './kv-state.ts';
 
@@ -55,7 +55,10 @@ export type Told =
   /** The member has restarted without a majority, and says that its reads may be old until it has caught up. */
   | { readonly type: 'alone'; readonly member: string };
 
-const TOLD_TYPE = /* @__PURE__ */ oneOf('read', 'watch', 'changes', 'compacted', 'alone');
+/** Does without the shared validators, which every simulated store would otherwise load in the browser. */
+function misuse(usage: string): PolderError {
+  return new PolderError('InvalidArgument', `Invalid arguments. Usage: ${usage}`);
+}
 
 type ToldRead = Extract<Told, { type: 'read' }>;
 
@@ -95,16 +98,11 @@ export class ToldRevisions {
 
   /** `violated` is called for each broken promise. With `state`, the object continues where another one was. */
   constructor(violated: (rule: ToldRule, sentence: string) => void, state?: ToldState) {
-    const usage = 'new ToldRevisions((rule, sentence) => { … }, savedState)';
-    checkArgument(FUNCTION, violated, 'violated', usage);
+    if (typeof violated !== 'function' || (state !== undefined && !Array.isArray(state?.revisions))) {
+      throw misuse('new ToldRevisions((rule, sentence) => { … }, savedState)');
+    }
     this.#violated = violated;
     if (state === undefined) return;
-    checkArgument(
-      objectWith('a saved state', 'revisions', 'watches', 'newest', 'alone', 'waiting'),
-      state,
-      'state',
-      usage,
-    );
     for (const [revision, member, changes] of state.revisions) this.#learn(revision, member, changes);
     for (const [watch, member, through] of state.watches) this.#watches.set(watch, { member, through });
     for (const [member, revision] of state.newest) this.#newest.set(member, revision);
@@ -143,12 +141,7 @@ export class ToldRevisions {
   }
 
   add(told: Told): void {
-    checkArgument(
-      TOLD_TYPE,
-      (told as Told | undefined)?.type,
-      'type',
-      "add({ type: 'changes', watch, changes, through })",
-    );
+    if (typeof told?.type !== 'string') throw misuse("add({ type: 'changes', watch, changes, through })");
     switch (told.type) {
       case 'read':
         return this.#onRead(told);
