@@ -48,7 +48,7 @@ export function copyFetchArguments(input: unknown, given: unknown, ignored: read
   return {
     input: request ?? target,
     init,
-    method: String(init['method'] === undefined ? (original?.method ?? 'GET') : init['method']),
+    method: init['method'] === undefined ? (original?.method ?? 'GET') : `${init['method'] as string}`,
     signal: (signal ?? undefined) as AbortSignal | undefined,
     isReplayable: !usesOwnBody && !isStream(init['body']),
     original,
@@ -117,7 +117,7 @@ function construct<T>(model: unknown, ...parameters: unknown[]): T {
 }
 
 function toPrimitive(value: unknown): unknown {
-  return isObject(value) ? String(value) : value;
+  return isObject(value) ? `${value as unknown as string}` : value;
 }
 
 function isObject(value: unknown): value is Fields {
