@@ -1,6 +1,7 @@
 import { PolderError } from '@polder/core';
 import {
   checkKv,
+  clientOf,
   FORMATS,
   formatOf,
   type HistoryEvent,
@@ -8,6 +9,7 @@ import {
   isKvHistory,
   type KvVerdict,
   MODELS,
+  type Operation,
   type RecordedHistory,
   readHistory,
   type TransactionVerdict,
@@ -70,6 +72,15 @@ export function checkFile(path: string, { format, model, ...limits }: CheckFileO
   }
 }
 
+/** Returns the verdict as JSON, in which each `process` is what the file calls the client. */
+export function verdictJson(verdict: CheckOutput['verdict']): string {
+  return JSON.stringify(verdict, function named(this: Partial<Operation>, name, value: unknown) {
+    // Users' values may have fields of these names, too.
+    if (this.invokedAt === undefined || this.processName === undefined) return value;
+    return name === 'process' ? this.processName : name === 'processName' ? undefined : value;
+  });
+}
+
 /** Says in which format a line could not be read, because many files are no histories at all. */
 function formatAdvice(content: string, error: unknown): string {
   const isAboutLine =
@@ -124,30 +135,34 @@ function kvText(verdict: KvVerdict, firstRevision?: number): string {
   if (verdict.result !== 'invalid' || verdict.violation === undefined) return lines.join('\n');
   if (firstRevision === undefined)
     lines.push('this assumes that the store was empty at revision 1; see --first-revision');
-  return [...lines, prefixLine(verdict.violation.prefixLength)].join('\n');
+  return [...lines, prefixLine(verdict.violation.prefixLength, verdict.reason)].join('\n');
 }
 
 function textOf(verdict: Verdict, events: readonly HistoryEvent[]): string {
   const lines = [`${verdict.model}: ${countLines(verdict).join('')}`, resultLine(verdict)];
   if (verdict.result === 'invalid' && verdict.violation !== undefined)
-    lines.push(...assumedLines(events, verdict), ...violationLines(verdict.violation));
+    lines.push(...assumedLines(events, verdict), ...violationLines(verdict.violation, verdict));
   return lines.join('\n');
 }
 
-function violationLines({ prefixLength, order }: Violation): string[] {
-  const lines = [prefixLine(prefixLength)];
+function violationLines({ key, prefixLength, order }: Violation, { reason, keys }: Verdict): string[] {
+  const lines = [prefixLine(prefixLength, reason)];
   if (order.length === 0) return lines;
+  const scope = keys > 1 ? ` at key ${JSON.stringify(key)}` : '';
   const left = order.length - SHOWN_OPERATIONS;
   lines.push(
-    `an order that explains everything before that${left > 0 ? ` (the last ${SHOWN_OPERATIONS} of it)` : ''}:`,
+    `an order that explains everything${scope} before that${left > 0 ? ` (the last ${SHOWN_OPERATIONS} of it)` : ''}:`,
   );
-  for (const { process, f, value, outcome } of order.slice(-SHOWN_OPERATIONS)) {
+  for (const operation of order.slice(-SHOWN_OPERATIONS)) {
+    const { f, value, outcome } = operation;
     const unknown = outcome === 'ok' ? '' : ' (outcome unknown)';
-    lines.push(`  process ${process} ${f}${value === null ? '' : ` ${JSON.stringify(value)}`}${unknown}`);
+    lines.push(`  process ${clientOf(operation)} ${f}${value === null ? '' : ` ${JSON.stringify(value)}`}${unknown}`);
   }
   return lines;
 }
 
-function prefixLine(length: number): string {
-  return `the first ${length} events cannot be explained, the first ${length - 1} can`;
+/** `reason`: why a shorter prefix may be inexplicable too, or null. */
+function prefixLine(length: number, reason: string | null): string {
+  const shorter = reason === null ? `, the first ${length - 1} can` : `; ${reason}`;
+  return `the first ${length} events cannot be explained${shorter}`;
 }

@@ -1,7 +1,8 @@
 /** What an error or a returned response says: whether the work was done, whether doing it again can help, and whose fault it was. */
 import type { Call } from '../pipeline/call.ts';
-import { byConnection, isBadJson, tellsOfLoss } from './connection-error.ts';
+import { byConnection, isBadJson, isInvalidRequest, tellsOfLoss } from './connection-error.ts';
 import { byDatabase } from './database-error.ts';
+import { checkOutcome } from './options.ts';
 import { isResilienceError, type Outcome, type OutcomePredicate, type ResilienceCode } from './outcome.ts';
 import { byService, statusOf, statusOfError } from './service-error.ts';
 
@@ -75,8 +76,9 @@ function judgeError(error: unknown, seen: Set<unknown>): Ending {
   if (typeof error !== 'object' || error === null || seen.has(error) || seen.size >= MAX_LINKS) return 'failed';
   seen.add(error);
   if (isResilienceError(error)) return POLICY_ENDINGS.get(error.code) ?? 'final';
-  const { name, code, message } = error as { name?: unknown; code?: unknown; message?: unknown };
+  const { name, code, message, cause } = error as Readonly<Record<string, unknown>>;
   const text = typeof message === 'string' ? message : '';
+  if (text === 'fetch failed' && isInvalidRequest(cause)) return 'bug';
   const definite = byConnection(name, code, text) ?? byDatabase(error, text) ?? byService(error, text);
   if (definite !== undefined) return definite;
 
@@ -137,6 +139,7 @@ const TRANSIENT: ReadonlySet<Ending> = new Set<Ending>(['refused', 'limited', 'h
  * 500, 502, 503, 504, 520 and 524, of an error or of a returned response. An error that tells nothing is not among them.
  */
 export function isTransient(outcome: Outcome<unknown>): boolean {
+  checkOutcome(outcome, 'isTransient');
   return TRANSIENT.has(classify(outcome));
 }
 
@@ -145,6 +148,7 @@ export function isTransient(outcome: Outcome<unknown>): boolean {
  * against another transaction, a programming error, nor what a policy refused of itself. Returned responses count by their status.
  */
 export function isTargetFailure(outcome: Outcome<unknown>): boolean {
+  checkOutcome(outcome, 'isTargetFailure');
   return targetOf(outcome) === 'fails';
 }
 

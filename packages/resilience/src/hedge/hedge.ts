@@ -69,7 +69,7 @@ export class Hedge extends Policy {
       this.#percentile = null;
       this.#initialMs = durationMs(after, 'after');
     }
-    if (budget) checkMethods(budget, 'budget', ['deposit', 'tryWithdraw']);
+    if (budget !== undefined && budget !== null) checkMethods(budget, 'budget', ['deposit', 'tryWithdraw']);
     this.#maxHedges = wholeNumber(maxHedges, 'maxHedges', 1);
     this.#budget = budget === undefined ? new RetryBudget({ ratio: 0.1 }) : budget;
     this.#on = optionalFunction(on, 'on') ?? isError;
@@ -214,7 +214,8 @@ class HedgeRace {
     if (failure !== null && failure !== end) releaseResponse(failure.outcome);
     const losers = this.#controllers.filter((controller) => controller !== end.controller);
     this.#cancel(losers, new Error('another start of this work has answered'));
-    this.#resolve(end.outcome);
+    const { outcome } = end;
+    this.#resolve(outcome.ok && end === failure ? { gaveUp: 'attempts', ...outcome } : outcome);
   }
 
   #cancel(controllers: readonly AbortController[], reason: unknown): void {

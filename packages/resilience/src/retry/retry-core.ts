@@ -1,5 +1,5 @@
-import { complete, numberWithin } from '../base/options.ts';
-import type { GiveUpReason } from '../pipeline/reporter.ts';
+import { areAmounts, checkUsage, complete, numberWithin } from '../base/options.ts';
+import type { GiveUpReason } from '../base/outcome.ts';
 
 export const GROWTHS = ['constant', 'linear', 'exponential'] as const;
 export const JITTERS = ['full', 'equal', 'decorrelated', 'none'] as const;
@@ -22,6 +22,8 @@ export interface Backoff {
 
 /** The wait in ms after the `failures`-th failure, from 1; `previousMs` is the wait before it, 0 at first. */
 export function backoffMs(backoff: Backoff, failures: number, previousMs: number, random: () => number): number {
+  const isValid = isBackoff(backoff) && areAmounts(failures, previousMs) && typeof random === 'function';
+  checkUsage(isValid, 'backoffMs({ growth, jitter, baseMs, maxMs }, failures, previousMs, random)');
   const { baseMs, maxMs } = backoff;
   const fullMs = Math.min(maxMs, baseMs * multiplier(backoff.growth, failures));
   switch (backoff.jitter) {
@@ -36,6 +38,12 @@ export function backoffMs(backoff: Backoff, failures: number, previousMs: number
       return Math.min(maxMs, baseMs + random() * (lastMs * 3 - baseMs));
     }
   }
+}
+
+function isBackoff(backoff: Backoff): boolean {
+  return (
+    GROWTHS.includes(backoff?.growth) && JITTERS.includes(backoff.jitter) && areAmounts(backoff.baseMs, backoff.maxMs)
+  );
 }
 
 function multiplier(growth: Growth, failures: number): number {
@@ -154,6 +162,8 @@ export interface FailedAttempt {
   readonly idempotent: boolean;
   /** A retry policy further in has tried and given up. */
   readonly retriedWithin: boolean;
+  /** The retry costs no budget. */
+  readonly isFree?: boolean;
   readonly retryAfterMs: number | undefined;
   /** When the call's time ends; Infinity without. */
   readonly deadline: number;
@@ -168,6 +178,10 @@ export class RetryCore {
   readonly rules: RetryRules;
 
   constructor(rules: RetryRules) {
+    checkUsage(
+      isBackoff(rules?.backoff) && areAmounts(rules.maxRetries, rules.maxRetryAfterMs),
+      'new RetryCore({ maxRetries, backoff: { growth, jitter, baseMs, maxMs }, maxRetryAfterMs, deadlineMs, budget })',
+    );
     this.rules = rules;
   }
 
@@ -189,7 +203,7 @@ export class RetryCore {
     const delayMs = Math.max(backoff, Math.min(failed.retryAfterMs ?? 0, rules.maxRetryAfterMs));
     // Waking up at the deadline would leave no time for the work.
     if (now + delayMs >= failed.deadline) return giveUp('deadline');
-    if (rules.budget !== null && !rules.budget.tryWithdraw(now)) return giveUp('budget');
+    if (failed.isFree !== true && rules.budget?.tryWithdraw(now) === false) return giveUp('budget');
     return { type: 'retry', delayMs };
   }
 }

@@ -1,8 +1,10 @@
 import {
   checkPolicy,
+  checkUsage,
   complete,
   type Duration,
   misconfigured,
+  oneOf,
   optionalFunction,
   positiveDurationMs,
   shown,
@@ -18,6 +20,7 @@ import type { AddsOf, AnyPolicy, Need, NeedsOf, OptionsFor } from '../pipeline/p
 import { retry } from '../retry/retry.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import { timeout } from '../timeout/timeout.ts';
+import { copyFetchArguments } from './fetch-arguments.ts';
 
 type Fetch = (input: string | URL | Request, init?: RequestInit) => Promise<Response>;
 
@@ -76,6 +79,7 @@ export class Service<Adds = never, Needs extends Need = never> extends Pipeline<
   readonly #fetch: Fetch;
 
   constructor(name: string, options: ServiceOptions<readonly AnyPolicy[]> = {}) {
+    checkUsage(typeof name === 'string', "service('users', { timeout: '5s' })");
     const given = complete('service', options, SERVICE_DEFAULTS);
     optionalFunction(given.fetch, 'fetch');
     super(name, policiesOf(given));
@@ -88,15 +92,14 @@ export class Service<Adds = never, Needs extends Need = never> extends Pipeline<
    * Works like the global `fetch`. Repeats a GET, HEAD or OPTIONS, and others only if they are `idempotent`; never a request whose body
    * can be sent only once. If the service goes on failing, the last response is returned. Clients that take a `fetch` can have this one.
    */
-  readonly fetch = (input: string | URL | Request, ...[init]: InitFor<Needs>): Promise<Response | Adds> => {
-    const { idempotent, key, ...rest } = (init ?? {}) as ServiceInit;
-    const request = typeof input === 'object' && 'method' in input ? input : null;
-    const mayRepeat = idempotent ?? isSafeMethod(rest.method ?? request?.method ?? 'GET');
-    const signal = rest.signal ?? request?.signal;
-    const once = !mayRepeat || !hasRepeatableBody(rest.body, request);
-    const options: CallOptions = { signal, key, idempotent: !once, once };
-    const work: Work<Response> = (context) => this.#fetch(input, { ...rest, signal: context.signal });
-    return this.run(work, ...([options] as unknown as OptionsFor<Needs>));
+  readonly fetch = async (input: string | URL | Request, ...[init]: InitFor<Needs>): Promise<Response | Adds> => {
+    const request = copyFetchArguments(input, init, ['idempotent', 'key']);
+    const { idempotent, key } = (init ?? {}) as ServiceInit;
+    const mayRetry = oneOf(idempotent ?? isSafeMethod(request.method), 'idempotent', [true, false]);
+    const once = !mayRetry || !request.isReplayable;
+    const options: CallOptions = { signal: request.signal, key, idempotent: !once, once };
+    const work: Work<Response> = ({ signal }) => this.#fetch(request.input, { ...request.init, signal });
+    return await this.run(work, ...([options] as unknown as OptionsFor<Needs>));
   };
 
   override async run<T>(work: Work<T>, ...options: OptionsFor<Needs>): Promise<T | Adds> {
@@ -111,7 +114,8 @@ export class Service<Adds = never, Needs extends Need = never> extends Pipeline<
   override async tryRun<T>(work: Work<T>, ...options: OptionsFor<Needs>): Promise<Outcome<T | Adds>> {
     const outcome = await super.tryRun(failing(work), ...options);
     if (outcome.ok || !(outcome.error instanceof FailedResponse)) return outcome;
-    return { ok: true, value: outcome.error.response as T };
+    const { response, gaveUp } = outcome.error;
+    return { ok: true, value: response as T, ...(gaveUp === undefined ? {} : { gaveUp }) };
   }
 }
 
@@ -131,7 +135,8 @@ function policiesOf(options: ServiceOptions<readonly AnyPolicy[]>): readonly [An
   const limitMs = timeLimit(options.timeout, 'timeout', TIMEOUT_MS);
   const attemptMs = timeLimit(options.attemptTimeout, 'attemptTimeout', limitMs && limitMs * ATTEMPT_SHARE);
   const queueFor = limitMs === null ? {} : { queueFor: limitMs * QUEUE_SHARE };
-  for (const option of ['retry', 'limit'] as const) if (options[option]) checkPolicy(options[option], option);
+  for (const option of ['retry', 'limit'] as const)
+    if ((options[option] ?? null) !== null) checkPolicy(options[option], option);
   for (const option of ['perCall', 'perAttempt'] as const) {
     const given: unknown = options[option] ?? [];
     if (!Array.isArray(given)) throw misconfigured(`${option} is ${shown(given)}: give a list of policies`);
@@ -157,17 +162,12 @@ function timeLimit(given: Duration | null | undefined, option: string, otherwise
 
 /** Throws the responses that are failures, so that each policy sees them as errors. */
 function failing<T>(work: Work<T>): Work<T> {
+  // The pipeline rejects it.
+  if (typeof work !== 'function') return work;
   return async (context) => {
     const value = await work(context);
     const status = failedStatusOf(value);
     if (status === undefined) return value;
     throw new FailedResponse(status, value as object);
   };
-}
-
-/** Streams can be sent only once, and each body of a `Request` is one. */
-function hasRepeatableBody(body: unknown, request: Request | null): boolean {
-  if (body === undefined || body === null) return body === null || (request?.body ?? null) === null;
-  if (typeof body === 'string' || body instanceof ArrayBuffer || ArrayBuffer.isView(body)) return true;
-  return /^\[object (Blob|File|FormData|URLSearchParams)\]$/.test(Object.prototype.toString.call(body));
 }

@@ -1,10 +1,12 @@
+import { checkArgument, fields, orNull } from '../../base/argument-checks.ts';
 import { assert } from '../../base/assert.ts';
+import { MODEL, POSITIVE, SEARCH_OPTIONS } from './arguments.ts';
 import { byPosition, EventPairs, type HistoryEvent, type Outcome, operationOf, type Where } from './history.ts';
 import { callOf, complain } from './linearizable/columns.ts';
 import { FrontierSearch, type Pending } from './linearizable/frontier-search.ts';
 import { machineOf } from './linearizable/machine.ts';
 import { ObjectStream } from './linearizable/object-stream.ts';
-import { failedSentence, unexplained, whyUnknown } from './linearizable/sentences.ts';
+import { failedSentence, unexplained, whyMaybeEarlier, whyUnknown } from './linearizable/sentences.ts';
 import type { Verdict, Violation } from './linearizable.ts';
 import { type FirstValues, modelByKey } from './models/first-value.ts';
 import { inWordsOf, ModelInference, modelNamed } from './models/infer.ts';
@@ -66,10 +68,12 @@ export class LinearizabilityChecker {
 
   /** `model` is a model, its name, or null to let the operations decide. Throws `UnknownModel`. */
   constructor(model: Model | string | null = null, options: StreamOptions = {}) {
+    const usage = "new LinearizabilityChecker('register', { maxStates: 100_000 })";
+    checkArgument(orNull(MODEL), model, 'model', usage);
+    checkArgument(fields<StreamOptions>({ ...SEARCH_OPTIONS, maxOpenReturns: POSITIVE }), options, 'options', usage);
     this.#maxStates = options.maxStates ?? DEFAULT_MAX_STATES;
     this.#maxOpenReturns = options.maxOpenReturns ?? DEFAULT_MAX_OPEN_RETURNS;
     this.#minimumOk = options.minimumOk ?? 1;
-    assert(this.#minimumOk >= 1, 'minimumOk is a positive integer: nothing proves nothing');
     this.#where = options.where ?? byPosition;
     this.#firstValues = options;
     this.#pairs = new EventPairs(this.#where);
@@ -107,7 +111,9 @@ export class LinearizabilityChecker {
       if (object.state === 'gaveUp' || !object.sawEverything) unfinished.push(key);
     }
     const summary = { model: model.name, operations, keys: this.#objects.size, states };
-    if (this.#violation !== null) return { result: 'invalid', reason: null, ...summary, violation: this.#violation };
+    if (this.#violation !== null) {
+      return { result: 'invalid', reason: whyMaybeEarlier(unfinished), ...summary, violation: this.#violation };
+    }
     const ok = Object.values(operations).reduce((sum, each) => sum + each.ok, 0);
     const limit = `${this.#maxStates} states for one return and ${this.#maxOpenReturns} returns for one open operation`;
     const reason = whyUnknown(unfinished, limit, ok, this.#minimumOk);

@@ -1,4 +1,6 @@
+import { checkArgument, fields } from '../../base/argument-checks.ts';
 import { assert } from '../../base/assert.ts';
+import { checkEvents, MODEL, SEARCH_OPTIONS } from './arguments.ts';
 import {
   byPosition,
   checkEvent,
@@ -11,7 +13,7 @@ import {
 import { type Columns, columnsOf } from './linearizable/columns.ts';
 import { EveryKey } from './linearizable/every-key.ts';
 import { KeyHistory } from './linearizable/key-history.ts';
-import { sentenceOf, whyUnknown } from './linearizable/sentences.ts';
+import { sentenceOf, whyMaybeEarlier, whyUnknown } from './linearizable/sentences.ts';
 import { assumedOf, type FirstValues, firstValueOf, modelByKey } from './models/first-value.ts';
 import { inWordsOf, isForeign, ModelInference, modelNamed } from './models/infer.ts';
 import type { Model } from './models/model.ts';
@@ -37,7 +39,7 @@ export interface CheckOptions extends FirstValues {
 /** The result of a linearizability check. */
 export interface Verdict {
   readonly result: 'valid' | 'invalid' | 'unknown';
-  /** Why the result is `unknown`, or null. */
+  /** Why the result is `unknown`, or why the violation of an `invalid` one may not be the first. Otherwise null. */
   readonly reason: string | null;
   /** Name of the model. */
   readonly model: string;
@@ -57,7 +59,7 @@ export interface Verdict {
 /** Where a history stops being linearizable. */
 export interface Violation {
   readonly key: string;
-  /** Length of the shortest part of the history, from its start, that cannot be explained. */
+  /** Length of a prefix of the history that cannot be explained. It is the shortest, unless the verdict has a `reason`. */
   readonly prefixLength: number;
   /** The first operation that fits into no order. */
   readonly operation: Operation;
@@ -70,6 +72,8 @@ export interface Violation {
   readonly sentence: string;
 }
 
+const USAGE = "checkLinearizable(events, { model: 'register' })";
+const OPTIONS = /* @__PURE__ */ fields<CheckOptions>({ ...SEARCH_OPTIONS, model: MODEL });
 const DEFAULT_MAX_STATES = 1_000_000;
 const DEFAULT_STATES_PER_EVENT = 10;
 
@@ -79,8 +83,9 @@ const DEFAULT_STATES_PER_EVENT = 10;
  * independent (section 3.3). Throws `MalformedHistory` and `UnknownModel`.
  */
 export function checkLinearizable(recorded: readonly HistoryEvent[], options: CheckOptions = {}): Verdict {
+  checkEvents(recorded, USAGE);
+  checkArgument(OPTIONS, options, 'options', USAGE);
   const { minimumOk = 1, where = byPosition } = options;
-  assert(Number.isSafeInteger(minimumOk) && minimumOk >= 1, 'minimumOk is a positive integer: nothing proves nothing');
   const model = modelOf(recorded, options, where);
   const history = recorded.some(({ f }) => isForeign(f, model))
     ? recorded.map((event) => inWordsOf(model, event))
@@ -97,7 +102,7 @@ export function checkLinearizable(recorded: readonly HistoryEvent[], options: Ch
   if (first !== null) {
     return {
       result: 'invalid',
-      reason: null,
+      reason: whyMaybeEarlier(search.unprovenKeys().map((key) => columns.keys[key] as string)),
       ...summary,
       ...violationOf(history, columns, first, modelOfKey, options),
     };
@@ -125,7 +130,6 @@ function modelOf(history: readonly HistoryEvent[], { model }: CheckOptions, wher
 
 function maxStatesOf(events: Int32Array, maxStates: number | undefined): number {
   if (maxStates === undefined) return Math.max(DEFAULT_MAX_STATES, DEFAULT_STATES_PER_EVENT * events.length);
-  assert(maxStates >= 1, 'maxStates is a positive number');
   return maxStates;
 }
 

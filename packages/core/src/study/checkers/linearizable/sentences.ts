@@ -1,4 +1,4 @@
-import { canonical, type Operation } from '../history.ts';
+import { canonical, clientOf, type Operation } from '../history.ts';
 import type { Model } from '../models/model.ts';
 import { firstOfRegister, isRegister } from '../models/registers.ts';
 
@@ -27,12 +27,22 @@ export function whyUnknown(
   minimumOk: number,
 ): string | null {
   if (unfinished.length > 0) {
-    const keys = `key ${JSON.stringify(unfinished[0])}${unfinished.length > 1 ? ` and ${unfinished.length - 1} more` : ''}`;
+    const keys = keysShown(unfinished);
     if (limit === null) return `${keys}: so many orders are possible that they do not fit into memory; ${FEWER_ORDERS}`;
     return `${keys}: no answer within ${limit}; raise maxStates, or ${FEWER_ORDERS}`;
   }
   if (ok >= minimumOk) return null;
   return `only ${ok} operations succeeded, and ${minimumOk} are the least that says anything: run for longer`;
+}
+
+/** Explains why a violation may not be the first, or returns null if it is. `unproven`: keys without a result up to it. */
+export function whyMaybeEarlier(unproven: readonly string[]): string | null {
+  if (unproven.length === 0) return null;
+  return `the search of ${keysShown(unproven)} was cut short, so there may be an earlier violation`;
+}
+
+function keysShown(keys: readonly string[]): string {
+  return `key ${JSON.stringify(keys[0])}${keys.length > 1 ? ` and ${keys.length - 1} more` : ''}`;
 }
 
 function doing(operation: Operation): string {
@@ -42,14 +52,14 @@ function doing(operation: Operation): string {
 /** Describes an operation that was reported as failed although its effect was seen. */
 export function failedSentence(operation: Operation): string {
   const what = `${operation.f}${operation.value === null ? '' : ` of ${canonical(operation.value)}`}`;
-  const told = `Process ${operation.process} was told at event ${operation.completeIndex} that its ${what} had failed`;
+  const told = `Process ${clientOf(operation)} was told at event ${operation.completeIndex} that its ${what} had failed`;
   return `${told}${atKey(operation.key)}, but the answers before that can be explained only if it happened.`;
 }
 
 function registerSentence(operation: Operation, ofKey: readonly Operation[], first: string): string {
-  const { key, process, invokeIndex, completeIndex } = operation;
+  const { key, invokeIndex, completeIndex } = operation;
   const observed = canonical(operation.f === 'cas' ? (operation.value as unknown[])[0] : operation.value);
-  const who = `Process ${process} ${operation.f === 'cas' ? 'swapped' : 'read'} ${shown(observed)}`;
+  const who = `Process ${clientOf(operation)} ${operation.f === 'cas' ? 'swapped' : 'read'} ${shown(observed)}`;
   const start = `${who}${atKey(key)} (events ${invokeIndex} to ${completeIndex})`;
   const writers = ofKey.filter((other) => other !== operation && other.f !== 'read' && written(other) === observed);
   const inTime = writers.filter((other) => other.invokedAt < operation.completedAt && other.outcome !== 'fail');
@@ -60,7 +70,7 @@ function registerSentence(operation: Operation, ofKey: readonly Operation[], fir
   const before = ofKey.filter((other) => other.f !== 'read' && other.completedAt < operation.invokedAt);
   const latest = before.filter((other) => other.outcome === 'ok').sort((a, b) => b.completedAt - a.completedAt)[0];
   if (latest !== undefined && written(latest) !== observed) {
-    const did = `process ${latest.process}'s ${latest.f} of ${shown(written(latest))}`;
+    const did = `process ${clientOf(latest)}'s ${latest.f} of ${shown(written(latest))}`;
     const acknowledged = `was acknowledged at event ${latest.completeIndex}, before that began`;
     return `${start}, but ${did} ${acknowledged}, and no order of the operations brings ${shown(observed)} back.`;
   }
@@ -80,7 +90,9 @@ function missingElement(operation: Operation, ofKey: readonly Operation[], first
   return missing === undefined ? null : `nobody had put ${canonical(missing)} there by then`;
 }
 
-function did({ process, f, key, value }: Operation): string {
+function did(operation: Operation): string {
+  const { f, key, value } = operation;
+  const process = clientOf(operation);
   const what = value === null ? '' : ` ${canonical(value)}`;
   const at = atKey(key);
   switch (f) {

@@ -1,7 +1,10 @@
+import { COUNT, checkArgument, FUNCTION, fields } from '../../../base/argument-checks.ts';
 import { assert } from '../../../base/assert.ts';
+import { checkEvents, POSITIVE } from '../arguments.ts';
 import {
   byPosition,
   canonical,
+  clientOf,
   type HistoryEvent,
   malformed,
   type Operation,
@@ -27,6 +30,7 @@ export interface KvOptions {
 /** The result of `checkKv`. */
 export interface KvVerdict {
   readonly result: 'valid' | 'invalid' | 'unknown';
+  /** Why the result is `unknown`, or why the violation of an `invalid` one may not be the first. Otherwise null. */
   readonly reason: string | null;
   readonly operations: Readonly<Record<string, Readonly<Record<Outcome, number>>>>;
   /** The last revision that an answer mentions. */
@@ -37,13 +41,20 @@ export interface KvVerdict {
 
 /** Where a history stops being linearizable. */
 export interface KvViolation {
-  /** Length of the shortest part of the history, from its start, that cannot be explained, whatever follows. */
+  /** Length of a prefix that cannot be explained, whatever follows. It is the shortest, unless the verdict has a `reason`. */
   readonly prefixLength: number;
   /** The last operation of that part. */
   readonly operation: Operation;
   readonly sentence: string;
 }
 
+const USAGE = 'checkKv(events, { firstRevision: 1 })';
+const OPTIONS = /* @__PURE__ */ fields<KvOptions>({
+  firstRevision: COUNT,
+  maxStates: POSITIVE,
+  minimumOk: COUNT,
+  where: FUNCTION,
+});
 const DEFAULT_MAX_STATES = 1_000_000;
 
 /**
@@ -53,6 +64,8 @@ const DEFAULT_MAX_STATES = 1_000_000;
  * revision. An operation that began after another one returned must not be older. Throws `MalformedHistory`.
  */
 export function checkKv(history: readonly HistoryEvent[], options: KvOptions = {}): KvVerdict {
+  checkEvents(history, USAGE);
+  checkArgument(OPTIONS, options, 'options', USAGE);
   const { where = byPosition, minimumOk = 1, maxStates = DEFAULT_MAX_STATES } = options;
   const firstRevision = options.firstRevision ?? 1;
   const operations = pairOperations(history, where);
@@ -66,7 +79,8 @@ export function checkKv(history: readonly HistoryEvent[], options: KvOptions = {
     states: found.states,
   };
   if (found.type === 'invalid') {
-    return { result: 'invalid', reason: null, ...summary, violation: shortest(calls, history.length, judge) };
+    const { reason, violation } = shortest(calls, history.length, judge);
+    return { result: 'invalid', reason, ...summary, violation };
   }
   const ok = operations.filter((operation) => operation.outcome === 'ok').length;
   const reason = whyUnknown(found, maxStates, ok, minimumOk);
@@ -75,6 +89,7 @@ export function checkKv(history: readonly HistoryEvent[], options: KvOptions = {
 
 /** Whether these look like the operations of a store with revisions, as far as their names show. */
 export function isKvHistory(history: readonly HistoryEvent[]): boolean {
+  checkEvents(history, 'isKvHistory(events)');
   if (history.length === 0) return false;
   return history.every(({ f, type, value }) => {
     return KV_FUNCTIONS.includes(f) && (type !== 'invoke' || (typeof value === 'object' && !Array.isArray(value)));
@@ -82,17 +97,26 @@ export function isKvHistory(history: readonly HistoryEvent[]): boolean {
 }
 
 /** Finds the shortest part that cannot be explained. Nothing that follows can explain it, so halving works. */
-function shortest(calls: readonly Call[], length: number, judge: (end: number) => ReplayResult): KvViolation {
+function shortest(
+  calls: readonly Call[],
+  length: number,
+  judge: (end: number) => ReplayResult,
+): { reason: string | null; violation: KvViolation } {
   let [legal, illegal] = [0, length];
+  let isProven = true;
   while (illegal - legal > 1) {
     const middle = Math.floor((legal + illegal) / 2);
-    if (judge(middle).type === 'invalid') illegal = middle;
-    else legal = middle;
+    const { type } = judge(middle);
+    if (type === 'invalid') illegal = middle;
+    else [legal, isProven] = [middle, type !== 'unknown'];
   }
   const last = calls.find((call) => call.operation.completedAt === illegal - 1);
   const found = judge(illegal);
   assert(last !== undefined && found.type === 'invalid', 'only a return can make a history impossible');
-  return { prefixLength: illegal, operation: last.operation, sentence: sentenceOf(last.operation, found.why) };
+  return {
+    reason: isProven ? null : 'the search of a shorter prefix was cut short, so there may be an earlier violation',
+    violation: { prefixLength: illegal, operation: last.operation, sentence: sentenceOf(last.operation, found.why) },
+  };
 }
 
 function checkValues(history: readonly HistoryEvent[], operations: readonly Operation[], where: Where): void {
@@ -129,6 +153,7 @@ function whyUnknown(found: ReplayResult, maxStates: number, ok: number, minimumO
   return `only ${ok} operations succeeded, and ${minimumOk} are the least that says anything: run for longer`;
 }
 
-function sentenceOf({ process, f, value, invokeIndex, completeIndex }: Operation, why: string): string {
-  return `Process ${process}'s ${f} (events ${invokeIndex} to ${completeIndex}) answered ${canonical(value)}, but ${why}.`;
+function sentenceOf(operation: Operation, why: string): string {
+  const { f, value, invokeIndex, completeIndex } = operation;
+  return `Process ${clientOf(operation)}'s ${f} (events ${invokeIndex} to ${completeIndex}) answered ${canonical(value)}, but ${why}.`;
 }

@@ -9,6 +9,7 @@
  * watches tell it, so a long run can be checked while it goes on.
  */
 import { assert } from '../../../base/assert.ts';
+import { PolderError } from '../../../base/error.ts';
 import type { KeySeen, KvAnswered, RangeAsked } from './kv-operation.ts';
 import { NO_END } from './kv-state.ts';
 
@@ -54,6 +55,11 @@ export type Told =
   /** The member has restarted without a majority, and says that its reads may be old until it has caught up. */
   | { readonly type: 'alone'; readonly member: string };
 
+/** Does without the shared validators, which every simulated store would otherwise load in the browser. */
+function misuse(usage: string): PolderError {
+  return new PolderError('InvalidArgument', `Invalid arguments. Usage: ${usage}`);
+}
+
 type ToldRead = Extract<Told, { type: 'read' }>;
 
 /** Everything that `ToldRevisions` knows, in plain JSON. */
@@ -92,6 +98,9 @@ export class ToldRevisions {
 
   /** `violated` is called for each broken promise. With `state`, the object continues where another one was. */
   constructor(violated: (rule: ToldRule, sentence: string) => void, state?: ToldState) {
+    if (typeof violated !== 'function' || (state !== undefined && !Array.isArray(state?.revisions))) {
+      throw misuse('new ToldRevisions((rule, sentence) => { … }, savedState)');
+    }
     this.#violated = violated;
     if (state === undefined) return;
     for (const [revision, member, changes] of state.revisions) this.#learn(revision, member, changes);
@@ -132,6 +141,7 @@ export class ToldRevisions {
   }
 
   add(told: Told): void {
+    if (typeof told?.type !== 'string') throw misuse("add({ type: 'changes', watch, changes, through })");
     switch (told.type) {
       case 'read':
         return this.#onRead(told);

@@ -1,4 +1,5 @@
-import { assert } from '../../../base/assert.ts';
+import { checkArgument, fields, oneOf } from '../../../base/argument-checks.ts';
+import { checkOperations, POSITIVE } from '../arguments.ts';
 import { inInvocationOrder, type RecordedOperation, shown, verdictOf } from '../recorded.ts';
 import { findCycles } from './cycles.ts';
 import { Dependencies } from './dependencies.ts';
@@ -25,6 +26,12 @@ export interface TransactionOptions {
   readonly maxOfEach?: number;
 }
 
+const USAGE = "checkTransactions(operations, { model: 'serializable' })";
+const OPTIONS = /* @__PURE__ */ fields<TransactionOptions>({
+  model: oneOf(...Object.keys(FORBIDDEN)),
+  maxVisits: POSITIVE,
+  maxOfEach: POSITIVE,
+});
 const DEFAULT_MAX_VISITS = 20_000_000;
 const DEFAULT_MAX_OF_EACH = 8;
 
@@ -38,9 +45,9 @@ export function checkTransactions(
   operations: readonly RecordedOperation[],
   options: TransactionOptions = {},
 ): TransactionVerdict {
+  checkOperations(operations, USAGE);
+  checkArgument(OPTIONS, options, 'options', USAGE);
   const { model = 'serializable', maxVisits = DEFAULT_MAX_VISITS, maxOfEach = DEFAULT_MAX_OF_EACH } = options;
-  assert(Number.isSafeInteger(maxVisits) && maxVisits >= 1, 'maxVisits is a positive integer');
-  assert(Number.isSafeInteger(maxOfEach) && maxOfEach >= 1, 'maxOfEach is a positive integer');
   const history = parseTransactions(inInvocationOrder(operations));
   const transactions = { ok: 0, fail: 0, info: 0 };
   for (const { outcome } of history.transactions) transactions[outcome]++;
@@ -51,7 +58,8 @@ export function checkTransactions(
   const findings = new Findings(maxOfEach);
   const dependencies = new Dependencies(history.transactions, history.interned);
   const Analysis = history.type === 'list-append' ? ListAnalysis : RegisterAnalysis;
-  findLostUpdates(new Analysis(history, dependencies, findings).run(), history.interned, findings);
+  const allowsDirtyReads = !FORBIDDEN[model].has('G1a');
+  findLostUpdates(new Analysis(history, dependencies, findings).run(allowsDirtyReads), history.interned, findings);
   const timeOrder = TIME_ORDER[model];
   if (history.type === 'register') addVersionOrder(history, dependencies, timeOrder);
   if (timeOrder === 'realtime') addRealtimeOrder(dependencies.builder, history.transactions);
