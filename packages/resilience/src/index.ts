@@ -39,5 +39,6 @@ export type { Growth, Jitter } from './retry/retry-core.ts';
 export { type RetryBudget, type RetryBudgetOptions, retryBudget } from './retry/retry-core.ts';
 export { type Alarm, type Platform, Runtime } from './runtime/runtime.ts';
 export { systemRuntime } from './runtime/system.ts';
+export { copyFetchArguments, type FetchArguments } from './service/fetch-arguments.ts';
 export { type Service, type ServiceInit, type ServiceOptions, service } from './service/service.ts';
 export { type Timeout, type TimeoutOptions, timeout } from './timeout/timeout.ts';

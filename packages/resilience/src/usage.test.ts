@@ -14,8 +14,8 @@ const ENTRY_POINTS: Record<string, unknown> = {
   ...openTelemetry,
   prometheusText,
 };
-/** These take no arguments, or any. */
-const UNCHECKED = new Set(['registry', 'Registry', 'isResilienceError', 'ResilienceError']);
+/** These take no arguments, or any. `copyFetchArguments` converts them as `fetch` does. */
+const UNCHECKED = new Set(['registry', 'Registry', 'isResilienceError', 'ResilienceError', 'copyFetchArguments']);
 const FUNCTIONS = Object.keys(ENTRY_POINTS).filter(
   (name) => typeof ENTRY_POINTS[name] === 'function' && !UNCHECKED.has(name),
 );

@@ -1,4 +1,13 @@
-import { type Alarm, isTransient, type Outcome, type RetryBudget, type Runtime, retry } from '@polder/resilience';
+import {
+  type Alarm,
+  copyFetchArguments,
+  type FetchArguments,
+  isTransient,
+  type Outcome,
+  type RetryBudget,
+  type Runtime,
+  retry,
+} from '@polder/resilience';
 import { ClientError, misused, shownAddress, wrongArgument } from '../error.ts';
 import { type Backends, originOf } from './backends.ts';
 
@@ -28,12 +37,10 @@ const USAGE = "api.fetch('/users/7', { method: 'DELETE' })";
 export class BalancedCall {
   readonly #backends: Backends;
   readonly #options: FetchOptions;
-  readonly #request: Request | null;
-  readonly #init: RequestInit;
+  readonly #arguments: FetchArguments;
   readonly #url: URL;
   /** Null if the caller gave only a path. */
   readonly #protocol: string | null;
-  readonly #signal: AbortSignal | undefined;
   readonly #idempotent: boolean;
   readonly #tried = new Set<string>();
 
@@ -42,32 +49,30 @@ export class BalancedCall {
       throw wrongArgument('The first argument of fetch', input, 'a path, a URL or a Request', USAGE);
     }
     if (typeof init !== 'object') throw wrongArgument('The second argument of fetch', init, 'an object', USAGE);
-    const { idempotent, ...rest } = init;
     this.#backends = backends;
     this.#options = options;
-    this.#request = input instanceof Request ? input : null;
-    this.#init = rest;
+    this.#arguments = copyFetchArguments(input, init, ['idempotent']);
     const url = input instanceof Request ? input.url : String(input);
     this.#protocol = URL.parse(url)?.protocol ?? null;
     this.#url = new URL(url, 'http://backend');
-    this.#signal = init.signal ?? this.#request?.signal;
-    this.#idempotent = idempotent ?? SAFE_METHODS.has((init.method ?? this.#request?.method ?? 'GET').toUpperCase());
+    this.#idempotent = init.idempotent ?? SAFE_METHODS.has(this.#arguments.method.toUpperCase());
   }
 
   async run(): Promise<Response> {
     const { runtime, budget } = this.#options;
-    await this.#backends.ready(this.#signal);
+    const { signal, isReplayable } = this.#arguments;
+    await this.#backends.ready(signal);
     const policy = retry({
       ...WAITS,
       runtime,
       budget,
-      maxRetries: this.#hasRepeatableBody() ? MAX_RETRIES : 0,
+      maxRetries: isReplayable ? MAX_RETRIES : 0,
       idempotent: this.#idempotent,
       on: (outcome) => this.#mayRepeat(outcome),
       // This backend's wish says nothing about the next one.
       retryAfter: () => undefined,
     });
-    const outcome = await policy.tryRun(({ signal }) => this.#attempt(signal), { signal: this.#signal });
+    const outcome = await policy.tryRun((context) => this.#attempt(context.signal), { signal });
     if (outcome.ok) return outcome.value;
     // Callers know the errors of `fetch`, not those of a retry budget.
     const { code, cause } = Object(outcome.error) as { readonly code?: unknown; readonly cause?: unknown };
@@ -111,8 +116,8 @@ export class BalancedCall {
     }
     url.pathname = url.pathname.replace(/\/$/, '') + this.#url.pathname;
     url.search = this.#url.search;
-    const init = { ...this.#init, signal };
-    return this.#options.fetch(this.#request === null ? url : new Request(url, this.#request), init);
+    const { input, init } = this.#arguments;
+    return this.#options.fetch(input instanceof Request ? new Request(url, input) : url, { ...init, signal });
   }
 
   #startLimit(): { readonly signal: AbortSignal; readonly alarm: Alarm } | null {
@@ -121,14 +126,6 @@ export class BalancedCall {
     const limit = new AbortController();
     const reason = new DOMException(`The backend sent no headers within ${timeoutMs} ms.`, 'TimeoutError');
     return { signal: limit.signal, alarm: runtime.platform.schedule(timeoutMs, () => limit.abort(reason)) };
-  }
-
-  /** A stream can be read only once. */
-  #hasRepeatableBody(): boolean {
-    const { body = this.#request?.body } = this.#init;
-    if (body === undefined || body === null || typeof body === 'string') return true;
-    if (body instanceof ArrayBuffer || ArrayBuffer.isView(body)) return true;
-    return body instanceof Blob || body instanceof FormData || body instanceof URLSearchParams;
   }
 }
 

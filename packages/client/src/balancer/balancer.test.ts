@@ -65,6 +65,32 @@ describe('fetch', () => {
     expect(requests).toEqual(new Array(4).fill('POST /a?b=1'));
   });
 
+  test('reads its arguments when it is called, also from a request in second place', async () => {
+    const { address, requests } = await backend((request, response, body) =>
+      response.end(`${request.headers['x-mine']} ${body}`),
+    );
+    const api = balancer([address]);
+    const removal = new Request('http://api/', { method: 'DELETE', headers: { 'x-mine': '7' } });
+    expect(await (await api.fetch('/a', removal)).text()).toBe('7 ');
+    const [headers, body] = [{ 'x-mine': '8' }, Buffer.from('old')];
+    const sent = api.fetch('/b', { method: 'PUT', headers, body });
+    headers['x-mine'] = '9';
+    body.write('new');
+    expect(await (await sent).text()).toBe('8 old');
+    const aborted = new Request('http://api/c', { signal: AbortSignal.abort() });
+    expect((await api.fetch(aborted, { signal: null })).ok).toBe(true);
+    expect(requests).toEqual(['DELETE /a', 'PUT /b', 'GET /c']);
+  });
+
+  test('does not resend a POST whose redirect leads to a closed port', async () => {
+    const location = `http://${await closedAddress()}/`;
+    const redirect = (_: IncomingMessage, response: ServerResponse) => void response.writeHead(303, { location }).end();
+    const backends = [await backend(redirect), await backend(redirect)];
+    const api = balancer(backends.map(({ address }) => address));
+    await expect(api.fetch('/orders', { method: 'POST', body: '1' })).rejects.toThrow('fetch failed');
+    expect(all(backends)).toEqual(['POST /orders']);
+  });
+
   test('adds the path to that of the backend', async () => {
     const { address, requests } = await backend();
     await balancer([`http://${address}/v1/`]).fetch('/users');

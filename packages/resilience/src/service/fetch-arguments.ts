@@ -26,7 +26,7 @@ const STRING_MEMBERS = 'method referrer referrerPolicy mode credentials cache re
 const MEMBERS = [...STRING_MEMBERS, 'headers', 'body', 'keepalive', 'signal', 'window', 'dispatcher'];
 
 /** Throws a `TypeError` for arguments that cannot be converted, as `fetch` would reject with. `ignored` members are not copied. */
-export function copyFetchArguments(input: unknown, given: unknown, ignored: readonly string[]): FetchArguments {
+export function copyFetchArguments(input: unknown, given?: unknown, ignored: readonly string[] = []): FetchArguments {
   const original = tagOf(input) === 'Request' ? (input as Request) : null;
   const target = original ?? (tagOf(input) === 'URL' ? construct<URL>(input, input) : `${input as string}`);
   const { signal = original?.signal, ...init } = copyInit(given, ignored);
