@@ -137,7 +137,7 @@ export const PITFALLS: readonly Family[] = [
       P2: 'A call made from within a guarded call does not wait for itself.',
       P3: "A call that hangs blocks nobody else, nor reading or setting the breaker's state.",
       P4: 'With a threshold of five in a row, four failures, a success and a failure leave it closed.',
-      P5: 'Failures spread over hours do not open a breaker that samples a window.',
+      P5: 'Failures spread over hours, with successes between them, do not open a breaker that samples a window.',
       P6: "The caller's abort, a client error and the policy's own rejections are not failures.",
       P7: 'A returned value can be a failure.',
       P8: 'Half open, a thousand callers: exactly the allowed number pass, the others hear when to come back.',
