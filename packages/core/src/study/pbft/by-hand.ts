@@ -75,6 +75,8 @@ export class PbftCluster {
   /** Members whose disks do not complete any write. */
   readonly slow = new Set<number>();
   nowUs = 0;
+  /** Called after a member has handled a message, or with null a timer. */
+  onHandled: (member: number, input: Omit<Flight, 'to'> | null) => void = () => {};
   readonly #settings: PbftClusterSettings;
   #flights: Flight[] = [];
 
@@ -159,6 +161,7 @@ export class PbftCluster {
     member.pbft.step(this.nowUs, { type: 'receive', from, message: throughBytes(message) as PbftMessage });
     member.pbft.step(this.nowUs, { type: 'flush' });
     this.#settle(to);
+    this.onHandled(to, { from, message });
   }
 
   /** Delivers a message to all running members, or to these. */
@@ -191,6 +194,7 @@ export class PbftCluster {
         pbft.step(this.nowUs, { type: 'tick' });
         pbft.step(this.nowUs, { type: 'flush' });
         this.#settle(id);
+        this.onHandled(id, null);
       }
       this.deliver();
     }

@@ -145,25 +145,27 @@ export class PbftRun<Types extends ProtocolTypes & { readonly status: PbftStatus
 const FIELDS = ['view', 'sequence', 'stable', 'executed', 'prepared', 'missing'];
 
 export const readablePbft: Readable<PbftStatusOfMember> = {
-  message: (frame) => {
-    const message = decoded(frame);
-    switch (message.type) {
-      case 'request':
-        return requestOf(message);
-      case 'proposal': {
-        const { view, sequence } = message.prePrepare;
-        return { view, sequence, batch: message.batch.map(requestOf) };
-      }
-      case 'committed':
-        return { sequence: message.commits[0]?.sequence ?? 0, batch: message.batch.map(requestOf) };
-      case 'reply':
-        return { view: message.view, result: text(message.result) };
-      default:
-        return shortMessage(message, FIELDS);
-    }
-  },
+  message: (frame) => contentOf(decoded(frame)),
   state: ({ view, active, executed, stable, correct }) => ({ view, active, executed, stable, correct }),
 };
+
+/** Returns the readable form of a message. */
+export function contentOf(message: ReturnType<typeof decoded>): Json {
+  switch (message.type) {
+    case 'request':
+      return requestOf(message);
+    case 'proposal': {
+      const { view, sequence } = message.prePrepare;
+      return { view, sequence, batch: message.batch.map(requestOf) };
+    }
+    case 'committed':
+      return { sequence: message.commits[0]?.sequence ?? 0, batch: message.batch.map(requestOf) };
+    case 'reply':
+      return { view: message.view, result: text(message.result) };
+    default:
+      return shortMessage(message, FIELDS);
+  }
+}
 
 function requestOf({ operation }: Request): Json {
   const intent = intentOf(operation);

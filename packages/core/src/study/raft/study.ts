@@ -37,6 +37,8 @@ export const RAFT_STUDY: StoreStudy<RaftMessage, RaftRules, Invariants> = {
     'matchIndex',
     'hintIndex',
     'index',
+    'offset',
+    'nextOffset',
   ],
   newInvariants: (members, violated) => new Invariants(members, violated),
   explore,

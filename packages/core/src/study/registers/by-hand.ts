@@ -1,6 +1,7 @@
 /**
  * Lets a test control register replicas step by step: each message, disk and clock moves only when the test says so.
  */
+
 import { ByteReader, ByteWriter, text, utf8 } from '../../base/bytes.ts';
 import { firstMembership, type Membership } from '../../consensus/epochs.ts';
 import type { RegisterEffect } from '../../registers/effects.ts';
@@ -10,6 +11,7 @@ import type { RegisterRecord } from '../../registers/record.ts';
 import { Registers } from '../../registers/replica.ts';
 import type { Level, RegisterOutcome, RegisterRequest } from '../../registers/request.ts';
 import { REGISTER_RULES, type RegisterRules } from '../../registers/rules.ts';
+import type { Fault } from '../simulation/faults/index.ts';
 
 export const MS = 1_000;
 
@@ -19,6 +21,15 @@ interface Flight {
   readonly from: number;
   readonly directory: number;
   readonly send: Send;
+  readonly sentUs: number;
+}
+
+/** Watches a cluster. It must change nothing. */
+export interface RegistersTracer {
+  /** Must call `step`, which lets the member handle the event. `sentUs`: when a received message was sent. */
+  onStep(member: number, event: Parameters<Registers['step']>[1], sentUs: number, step: () => void): void;
+  onLost(from: number, to: number, message: RegisterMessage): void;
+  onFault(member: number, fault: Fault): void;
 }
 
 class Member {
@@ -68,6 +79,7 @@ export class RegistersCluster {
   /** Members whose disks do not complete any write. */
   readonly slow = new Set<number>();
   nowUs = 0;
+  tracer: RegistersTracer | null = null;
   /** Settings for members that are started from now on. */
   settings: ClusterSettings;
   #flights: Flight[] = [];
@@ -104,7 +116,7 @@ export class RegistersCluster {
 
   /** Tells a member who the members are. */
   tell(id: number): void {
-    if (this.member(id).alive) this.#step(id, { type: 'move', membership: this.#membership });
+    if (this.member(id).alive) this.step(id, { type: 'move', membership: this.#membership });
   }
 
   member(id: number): Member {
@@ -125,7 +137,7 @@ export class RegistersCluster {
     member.held = [];
     member.alive = true;
     member.replica = this.#newReplica(id, member);
-    this.#step(id, { type: 'start', boot: member.boot, records: [...member.log] });
+    this.step(id, { type: 'start', boot: member.boot, records: [...member.log] });
   }
 
   #newReplica(id: number, member: Member): Registers {
@@ -138,11 +150,13 @@ export class RegistersCluster {
   }
 
   crash(id: number): void {
+    this.tracer?.onFault(id, { type: 'crash', member: id, power: true });
     this.member(id).alive = false;
   }
 
   /** Stops the member and gives it an empty directory. */
   wipe(id: number): void {
+    this.tracer?.onFault(id, { type: 'wipe', member: id });
     const member = this.member(id);
     member.alive = false;
     member.directory += 1;
@@ -152,12 +166,12 @@ export class RegistersCluster {
 
   ask(id: number, request: RegisterRequest): number {
     const number = ++this.#lastId;
-    this.#step(id, { type: 'request', id: number, request });
+    this.step(id, { type: 'request', id: number, request });
     return number;
   }
 
   cancel(id: number, request: number): void {
-    this.#step(id, { type: 'cancel', id: request });
+    this.step(id, { type: 'cancel', id: request });
   }
 
   write(id: number, key: string, value: string | null, level: Level, more: Partial<RegisterRequest> = {}): number {
@@ -209,7 +223,7 @@ export class RegistersCluster {
       if (next > untilUs) break;
       this.#pass(Math.max(next, this.nowUs + 1) - this.nowUs);
       for (const id of this.#alive()) {
-        if (this.replica(id).deadlineUs() <= this.nowUs) this.#step(id, { type: 'tick' });
+        if (this.replica(id).deadlineUs() <= this.nowUs) this.step(id, { type: 'tick' });
       }
     }
     if (untilUs > this.nowUs) this.#pass(untilUs - this.nowUs);
@@ -259,17 +273,19 @@ export class RegistersCluster {
     for (const member of this.members.values()) member.wallMs += us / MS;
   }
 
-  #step(id: number, event: Parameters<Registers['step']>[1]): void {
+  /** Lets a member handle an event now. */
+  step(id: number, event: Parameters<Registers['step']>[1], sentUs = this.nowUs): void {
     const member = this.member(id);
     const now = { monotonicUs: this.nowUs, wallMs: Math.floor(member.wallMs) };
-    member.replica.step(now, event);
+    if (this.tracer === null) member.replica.step(now, event);
+    else this.tracer.onStep(id, event, sentUs, () => member.replica.step(now, event));
   }
 
   #onEffect(id: number, member: Member, effect: RegisterEffect): void {
     switch (effect.type) {
       case 'send':
         if (effect.after > member.persisted) member.held.push(effect);
-        else this.#flights.push({ from: id, directory: member.directory, send: effect });
+        else this.#flights.push({ from: id, directory: member.directory, send: effect, sentUs: this.nowUs });
         return;
       case 'persist':
         member.unsynced.push({ mark: effect.mark, record: effect.record });
@@ -292,9 +308,10 @@ export class RegistersCluster {
       member.log.push(...member.unsynced.map(({ record }) => record));
       member.unsynced = [];
       member.persisted = last.mark;
-      for (const send of member.held) this.#flights.push({ from: id, directory: member.directory, send });
+      for (const send of member.held)
+        this.#flights.push({ from: id, directory: member.directory, send, sentUs: this.nowUs });
       member.held = [];
-      this.#step(id, { type: 'persisted', mark: last.mark });
+      this.step(id, { type: 'persisted', mark: last.mark });
     }
     return any;
   }
@@ -307,8 +324,8 @@ export class RegistersCluster {
     const message = readRegisterMessage(new ByteReader(writer.finish()));
     if (!released && this.keep(from, to, message)) this.kept.push(flight);
     else if (this.member(to).alive && !this.cut(from, to, message)) {
-      this.#step(to, { type: 'receive', from, epoch, directory, addressee, message });
-    }
+      this.step(to, { type: 'receive', from, epoch, directory, addressee, message }, flight.sentUs);
+    } else this.tracer?.onLost(from, to, message);
   }
 }
 

@@ -210,13 +210,21 @@ function tokenOf(token: Uint8Array | null): string | null {
 
 export const readableRegisters: Readable<RegistersStatusOfMember> = {
   message: (frame) => contentOf(readRegisterMessage(readerOf(frame))),
-  state: ({ joined, records, vector }) => ({
+  state: stateOf,
+};
+
+export function stateOf({
+  joined,
+  records,
+  vector,
+}: Pick<RegistersStatusOfMember, 'joined' | 'records' | 'vector'>): Json {
+  return {
     joined,
     keys: records,
     // Without the directories, which only matter after a disk was lost.
     seen: Object.fromEntries(vector.entries().map(([origin, count]) => [origin.replace(/#.*/, ''), count])),
-  }),
-};
+  };
+}
 
 /** Returns a reader behind the configuration and the two directories with which a frame begins. */
 export function readerOf(frame: Uint8Array): ByteReader {
@@ -227,7 +235,7 @@ export function readerOf(frame: Uint8Array): ByteReader {
   return reader;
 }
 
-function contentOf(message: RegisterMessage): Json {
+export function contentOf(message: RegisterMessage): Json {
   switch (message.type) {
     case 'query':
       return { key: message.key };

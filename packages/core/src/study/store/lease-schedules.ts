@@ -2,8 +2,11 @@
  * Schedules against read leases, for any protocol with a leader: the next one acknowledges a write while the old one still
  * believes that it leads. Each throws a `Violation` if the old leader then answers a read with an old value.
  */
+
 import { text, utf8 } from '../../base/bytes.ts';
 import { Violation } from '../simulation/errors.ts';
+import type { Recording } from '../zoo/recording.ts';
+import { recorded } from '../zoo/store-recording.ts';
 import type { StoreCluster } from './cluster.ts';
 
 /** Members wait at least this long for their leader; see QUICK. */
@@ -21,7 +24,7 @@ export interface Campaigns<Message extends { readonly type: string }, Sabotage> 
   readonly answer: Message['type'];
 }
 
-type Schedule<Sabotage> = (sabotage: Sabotage, seed: number) => void;
+type Schedule<Sabotage> = (sabotage: Sabotage, seed: number, recording?: Recording) => void;
 
 export function leaseSchedules<Message extends { readonly type: string }, Sabotage>({
   newCluster,
@@ -30,8 +33,8 @@ export function leaseSchedules<Message extends { readonly type: string }, Sabota
   answer,
 }: Campaigns<Message, Sabotage>) {
   /** Returns a cluster in which member 1 leads, holds a read lease and has written "old". */
-  const leased = (sabotage: Sabotage, seed: number): StoreCluster<Message> => {
-    const cluster = newCluster(sabotage, seed);
+  const leased = (sabotage: Sabotage, seed: number, recording?: Recording): StoreCluster<Message> => {
+    const cluster = recorded(newCluster(sabotage, seed), recording);
     cluster.runUntil(() => cluster.status().every((status) => status?.registered === true), 3_000_000);
     cluster.filter = (from, _, { type }) => (type === request && from !== 1 ? 'drop' : 'deliver');
     cluster.runUntil(() => cluster.member(1).status()?.role === 'leader', 3_000_000);
@@ -42,8 +45,8 @@ export function leaseSchedules<Message extends { readonly type: string }, Sabota
   };
 
   /** Member 3 has just heard leader 1 and restarts. Member 2, which is cut off from the leader, asks it for its support. */
-  const restart: Schedule<Sabotage> = (sabotage, seed) => {
-    const cluster = leased(sabotage, seed);
+  const restart: Schedule<Sabotage> = (sabotage, seed, recording) => {
+    const cluster = leased(sabotage, seed, recording);
     cluster.partition([1], [2]);
     let held = false;
     cluster.filter = (from, to, message) => {
@@ -62,8 +65,8 @@ export function leaseSchedules<Message extends { readonly type: string }, Sabota
   };
 
   /** Leader 1 asks member 2 to take over, and is cut off before it hears of the campaign. */
-  const handOver: Schedule<Sabotage> = (sabotage, seed) => {
-    const cluster = leased(sabotage, seed);
+  const handOver: Schedule<Sabotage> = (sabotage, seed, recording) => {
+    const cluster = leased(sabotage, seed, recording);
     cluster.filter = (_, to, { type }) => (type === request && to === 1 ? 'drop' : 'deliver');
     cluster.transferLeadership(1, 2);
     cluster.runUntil(() => cluster.member(2).status()?.role === 'candidate', ELECTION_US / 4);
@@ -72,8 +75,8 @@ export function leaseSchedules<Message extends { readonly type: string }, Sabota
   };
 
   /** The last answer that leader 1 gets from member 3 is in flight so long that member 3 no longer waits for its leader. */
-  const lateAnswer: Schedule<Sabotage> = (sabotage, seed) => {
-    const cluster = leased(sabotage, seed);
+  const lateAnswer: Schedule<Sabotage> = (sabotage, seed, recording) => {
+    const cluster = leased(sabotage, seed, recording);
     cluster.partition([1], [2]);
     cluster.run(10_000);
     cluster.filter = (from, to, { type }) => (from === 3 && to === 1 && type === answer ? 'hold' : 'deliver');

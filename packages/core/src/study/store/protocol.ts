@@ -230,6 +230,8 @@ function kindOf(frame: Uint8Array): number {
 }
 
 const MAX_ENTRIES = 3;
+/** Of longer values, reports show only the size. */
+const MAX_VALUE_BYTES = 100;
 
 /** Short forms of messages and states, for people. `fields` are the parts of a message that are shown, besides its entries. */
 function readableStore<Message extends object>(
@@ -262,10 +264,14 @@ function commandOf({ origin, command }: Entry): string {
   return requestOf(decodeKvRequest(command));
 }
 
+function valueOf(value: Uint8Array): string {
+  return value.length > MAX_VALUE_BYTES ? `(${value.length} bytes)` : text(value);
+}
+
 function requestOf(request: KvRequest | RequestOp): string {
   switch (request.type) {
     case 'put':
-      return `put ${text(request.key)} ${text(request.value ?? new Uint8Array())}`;
+      return `put ${text(request.key)} ${valueOf(request.value ?? new Uint8Array())}`;
     case 'deleteRange':
     case 'range':
       return `${request.type === 'range' ? 'get' : 'delete'} ${text(request.key)}`;

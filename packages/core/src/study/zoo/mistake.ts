@@ -1,10 +1,13 @@
 /** A known mistake that tests can switch on, and the runs that catch it. Each protocol has a table of its own mistakes. */
+
 import type { RaftSabotage } from '../raft/study.ts';
+import type { AccountStep } from '../simulation/account/step.ts';
 import { Violation } from '../simulation/errors.ts';
 import type { ProtocolTypes } from '../simulation/protocol.ts';
 import { runOnce } from '../simulation/search/run.ts';
 import type { Scenario } from '../simulation/search/scenario.ts';
 import type { TracedViolation } from '../simulation/search/trace.ts';
+import { Recording } from './recording.ts';
 
 /** A known mistake that tests can switch on. */
 export interface Bug {
@@ -37,7 +40,15 @@ export interface Bug {
      * campaign cannot find it.
      */
     | { readonly type: 'seed'; readonly seeds: SeedRunner };
+  /** What `caughtBy.seeds` runs, for telling the story of a failing seed. */
+  readonly reproduction?: Reproduction;
 }
+
+export type Reproduction =
+  /** A search with the mistake switched on. Its runs can be recorded and shrunk like any other. */
+  | { readonly type: 'search'; readonly scenario: Scenario<ProtocolTypes> }
+  /** A hand-written schedule. `tell` runs a seed and returns its story, which is empty if no rule is broken. */
+  | { readonly type: 'schedule'; readonly tell: (seed: number) => readonly AccountStep[] };
 
 /** Runs one seed with the mistake switched on. Returns the violation that it causes, or null. */
 export type SeedRunner = (seed: number) => TracedViolation | null;
@@ -57,7 +68,7 @@ export interface Known<Change, Broken, Types extends ProtocolTypes> extends Pick
   readonly change: Change;
   /** What shows the mistake, if random faults seldom do. `why` says why. A schedule throws a `Violation`. */
   readonly needs?: { readonly why: string } & (
-    | { readonly schedule: (broken: Broken, seed: number) => void }
+    | { readonly schedule: (broken: Broken, seed: number, recording?: Recording) => void }
     | { readonly search: (broken: Broken) => Scenario<Types> }
   );
 }
@@ -69,15 +80,13 @@ export function mistakesOf<Change, Broken, Types extends ProtocolTypes>(
 ): readonly (Bug & { readonly change: Change })[] {
   return Object.entries(table).map(([id, { also = [], breaks, source, change, needs }]) => {
     const broken = breakWith(change);
+    const { seeds, reproduction } =
+      needs !== undefined && 'schedule' in needs
+        ? bySchedule((seed, recording) => needs.schedule(broken, seed, recording))
+        : bySearch((needs?.search ?? search)(broken));
     const caughtBy: Bug['caughtBy'] =
-      needs === undefined
-        ? { type: 'general', seeds: seedsOf(search(broken)) }
-        : {
-            type: 'directed',
-            why: needs.why,
-            seeds: 'search' in needs ? seedsOf(needs.search(broken)) : played((seed) => needs.schedule(broken, seed)),
-          };
-    return { id, pitfalls: pitfallsOf(id, also), breaks, source, change, caughtBy };
+      needs === undefined ? { type: 'general', seeds } : { type: 'directed', why: needs.why, seeds };
+    return { id, pitfalls: pitfallsOf(id, also), breaks, source, change, caughtBy, reproduction };
   });
 }
 
@@ -86,27 +95,43 @@ export function pitfallsOf(id: string, also: readonly string[]): readonly string
   return rule === undefined ? also : [rule.toUpperCase(), ...also];
 }
 
-/** Returns a function that runs one seed of the scenario. */
-export function seedsOf<Types extends ProtocolTypes>(scenario: Scenario<Types>): SeedRunner {
-  return (seed) => runOnce(scenario.spec, seed).violation;
+interface Runner {
+  readonly seeds: SeedRunner;
+  readonly reproduction: Reproduction;
 }
 
-function played(play: (seed: number) => void): SeedRunner {
-  return (seed) => {
+function bySearch<Types extends ProtocolTypes>(scenario: Scenario<Types>): Runner {
+  return {
+    seeds: (seed) => runOnce(scenario.spec, seed).violation,
+    reproduction: { type: 'search', scenario: scenario as unknown as Scenario<ProtocolTypes> },
+  };
+}
+
+function bySchedule(play: (seed: number, recording?: Recording) => void): Runner {
+  const violationOf = (seed: number, recording?: Recording): TracedViolation | null => {
     try {
-      play(seed);
+      play(seed, recording);
     } catch (error) {
       if (!(error instanceof Violation)) throw error;
       return { rule: error.rule, sentence: error.sentence, atUs: error.atUs };
     }
     return null;
   };
+  const tell = (seed: number): readonly AccountStep[] => {
+    const recording = new Recording();
+    const violation = violationOf(seed, recording);
+    return violation === null ? [] : recording.finish(violation);
+  };
+  return { seeds: (seed) => violationOf(seed), reproduction: { type: 'schedule', tell } };
 }
 
 /** Turns a schedule that returns a sentence about a broken promise, or null, into one that throws. */
-export function showing<Broken>(rule: string, schedule: (broken: Broken) => string | null): (broken: Broken) => void {
-  return (broken) => {
-    const sentence = schedule(broken);
+export function showing<Broken>(
+  rule: string,
+  schedule: (broken: Broken, recording?: Recording) => string | null,
+): (broken: Broken, seed: number, recording?: Recording) => void {
+  return (broken, _, recording) => {
+    const sentence = schedule(broken, recording);
     if (sentence !== null) throw new Violation(rule, sentence, 0);
   };
 }

@@ -53,6 +53,22 @@ describe('the zoo', () => {
     },
   );
 
+  it.each(BUGS.filter(({ reproduction }) => reproduction?.type === 'schedule'))(
+    '$id has a story that ends in the violation of the unobserved run',
+    (bug) => {
+      const { seed, violation } = detect(bug, { from: RARE.get(bug.id) ?? 1, seeds: 40 });
+      const story = bug.reproduction?.type === 'schedule' ? bug.reproduction.tell(seed) : [];
+      expect(story.at(-1)?.event).toEqual({ type: 'violation', rule: violation?.rule, sentence: violation?.sentence });
+      expect(story.map(({ event }) => event.type)).toContain('changed');
+      const times = story.map(({ atUs }) => atUs);
+      expect(times).toEqual(times.toSorted((a, b) => a - b));
+    },
+  );
+
+  it('can reproduce every mistake', () => {
+    expect(BUGS.filter(({ reproduction }) => reproduction === undefined)).toEqual([]);
+  });
+
   it('has every mistake that this test names', () => {
     expect([...QUICK.keys()].filter((id) => !BUGS.some((bug) => bug.id === id))).toEqual([]);
   });

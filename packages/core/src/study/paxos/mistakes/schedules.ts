@@ -1,16 +1,19 @@
 /** Schedules for Paxos, written by hand. Each throws a `Violation` if its promise is broken. */
+
 import { text, utf8 } from '../../../base/bytes.ts';
 import type { PaxosMessage } from '../../../consensus/paxos/index.ts';
 import { Violation } from '../../simulation/errors.ts';
 import { leaseSchedules } from '../../store/lease-schedules.ts';
+import type { Recording } from '../../zoo/recording.ts';
+import { recorded } from '../../zoo/store-recording.ts';
 import { PaxosCluster, type PaxosClusterOptions, type PaxosSabotage } from '../study.ts';
 
-export type PaxosSchedule = (sabotage: PaxosSabotage, seed: number) => void;
+export type PaxosSchedule = (sabotage: PaxosSabotage, seed: number, recording?: Recording) => void;
 
 const put = (value: string) => ({ type: 'put', key: utf8('k'), value: utf8(value) }) as const;
 
-export function newCluster(options: PaxosClusterOptions): PaxosCluster {
-  const cluster = new PaxosCluster(options);
+export function newCluster(options: PaxosClusterOptions, recording?: Recording): PaxosCluster {
+  const cluster = recorded(new PaxosCluster(options), recording);
   cluster.runUntil(() => cluster.status().every((status) => status?.registered === true), 3_000_000);
   return cluster;
 }
@@ -37,8 +40,8 @@ function mustWrite(cluster: PaxosCluster, member: number, withinUs: number, why:
 }
 
 /** The leader's next entry reaches nobody, but the one after it does. Then the leader dies (zoo rule M2). */
-export const lostBeforeTheLast: PaxosSchedule = (sabotage, seed) => {
-  const cluster = newCluster({ seed, members: 3, sabotage });
+export const lostBeforeTheLast: PaxosSchedule = (sabotage, seed, recording) => {
+  const cluster = newCluster({ seed, members: 3, sabotage }, recording);
   elect(cluster, 1, [2, 3]);
   cluster.run(100_000);
   const gap = (cluster.member(1).status()?.lastIndex ?? 0) + 1;
@@ -55,9 +58,9 @@ export const lostBeforeTheLast: PaxosSchedule = (sabotage, seed) => {
 };
 
 /** All members want to lead at once, on disks that are slower than the network (zoo rule M7). */
-export const duel: PaxosSchedule = (sabotage, seed) => {
+export const duel: PaxosSchedule = (sabotage, seed, recording) => {
   const diskSpeed = { minLatencyUs: 2_000, maxLatencyUs: 6_000 };
-  const cluster = newCluster({ seed, members: 5, sabotage, diskSpeed });
+  const cluster = newCluster({ seed, members: 5, sabotage, diskSpeed }, recording);
   mustWrite(cluster, 1, 1_500_000, 'though nothing has failed');
 };
 
@@ -65,8 +68,8 @@ export const duel: PaxosSchedule = (sabotage, seed) => {
  * A leader's proposals reach nobody in time. They arrive when another leader's values have been chosen in their places
  * (zoo rule M9).
  */
-export const lateAccepts: PaxosSchedule = (sabotage, seed) => {
-  const cluster = newCluster({ seed, members: 3, sabotage });
+export const lateAccepts: PaxosSchedule = (sabotage, seed, recording) => {
+  const cluster = newCluster({ seed, members: 3, sabotage }, recording);
   elect(cluster, 1, [2, 3]);
   cluster.run(100_000);
   cluster.filter = (from, _, message) =>
@@ -91,8 +94,8 @@ export const lateAccepts: PaxosSchedule = (sabotage, seed) => {
  * An old leader left entries at one member, and a newer leader has led since. The next leader finds them
  * (consensus/paxos/SPEC.md, "Order").
  */
-export const leftBehind: PaxosSchedule = (sabotage, seed) => {
-  const cluster = newCluster({ seed, members: 5, sabotage });
+export const leftBehind: PaxosSchedule = (sabotage, seed, recording) => {
+  const cluster = newCluster({ seed, members: 5, sabotage }, recording);
   elect(cluster, 1, [2, 3, 4, 5]);
   cluster.run(100_000);
   // Only members 1 and 2 have these entries.
@@ -117,8 +120,8 @@ export const leftBehind: PaxosSchedule = (sabotage, seed) => {
 };
 
 /** A member accepts a value that is then acknowledged. It loses its disk and continues (zoo rule M6). */
-export const wipedAcceptor: PaxosSchedule = (sabotage, seed) => {
-  const cluster = newCluster({ seed, members: 3, sabotage });
+export const wipedAcceptor: PaxosSchedule = (sabotage, seed, recording) => {
+  const cluster = newCluster({ seed, members: 3, sabotage }, recording);
   elect(cluster, 1, [2]);
   mustWrite(cluster, 1, 1_000_000, 'though two of three members are connected');
   cluster.excuse(2);
@@ -135,8 +138,8 @@ export const wipedAcceptor: PaxosSchedule = (sabotage, seed) => {
 };
 
 /** Reads from a leader that is cut off, after another leader has changed the value (zoo rule M8). */
-export const askedBehindAPartition: PaxosSchedule = (sabotage, seed) => {
-  const cluster = newCluster({ seed, members: 3, sabotage });
+export const askedBehindAPartition: PaxosSchedule = (sabotage, seed, recording) => {
+  const cluster = newCluster({ seed, members: 3, sabotage }, recording);
   elect(cluster, 1, [2, 3]);
   write(cluster, 1, 'old');
   cluster.filter = null;
@@ -150,8 +153,8 @@ export const askedBehindAPartition: PaxosSchedule = (sabotage, seed) => {
  * Two of three members hold an acknowledged entry, and the next leader does not know yet that it was chosen (zoo rule
  * M8).
  */
-export const askedBeforeTheOpening: PaxosSchedule = (sabotage, seed) => {
-  const cluster = newCluster({ seed, members: 3, sabotage });
+export const askedBeforeTheOpening: PaxosSchedule = (sabotage, seed, recording) => {
+  const cluster = newCluster({ seed, members: 3, sabotage }, recording);
   elect(cluster, 1, [2, 3]);
   write(cluster, 1, 'old');
   cluster.run(100_000);
@@ -187,9 +190,15 @@ export function mustRead(cluster: PaxosCluster, member: number, newest: string):
 }
 
 /** Returns a cluster of `members`, of which `initial` vote. Member 1 leads, and the others are learners. */
-function withLearners(sabotage: PaxosSabotage, seed: number, initial: number, members: number): PaxosCluster {
+function withLearners(
+  sabotage: PaxosSabotage,
+  seed: number,
+  initial: number,
+  members: number,
+  recording?: Recording,
+): PaxosCluster {
   const founders = Array.from({ length: initial }, (_, i) => i + 1);
-  const cluster = newCluster({ seed, members, initial, sabotage });
+  const cluster = newCluster({ seed, members, initial, sabotage }, recording);
   elect(cluster, 1, founders);
   cluster.filter = null;
   cluster.run(100_000);
@@ -211,8 +220,8 @@ const carries = (message: PaxosMessage, index: number): boolean =>
  * Members 4 and 5 vote in the place of 2 and 3, which have accepted that and do not know that it was chosen. Leader 1 writes once more with
  * member 5, and dies. Then member 2 campaigns.
  */
-export const campaignWithOldVoters: PaxosSchedule = (sabotage, seed) => {
-  const cluster = withLearners(sabotage, seed, 3, 5);
+export const campaignWithOldVoters: PaxosSchedule = (sabotage, seed, recording) => {
+  const cluster = withLearners(sabotage, seed, 3, 5, recording);
   const changedAt = (cluster.member(1).status()?.lastIndex ?? 0) + 1;
   cluster.filter = (from, to, message) => {
     if (from !== 1 || message.type !== 'accept') return message.type === 'prepare' ? 'drop' : 'deliver';
@@ -228,8 +237,8 @@ export const campaignWithOldVoters: PaxosSchedule = (sabotage, seed) => {
 };
 
 /** Leader 1 gives way to member 2, to which the entry that says so is lost. Then member 1 is gone for good. */
-export const lastVoterLeaves: PaxosSchedule = (sabotage, seed) => {
-  const cluster = withLearners(sabotage, seed, 1, 2);
+export const lastVoterLeaves: PaxosSchedule = (sabotage, seed, recording) => {
+  const cluster = withLearners(sabotage, seed, 1, 2, recording);
   const changedAt = (cluster.member(1).status()?.lastIndex ?? 0) + 1;
   cluster.filter = (_, to, message) => (to === 2 && carries(message, changedAt) ? 'drop' : 'deliver');
   cluster.changeMembership(1, 'promote 2', 'remove 1');

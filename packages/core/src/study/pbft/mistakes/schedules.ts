@@ -1,11 +1,14 @@
 /** Schedules for PBFT, written by hand. Each returns a sentence that says which promise is broken, or null. */
+
 import type { Vote } from '../../../consensus/pbft/index.ts';
-import { CLIENT, MS, PbftCluster } from '../by-hand.ts';
+import type { Recording } from '../../zoo/recording.ts';
+import { CLIENT, MS } from '../by-hand.ts';
 import type { PbftSimulationOptions } from '../types.ts';
+import { withByzantinePrimary } from './recorded-cluster.ts';
 
 /** A faulty primary serves one client well and ignores another. */
-export function starvedClient({ rules = {} }: PbftSimulationOptions): string | null {
-  const four = new PbftCluster(4, { rules, liars: [1] });
+export function starvedClient({ rules = {} }: PbftSimulationOptions, recording?: Recording): string | null {
+  const four = withByzantinePrimary(rules, recording);
   const proofs = four.proofs(1);
   four.tell(four.request(CLIENT, 1, 'starved', 1));
   for (let sequence = 1; four.status(2).view === 0 && sequence <= 60; sequence++) {
@@ -24,8 +27,8 @@ export function starvedClient({ rules = {} }: PbftSimulationOptions): string | n
  * Two of four members know of a request and leave the view of its silent primary. They need the third correct member
  * for a quorum.
  */
-export function unawareMember({ rules = {} }: PbftSimulationOptions): string | null {
-  const four = new PbftCluster(4, { rules, liars: [1] });
+export function unawareMember({ rules = {} }: PbftSimulationOptions, recording?: Recording): string | null {
+  const four = withByzantinePrimary(rules, recording);
   four.tell(four.request(CLIENT, 1, 'x', 1), [2, 3]);
   four.run(600 * MS);
   if (four.answers(CLIENT, 1).size > 0) return null;

@@ -1,10 +1,13 @@
 /** Mistakes about when etcd's leases expire. */
+
 import { utf8 } from '../../../base/bytes.ts';
 import { type QuorumPurpose, RAFT_RULES } from '../../../consensus/raft/index.ts';
 import type { ReplicaStatus } from '../../../consensus/replica.ts';
 import { type KvResult, type LeaseId, Lessor } from '../../../kv/index.ts';
 import { LESSOR_RULES } from '../../../kv/lease/lessor.ts';
 import type { Clock } from '../../../world/world.ts';
+import type { Recording } from '../../zoo/recording.ts';
+import { recorded } from '../../zoo/store-recording.ts';
 import { type RaftSabotage, SimulatedCluster } from '../study.ts';
 import { inRaft } from './in-raft.ts';
 import type { Schedule } from './schedules.ts';
@@ -79,8 +82,8 @@ interface Holding {
 }
 
 /** Returns a cluster that has just granted a lease of one second and attached a key to it. */
-function holding(sabotage: RaftSabotage, seed: number): Holding {
-  const cluster = new SimulatedCluster({ seed, members: 3, sabotage });
+function holding(sabotage: RaftSabotage, seed: number, recording?: Recording): Holding {
+  const cluster = recorded(new SimulatedCluster({ seed, members: 3, sabotage }), recording);
   cluster.runUntil(() => cluster.leader() !== 0, 3 * TTL_US);
   const old = cluster.leader();
   cluster.run(ELECTION_US);
@@ -94,8 +97,8 @@ function holding(sabotage: RaftSabotage, seed: number): Holding {
  * The leader is cut off just before the lease expires by its count. It proposes the revocation, which reaches nobody,
  * and is replaced. The new leader keeps the lease alive. Then the old one is heard again and forwards its proposal.
  */
-export const revocationComesLate: Schedule = (sabotage, seed) => {
-  const { cluster, old, others } = holding(sabotage, seed);
+export const revocationComesLate: Schedule = (sabotage, seed, recording) => {
+  const { cluster, old, others } = holding(sabotage, seed, recording);
   cluster.run(TTL_US - ELECTION_US);
   cluster.partition([old], others);
   cluster.runUntil(() => others.includes(cluster.leader()), TTL_US);
@@ -109,8 +112,8 @@ export const revocationComesLate: Schedule = (sabotage, seed) => {
  * The leader asks another member to take over and is cut off before it hears of the election. Then it is asked to keep
  * the lease alive.
  */
-export const keptAliveInVain: Schedule = (sabotage, seed) => {
-  const { cluster, old, others } = holding(sabotage, seed);
+export const keptAliveInVain: Schedule = (sabotage, seed, recording) => {
+  const { cluster, old, others } = holding(sabotage, seed, recording);
   const [next = 0] = others;
   cluster.filter = (_, to, message) => (message.type === 'requestVote' && to === old ? 'drop' : 'deliver');
   cluster.transferLeadership(old, next);

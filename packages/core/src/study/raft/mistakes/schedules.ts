@@ -2,19 +2,28 @@
  * Schedules written by hand, for mistakes that random faults seldom reveal. Each throws a `Violation` if its promise is
  * broken.
  */
+
 import { utf8 } from '../../../base/bytes.ts';
 import type { RaftMessage } from '../../../consensus/raft/message.ts';
 import { Violation } from '../../simulation/errors.ts';
 import { leaseSchedules } from '../../store/lease-schedules.ts';
+import type { Recording } from '../../zoo/recording.ts';
+import { recorded } from '../../zoo/store-recording.ts';
 import { type RaftSabotage, SimulatedCluster } from '../study.ts';
 
 /** Runs a cluster with the mistake switched on. */
-export type Schedule = (sabotage: RaftSabotage, seed: number) => void;
+export type Schedule = (sabotage: RaftSabotage, seed: number, recording?: Recording) => void;
 
 const put = (value: string) => ({ type: 'put', key: utf8('k'), value: utf8(value) }) as const;
 
-function newCluster(members: number, sabotage: RaftSabotage, seed: number, initial = members): SimulatedCluster {
-  const cluster = new SimulatedCluster({ seed, members, sabotage, initial });
+function newCluster(
+  members: number,
+  sabotage: RaftSabotage,
+  seed: number,
+  recording?: Recording,
+  initial = members,
+): SimulatedCluster {
+  const cluster = recorded(new SimulatedCluster({ seed, members, sabotage, initial }), recording);
   cluster.runUntil(() => cluster.status().every((status) => status?.registered === true), 3_000_000);
   return cluster;
 }
@@ -35,8 +44,8 @@ function elect(cluster: SimulatedCluster, member: number, followers: readonly nu
 }
 
 /** Figure 8 of the Raft paper: entry X of an earlier term reaches a majority, then a log with a later term wins. */
-export const figure8: Schedule = (sabotage, seed) => {
-  const cluster = newCluster(5, sabotage, seed);
+export const figure8: Schedule = (sabotage, seed, recording) => {
+  const cluster = newCluster(5, sabotage, seed, recording);
   elect(cluster, 1, [2, 3, 4, 5]);
   cluster.run(100_000);
   // (a) Only member 2 receives X. The entry fills a message, so nothing travels with it in (c).
@@ -72,8 +81,8 @@ export const figure8: Schedule = (sabotage, seed) => {
  * An old leader returns. Its log is longer but ends in an earlier term than the shorter log that holds a committed
  * entry.
  */
-export const oldLeaderReturns: Schedule = (sabotage, seed) => {
-  const cluster = newCluster(3, sabotage, seed);
+export const oldLeaderReturns: Schedule = (sabotage, seed, recording) => {
+  const cluster = newCluster(3, sabotage, seed, recording);
   elect(cluster, 1, [2, 3]);
   cluster.run(100_000);
   steer(cluster, 1, []);
@@ -95,8 +104,8 @@ export const oldLeaderReturns: Schedule = (sabotage, seed) => {
 /**
  * Two members are candidates in the same term. One of them is heard by a single voter, whose reply arrives twice (R4).
  */
-export const duplicatedVotes: Schedule = (sabotage, seed) => {
-  const cluster = newCluster(5, sabotage, seed);
+export const duplicatedVotes: Schedule = (sabotage, seed, recording) => {
+  const cluster = newCluster(5, sabotage, seed, recording);
   elect(cluster, 1, [2, 3, 4, 5]);
   cluster.run(200_000);
   // Members 2 and 4 may be candidates. Member 3 hears only member 2; members 1 and 5 hear only member 4.
@@ -122,8 +131,8 @@ export const duplicatedVotes: Schedule = (sabotage, seed) => {
 };
 
 /** A vote for an earlier term arrives when the same member is a candidate again (R4). */
-export const lateVotes: Schedule = (sabotage, seed) => {
-  const cluster = newCluster(5, sabotage, seed);
+export const lateVotes: Schedule = (sabotage, seed, recording) => {
+  const cluster = newCluster(5, sabotage, seed, recording);
   elect(cluster, 1, [2, 3, 4, 5]);
   cluster.run(200_000);
   cluster.crash(1);
@@ -152,8 +161,8 @@ export const lateVotes: Schedule = (sabotage, seed) => {
 /**
  * A member that was cut off for 3 seconds returns to a healthy cluster, which should keep its leader and term (R12).
  */
-export const longAbsence: Schedule = (sabotage, seed) => {
-  const cluster = newCluster(5, sabotage, seed);
+export const longAbsence: Schedule = (sabotage, seed, recording) => {
+  const cluster = newCluster(5, sabotage, seed, recording);
   cluster.runUntil(() => cluster.leader() !== 0, 3_000_000);
   cluster.run(500_000);
   const leader = cluster.leader();
@@ -173,8 +182,8 @@ export const longAbsence: Schedule = (sabotage, seed) => {
 };
 
 /** A leader that everyone hears but that hears nobody must step down, because it cannot commit anything (R11). */
-export const deafLeader: Schedule = (sabotage, seed) => {
-  const cluster = newCluster(5, sabotage, seed);
+export const deafLeader: Schedule = (sabotage, seed, recording) => {
+  const cluster = newCluster(5, sabotage, seed, recording);
   cluster.runUntil(() => cluster.leader() !== 0, 3_000_000);
   cluster.run(500_000);
   const deaf = cluster.leader();
@@ -195,8 +204,8 @@ export const deafLeader: Schedule = (sabotage, seed) => {
  * Two of three old voters are cut off together, while the third replaces both by two learners. The other three are a
  * majority of all five members, but not of the old three.
  */
-export const exchangeBehindAPartition: Schedule = (sabotage, seed) => {
-  const cluster = newCluster(5, sabotage, seed, 3);
+export const exchangeBehindAPartition: Schedule = (sabotage, seed, recording) => {
+  const cluster = newCluster(5, sabotage, seed, recording, 3);
   elect(cluster, 1, [2, 3, 4, 5]);
   cluster.run(100_000);
   for (const learner of ['add 4', 'add 5']) {
@@ -211,8 +220,8 @@ export const exchangeBehindAPartition: Schedule = (sabotage, seed) => {
 };
 
 /** The leader of two members removes itself. It dies when only it has the entry that leaves the joint configuration. */
-export const lastVoterDies: Schedule = (sabotage, seed) => {
-  const cluster = newCluster(2, sabotage, seed, 2);
+export const lastVoterDies: Schedule = (sabotage, seed, recording) => {
+  const cluster = newCluster(2, sabotage, seed, recording, 2);
   elect(cluster, 1, [2]);
   cluster.run(100_000);
   cluster.filter = (_, to, message) => {
@@ -234,8 +243,8 @@ export const lastVoterDies: Schedule = (sabotage, seed) => {
  * A member loses power right after a sync has failed. If it reported those writes as durable, it has now forgotten
  * them.
  */
-export const powerAfterFailedSync: Schedule = (sabotage, seed) => {
-  const cluster = newCluster(3, sabotage, seed);
+export const powerAfterFailedSync: Schedule = (sabotage, seed, recording) => {
+  const cluster = newCluster(3, sabotage, seed, recording);
   elect(cluster, 1, [2, 3]);
   cluster.run(100_000);
   const before = cluster.member(2).status()?.lastIndex ?? 0;

@@ -1,7 +1,10 @@
 /** Mistakes about writing, sending and installing snapshots in pieces (Raft paper §7). */
+
 import { utf8 } from '../../../base/bytes.ts';
 import { Violation } from '../../simulation/errors.ts';
 import { CALM } from '../../simulation/world/network.ts';
+import type { Recording } from '../../zoo/recording.ts';
+import { recorded } from '../../zoo/store-recording.ts';
 import { type ClusterOptions, SimulatedCluster } from '../study.ts';
 import { inRaft } from './in-raft.ts';
 import type { Schedule } from './schedules.ts';
@@ -16,7 +19,12 @@ const put = (key: number, bytes: number) =>
  * Returns a cluster in which member 3 was down while the others wrote and compacted their logs. Member 3 has just
  * restarted, and its snapshot has not been sent yet.
  */
-function withOneBehind(options: Omit<ClusterOptions, 'members'>, keys: number, valueBytes: number): SimulatedCluster {
+function withOneBehind(
+  options: Omit<ClusterOptions, 'members'>,
+  keys: number,
+  valueBytes: number,
+  recording?: Recording,
+): SimulatedCluster {
   const cluster = new SimulatedCluster({
     members: 3,
     snapshotEntries: 20,
@@ -24,6 +32,7 @@ function withOneBehind(options: Omit<ClusterOptions, 'members'>, keys: number, v
     checkpoints: { checkpointUs: 50_000 },
     ...options,
   });
+  recorded(cluster, recording);
   cluster.runUntil(() => cluster.status().every((status) => status?.registered === true), 3_000_000);
   cluster.run(300_000);
   cluster.crash(3);
@@ -46,8 +55,13 @@ function isBehind(cluster: SimulatedCluster): boolean {
  * complete snapshot is what was sent. If the member asks for it again from the start, the pieces were put together
  * wrongly.
  */
-export const snapshotThroughWeather: Schedule = (sabotage, seed) => {
-  const cluster = withOneBehind({ seed, sabotage, durable: seed % 2 === 0, snapshotChunkBytes: 512 }, 40, 200);
+export const snapshotThroughWeather: Schedule = (sabotage, seed, recording) => {
+  const cluster = withOneBehind(
+    { seed, sabotage, durable: seed % 2 === 0, snapshotChunkBytes: 512 },
+    40,
+    200,
+    recording,
+  );
   cluster.setWeather({
     ...CALM,
     lossPerMillion: 50_000,
@@ -92,8 +106,8 @@ export const snapshotThroughWeather: Schedule = (sabotage, seed) => {
  * The link to member 3 is slower than snapshots are created, but faster than entries are written. The member must catch
  * up.
  */
-export const snapshotsUnderLoad: Schedule = (sabotage, seed) => {
-  const cluster = withOneBehind({ seed, sabotage, snapshotChunkBytes: 4_096 }, 20, 4_000);
+export const snapshotsUnderLoad: Schedule = (sabotage, seed, recording) => {
+  const cluster = withOneBehind({ seed, sabotage, snapshotChunkBytes: 4_096 }, 20, 4_000, recording);
   cluster.setWeather({ ...CALM, bytesPerSecond: 500_000 });
   while (cluster.invariants.snapshotsInstalled < 5) {
     const leader = cluster.leader();

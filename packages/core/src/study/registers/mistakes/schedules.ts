@@ -1,15 +1,13 @@
 /** Schedules for registers, written by hand. Each returns a sentence that says which promise is broken, or null. */
+
 import { utf8 } from '../../../base/bytes.ts';
 import { VectorClock } from '../../../clocks/index.ts';
-import type { RegisterMessage } from '../../../registers/index.ts';
 import type { RegisterRules } from '../../../registers/rules.ts';
-import { causeBeyondReach, MS, RegistersCluster } from '../by-hand.ts';
+import type { Recording } from '../../zoo/recording.ts';
+import { causeBeyondReach, MS } from '../by-hand.ts';
+import { carriesVersions, newCluster } from './recorded-cluster.ts';
 
 const SECOND = 1_000 * MS;
-
-function carriesVersions({ type }: RegisterMessage): boolean {
-  return type === 'store' || type === 'push' || type === 'delta' || type === 'repair';
-}
 
 function expected(what: string, found: string | null, wanted: string): string | null {
   return found === wanted ? null : `${what}: ${found ?? 'no answer'}, where ${wanted} was owed`;
@@ -19,8 +17,8 @@ function expected(what: string, found: string | null, wanted: string): string | 
  * A strong read asks the others. Meanwhile a strong write completes, and a weaker write starts with a lower tag. Then
  * the answers to the read arrive.
  */
-export function weakerWriteUnderARead(rules: Partial<RegisterRules>): string | null {
-  const three = new RegistersCluster(3, { rules });
+export function weakerWriteUnderARead(rules: Partial<RegisterRules>, recording?: Recording): string | null {
+  const three = newCluster({ rules }, recording);
   three.later(three.write(2, 'x', 'old', 'strong'));
   three.member(1).wallMs -= 450;
   three.cut = (from, to) => (from === 1 && to === 3) || (from === 3 && to === 1);
@@ -45,8 +43,8 @@ export function weakerWriteUnderARead(rules: Partial<RegisterRules>): string | n
  * A write with unknown outcome reaches everyone in the end. Another write follows. Then the client repeats the first
  * one.
  */
-export function repeatAfterASuccessor(rules: Partial<RegisterRules>): string | null {
-  const three = new RegistersCluster(3, { rules });
+export function repeatAfterASuccessor(rules: Partial<RegisterRules>, recording?: Recording): string | null {
+  const three = newCluster({ rules }, recording);
   three.cut = (from, _, message) => from === 1 && carriesVersions(message);
   const write = three.write(1, 'x', 'a', 'strong');
   three.later(write);
@@ -62,8 +60,8 @@ export function repeatAfterASuccessor(rules: Partial<RegisterRules>): string | n
 }
 
 /** Two members hold a strong write. One of them loses its disk, and the other is cut off. */
-export function lostDiskThenMajority(rules: Partial<RegisterRules>): string | null {
-  const three = new RegistersCluster(3, { rules });
+export function lostDiskThenMajority(rules: Partial<RegisterRules>, recording?: Recording): string | null {
+  const three = newCluster({ rules }, recording);
   three.cut = (from, to) => from === 3 || to === 3;
   three.later(three.write(1, 'x', 'a', 'strong'));
   three.wipe(2);
@@ -75,8 +73,8 @@ export function lostDiskThenMajority(rules: Partial<RegisterRules>): string | nu
 }
 
 /** A member answers and then loses its disk. The late answer completes a majority. */
-export function lateAnswerOfALostDisk(rules: Partial<RegisterRules>): string | null {
-  const three = new RegistersCluster(3, { rules });
+export function lateAnswerOfALostDisk(rules: Partial<RegisterRules>, recording?: Recording): string | null {
+  const three = newCluster({ rules }, recording);
   three.keep = (from, to, message) => from === 2 && to === 1 && message.type === 'stored';
   three.cut = (from, to) => (from === 1 && to === 3) || (from === 3 && to === 1);
   const write = three.write(1, 'x', 'a', 'strong', { timeoutUs: 60 * SECOND });
@@ -97,8 +95,8 @@ export function lateAnswerOfALostDisk(rules: Partial<RegisterRules>): string | n
  * Three members become five, one after the other. One of the three does not know it yet. Its read asks a member that has
  * missed the newest write.
  */
-export function readAmongEarlierMembers(rules: Partial<RegisterRules>): string | null {
-  const cluster = new RegistersCluster(3, { rules });
+export function readAmongEarlierMembers(rules: Partial<RegisterRules>, recording?: Recording): string | null {
+  const cluster = newCluster({ rules }, recording);
   cluster.later(cluster.write(1, 'x', 'old', 'strong'));
   cluster.move([1, 2, 3, 4], { told: [1, 2, 4] });
   cluster.run(SECOND);
@@ -111,8 +109,8 @@ export function readAmongEarlierMembers(rules: Partial<RegisterRules>): string |
 }
 
 /** The wall clock of one member is a minute ahead of all others while the member writes. */
-export function clockAhead(rules: Partial<RegisterRules>): string | null {
-  const three = new RegistersCluster(3, { rules });
+export function clockAhead(rules: Partial<RegisterRules>, recording?: Recording): string | null {
+  const three = newCluster({ rules }, recording);
   three.member(1).wallMs += 60_000;
   three.run(2 * SECOND);
   three.write(1, 'x', 'a', 'eventual');
@@ -125,16 +123,15 @@ export function clockAhead(rules: Partial<RegisterRules>): string | null {
 }
 
 /** A key has a tag from far in the future, and a client wants to write the key. */
-export function tagFromTheFuture(rules: Partial<RegisterRules>): string | null {
-  const three = new RegistersCluster(3, { rules });
+export function tagFromTheFuture(rules: Partial<RegisterRules>, recording?: Recording): string | null {
+  const three = newCluster({ rules }, recording);
   const time = { physicalMs: 9_000_000_000, logical: 0 };
   // The tag comes from a lost directory, because the present one knows what it has written.
   const tag = { time, member: 2, incarnation: 200, boot: 1 };
   const dot = { origin: '2#200', sequence: 1 };
   const version = { key: 'x', tag, dot, dependencies: VectorClock.empty, value: utf8('future'), siblings: null };
-  const now = { monotonicUs: three.nowUs, wallMs: Math.floor(three.member(3).wallMs) };
   const message = { type: 'push', version } as const;
-  three.replica(3).step(now, { type: 'receive', from: 2, epoch: 0, directory: 201, addressee: 301, message });
+  three.step(3, { type: 'receive', from: 2, epoch: 0, directory: 201, addressee: 301, message });
   three.run(2 * SECOND);
   return expected(
     'a strong write of a key whose tag is ahead',
@@ -144,8 +141,8 @@ export function tagFromTheFuture(rules: Partial<RegisterRules>): string | null {
 }
 
 /** A session writes a cause and then its effect. One member receives the effect first. */
-export function effectBeforeCause(rules: Partial<RegisterRules>): string | null {
-  const three = new RegistersCluster(3, { rules });
+export function effectBeforeCause(rules: Partial<RegisterRules>, recording?: Recording): string | null {
+  const three = newCluster({ rules }, recording);
   three.cut = (_, to, message) => {
     const { key } = message.type === 'push' ? message.version : { key: '' };
     return to === 3 && (key === 'cause' || message.type === 'delta' || message.type === 'repair');
@@ -165,8 +162,8 @@ export function effectBeforeCause(rules: Partial<RegisterRules>): string | null 
 const KEEPING = [{ prefix: 's/', admits: 'siblings' }] as const;
 
 /** A key is deleted and its tombstone is collected. Then a client writes with the context that it read before. */
-export function oldContextAfterCollection(rules: Partial<RegisterRules>): string | null {
-  const three = new RegistersCluster(3, { rules, buckets: KEEPING });
+export function oldContextAfterCollection(rules: Partial<RegisterRules>, recording?: Recording): string | null {
+  const three = newCluster({ rules, buckets: KEEPING }, recording);
   three.later(three.writeSibling(1, 's/x', 'a'));
   const { context } = three.siblings(1, 's/x');
   three.later(three.writeSibling(1, 's/x', null, { context }));
@@ -179,8 +176,8 @@ export function oldContextAfterCollection(rules: Partial<RegisterRules>): string
 }
 
 /** A client writes the same key again and again, and never reads it. */
-export function blindWriter(rules: Partial<RegisterRules>): string | null {
-  const three = new RegistersCluster(3, { rules, buckets: KEEPING, limits: { siblings: 8 } });
+export function blindWriter(rules: Partial<RegisterRules>, recording?: Recording): string | null {
+  const three = newCluster({ rules, buckets: KEEPING, limits: { siblings: 8 } }, recording);
   for (let i = 0; i < 20; i++) three.later(three.writeSibling(1, 's/x', `${i}`), MS);
   const { length } = three.siblings(1, 's/x').values;
   return length > 8 ? `a key has ${length} siblings, for its writer never reads` : null;
@@ -190,8 +187,8 @@ export function blindWriter(rules: Partial<RegisterRules>): string | null {
  * A session that saw a cause writes a sibling. A member without the cause receives that sibling as part of another
  * member's version.
  */
-export function siblingBeforeCause(rules: Partial<RegisterRules>): string | null {
-  const three = new RegistersCluster(3, { rules, buckets: KEEPING });
+export function siblingBeforeCause(rules: Partial<RegisterRules>, recording?: Recording): string | null {
+  const three = newCluster({ rules, buckets: KEEPING }, recording);
   const token = causeBeyondReach(three);
   three.writeSibling(1, 's/x', 'effect', { level: 'causal', token });
   three.run(MS);
@@ -203,8 +200,8 @@ export function siblingBeforeCause(rules: Partial<RegisterRules>): string | null
 }
 
 /** A copy of a value is in flight while the value is deleted everywhere and its tombstone is collected. */
-export function lateCopyOfADeletedValue(rules: Partial<RegisterRules>): string | null {
-  const three = new RegistersCluster(3, { rules });
+export function lateCopyOfADeletedValue(rules: Partial<RegisterRules>, recording?: Recording): string | null {
+  const three = newCluster({ rules }, recording);
   three.keep = (_, to, message) => to === 3 && message.type === 'push';
   three.later(three.write(1, 'x', 'a', 'eventual'), MS);
   const late = three.kept;

@@ -19,6 +19,13 @@ import { Deeds } from './deeds.ts';
 import { neededOperations } from './essence.ts';
 import { type AccountEvent, type AccountMessage, type AccountStep, stateChanges } from './step.ts';
 
+/** What an account reads of a run. A hand-written schedule has no `Run`, and provides these parts itself. */
+interface ObservedRun<Types extends ProtocolTypes>
+  extends Pick<Run<Types>, 'simulation' | 'violation' | 'faultTimes' | 'isHealed'> {
+  readonly spec: Pick<Run<Types>['spec'], 'checks'> & Partial<Pick<Run<Types>['spec'], 'workload'>>;
+  readonly clients: Pick<NonNullable<Run<Types>['clients']>, 'history' | 'processOf' | 'memberOf'> | null;
+}
+
 /** Something that reached a member and waits for its next turn. `cause`: the step that led to it, or -1. */
 interface Arrival {
   readonly event: WorldEvent;
@@ -53,11 +60,13 @@ interface Flight {
 /** An account of a run. Create it before the run's first step, and call `observe` before you read the steps. */
 export class Account<Types extends ProtocolTypes> implements Observer {
   readonly steps: AccountStep[] = [];
-  readonly #run: Run<Types>;
+  readonly #run: ObservedRun<Types>;
   readonly #lanes: Lane[];
   #flights: Flight[] = [];
   /** Of the message that was sent last. */
   #arrivesUs: number[] = [];
+  /** Messages that a schedule's filter holds back, with the arrival times of their steps. */
+  readonly #withheld = new Map<Uint8Array, { readonly flight: Flight; readonly arrivesUs: number[] }[]>();
   /** Messages that wait for a paused member. */
   readonly #held = new Map<WorldEvent, number>();
   #present: QueuedEvent | null = null;
@@ -77,7 +86,7 @@ export class Account<Types extends ProtocolTypes> implements Observer {
   /** What the latest crash of each member has done to its files. It is told after the fault. */
   readonly #losses = new Map<number, readonly AccountEvent[]>();
 
-  constructor(run: Run<Types>) {
+  constructor(run: ObservedRun<Types>) {
     this.#run = run;
     this.#lanes = run.simulation.ids.map(() => newLane());
     run.simulation.observe(this);
@@ -114,6 +123,19 @@ export class Account<Types extends ProtocolTypes> implements Observer {
   onCopy(atUs: number): void {
     this.#arrivesUs.push(atUs);
     this.#flights.at(-1)?.atUs.push(atUs);
+  }
+
+  onHeld(): void {
+    const flight = this.#flights.pop() as Flight;
+    const others = this.#withheld.get(flight.frame) ?? [];
+    this.#withheld.set(flight.frame, [...others, { flight, arrivesUs: this.#arrivesUs }]);
+  }
+
+  onReleased(frame: Uint8Array): void {
+    const held = this.#withheld.get(frame)?.shift();
+    if (held === undefined) return;
+    this.#flights.push(held.flight);
+    this.#arrivesUs = held.arrivesUs;
   }
 
   onActivity(member: number, activity: Activity | null): void {

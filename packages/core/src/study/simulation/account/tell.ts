@@ -88,7 +88,7 @@ function openingOf({ atUs, member, event }: AccountStep, lateUs: number): string
     }
     case 'received': {
       const tookUs = atUs - event.sentUs;
-      const late = tookUs < lateUs ? '' : `, sent ${durationWords(tookUs)} earlier`;
+      const late = tookUs === 0 || tookUs < lateUs ? '' : `, sent ${durationWords(tookUs)} earlier`;
       return `Member ${member} receives ${messageText(event.message)} from member ${event.from}${late}`;
     }
     case 'missed':

@@ -51,6 +51,10 @@ export interface NetworkObserver {
   onSent(from: number, to: number, frame: Uint8Array): void;
   /** Called for each copy of the frame that was sent last, with the time at which it arrives. A lost frame has none. */
   onCopy(atUs: number): void;
+  /** Called if a filter holds the frame that was sent last. */
+  onHeld?(): void;
+  /** Called when a held frame is released. Calls of `onCopy` for it follow. */
+  onReleased?(frame: Uint8Array): void;
 }
 
 export interface NetworkOptions {
@@ -166,8 +170,10 @@ export class SimulatedNetwork extends Archived {
     this.observer?.onSent(from, to, frame);
     const verdict = this.filter === null ? 'deliver' : this.filter(from, to, frame);
     if (verdict === 'drop') this.#lost++;
-    else if (verdict === 'hold') this.#held.push({ from, to, frame });
-    else this.#transmit(nowUs, from, to, frame);
+    else if (verdict === 'hold') {
+      this.#held.push({ from, to, frame });
+      this.observer?.onHeld?.();
+    } else this.#transmit(nowUs, from, to, frame);
   }
 
   /** Sends every frame that a filter held, `times` times. */
@@ -175,6 +181,7 @@ export class SimulatedNetwork extends Archived {
     const held = this.#held;
     this.#held = [];
     for (const { from, to, frame } of held) {
+      this.observer?.onReleased?.(frame);
       for (let i = 0; i < times; i++) this.#transmit(nowUs, from, to, frame);
     }
     return held.length;
