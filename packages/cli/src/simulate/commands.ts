@@ -45,7 +45,12 @@ export function addSimulate(program: Command, output: Terminal, setExit: (code: 
   const zooCommand = program
     .command('zoo')
     .description('test the simulator: does it catch each known bug?')
-    .option('--bug <id>', 'test only this bug')
+    .option('--bug <id>', 'test only this bug, and tell the story of the run that catches it')
+    .addOption(
+      new Option('--shrink-for <duration>', 'real time for making that run smaller')
+        .argParser(duration)
+        .default(10_000, '10s'),
+    )
     .option('--seeds <n>', 'maximum number of seeds for each bug', integer(1, MAX_SEEDS), 1_000)
     .option('--starts <n>', 'number of repetitions with other seeds; prints the median', integer(1, 1_000), 1)
     .option('--threads <n>', 'number of worker threads (default: one for each core)', integer(1, MAX_THREADS))

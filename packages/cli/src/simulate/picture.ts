@@ -15,17 +15,23 @@ const REGISTER_OPERATIONS: readonly string[] = ['read', 'write', 'cas'];
 
 export interface Drawable extends Pick<RunReport, 'history' | 'faultTimes' | 'violation'> {
   readonly members?: number;
+  /** Maximum number of moments in the story. Default: that of `accountText`. */
+  readonly maxMoments?: number;
   /** What the violation depends on. Without it, only the clients' history is drawn. */
   readonly story?: readonly AccountStep[];
 }
 
 /** Tells what happened, and draws what the clients saw. */
 export function picture(report: Drawable): string {
-  const { story = [], members = 1 } = report;
+  const { story = [], members = 1, maxMoments } = report;
   const history = historyOf(report);
   const drawn = drawText({ ...history, widthColumns: WIDTH_COLUMNS }).trimEnd();
   if (story.length === 0) return drawn;
-  const told = accountText(story, { members, widthColumns: WIDTH_COLUMNS });
+  const told = accountText(story, {
+    members,
+    widthColumns: WIDTH_COLUMNS,
+    ...(maxMoments === undefined ? {} : { maxMoments }),
+  });
   const seen = history.operations.length === 0 ? [] : ['', 'What the clients saw:', '', drawn];
   return ['What happened, as far as the violation depends on it:', '', told, ...seen].join('\n');
 }

@@ -1,5 +1,5 @@
 /** Formats the results of a campaign, as text and as JSON. */
-import { type CampaignReport, idleFaults, unseen } from '@polder/core/simulation';
+import { type CampaignReport, type FoundViolation, idleFaults, unseen } from '@polder/core/simulation';
 import { grouped, plural } from '../duration.ts';
 import { frameLines, picture } from '../picture.ts';
 import { evidenceJson, evidenceLines } from './evidence-text.ts';
@@ -75,12 +75,28 @@ export function huntSummary(result: HuntResult): string {
   ].join('\n');
 }
 
-/** Describes a violation: the rule, the history with its faults, and the commands that show it again. */
+/** Describes a violation: its story, and the commands that show it again. */
 export function findingText(
-  { violation, file, trace, report, story, runs, size }: WrittenFinding,
+  finding: WrittenFinding,
   again: { readonly page: string | null; readonly replay: string; readonly lab: string | null },
 ): string {
-  const { rule, sentence } = trace.violation ?? violation;
+  return [
+    storyText(finding, finding.trace.violation ?? finding.violation, finding.violation.seed),
+    '',
+    ...(again.page === null ? [] : [`The same as a page for a browser: ${again.page}`]),
+    `The trace is ${finding.file}. Replay it with:`,
+    `  ${again.replay}`,
+    ...(again.lab === null ? [] : ['Watch it in the lab, and change what happens:', `  ${again.lab}`]),
+    '',
+  ].join('\n');
+}
+
+/** Tells a shrunk run: the broken rule, what happened, and the history with its faults. */
+export function storyText(
+  { trace, report, story, runs, size }: Pick<WrittenFinding, 'trace' | 'report' | 'story' | 'runs' | 'size'>,
+  violation: Pick<FoundViolation, 'rule' | 'sentence'>,
+  seed: number,
+): string {
   const of = (kind: 'operation' | 'fault'): number => trace.script.filter((step) => step.do === kind).length;
   const left = [
     plural(trace.members, 'member'),
@@ -92,18 +108,11 @@ export function findingText(
     report === null
       ? []
       : ['', picture({ ...report, story }), ...frameLines(trace.frames, story).map((line) => `  ${line}`)];
-  return [
-    `${rule} is broken, by seed ${violation.seed}:`,
-    `  ${sentence}`,
-    `  ${sizeText(size, runs)}: ${left}`,
-    ...drawn,
-    '',
-    ...(again.page === null ? [] : [`The same as a page for a browser: ${again.page}`]),
-    `The trace is ${file}. Replay it with:`,
-    `  ${again.replay}`,
-    ...(again.lab === null ? [] : ['Watch it in the lab, and change what happens:', `  ${again.lab}`]),
-    '',
-  ].join('\n');
+  return [violationHeading(violation, seed), `  ${sizeText(size, runs)}: ${left}`, ...drawn].join('\n');
+}
+
+export function violationHeading({ rule, sentence }: Pick<FoundViolation, 'rule' | 'sentence'>, seed: number): string {
+  return `${rule} is broken, by seed ${seed}:\n  ${sentence}`;
 }
 
 function sizeText(size: WrittenFinding['size'], runs: number): string {

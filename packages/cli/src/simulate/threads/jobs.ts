@@ -59,6 +59,12 @@ interface Jobs {
     readonly updates: { readonly tried: number };
     readonly result: Detected;
   };
+  /** Tells the story of a seed that catches this bug. The run of a search is first shrunk, for at most this real time. */
+  readonly explain: {
+    readonly request: { readonly bug: string; readonly seed: number; readonly forMs: number };
+    readonly updates: ShrinkProgress;
+    readonly result: Explained;
+  };
   /** Runs one seed, and reports its events. */
   readonly narrate: {
     readonly request: {
@@ -104,6 +110,10 @@ export interface Detected {
   readonly seconds: number;
   readonly violation: TracedViolation | null;
 }
+
+export type Explained =
+  | ({ readonly type: 'search' } & Omit<Finding, 'steps'>)
+  | { readonly type: 'schedule'; readonly story: readonly AccountStep[] };
 
 /** Messages between threads. An error is sent as text: its message, or its stack if it is a bug. */
 export type ToWorker = { readonly id: number; readonly job: Job };

@@ -1,12 +1,12 @@
 /** Runs a job on the current thread. */
-import { unreachable } from '@polder/core';
-import { BUGS, detect, emptyReport } from '@polder/core/simulation';
+import { assert, defined, unreachable } from '@polder/core';
+import { BUGS, type Bug, detect, emptyReport } from '@polder/core/simulation';
 import { investigate, record, run } from '@polder/testing';
 import { CommandError, ExitCode } from '../../exit-code.ts';
 import { replayTrace } from '../replay/play.ts';
 import { loadScenario } from '../scenarios.ts';
 import { narrate } from '../sim/narrator.ts';
-import type { Detected, Job, JobType, Result, Update } from './jobs.ts';
+import type { Detected, Explained, Job, JobType, Result, Update } from './jobs.ts';
 
 /** Throws a `CommandError` or a `PolderError` if the user can fix the problem. */
 export async function perform(job: Job, emit: (update: Update<JobType>) => void): Promise<Result<JobType>> {
@@ -23,6 +23,8 @@ export async function perform(job: Job, emit: (update: Update<JobType>) => void)
       return replayTrace(await loadScenario(job.source), job.trace, job.shrink, emit);
     case 'detect':
       return tryBug(job, emit);
+    case 'explain':
+      return explainBug(job, emit);
     case 'narrate':
       return narrate(job, emit);
     default:
@@ -60,9 +62,30 @@ async function traceOf({ source, seed }: Job<'record'>): Promise<Result<'record'
   return violation === null ? null : trace;
 }
 
-function tryBug({ bug: id, from, seeds: count }: Job<'detect'>, emit: (update: Update<'detect'>) => void): Detected {
+function findBug(id: string): Bug {
   const bug = BUGS.find((known) => known.id === id);
   if (bug === undefined) throw new CommandError(ExitCode.unknown, `The zoo has no bug ${id}.`);
+  return bug;
+}
+
+async function explainBug(
+  { bug, seed, forMs }: Job<'explain'>,
+  emit: (update: Update<'explain'>) => void,
+): Promise<Explained> {
+  const reproduction = defined(findBug(bug).reproduction, 'every bug of the zoo can be reproduced');
+  if (reproduction.type === 'schedule') return { type: 'schedule', story: reproduction.tell(seed) };
+  const { scenario } = reproduction;
+  const { trace } = await record(scenario, seed);
+  assert(trace !== null, 'a failing seed has a trace');
+  const { steps: _, ...finding } = await investigate(scenario, trace, {
+    forMs,
+    onProgress: emit,
+  });
+  return { type: 'search', ...finding };
+}
+
+function tryBug({ bug: id, from, seeds: count }: Job<'detect'>, emit: (update: Update<'detect'>) => void): Detected {
+  const bug = findBug(id);
   const startedMs = performance.now();
   const onSeed = (tried: number): boolean => {
     emit({ tried });

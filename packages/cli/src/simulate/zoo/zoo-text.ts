@@ -2,7 +2,12 @@
 import { assert, defined } from '@polder/core';
 import type { Bug } from '@polder/core/simulation';
 import { formatTable } from '../../terminal.ts';
-import type { Detected } from '../threads/jobs.ts';
+import { storyText, violationHeading } from '../hunt/hunt-text.ts';
+import { picture } from '../picture.ts';
+import type { Detected, Explained } from '../threads/jobs.ts';
+
+/** More than for a shrunk run, because a schedule needs all of its phases to be understood. */
+const MAX_SCHEDULE_MOMENTS = 150;
 
 export type Trial = Detected;
 
@@ -19,12 +24,14 @@ export interface Tally {
   readonly seconds: number | null;
   /** The violation of the repetition that needed the fewest seeds. */
   readonly violation: Trial['violation'];
+  /** The seed that caused that violation, or null. */
+  readonly seed: number | null;
 }
 
 export function tallyOf(bug: Tally['bug'], trials: readonly Trial[], starts: number): Tally {
   const caught = trials.filter((trial) => trial.caught);
   const none = { bug, starts, tried: trials.length, caught: caught.length, seedsToDetection: null, violation: null };
-  if (trials.length === 0) return { ...none, seconds: null };
+  if (trials.length === 0) return { ...none, seconds: null, seed: null };
   const seedsToDetection = median(trials.map((trial) => (trial.caught ? trial.seeds : Number.POSITIVE_INFINITY)));
   const soonest = caught.toSorted((a, b) => a.seeds - b.seeds)[0];
   return {
@@ -32,6 +39,7 @@ export function tallyOf(bug: Tally['bug'], trials: readonly Trial[], starts: num
     seedsToDetection: Number.isFinite(seedsToDetection) ? seedsToDetection : null,
     seconds: median(trials.map((trial) => trial.seconds)),
     violation: soonest?.violation ?? null,
+    seed: soonest?.seed ?? null,
   };
 }
 
@@ -40,7 +48,8 @@ export function isCaught({ starts, caught }: Tally): boolean {
   return caught === starts;
 }
 
-export function zooJson(tallies: readonly Tally[]): string {
+/** `explained`: the failing run, if `tallies` has only one bug. */
+export function zooJson(tallies: readonly Tally[], explained: Explained | null = null): string {
   const bugs = tallies.map((tally) => ({
     id: tally.bug.id,
     rule: tally.violation?.rule ?? null,
@@ -54,6 +63,8 @@ export function zooJson(tallies: readonly Tally[]): string {
     starts: tally.starts,
     tried: tally.tried,
     caughtStarts: tally.caught,
+    seed: tally.seed,
+    ...(explained === null ? {} : { story: explained.story }),
   }));
   return JSON.stringify({ bugs, score: scoreOf(tallies) });
 }
@@ -72,6 +83,17 @@ export function zooTable(tallies: readonly Tally[]): string {
   // Sentences are too long for columns, so they follow the row.
   const table = lines.flatMap((line, i) => [line, ...sentences(defined(tallies[i], 'a line for each bug'))]);
   return [head, ...table, '', scoreText(tallies)].join('\n');
+}
+
+/** Tells the run that caught a bug, as `polder hunt` tells a violation. */
+export function zooStory({ violation, seed }: Tally, explained: Explained): string {
+  assert(violation !== null && seed !== null, 'only a caught bug has a story');
+  if (explained.type === 'search') return storyText(explained, explained.trace.violation ?? violation, seed);
+  const { story } = explained;
+  const members = story.reduce((max, { member, event }) => Math.max(max, member, 'to' in event ? event.to : 0), 1);
+  const run = { story, members, maxMoments: MAX_SCHEDULE_MOMENTS, violation, history: [], faultTimes: [] };
+  const note = '  a hand-written schedule, which is not shrunk; routine messages are left out';
+  return [violationHeading(violation, seed), note, '', picture(run)].join('\n');
 }
 
 function sentences({ bug, violation }: Tally): string[] {

@@ -4,14 +4,18 @@ import { BUGS } from '@polder/core/simulation';
 import { CommandError, ExitCode } from '../../exit-code.ts';
 import type { Terminal } from '../../terminal.ts';
 import { plural } from '../duration.ts';
+import { shrinkingText } from '../hunt/findings.ts';
 import { ProgressLine } from '../progress-line.ts';
+import type { Explained } from '../threads/jobs.ts';
 import { Interrupted, type WorkerThread, withThreads } from '../threads/worker-thread.ts';
-import { isCaught, type Trial, tallyOf, zooJson, zooTable } from './zoo-text.ts';
+import { isCaught, type Tally, type Trial, tallyOf, zooJson, zooStory, zooTable } from './zoo-text.ts';
 
 export interface ZooFlags {
   readonly bug?: string;
   readonly seeds: number;
   readonly starts: number;
+  /** Real time in milliseconds for shrinking the run of `bug`. */
+  readonly shrinkFor: number;
   readonly threads?: number;
   readonly json?: boolean;
 }
@@ -38,8 +42,36 @@ export async function zoo(flags: ZooFlags, terminal: Terminal, signal: AbortSign
   const count = Math.min(flags.threads ?? availableParallelism(), tasks.length);
   const trials = await withThreads(count, signal, (threads) => tryAll(tasks, flags.seeds, threads, terminal));
   const tallies = bugs.map((bug) => tallyOf(bug, trials.get(bug.id) ?? [], starts.length));
-  terminal.data(flags.json === true ? zooJson(tallies) : zooTable(tallies));
+  if (flags.json !== true) terminal.data(zooTable(tallies));
+  const single = flags.bug === undefined ? undefined : tallies[0];
+  const explained = single === undefined ? null : await explain(single, flags.shrinkFor, terminal, signal);
+  if (flags.json === true) terminal.data(zooJson(tallies, explained));
+  else if (single !== undefined && explained !== null) terminal.data(`\n${zooStory(single, explained)}`);
   return tallies.every(isCaught) ? ExitCode.ok : ExitCode.failure;
+}
+
+/** Runs the seed that caught the bug again, for its story. Returns null if there is none, or after Ctrl-C. */
+async function explain(
+  { bug, seed }: Tally,
+  forMs: number,
+  terminal: Terminal,
+  signal: AbortSignal,
+): Promise<Explained | null> {
+  if (seed === null || signal.aborted) return null;
+  let progress = `running seed ${seed} again`;
+  const line = new ProgressLine(terminal, () => progress);
+  try {
+    return await withThreads(1, signal, ([thread]) =>
+      (thread as WorkerThread).run<'explain'>({ type: 'explain', bug: bug.id, seed, forMs }, (update) => {
+        progress = shrinkingText(update);
+      }),
+    );
+  } catch (error) {
+    if (error instanceof Interrupted) return null;
+    throw error;
+  } finally {
+    line.end();
+  }
 }
 
 /** Returns the completed trials by bug. Some are missing if the threads were terminated. */

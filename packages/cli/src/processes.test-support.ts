@@ -1,0 +1,55 @@
+import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { fileURLToPath } from 'node:url';
+import { expect, onTestFinished } from 'vitest';
+import { checkFree, findFreePorts } from './up/free-ports.ts';
+
+const POLDER = fileURLToPath(new URL('../bin/polder.js', import.meta.url));
+
+/** A process of one test, with all that it has printed. */
+export class TestProcess {
+  out = '';
+  err = '';
+  readonly child: ChildProcessWithoutNullStreams;
+  /** Resolves with the exit code once every process that inherited stdout or stderr has ended, too. */
+  readonly closed: Promise<number | null>;
+
+  constructor(file: string, args: readonly string[], env: NodeJS.ProcessEnv = {}) {
+    this.child = spawn(file, args, { env: { ...process.env, ETCDCTL_API: '3', ...env } });
+    this.child.stdout.on('data', (chunk) => {
+      this.out += chunk;
+    });
+    this.child.stderr.on('data', (chunk) => {
+      this.err += chunk;
+    });
+    this.closed = once(this.child, 'close').then(([code]) => code);
+    onTestFinished(async () => void (await this.stop('SIGTERM')));
+  }
+
+  async printed(text: string | RegExp): Promise<void> {
+    await expect.poll(() => this.out).toMatch(text);
+  }
+
+  stop(signal: NodeJS.Signals): Promise<number | null> {
+    this.child.kill(signal);
+    return this.closed;
+  }
+}
+
+/** Returns the flag that puts `polder up` with three members on free ports. */
+export async function freeBasePortFlag(): Promise<string[]> {
+  for (;;) {
+    const [base = 0] = await findFreePorts(1);
+    const ports = Array.from({ length: 6 }, (_, i) => base + i);
+    const isFree = await checkFree(ports, () => '').then(
+      () => true,
+      () => false,
+    );
+    if (isFree) return ['--base-port', String(base)];
+  }
+}
+
+/** Starts the built command. */
+export function startPolder(args: readonly string[], env?: NodeJS.ProcessEnv): TestProcess {
+  return new TestProcess(process.execPath, [POLDER, ...args], env);
+}

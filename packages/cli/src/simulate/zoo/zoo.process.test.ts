@@ -1,0 +1,49 @@
+import type { AccountStep } from '@polder/core/simulation';
+import { expect, test } from 'vitest';
+import { startPolder } from '../../processes.test-support.ts';
+
+async function zoo(...args: string[]): Promise<string> {
+  const run = startPolder(['zoo', '--bug', ...args]);
+  expect(await run.closed, run.err).toBe(0);
+  return run.out.replace(/\s+/g, ' ');
+}
+
+test('the story of r1-commits-by-counting has the phases of Figure 8 in order', async () => {
+  const moments = (await zoo('r1-commits-by-counting')).split(/ [\d.]+ ms /);
+  const phases = [
+    /^Member 1 receives voteReply {term: 1,.*becomes the leader/,
+    /^Member 2 receives append {entries: \[2: put k .*term: 1,.*log length from 1 to 2/,
+    /^Member 1 loses power/,
+    /^Member 5 receives voteReply {term: 2,.*becomes the leader.*\[2: no-op\].*\(lost\)/,
+    /^Member 5 loses power/,
+    /^Member 1 receives voteReply {term: 3,.*becomes the leader/,
+    /^Member 3 receives append {entries: \[2: put k .*term: 3,/,
+    /^Member 1 receives appended .*commit index from 1 to 2/,
+    /^Member 1 loses power/,
+    /^Member 5 receives voteReply {term: 4,.*becomes the leader/,
+    /^This breaks Leader Completeness/,
+  ];
+  for (const moment of moments) if (phases[0]?.test(moment)) phases.shift();
+  expect(phases).toEqual([]);
+});
+
+test.each([
+  ['a search', 'r7-acknowledges-one-too-many', /\d+ faults?, .*Member \d receives append/],
+  ['a schedule of registers', 'g6-votes-after-a-lost-disk', /Member 2 loses its disk.*answers client p2: absent/],
+  ['a schedule of PBFT', 'b8-joins-nobody', /Member 2 changes view from 0 to 1/],
+  [
+    'a schedule that delays messages',
+    'r4-late-vote-counts',
+    /Member 2 receives voteReply [^.]*, sent [\d.]+ ms earlier/,
+  ],
+])('tells the story of a bug that %s catches', async (_, bug, told) => {
+  const out = await zoo(bug, '--shrink-for', '1s');
+  expect(out).toMatch(/is broken, by seed \d+:.*What happened.*This breaks/);
+  expect(out).toMatch(told);
+});
+
+test('--json has the seed and the story', async () => {
+  const [row] = JSON.parse(await zoo('b8-joins-nobody', '--json')).bugs;
+  expect(row).toMatchObject({ caught: true, seed: 1 });
+  expect((row.story as AccountStep[]).at(-1)?.event).toMatchObject({ type: 'violation', sentence: row.violation });
+});
