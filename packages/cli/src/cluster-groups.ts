@@ -1,8 +1,7 @@
 import type { Command } from 'commander';
-import type { ExitCode } from './exit-code.ts';
 import type { Terminal } from './terminal.ts';
 
-type Add = (program: Command, terminal: Terminal, setExit: (code: ExitCode) => void) => void;
+type Add = (program: Command, terminal: Terminal, setExit: (code: number) => void) => void;
 
 /** Commands that are loaded together. */
 export interface CommandGroup {
@@ -38,6 +37,7 @@ export const CLUSTER_GROUPS: readonly CommandGroup[] = [
   { heading: USE, commands: ['copy'], load: async () => (await import('./commands/copy.ts')).addCopy },
   { heading: USE, commands: ['queues'], load: async () => (await import('./queues/program.ts')).addQueues },
   { heading: USE, commands: ['lease'], load: async () => (await import('./lease/program.ts')).addLeases },
+  { heading: USE, commands: ['lock', 'elect'], load: async () => (await import('./lock/program.ts')).addLocks },
   {
     heading: USE,
     commands: ['read', 'write', 'registers'],

@@ -31,6 +31,7 @@ const DAILY = `| to | run |
 | [read](#polder-get) keys | \`polder get app/ --prefix\` |
 | [watch](#polder-watch) keys | \`polder watch app/ --prefix\` |
 | [delete](#polder-del) a key | \`polder del app/colour\` |
+| [run a command under a lock](#polder-lock) | \`polder lock deploy -- ./deploy.sh\` |
 | [look at job queues](#polder-queues) | \`polder queues\` |
 | [make a backup](#polder-snapshot-save) | \`polder snapshot save backup.polder\` |
 | [check a backup](#polder-snapshot-status) | \`polder snapshot status backup.polder\` |

@@ -1,11 +1,10 @@
 import type { Command } from 'commander';
 import { GROUPS } from './command-groups.ts';
-import type { ExitCode } from './exit-code.ts';
 import { newProgram, runCommand } from './run-command.ts';
 import type { Terminal } from './terminal.ts';
 
 /** Runs any command and returns its exit code. Prints errors instead of throwing them. */
-export function runProgram(args: readonly string[], terminal: Terminal): Promise<ExitCode> {
+export function runProgram(args: readonly string[], terminal: Terminal): Promise<number> {
   return runCommand(GROUPS, args, terminal);
 }
 
@@ -13,7 +12,7 @@ export function runProgram(args: readonly string[], terminal: Terminal): Promise
 export function buildProgram(
   command: string | undefined,
   terminal: Terminal,
-  setExit: (code: ExitCode) => void,
+  setExit: (code: number) => void,
 ): Promise<Command> {
   return newProgram(GROUPS, command, terminal, setExit);
 }

@@ -11,8 +11,8 @@ export async function runCommand(
   groups: readonly CommandGroup[],
   args: readonly string[],
   terminal: Terminal,
-): Promise<ExitCode> {
-  let exitCode: ExitCode = ExitCode.ok;
+): Promise<number> {
+  let exitCode: number = ExitCode.ok;
   try {
     // Node replaces bytes that are not UTF-8 with this character, so that different keys would look the same.
     if (args.some((arg) => arg.includes('\uFFFD'))) {
@@ -41,7 +41,7 @@ export async function newProgram(
   groups: readonly CommandGroup[],
   command: string | undefined,
   terminal: Terminal,
-  setExit: (code: ExitCode) => void,
+  setExit: (code: number) => void,
 ): Promise<Command> {
   const program = new Command('polder')
     .description('A replicated key-value store, and tools to test distributed systems')

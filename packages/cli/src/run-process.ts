@@ -4,8 +4,12 @@ import { processTerminal } from './terminal.ts';
 
 /** Runs the command that this process was started for, and ends the process. */
 export async function runProcess(groups: readonly CommandGroup[]): Promise<void> {
-  // A closed pipe is not an error: `polder get ... | head`.
-  process.stdout.on('error', () => process.exit(0));
+  // A closed pipe is not an error: `polder get ... | head`. A command that must clean up first adds its own listener.
+  process.stdout.on('error', () => {
+    if (process.stdout.listenerCount('error') === 1) process.exit(0);
+  });
+  // A lost diagnostic must not end a command or change its exit code.
+  process.stderr.on('error', () => {});
 
   const exitCode = await runCommand(groups, process.argv.slice(2), processTerminal());
   // Without this, idle HTTP connections would keep the process alive for seconds.

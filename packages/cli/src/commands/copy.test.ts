@@ -1,6 +1,5 @@
 import { type Member, startMember } from '@polder/server';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { ExitCode } from '../exit-code.ts';
 import { runProgram } from '../program.ts';
 
 const members: Member[] = [];
@@ -15,7 +14,7 @@ afterAll(async () => {
 });
 
 /** Presses Ctrl-C as soon as the copy has all changes. */
-async function copy(...flags: string[]): Promise<{ exitCode: ExitCode; data: string; progress: string }> {
+async function copy(...flags: string[]): Promise<{ exitCode: number; data: string; progress: string }> {
   const [data, progress]: [string[], string[]] = [[], []];
   const terminal = {
     data: (text: string) => void data.push(text),

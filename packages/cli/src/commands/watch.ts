@@ -80,8 +80,8 @@ function print(change: Change, { json = false }: WatchOptions, terminal: Termina
   const { type, keyBytes, revision, previous } = change;
   if (json) {
     const named = { ...textOrBase64('key', keyBytes), revision };
-    const now = type === 'put' ? { kv: keyValue(stored(change.entry)) } : {};
-    const before = previous === undefined ? {} : { prevKv: keyValue(stored(previous)) };
+    const now = type === 'put' ? { kv: keyValue(storedKey(change.entry)) } : {};
+    const before = previous === undefined ? {} : { prevKv: keyValue(storedKey(previous)) };
     return terminal.data(JSON.stringify({ type, ...named, ...now, ...before }));
   }
   terminal.data(type === 'put' ? 'PUT' : 'DELETE');
@@ -92,6 +92,14 @@ function print(change: Change, { json = false }: WatchOptions, terminal: Termina
   }
 }
 
-function stored({ keyBytes: key, bytes: value, revision: modRevision, createRevision, version, lease }: Entry) {
+/** Converts an entry of the client to the form that `keyValue` takes. */
+export function storedKey({
+  keyBytes: key,
+  bytes: value,
+  revision: modRevision,
+  createRevision,
+  version,
+  lease,
+}: Entry) {
   return { key, value, modRevision, createRevision, version, lease };
 }

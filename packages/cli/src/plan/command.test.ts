@@ -17,7 +17,7 @@ beforeAll(() => {
 
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-async function polder(...args: string[]): Promise<{ code: ExitCode; data: string; progress: string }> {
+async function polder(...args: string[]): Promise<{ code: number; data: string; progress: string }> {
   const [data, progress]: [string[], string[]] = [[], []];
   const code = await runProgram(args, {
     data: (text) => void data.push(text),

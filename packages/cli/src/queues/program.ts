@@ -3,14 +3,13 @@ import { randomUUID, timingSafeEqual } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { ClientError, connect, type Store } from '@polder/client';
+import { ClientError, type Store } from '@polder/client';
 import { queueMetrics, queuePage } from '@polder/client/queue-page';
 import type { Command } from 'commander';
 import { commandErrorOf } from '../cluster/clients.ts';
 import { clusterCommand } from '../cluster/command.ts';
-import { credentialsFor } from '../cluster/credentials.ts';
 import { type ClusterFlags, locate } from '../cluster/locate.ts';
-import { currentUser } from '../cluster/user.ts';
+import { connectStore } from '../cluster/store.ts';
 import { withExitCodes } from '../command-help.ts';
 import { integer } from '../integer-flag.ts';
 import { listen } from '../lab/page-server.ts';
@@ -44,12 +43,11 @@ async function run(
   terminal: Terminal,
   signal: AbortSignal,
 ): Promise<void> {
-  const urls = locate(flags).members.map(({ url }) => url);
+  const located = locate(flags);
   const queues = names.length === 0 ? undefined : names;
   let store: Store | undefined;
   try {
-    const tls = credentialsFor(urls[0] ?? '');
-    store = await connect(urls, { tls, user: currentUser() ?? undefined, prefix: flags.prefix, signal });
+    store = await connectStore(located, { prefix: flags.prefix, signal });
     if (flags.metrics) terminal.data((await queueMetrics(store, { queues })({ signal })).trimEnd());
     else await serve(store, queues, flags, terminal, signal);
   } catch (error) {

@@ -1,0 +1,175 @@
+/** `polder lock` and `polder elect`. The client's recipes use etcdctl's keys, so all three exclude each other. */
+import { once } from 'node:events';
+import { ClientError, type Entry, type Held, type Store } from '@polder/client';
+import type { Located } from '../cluster/locate.ts';
+import { keyValue, writeLine } from '../commands/kv.ts';
+import { storedKey } from '../commands/watch.ts';
+import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
+import type { Terminal } from '../terminal.ts';
+import { runGuarded } from './guarded-process.ts';
+import { type Session, WaitInterrupted, withSession } from './session.ts';
+
+/**
+ * The client reports a lease as lost when a tenth of its TTL is left. A command gets half of that to exit, so that it is
+ * dead before the next holder can start.
+ */
+const LOSS_GRACE_SHARE = 1 / 20;
+/** Time limit of one read. The client retries on other members within it. */
+const READ_TIMEOUT_MS = 10_000;
+
+export interface HoldOptions {
+  /** In seconds. */
+  readonly ttl: number;
+  readonly timeoutMs?: number;
+  readonly json?: boolean;
+}
+
+export interface LockOptions extends HoldOptions {
+  readonly graceMs: number;
+}
+
+/** The key of a holder, and a revision of the store at which it existed. */
+interface Holder {
+  readonly entry: Entry;
+  readonly revision: number;
+}
+
+/** Holds the lock while the command in `words` runs, or without one until a signal. Returns the exit code. */
+export function lock(
+  located: Located,
+  name: string,
+  words: readonly string[],
+  options: LockOptions,
+  terminal: Terminal,
+): Promise<number> {
+  const subject = `the lock "${name}"`;
+  const ttlMs = options.ttl * 1_000;
+  const triesOnce = options.timeoutMs === 0;
+  const timeoutMs = triesOnce ? undefined : options.timeoutMs;
+  return withSession(located, { awaited: subject, timeoutMs, terminal }, async (session) => {
+    const held = await session.store.lock(name, {
+      ttl: ttlMs,
+      signal: session.wait,
+      timeout: triesOnce ? 0 : undefined,
+    });
+    const [file, ...args] = words;
+    return hold(session, held, { name, subject, terminal }, async (holder) => {
+      if (file === undefined) return printAndWait(holder, held, session.stop, options, terminal);
+      // The revision lies within this tenure, as etcdctl's does. `held.token` is older, and may be lower than the
+      // ETCD_LOCK_REV of an etcdctl that held the lock before.
+      const env = { ...process.env, ETCD_LOCK_KEY: holder.entry.key, ETCD_LOCK_REV: String(holder.revision) };
+      const { graceMs } = options;
+      const lossGraceMs = Math.min(graceMs, ttlMs * LOSS_GRACE_SHARE);
+      return runGuarded(file, args, { env, stop: session.stop, graceMs, lost: held.signal, lossGraceMs, terminal });
+    });
+  });
+}
+
+/** Waits to be elected, and leads until a signal. */
+export function campaign(
+  located: Located,
+  name: string,
+  proposal: string,
+  options: HoldOptions,
+  terminal: Terminal,
+): Promise<void> {
+  const subject = `the leadership of "${name}"`;
+  return withSession(located, { awaited: subject, timeoutMs: options.timeoutMs, terminal }, async (session) => {
+    const { store, stop, wait } = session;
+    // `lead` ends a term when its signal is aborted, so `wait` may abort that signal only before the election.
+    const candidacy = new AbortController();
+    const withdraw = (): void => candidacy.abort();
+    wait.addEventListener('abort', withdraw);
+    if (wait.aborted) withdraw();
+    let outcome: Promise<unknown> | undefined;
+    const serve = async (term: Held): Promise<void> => {
+      wait.removeEventListener('abort', withdraw);
+      outcome = hold(session, term, { name, subject, terminal }, (holder) =>
+        printAndWait(holder, term, stop, options, terminal),
+      );
+      // `lead` would campaign again after a lost term. Whoever has read the output must learn of the loss instead.
+      await outcome.then(withdraw, withdraw);
+    };
+    await store.lead(name, serve, { ttl: options.ttl * 1_000, value: proposal, signal: candidacy.signal });
+    if (outcome === undefined) throw new ClientError('Aborted', 'notApplied', 'The campaign was aborted.');
+    await outcome;
+  });
+}
+
+/** Prints each leader and each new proposal of a leader, until a signal. */
+export async function observe(located: Located, name: string, options: HoldOptions, terminal: Terminal): Promise<void> {
+  try {
+    await withSession(located, { awaited: `a leader of "${name}"`, terminal }, async ({ store, stop }) => {
+      let printedRevision = 0;
+      for await (const leader of store.leader(name, { signal: stop })) {
+        const holder = leader === null ? null : await readHolder(store, name, leader.token, stop);
+        if (holder === null || holder.entry.revision === printedRevision) continue;
+        printedRevision = holder.entry.revision;
+        print(holder, options, terminal);
+      }
+    });
+  } catch (error) {
+    if (!(error instanceof WaitInterrupted)) throw error;
+  }
+}
+
+/** Runs `work` and then releases `held`. Throws if it was lost in between. */
+async function hold(
+  { store, stop }: Session,
+  held: Held,
+  { name, subject, terminal }: { readonly name: string; readonly subject: string; readonly terminal: Terminal },
+  work: (holder: Holder) => Promise<number>,
+): Promise<number> {
+  const lossError = (): CommandError => {
+    const why = held.signal.aborted ? messageOf(held.signal.reason) : 'Its key was deleted.';
+    return new CommandError(ExitCode.failure, `Lost ${subject}. ${why}`);
+  };
+  try {
+    const holder = await readHolder(store, name, held.token, AbortSignal.any([stop, held.signal]));
+    if (stop.aborted) throw new WaitInterrupted(subject);
+    if (holder === null || held.signal.aborted) throw lossError();
+    const exitCode = await work(holder);
+    if (held.signal.aborted) throw lossError();
+    return exitCode;
+  } finally {
+    const isLost = held.signal.aborted;
+    await held.release().catch((error: unknown) => {
+      if (!isLost) terminal.progress(`Could not release ${subject}. ${messageOf(error)}`);
+    });
+  }
+}
+
+/** Reads the key that was created at revision `token`. Returns null if it is gone, or once `signal` is aborted. */
+async function readHolder(store: Store, name: string, token: number, signal: AbortSignal): Promise<Holder | null> {
+  while (!signal.aborted) {
+    try {
+      const { entries, revision } = await store.range({ prefix: `${name}/` }, { signal, timeout: READ_TIMEOUT_MS });
+      const entry = entries.find(({ createRevision }) => createRevision === token);
+      return entry === undefined ? null : { entry, revision };
+    } catch (error) {
+      const isOutage = error instanceof ClientError && ['NoAnswer', 'NoLeader', 'Timeout'].includes(error.code);
+      if (!isOutage && !signal.aborted) throw error;
+    }
+  }
+  return null;
+}
+
+async function printAndWait(
+  holder: Holder,
+  held: Held,
+  stop: AbortSignal,
+  options: HoldOptions,
+  terminal: Terminal,
+): Promise<number> {
+  print(holder, options, terminal);
+  const ended = AbortSignal.any([stop, held.signal]);
+  if (!ended.aborted) await once(ended, 'abort');
+  return ExitCode.ok;
+}
+
+/** Prints a line for the key and one for the value, as etcdctl does. */
+function print({ entry, revision }: Holder, { json = false }: HoldOptions, terminal: Terminal): void {
+  if (json) return terminal.data(JSON.stringify({ revision, kvs: [keyValue(storedKey(entry))] }));
+  writeLine(terminal, entry.keyBytes);
+  writeLine(terminal, entry.bytes);
+}

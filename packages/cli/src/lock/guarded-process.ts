@@ -1,0 +1,130 @@
+/**
+ * Runs a command that must not outlive a lock. It gets a process group of its own, so that signals also reach the
+ * processes that it starts.
+ */
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { constants } from 'node:os';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Terminal } from '../terminal.ts';
+import { visibleText } from '../visible-text.ts';
+
+/** The exit codes of a POSIX shell. */
+const NOT_EXECUTABLE = 126;
+const NOT_FOUND = 127;
+const SIGNAL_BASE = 128;
+const POLL_MS = 20;
+const HAS_GROUPS = process.platform !== 'win32';
+
+/** Kills the process group when its stdin closes, which happens even if the parent dies of SIGKILL. */
+const WATCHDOG = "process.stdin.resume().on('close', () => process.kill(-process.argv[1], 'SIGKILL'))";
+
+export interface GuardOptions {
+  readonly env: NodeJS.ProcessEnv;
+  /** Its reason is the signal to forward. SIGKILL follows after `graceMs`. */
+  readonly stop: AbortSignal;
+  readonly graceMs: number;
+  /** Aborted when the lock is lost. The command gets SIGTERM, and SIGKILL after `lossGraceMs`. */
+  readonly lost: AbortSignal;
+  readonly lossGraceMs: number;
+  readonly terminal: Terminal;
+}
+
+/** Returns the command's exit code, as a shell reports it. After `stop` or `lost`, also waits for the rest of its group. */
+export async function runGuarded(file: string, args: readonly string[], options: GuardOptions): Promise<number> {
+  let child: ChildProcess;
+  try {
+    child = spawn(file, args, { env: options.env, stdio: 'inherit', detached: HAS_GROUPS });
+    if (child.pid === undefined) await once(child, 'spawn');
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    const why = code === 'ENOENT' ? 'command not found' : code === 'EACCES' ? 'permission denied' : code;
+    options.terminal.progress(`${options.terminal.style('red', 'error:')} Cannot run "${visibleText(file)}": ${why}.`);
+    return code === 'ENOENT' ? NOT_FOUND : NOT_EXECUTABLE;
+  }
+  const watchdog = HAS_GROUPS ? startWatchdog(child) : null;
+  try {
+    return await supervise(child, options);
+  } finally {
+    watchdog?.kill('SIGKILL');
+  }
+}
+
+function startWatchdog({ pid }: ChildProcess): ChildProcess {
+  const watchdog = spawn(process.execPath, ['-e', WATCHDOG, String(pid)], {
+    env: { ...process.env, NODE_OPTIONS: '' },
+    stdio: ['pipe', 'ignore', 'ignore'],
+    detached: true,
+  });
+  // Without a watchdog, the command is still stopped on every path but SIGKILL.
+  return watchdog.on('error', () => {});
+}
+
+async function supervise(child: ChildProcess, options: GuardOptions): Promise<number> {
+  const { stop, lost, terminal } = options;
+  const timers: NodeJS.Timeout[] = [];
+  let isKilled = false;
+  const terminate = (signal: NodeJS.Signals, graceMs: number): void => {
+    signalGroup(child, signal);
+    const kill = (): void => {
+      isKilled = true;
+      signalGroup(child, 'SIGKILL');
+    };
+    timers.push(setTimeout(kill, graceMs));
+  };
+  const onStop = (): void => terminate(stop.reason, options.graceMs);
+  const onLost = (): void => {
+    terminate('SIGTERM', options.lossGraceMs);
+    terminal.progress('The lock is lost. Stopping the command.');
+  };
+  // Ctrl-Z suspends the renewals of the lease, and does not reach the command's group by itself.
+  const onSuspend = (): void => {
+    signalGroup(child, 'SIGSTOP');
+    process.kill(process.pid, 'SIGSTOP');
+    // Execution continues here after SIGCONT. Reading `aborted` checks the lease against the clock.
+    if (!lost.aborted) signalGroup(child, 'SIGCONT');
+  };
+  stop.addEventListener('abort', onStop);
+  lost.addEventListener('abort', onLost);
+  if (HAS_GROUPS) process.on('SIGTSTP', onSuspend);
+  try {
+    const [code, signal] = (await once(child, 'exit')) as [number, null] | [null, NodeJS.Signals];
+    const isShuttingDown = (): boolean => timers.length > 0 && !isKilled && isGroupAlive(child);
+    while (isShuttingDown()) await sleep(POLL_MS);
+    return signal === null ? code : SIGNAL_BASE + constants.signals[signal];
+  } finally {
+    for (const timer of timers) clearTimeout(timer);
+    stop.removeEventListener('abort', onStop);
+    lost.removeEventListener('abort', onLost);
+    process.off('SIGTSTP', onSuspend);
+  }
+}
+
+/** Zombies can be signalled too, and the init process of a container may never reap them. On Linux, they do not count. */
+function isGroupAlive(child: ChildProcess): boolean {
+  if (!signalGroup(child, 0)) return false;
+  if (process.platform !== 'linux' || !existsSync('/proc/self/stat')) return true;
+  return readdirSync('/proc').some((pid) => /^\d+$/.test(pid) && liveGroupOf(pid) === child.pid);
+}
+
+/** Returns the process group of a process, or null if it has exited. See proc_pid_stat(5). */
+function liveGroupOf(pid: string): number | null {
+  try {
+    const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
+    const [state, , group] = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+    return state === 'Z' ? null : Number(group);
+  } catch {
+    return null;
+  }
+}
+
+/** Returns whether the group still has a process that may be signalled. */
+function signalGroup(child: ChildProcess, signal: NodeJS.Signals | 0): boolean {
+  if (!HAS_GROUPS || child.pid === undefined) return child.kill(signal === 0 ? 0 : 'SIGKILL');
+  try {
+    return process.kill(-child.pid, signal);
+  } catch {
+    return false;
+  }
+}

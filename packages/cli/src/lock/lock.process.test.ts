@@ -1,0 +1,286 @@
+import { spawnSync } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { connect, type Store } from '@polder/client';
+import { type Member, startMember } from '@polder/server';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { addressOfNobody } from '../nobody.test-support.ts';
+import { freeBasePortFlag, startPolder, TestProcess } from '../processes.test-support.ts';
+
+const hasEtcdctl = spawnSync('etcdctl', ['version'], { env: { ...process.env, ETCDCTL_API: '3' } }).status === 0;
+/** A key that is gone while the test runs was released, and did not expire. */
+const LONG_TTL = ['--ttl', '3600'];
+/** The shell waits for a child that keeps stdout open, so `closed` shows whether the child has ended. */
+const WITH_CHILD = ['--', 'sh', '-c', '(echo started; exec sleep 600); true'];
+const STUBBORN = ['--', 'sh', '-c', 'trap "" TERM INT; (echo started; exec sleep 600); true'];
+
+let member: Member;
+let store: Store;
+let endpoint: string;
+
+function startSingle(): Promise<Member> {
+  return startMember({ name: 'm1', members: [{ name: 'm1', id: 1, clientPort: 0 }] });
+}
+
+beforeAll(async () => {
+  member = await startSingle();
+  endpoint = member.clientUrl ?? '';
+  store = await connect([endpoint], { timeout: '60s' });
+});
+
+afterAll(async () => {
+  await store.close();
+  await member.close();
+});
+
+const polder = (command: string, ...args: string[]) => startPolder([command, '--endpoints', endpoint, ...args]);
+const etcdctl = (...args: string[]) => new TestProcess('etcdctl', ['--endpoints', endpoint, ...args]);
+const countKeys = async (name: string) => (await store.range({ prefix: `${name}/` })).count;
+const queued = (name: string, count: number) => expect.poll(() => countKeys(name)).toBe(count);
+
+function temporaryDirectory(): string {
+  const directory = mkdtempSync(join(tmpdir(), 'polder-lock-'));
+  onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
+  return directory;
+}
+
+describe('lock with a command', () => {
+  test('passes arguments, stdin, the key and the exit code through, and releases the lock', async () => {
+    const words = ['a b', '$HOME', '*', '', '--json', '--ttl', '--help', '--', '-V'];
+    const script = 'printf "[%s]" "$@"; cat; echo "$ETCD_LOCK_KEY $ETCD_LOCK_REV"; exit 42';
+    const run = polder('lock', 'pass', ...LONG_TTL, '--', 'sh', '-c', script, 'sh', ...words);
+    run.child.stdin.end('input\n');
+    expect(await run.closed).toBe(42);
+    expect(run.out.split('\n')).toEqual([
+      `${words.map((word) => `[${word}]`).join('')}input`,
+      expect.stringMatching(/^pass\/[0-9a-f]+ \d+$/),
+      '',
+    ]);
+    expect([run.err, await countKeys('pass')]).toEqual(['', 0]);
+  });
+
+  test.each([
+    [127, 'command not found', ['no-such-program']],
+    [126, 'permission denied', [tmpdir()]],
+    [137, '', ['sh', '-c', 'kill -9 $$']],
+  ])('exits with %i as a shell does, and releases the lock', async (code, message, words) => {
+    const run = polder('lock', 'codes', ...LONG_TTL, '--', ...words);
+    expect(await run.closed).toBe(code);
+    expect(run.err).toContain(message);
+    expect(await countKeys('codes')).toBe(0);
+  });
+
+  test.each(['--version', '-h', '--json', '-c'])('rejects %s after a command without --', async (flag) => {
+    const run = polder('lock', 'flags', 'echo', flag);
+    expect([await run.closed, run.out]).toEqual([2, '']);
+    expect(run.err).toContain('Put -- before');
+  });
+
+  test('contenders never overlap, and see increasing revisions', async () => {
+    const log = join(temporaryDirectory(), 'log');
+    const script = 'echo $ETCD_LOCK_REV >> "$0"; sleep 0.05; echo $ETCD_LOCK_REV >> "$0"';
+    const args = ['contend', '--', 'sh', '-c', script, log];
+    const gate = await store.lock('contend');
+    const runs = [0, 1, 2, 3, 4, 5].map((i) => (i % 2 === 0 && hasEtcdctl ? etcdctl : polder)('lock', ...args));
+    await queued('contend', 7);
+    await gate.release();
+    expect(await Promise.all(runs.map(({ closed }) => closed))).toEqual([0, 0, 0, 0, 0, 0]);
+    const revisions = readFileSync(log, 'utf8').trim().split('\n').map(Number);
+    expect(new Set(revisions).size).toBe(6);
+    expect(revisions).toEqual(revisions.toSorted((a, b) => a - b));
+  });
+
+  test.each([
+    ['SIGTERM', 143, WITH_CHILD],
+    ['SIGINT', 130, WITH_CHILD],
+    ['SIGHUP', 129, WITH_CHILD],
+    ['SIGTERM', 137, ['--grace-ms', '50', ...STUBBORN]],
+  ] as const)('%s ends the command and its children with %i, and releases the lock', async (signal, code, words) => {
+    const run = polder('lock', 'signal', ...LONG_TTL, ...words);
+    await run.printed('started');
+    expect(await run.stop(signal)).toBe(code);
+    expect(await countKeys('signal')).toBe(0);
+  });
+
+  test('holds the lock until the command has cleaned up, also after a second signal', async () => {
+    const script = 'trap "echo cleaning; read line; exit 7" TERM; echo started; while :; do sleep 0.05; done';
+    const run = polder('lock', 'clean', '--grace-ms', '600000', '--', 'sh', '-c', script);
+    await run.printed('started');
+    run.child.kill('SIGTERM');
+    await run.printed('cleaning');
+    run.child.kill('SIGTERM');
+    expect(await countKeys('clean')).toBe(1);
+    run.child.stdin.end('\n');
+    expect(await run.closed).toBe(7);
+  });
+
+  test('the command does not survive SIGKILL of polder', async () => {
+    const run = polder('lock', 'killed', ...STUBBORN);
+    await run.printed('started');
+    // The command may print before polder has started its watchdog. polder reads its signals only after that.
+    run.child.kill('SIGTSTP');
+    await expect.poll(() => stateOf(run.child.pid)).toBe('T');
+    expect(await run.stop('SIGKILL')).toBeNull();
+  });
+
+  test('Ctrl-Z suspends the command, which does not resume once the lock has expired', async () => {
+    const run = polder('lock', 'suspend', '--ttl', '2', '--', 'sh', '-c', 'echo $$; read line; echo resumed');
+    await run.printed('\n');
+    run.child.kill('SIGTSTP');
+    await expect.poll(() => stateOf(Number(run.out))).toBe('T');
+    run.child.stdin.end('\n');
+    await queued('suspend', 0);
+    expect(await run.stop('SIGCONT')).toBe(1);
+    expect(run.out).not.toContain('resumed');
+  });
+
+  test('stops the command and fails when the key is deleted', async () => {
+    const run = polder('lock', 'lost', ...STUBBORN);
+    await run.printed('started');
+    await store.delete({ prefix: 'lost/' });
+    expect(await run.closed).toBe(1);
+    expect(run.err).toContain('Lost the lock "lost"');
+  });
+
+  test('keeps the exit code when stdout and stderr are closed', async () => {
+    const run = polder('lock', 'closed', 'no-such-program');
+    run.child.stdout.destroy();
+    run.child.stderr.destroy();
+    expect(await run.closed).toBe(127);
+  });
+});
+
+function stateOf(pid: number | undefined): string {
+  return spawnSync('ps', ['-o', 'state=', '-p', String(pid)], { encoding: 'utf8' }).stdout.charAt(0);
+}
+
+describe.each([
+  ['lock', []],
+  ['elect', ['me']],
+])('%s', (command, rest) => {
+  const value = rest.join('');
+
+  test('waits for the client, prints its key, and releases on a signal', async () => {
+    const name = `${command}-hold`;
+    const held = await store.lock(name);
+    const run = polder(command, name, ...rest, ...LONG_TTL, '--json');
+    await queued(name, 2);
+    expect(run.out).toBe('');
+    await held.release();
+    await run.printed('\n');
+    expect(JSON.parse(run.out).kvs).toMatchObject([{ key: expect.stringContaining(`${name}/`), value }]);
+    await expect(store.lock(name, { timeout: 0 })).rejects.toMatchObject({ code: 'Timeout' });
+    expect(await run.stop('SIGINT')).toBe(0);
+    await queued(name, 0);
+  });
+
+  test('fails and leaves the queue when the wait is interrupted or times out', async () => {
+    const name = `${command}-wait`;
+    await using _held = await store.lock(name);
+    const interrupted = polder(command, name, ...rest, ...LONG_TTL);
+    await queued(name, 2);
+    expect(await interrupted.stop('SIGTERM')).toBe(1);
+    expect(interrupted.err).toContain('Interrupted while waiting');
+    const late = polder(command, name, ...rest, ...LONG_TTL, '--timeout-ms', '2000');
+    expect(await late.closed).toBe(1);
+    expect(late.err).toContain('Timed out after 2000 ms');
+    expect(await countKeys(name)).toBe(1);
+  });
+
+  test('fails when its key is deleted', async () => {
+    const run = polder(command, `${command}-lost`, ...rest);
+    await run.printed('\n');
+    await store.delete({ prefix: `${command}-lost/` });
+    expect(await run.closed).toBe(1);
+    expect(run.err).toContain('error: Lost the');
+  });
+
+  test('releases when stdout is closed', async () => {
+    const run = polder(command, `${command}-pipe`, ...rest, ...LONG_TTL);
+    run.child.stdout.destroy();
+    expect(await run.closed).toBe(0);
+    expect(await countKeys(`${command}-pipe`)).toBe(0);
+  });
+
+  test('exits with 3 when no member answers', async () => {
+    const run = startPolder([command, 'down', ...rest, '--timeout-ms', '200', '--endpoints', await addressOfNobody()]);
+    expect(await run.closed).toBe(3);
+  });
+
+  test.skipIf(!hasEtcdctl)('takes turns with etcdctl, and prints the same', async () => {
+    const name = `${command}-etcdctl`;
+    const output = new RegExp(`^${name}/[0-9a-f]+\\n${value}\\n$`);
+    const first = etcdctl(command, name, ...rest);
+    await first.printed(output);
+    const second = polder(command, name, ...rest);
+    await queued(name, 2);
+    const third = etcdctl(command, name, ...rest);
+    await queued(name, 3);
+    expect(second.out).toBe('');
+    await first.stop('SIGINT');
+    await second.printed(output);
+    expect(third.out).toBe('');
+    await second.stop('SIGINT');
+    await third.printed(output);
+  });
+});
+
+test('lock --timeout-ms 0 tries once', async () => {
+  const attempt = () => polder('lock', 'try', '--timeout-ms', '0', 'true').closed;
+  const held = await store.lock('try');
+  expect(await attempt()).toBe(1);
+  await held.release();
+  expect(await attempt()).toBe(0);
+});
+
+test('elect --listen prints each leader and each new proposal, as etcdctl does', async () => {
+  const listeners = [polder('elect', '-l', 'listen'), ...(hasEtcdctl ? [etcdctl('elect', '-l', 'listen')] : [])];
+  const allPrinted = (text: string) => Promise.all(listeners.map((listener) => listener.printed(text)));
+  const first = polder('elect', 'listen', 'one');
+  await Promise.all([first.printed('one\n'), allPrinted('one\n')]);
+  await using lease = await store.lease({ ttl: '60s' });
+  await store.put('listen/abc', 'two', { lease });
+  await first.stop('SIGINT');
+  await allPrinted('two\n');
+  await store.put('listen/abc', 'three', { lease });
+  await allPrinted('three\n');
+  for (const listener of listeners) {
+    expect(await listener.stop('SIGINT')).toBe(0);
+    expect(listener.out).toBe(`${first.out}listen/abc\ntwo\nlisten/abc\nthree\n`);
+  }
+});
+
+test('stops the command when the cluster stays down', async () => {
+  const doomed = await startSingle();
+  const run = startPolder(['lock', 'outage', '--ttl', '2', '--endpoints', doomed.clientUrl ?? '', ...WITH_CHILD]);
+  await run.printed('started');
+  await doomed.close();
+  expect(await run.closed).toBe(1);
+  expect(run.err).toContain('no member renewed it in time');
+});
+
+test('holder and waiter keep their order when the leader of the cluster is killed', async () => {
+  const directory = temporaryDirectory();
+  const on = ['--data', join(directory, 'data')];
+  const up = ['up', '--members', '3', '--breakable', ...(await freeBasePortFlag()), ...on];
+  const cluster = startPolder(up, { XDG_STATE_HOME: directory });
+  await expect.poll(() => cluster.err).toContain('The cluster stays up');
+  const output = async (...args: string[]): Promise<string> => {
+    const run = startPolder([...args, ...on]);
+    await run.closed;
+    return run.out;
+  };
+  const holder = startPolder(['lock', 'failover', ...on, '--', 'sh', '-c', 'echo started; read line']);
+  await holder.printed('started');
+  const waiter = startPolder(['lock', 'failover', ...on, 'echo', 'next']);
+  const count = () => output('get', 'failover/', '--prefix', '--count-only');
+  await expect.poll(count).toBe('2\n');
+  const { members } = JSON.parse(await output('status', '--json')) as { members: { name: string; role: string }[] };
+  await output('fail', members.find(({ role }) => role === 'leader')?.name ?? '');
+  expect(await output('status')).toContain('unreachable');
+  await expect.poll(count).toBe('2\n');
+  expect(waiter.out).toBe('');
+  holder.child.stdin.end('\n');
+  expect([await holder.closed, await waiter.closed, waiter.out]).toEqual([0, 0, 'next\n']);
+});

@@ -1,0 +1,95 @@
+import { type Command, Option } from 'commander';
+import { clusterCommand } from '../cluster/command.ts';
+import { type ClusterFlags, locate } from '../cluster/locate.ts';
+import { withExitCodes } from '../command-help.ts';
+import { CommandError, ExitCode } from '../exit-code.ts';
+import { integer } from '../integer-flag.ts';
+import type { Terminal } from '../terminal.ts';
+import { campaign, type HoldOptions, type LockOptions, lock, observe } from './commands.ts';
+
+const MAX_TTL_SECONDS = 86_400;
+/** The longest delay of a Node timer. */
+const MAX_DELAY_MS = 2 ** 31 - 1;
+/** Flags of many programs. If `lock` took them for its own, it would succeed without running the command as typed. */
+const AMBIGUOUS_FLAGS = ['-h', '--help', '--json'];
+const SEPARATOR_ADVICE = 'Put -- before a command that has flags: polder lock NAME -- COMMAND ARGUMENTS';
+
+const LOCK_HELP = `
+Without a command, prints the lock's key and holds the lock until Ctrl-C. A command runs without a shell, with
+ETCD_LOCK_KEY and ETCD_LOCK_REV (a fencing token) in its environment, and is stopped if the lock is lost. Its
+exit code becomes that of polder: 128+N after signal N, 127 if it is not found, 126 if it cannot be executed.`;
+
+export function addLocks(program: Command, terminal: Terminal, setExit: (code: number) => void): void {
+  // Otherwise the top-level --version would match in `polder lock NAME node --version`.
+  program.enablePositionalOptions();
+  addLock(program, terminal, setExit);
+  addElect(program, terminal);
+}
+
+function addLock(program: Command, terminal: Terminal, setExit: (code: number) => void): void {
+  const command = sessionCommand(program, 'lock')
+    .description('acquire a lock, and hold it while a command runs or until Ctrl-C')
+    .argument('<name>', 'name of the lock')
+    .argument('[command...]', 'program and arguments; put -- before them if they have flags')
+    .option('--timeout-ms <n>', 'maximum wait for the lock; 0 tries once (default: none)', integer(0, MAX_DELAY_MS))
+    .option('--grace-ms <n>', 'time for the command to exit after a signal', integer(0, MAX_DELAY_MS), 5_000)
+    .addHelpText('after', LOCK_HELP)
+    .showHelpAfterError(SEPARATOR_ADVICE)
+    .action(async (name: string, words: string[], options: ClusterFlags & LockOptions) => {
+      checkName(name);
+      if (words[0] === '') throw new CommandError(ExitCode.unknown, 'The command is empty. Name a program to run.');
+      setExit(await lock(locate(options), name, words, options, terminal));
+    });
+  rejectAmbiguousFlags(command);
+  withExitCodes(command, {
+    0: 'done, or stopped as requested',
+    1: 'the lock was lost, or the wait for it timed out or was interrupted',
+  });
+}
+
+function addElect(program: Command, terminal: Terminal): void {
+  const listen = new Option('-l, --listen', 'print the key and the proposal of each leader, and do not campaign');
+  const command = sessionCommand(program, 'elect')
+    .description('campaign in an election and lead until Ctrl-C, or observe the election')
+    .argument('<name>', 'name of the election')
+    .argument('[proposal]', 'value that observers see while this process leads')
+    .option('--timeout-ms <n>', 'maximum wait to be elected (default: none)', integer(1, MAX_DELAY_MS))
+    .addOption(listen.conflicts('timeoutMs'))
+    .action((name: string, proposal: string | undefined, options: ClusterFlags & HoldOptions & { listen?: true }) => {
+      checkName(name);
+      if ((proposal === undefined) !== (options.listen === true)) {
+        throw new CommandError(ExitCode.unknown, 'Give either a proposal, to campaign, or --listen, to observe.');
+      }
+      return proposal === undefined
+        ? observe(locate(options), name, options, terminal)
+        : campaign(locate(options), name, proposal, options, terminal);
+    });
+  withExitCodes(command, {
+    0: 'stopped as requested',
+    1: 'the leadership was lost, or the wait for it timed out or was interrupted',
+  });
+}
+
+function sessionCommand(parent: Command, name: string): Command {
+  return clusterCommand(parent, name)
+    .option('--json', 'print JSON')
+    .option('--ttl <seconds>', 'time after which a dead holder is replaced', integer(1, MAX_TTL_SECONDS), 10);
+}
+
+function checkName(name: string): void {
+  if (name === '') throw new CommandError(ExitCode.unknown, 'The name is empty. Give a name such as "deploy".');
+}
+
+/** As in etcdctl, flags may stand anywhere before `--`. This rejects those that more likely belong to the command. */
+function rejectAmbiguousFlags(command: Command): void {
+  const parseOptions = command.parseOptions.bind(command);
+  command.parseOptions = (args) => {
+    const parsed = parseOptions(args);
+    const [name = '', file] = parsed.operands;
+    const own = args.includes('--') ? args.slice(0, args.indexOf('--')) : args;
+    const start = file === undefined ? -1 : own.indexOf(file, own.indexOf(name) + 1);
+    const flag = start < 0 ? undefined : own.slice(start).find((arg) => AMBIGUOUS_FLAGS.includes(arg));
+    if (flag !== undefined) command.error(`error: ${flag} may belong to polder or to the command`);
+    return parsed;
+  };
+}

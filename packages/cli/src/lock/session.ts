@@ -1,0 +1,82 @@
+/** The connection and the signal handling of a command that runs until it is stopped. */
+import { ClientError, type ConnectionEvent, type Store } from '@polder/client';
+import { commandErrorOf } from '../cluster/clients.ts';
+import type { Located } from '../cluster/locate.ts';
+import { noMemberAnswers } from '../cluster/no-answer.ts';
+import { connectStore } from '../cluster/store.ts';
+import { CommandError, ExitCode } from '../exit-code.ts';
+import type { Terminal } from '../terminal.ts';
+
+const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const;
+const KEEP_ALIVE_MS = 3_600_000;
+
+export interface Session {
+  readonly store: Store;
+  /** Aborted when the process is asked to stop. The reason is the name of the signal: SIGPIPE for a closed stdout. */
+  readonly stop: AbortSignal;
+  /** Aborted with `stop`, and when the time limit for waiting has passed. */
+  readonly wait: AbortSignal;
+}
+
+export interface SessionOptions {
+  /** What the command waits for, such as `the lock "deploy"`. */
+  readonly awaited: string;
+  /** Time limit of `wait`, which includes connecting. Default: none. */
+  readonly timeoutMs?: number | undefined;
+  readonly terminal: Terminal;
+}
+
+/** The process was asked to stop before it had what it waited for. */
+export class WaitInterrupted extends CommandError {
+  constructor(awaited: string) {
+    super(ExitCode.failure, `Interrupted while waiting for ${awaited}.`);
+  }
+}
+
+/**
+ * Runs `body` with a connected store. Unlike with `interruptible`, a second signal does not kill the process: npx forwards
+ * the terminal's Ctrl-C, so it arrives twice, and the lock must still be released.
+ */
+export async function withSession<T>(
+  located: Located,
+  { awaited, timeoutMs, terminal }: SessionOptions,
+  body: (session: Session) => Promise<T>,
+): Promise<T> {
+  const stop = new AbortController();
+  const wait = AbortSignal.any([stop.signal, ...(timeoutMs === undefined ? [] : [AbortSignal.timeout(timeoutMs)])]);
+  const onSignal = (signal: NodeJS.Signals): void => stop.abort(signal);
+  const onClosedOutput = (): void => stop.abort('SIGPIPE');
+  for (const signal of STOP_SIGNALS) process.on(signal, onSignal);
+  process.stdout.on('error', onClosedOutput);
+  // Neither a held lock nor a signal handler keeps the event loop alive.
+  const keepAlive = setInterval(() => {}, KEEP_ALIVE_MS);
+  let store: Store | undefined;
+  try {
+    store = await connectStore(located, { signal: wait, onConnection: connectionReporter(terminal) });
+    return await body({ store, stop: stop.signal, wait });
+  } catch (error) {
+    if (!(error instanceof ClientError)) throw error;
+    if (stop.signal.aborted) throw new WaitInterrupted(awaited);
+    if (store === undefined && error.code === 'NoAnswer') throw await noMemberAnswers(located);
+    if (error.code !== 'Aborted' || !wait.aborted) throw commandErrorOf(error);
+    if (store === undefined) {
+      throw new CommandError(ExitCode.noCluster, `No member with a leader answered within ${timeoutMs} ms.`);
+    }
+    throw new CommandError(ExitCode.failure, `Timed out after ${timeoutMs} ms while waiting for ${awaited}.`);
+  } finally {
+    await store?.close();
+    clearInterval(keepAlive);
+    for (const signal of STOP_SIGNALS) process.off(signal, onSignal);
+    process.stdout.off('error', onClosedOutput);
+  }
+}
+
+/** Reports failovers, so that a wait during an outage does not look like a wait for another holder. */
+function connectionReporter(terminal: Terminal): (event: ConnectionEvent) => void {
+  let isDown = false;
+  return ({ type, endpoint, reason }) => {
+    if (type === 'down') terminal.progress(`${endpoint}: ${reason}. Looking for another member.`);
+    else if (isDown) terminal.progress(`Connected to ${endpoint}.`);
+    isDown = type === 'down';
+  };
+}
