@@ -5,6 +5,13 @@ import type { ExitCode } from './exit-code.ts';
 /** The heading of the flags that `clusterCommand` adds. */
 export const CONNECTION_FLAGS = 'Options to connect:';
 
+/** The examples of `polder --help`. A test runs them as typed. */
+export const EXAMPLES_HELP = `
+Examples:
+  polder up --members 3                     # run a cluster on this machine, until Ctrl-C
+  polder put greeting hello                 # in a second terminal: write a key
+  polder zoo --bug r1-commits-by-counting   # inject a bug into simulated Raft, and read how it fails`;
+
 type ExitCodes = Readonly<Partial<Record<ExitCode, string>>>;
 
 /** Of commands that change the cluster or its data. */

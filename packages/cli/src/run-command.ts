@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { Command, CommanderError } from 'commander';
 import type { CommandGroup } from './cluster-groups.ts';
-import { HELP_LAYOUT } from './command-help.ts';
+import { EXAMPLES_HELP, HELP_LAYOUT } from './command-help.ts';
 import { CommandError, EXIT_CODE_HELP, ExitCode, messageOf } from './exit-code.ts';
 import type { Terminal } from './terminal.ts';
 import { visibleText } from './visible-text.ts';
@@ -47,6 +47,7 @@ export async function newProgram(
     .description('A replicated key-value store, and tools to test distributed systems')
     .configureHelp(HELP_LAYOUT)
     .version(version())
+    .addHelpText('after', EXAMPLES_HELP)
     .addHelpText('after', EXIT_CODE_HELP)
     .exitOverride()
     .configureOutput({

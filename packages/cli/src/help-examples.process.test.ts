@@ -1,0 +1,25 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { freeBasePortFlag, startPolder } from './processes.test-support.ts';
+
+test('the three examples of --help work in order', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'polder-examples-'));
+  onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
+  const env = { XDG_STATE_HOME: directory, TMPDIR: directory, POLDER_ENDPOINTS: undefined, POLDER_DATA: undefined };
+  const help = startPolder(['--help']);
+  await help.closed;
+  const examples = [...help.out.matchAll(/^ {2}polder (.*?) +#/gm)].map(([, words = '']) => words.split(' '));
+  expect(examples).toHaveLength(3);
+  const [up = [], ...others] = examples;
+  // Only the ports differ from the example, because the default ones may belong to a real cluster.
+  const cluster = startPolder([...up, ...(await freeBasePortFlag())], env);
+  await expect.poll(() => cluster.err).toContain('The cluster stays up');
+  for (const words of others) {
+    const run = startPolder(words, env);
+    expect(await run.closed, run.err).toBe(0);
+    expect(run.out).not.toBe('');
+  }
+  expect(await cluster.stop('SIGINT')).toBe(0);
+});
