@@ -11,16 +11,16 @@ async function zoo(...args: string[]): Promise<string> {
 test('the story of r1-commits-by-counting has the phases of Figure 8 in order', async () => {
   const moments = (await zoo('r1-commits-by-counting')).split(/ [\d.]+ ms /);
   const phases = [
-    /^Member 1 receives voteReply {term: 1,.*becomes the leader/,
+    /^Member 1 receives voteReply .*becomes the leader of term 1/,
     /^Member 2 receives append {entries: \[2: put k .*term: 1,.*log length from 1 to 2/,
     /^Member 1 loses power/,
-    /^Member 5 receives voteReply {term: 2,.*becomes the leader.*\[2: no-op\].*\(lost\)/,
+    /^Member 5 receives voteReply .*becomes the leader of term 2.*\[2: no-op\].*\(lost\)/,
     /^Member 5 loses power/,
-    /^Member 1 receives voteReply {term: 3,.*becomes the leader/,
+    /^Member 1 receives voteReply .*becomes the leader of term 3/,
     /^Member 3 receives append {entries: \[2: put k .*term: 3,/,
     /^Member 1 receives appended .*commit index from 1 to 2/,
     /^Member 1 loses power/,
-    /^Member 5 receives voteReply {term: 4,.*becomes the leader/,
+    /^Member 5 receives voteReply .*becomes the leader of term 4/,
     /^This breaks Leader Completeness/,
   ];
   for (const moment of moments) if (phases[0]?.test(moment)) phases.shift();

@@ -303,7 +303,9 @@ export class Account<Types extends ProtocolTypes> implements Observer {
     lane.state = state;
     if (changes.length > 0) lane.changed = this.#act(member, { type: 'changed', changes });
     const leads = status.leads === true;
-    if (leads !== lane.leads) lane.changed = this.#act(member, { type: 'leads', leads });
+    const { term } = (state ?? {}) as { readonly term?: Json };
+    const inTerm = leads && typeof term === 'number' ? { term } : {};
+    if (leads !== lane.leads) lane.changed = this.#act(member, { type: 'leads', leads, ...inTerm });
     lane.leads = leads;
   }
 

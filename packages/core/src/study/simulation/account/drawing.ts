@@ -90,7 +90,8 @@ function labelOf({ event }: AccountStep): string | null {
     case 'timer':
       return `timer ${event.name}`;
     case 'leads':
-      return event.leads ? 'leads' : 'stops leading';
+      if (!event.leads) return 'stops leading';
+      return event.term === undefined ? 'leads' : `leads term ${event.term}`;
     case 'stopped':
       return 'stops by itself';
     case 'fault':

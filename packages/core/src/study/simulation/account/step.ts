@@ -61,7 +61,8 @@ export type AccountEvent =
   /** The value survives a crash from now on. */
   | { readonly type: 'stored'; readonly name: string; readonly value: Json }
   | { readonly type: 'changed'; readonly changes: readonly StateChange[] }
-  | { readonly type: 'leads'; readonly leads: boolean }
+  /** `term`: that of a new leader, if its state has one. */
+  | { readonly type: 'leads'; readonly leads: boolean; readonly term?: number }
   /** The member has read what it had stored. `lost`: what it was writing when it crashed, and that is gone. */
   | { readonly type: 'started'; readonly stored: Json; readonly lost: { readonly [name: string]: Json } }
   /** The member's program, or the code of a client at the member, did something. Long data is shortened with `…`. */

@@ -145,7 +145,8 @@ function deedOf({ atUs, event }: AccountStep): string {
     case 'storing':
       return `begins to store ${printable(event.name)} = ${valueText(event.value)}`;
     case 'leads':
-      return event.leads ? 'becomes the leader' : 'stops leading';
+      if (!event.leads) return 'stops leading';
+      return event.term === undefined ? 'becomes the leader' : `becomes the leader of term ${event.term}`;
     default:
       return event.type;
   }
