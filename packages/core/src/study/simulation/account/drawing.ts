@@ -91,7 +91,7 @@ function labelOf({ event }: AccountStep): string | null {
       return `timer ${event.name}`;
     case 'leads':
       if (!event.leads) return 'stops leading';
-      return event.term === undefined ? 'leads' : `leads term ${event.term}`;
+      return event.term === undefined ? 'leads' : `leads, term ${event.term}`;
     case 'stopped':
       return 'stops by itself';
     case 'fault':
