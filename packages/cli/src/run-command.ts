@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { Command, CommanderError } from 'commander';
 import type { CommandGroup } from './cluster-groups.ts';
-import { HELP_LAYOUT } from './command-help.ts';
+import { EXAMPLES_HELP, HELP_LAYOUT } from './command-help.ts';
 import { CommandError, EXIT_CODE_HELP, ExitCode, messageOf } from './exit-code.ts';
 import type { Terminal } from './terminal.ts';
 import { visibleText } from './visible-text.ts';
@@ -11,8 +11,8 @@ export async function runCommand(
   groups: readonly CommandGroup[],
   args: readonly string[],
   terminal: Terminal,
-): Promise<ExitCode> {
-  let exitCode: ExitCode = ExitCode.ok;
+): Promise<number> {
+  let exitCode: number = ExitCode.ok;
   try {
     // Node replaces bytes that are not UTF-8 with this character, so that different keys would look the same.
     if (args.some((arg) => arg.includes('\uFFFD'))) {
@@ -41,12 +41,13 @@ export async function newProgram(
   groups: readonly CommandGroup[],
   command: string | undefined,
   terminal: Terminal,
-  setExit: (code: ExitCode) => void,
+  setExit: (code: number) => void,
 ): Promise<Command> {
   const program = new Command('polder')
     .description('A replicated key-value store, and tools to test distributed systems')
     .configureHelp(HELP_LAYOUT)
     .version(version())
+    .addHelpText('after', EXAMPLES_HELP)
     .addHelpText('after', EXIT_CODE_HELP)
     .exitOverride()
     .configureOutput({

@@ -39,6 +39,8 @@ export const RAFT_STUDY: StoreStudy<RaftMessage, RaftRules, Invariants> = {
     'matchIndex',
     'hintIndex',
     'index',
+    'offset',
+    'nextOffset',
   ],
   newInvariants: (members, violated) => new Invariants(members, violated),
   explore,

@@ -88,7 +88,7 @@ function openingOf({ atUs, member, event }: AccountStep, lateUs: number): string
     }
     case 'received': {
       const tookUs = atUs - event.sentUs;
-      const late = tookUs < lateUs ? '' : `, sent ${durationWords(tookUs)} earlier`;
+      const late = tookUs === 0 || tookUs < lateUs ? '' : `, sent ${durationWords(tookUs)} earlier`;
       return `Member ${member} receives ${messageText(event.message)} from member ${event.from}${late}`;
     }
     case 'missed':
@@ -145,7 +145,8 @@ function deedOf({ atUs, event }: AccountStep): string {
     case 'storing':
       return `begins to store ${printable(event.name)} = ${valueText(event.value)}`;
     case 'leads':
-      return event.leads ? 'becomes the leader' : 'stops leading';
+      if (!event.leads) return 'stops leading';
+      return event.term === undefined ? 'becomes the leader' : `becomes the leader of term ${event.term}`;
     default:
       return event.type;
   }
