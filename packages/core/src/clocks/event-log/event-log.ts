@@ -93,7 +93,7 @@ export class EventLog {
   /** Returns null if the process has no such event. */
   find(process: string, sequence: number): EventId | null {
     checkArgument(STRING, process, 'process', "log.find('alice', 1)");
-    checkArgument(INTEGER, sequence, 'sequence', "log.find('alice', 1)");
+    if (typeof sequence !== 'number') checkArgument(INTEGER, sequence, 'sequence', "log.find('alice', 1)");
     return this.#bySequence[this.#table.findSlot(process)]?.[sequence - 1] ?? null;
   }
 

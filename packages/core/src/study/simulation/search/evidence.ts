@@ -1,8 +1,7 @@
 /** What the result of a campaign rests on. A campaign that judged nothing, or in which anything passes, proves nothing. */
 
-import { checkArgument } from '../../../base/argument-checks.ts';
+import { checkArgument, OBJECT } from '../../../base/argument-checks.ts';
 import { mix } from '../../../base/random.ts';
-import { REPORT } from '../argument-kinds.ts';
 import type { Protocol, ProtocolTypes } from '../protocol.ts';
 import { EVENT_KINDS, type QueuedEvent } from '../world/event-queue.ts';
 import type { Alterations } from './history-checks.ts';
@@ -69,7 +68,7 @@ const ALTERATIONS_MIN = 4;
 
 /** Returns reasons to doubt a campaign without violations, as sentences. */
 export function doubts(report: CampaignReport): readonly string[] {
-  checkArgument(REPORT, report, 'report', 'doubts(scenario.run({ seeds: 100 }))');
+  checkArgument(OBJECT, report, 'report', 'doubts(scenario.run({ seeds: 100 }))');
   const { tried, noticed } = report.evidence?.alterations ?? { tried: 0, noticed: 0 };
   if (tried < ALTERATIONS_MIN || noticed > 0) return [];
   return [
