@@ -1,11 +1,13 @@
 import { LocalNetwork, startMember, text } from '@polder/server';
 
 const consensus = 'raft'; // or 'paxos', or 'pbft'
-const network = new LocalNetwork();
+const timing = { electionTimeoutUs: 2_000_000, proposalTimeoutUs: 60_000_000 }; // Generous, for busy machines.
 const members = ['a', 'b', 'c', 'd', 'e'].map((name, index) => ({ name, id: index + 1 }));
-let cluster = await Promise.all(members.map(({ name }) => startMember({ name, members, network, consensus })));
+const options = { consensus, timing, members, network: new LocalNetwork() } as const;
+let cluster = await Promise.all(members.map(({ name }) => startMember({ name, ...options })));
 
-async function replicate(value: string) {
+async function replicate(title: string, value: string) {
+  console.log(title);
   await Promise.all(cluster.map((member) => member.get('x'))); // A linearizable read waits for a leader.
   await cluster[0]?.put('x', value); // Followers forward writes to the leader.
   const found = await Promise.all(cluster.map((member) => member.get('x')));
@@ -15,11 +17,9 @@ async function replicate(value: string) {
   console.log('  roles:    ', ...statuses.map(({ role }) => role).sort());
 }
 
-console.log('five members elect a leader');
-await replicate('one');
-console.log('the leader is killed');
+await replicate('five members elect a leader', 'one');
 const leader = cluster.find((member) => member.status().role === 'leader');
 await leader?.close({ handOver: false });
 cluster = cluster.filter((member) => member !== leader);
-await replicate('two');
+await replicate('the leader is killed', 'two');
 await Promise.all(cluster.map((member) => member.close()));
