@@ -131,10 +131,10 @@ function listed(names: readonly string[]): string {
 
 /** Describes a value briefly, without its content, which may be secret. */
 export function shown(value: unknown): string {
-  if (value === undefined) return 'missing';
   if (typeof value === 'string') return JSON.stringify(value.length <= 40 ? value : `${value.slice(0, 40)}…`);
   if (Array.isArray(value)) return 'a list';
   if (typeof value === 'bigint') return `${value}n`;
   if (typeof value === 'object' && value !== null) return 'then' in value ? 'a promise' : 'an object';
-  return typeof value === 'function' ? 'a function' : String(value);
+  if (typeof value === 'number' || typeof value === 'boolean' || value === null) return String(value);
+  return value === undefined ? 'missing' : `a ${typeof value}`;
 }

@@ -32,9 +32,9 @@ export function buildEventLog(events: Iterable<LoggedEvent>): EventLogResult {
   checkArgument(ITERABLE, events, 'events', BUILD_USAGE);
   for (const each of events) {
     checkArgument(LOGGED_EVENT, each, 'each event', BUILD_USAGE);
-    const { process, clock, kind = null, key = null, text } = each;
+    const { process, clock, kind, key, text } = each;
     const counts = clock.entries().map(([id, count]) => [table.slotOf(id), count] as const);
-    const event = table.append(table.slotOf(process), kind, key, text, 0);
+    const event = table.append(table.slotOf(process), kind ?? null, key ?? null, text, 0);
     for (const [slot, count] of counts) table.setCount(event, slot, count);
   }
   return logOf(table);
