@@ -66,7 +66,7 @@ export class Lane {
   /** Changes the run at this time. What was known after it is forgotten. */
   change(atUs: number, change: Change): FilmPart {
     this.#listen(() => {
-      const event = this.#timeline.seek(this.#recorder.film.eventAt(atUs));
+      const event = this.#rewind(atUs);
       this.#deeds = [...this.#deeds.filter((deed) => deed.atUs <= atUs), { atUs, change, event }];
       this.#timeline.change((run) => {
         catchUp(run, atUs);
@@ -74,6 +74,20 @@ export class Lane {
       });
     });
     return this.#recorder.take();
+  }
+
+  /** Goes to the last event until this time, with the changes until then and no later ones. Returns that event. */
+  #rewind(atUs: number): number {
+    const timeline = this.#timeline;
+    const event = timeline.seek(this.#recorder.film.eventAt(atUs));
+    const since = this.#deeds.filter((deed) => deed.event === event);
+    if (event === 0 || since.every((deed) => deed.atUs <= atUs)) return event;
+    // The timeline has one checkpoint for all changes between two events. An empty change before it drops it.
+    timeline.seek(event - 1);
+    timeline.change(() => {});
+    timeline.seek(event);
+    for (const deed of since.filter((each) => each.atUs <= atUs)) timeline.change((run) => repeat(run, deed));
+    return event;
   }
 
   /** Returns what it takes to run the last events before this time again, without disturbing the film. */
