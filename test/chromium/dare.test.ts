@@ -46,6 +46,20 @@ describe.skipIf(lacksChromium)('the dare', () => {
     await other.close();
   });
 
+  test('after a stop and a cut, offers the bug, and the main button leads to further writes', async () => {
+    const page = await lab.open();
+    await stopLeader(page);
+    await page.getByRole('button', { name: 'Bring back A' }).waitFor();
+    await page.getByRole('button', { name: /^Stop ., which leads/ }).waitFor();
+    await page.getByRole('button', { name: 'Cut the network' }).click();
+    await page.getByText('No side of the water has a majority').waitFor();
+    await page.getByRole('button', { name: /^Give them a bug/ }).waitFor();
+    const [before] = await counters(page);
+    await page.locator('.act.main', { hasText: 'Heal the network' }).click();
+    await page.locator('.score .kept strong', { hasText: new RegExp(`^(?!${before}$)`) }).waitFor();
+    await page.close();
+  });
+
   test('hands another run over to the cluster, and begins again when the visitor returns', async () => {
     const page = await lab.open();
     await page.getByRole('button', { name: /^Raft/ }).click();

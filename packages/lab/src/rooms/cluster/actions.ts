@@ -70,5 +70,5 @@ function starting({ members }: Scene): Action[] {
   const stopped = members.find(({ up }) => !up);
   if (stopped === undefined) return [];
   const { id, name } = stopped;
-  return [{ icon: 'start', label: `Start ${name} again`, shortcut: 'R', change: { type: 'start', member: id } }];
+  return [{ icon: 'start', label: `Bring back ${name}`, shortcut: 'R', change: { type: 'start', member: id } }];
 }

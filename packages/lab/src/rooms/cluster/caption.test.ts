@@ -183,6 +183,6 @@ describe('the buttons', () => {
     run.stop(1);
     run.cut(cutBetween([1, 2], 5));
     await settle();
-    expect(labels()).toEqual(['Stop B', 'Heal the network', 'Write x = 4 to B', 'Write x = 4 to C', 'Start A again']);
+    expect(labels()).toEqual(['Stop B', 'Heal the network', 'Write x = 4 to B', 'Write x = 4 to C', 'Bring back A']);
   });
 });

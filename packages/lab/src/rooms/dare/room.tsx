@@ -16,9 +16,6 @@ import { dareScene, resultOf, toldAt } from './story.ts';
 
 export const room: Room = { Words, Stage };
 
-/** The bug is offered after this many stopped leaders. */
-const LEADERS_BEFORE_BUG = 2;
-
 function Stage({ run }: RoomProps): JSX.Element {
   const { film } = run;
   const scene = run.scene.value;
@@ -63,7 +60,7 @@ function Words({ run }: RoomProps): JSX.Element {
           <strong>{lost}</strong> of them lost
         </p>
       </div>
-      {film !== null && scene !== null && <Play run={run} film={film} scene={scene} knowsBug={knowsBug || hasBug} />}
+      {film !== null && scene !== null && <Play run={run} film={film} scene={scene} knowsBug={knowsBug} />}
     </>
   );
 }
@@ -99,16 +96,9 @@ function Play({ run, film, scene, knowsBug }: PlayProps): JSX.Element {
     <div class="play">
       {told}
       <div class="acts">
-        {!isOver && movesOf(run, scene).map((move, i) => <Act key={i} {...move} />)}
-        {(knowsBug || leaders >= LEADERS_BEFORE_BUG) && (
-          <Act
-            icon={hasBug ? 'repeat' : 'write'}
-            label={hasBug ? 'Take the bug out, in a new run' : 'Give them a bug in a new run: confirm before copying'}
-            shortcut="B"
-            look={hasBug ? 'bug on' : 'bug'}
-            onClick={() => beginAgain(run, !hasBug)}
-          />
-        )}
+        {movesOf(run, scene, knowsBug).map((move, i) => (
+          <Act key={i} {...move} />
+        ))}
       </div>
       {(leaders > 0 || score.lost.length > 0) && (
         <p class={score.lost.length > 0 ? 'result lost' : 'result'}>
