@@ -92,7 +92,7 @@ describe.skipIf(lacksChromium)('the lessons with other pictures, and the one wit
     await page.close();
   });
 
-  test('the picture of a chaos test marks the seeds that fail, and the leader that lacks a write', async () => {
+  test('the picture of a chaos test marks the seeds that fail, the lost write, and the leader that lacks it', async () => {
     const page = await open('#lessons/chaos/2', { reducedMotion: 'reduce' });
     await page.locator('.option').first().click();
     await page.locator('.option.right').waitFor();
@@ -100,6 +100,7 @@ describe.skipIf(lacksChromium)('the lessons with other pictures, and the one wit
     expect(lost).toContain('11');
     await page.getByText(`${lost.length} of 20 runs fail`).waitFor();
     await page.locator('.timeline svg').getByText('new leader').waitFor();
+    await page.locator('.timeline svg').getByText('saved, then lost').waitFor();
     await page.close();
   });
 

@@ -1,8 +1,11 @@
 /** Looks into members that replicate the key-value store: who agrees to elect whom, and what is written in the logs. */
 import type { Effect, LogRecord } from '@polder/core';
 import { noSabotage, type Sabotage } from '@polder/core/simulation';
-import type { Tap } from './engine.ts';
 import { logEntryOf } from './entry-text.ts';
+import type { Recorder } from './recorder.ts';
+
+/** What tapped members report to. */
+export type StoreTracer = Pick<Recorder, 'onEntry' | 'onRecovered' | 'onVote'>;
 
 /** Whether a message agrees to elect its receiver, whose status is `role`. */
 export type IsVote<Message> = (message: Message, role: string) => boolean;
@@ -12,7 +15,7 @@ export type IsVote<Message> = (message: Message, role: string) => boolean;
  * but changes nothing itself.
  */
 export function tapped<Message, Rules>(
-  tap: Tap,
+  tap: () => StoreTracer | null,
   isVote: IsVote<Message>,
   mistake: Sabotage<Message, Rules> = noSabotage(),
 ): { readonly sabotage: Sabotage<Message, Rules> } {

@@ -1,6 +1,6 @@
 import { type PictureLesson, type Shown, say } from '../lesson.ts';
 import type { Frame, Test } from '../pictures/seeds/film.ts';
-import { statesAt, type World } from '../pictures/timeline/timeline.ts';
+import { type Call, lostAt, statesAt, type World } from '../pictures/timeline/timeline.ts';
 
 const [A, B, C] = [1, 2, 3] as const;
 
@@ -26,12 +26,17 @@ const verdictOf = ({ end }: Shown<Frame>, run: number): World['verdict'] => end.
 const failsAgain = (seen: Shown<Frame>): boolean => verdictOf(seen, 1)?.isBroken === true;
 const isSameMoment = (seen: Shown<Frame>): boolean => verdictOf(seen, 0)?.atMs === verdictOf(seen, 1)?.atMs;
 
-/** Whether a leader gets a write and calls it saved, all while it is cut off. */
-function savesAlone({ end }: Shown<Frame>, run: number): boolean {
+function markedLost({ timeline }: Frame, run: number): Call[] {
+  const world = timeline?.worlds[run];
+  return timeline === null || world === undefined ? [] : lostAt(world, timeline.atMs);
+}
+
+/** Whether a leader gets a write and calls it saved, all while it is cut off. `calls` narrows down which writes count. */
+function savesAlone({ end }: Shown<Frame>, run: number, calls?: readonly Call[]): boolean {
   const world = end.timeline?.worlds[run];
   if (world === undefined) return false;
   const isAlone = (name: string, atMs: number) => statesAt(world, name, atMs).at(-1)?.state === 'leads, cut off';
-  return world.calls.some(
+  return (calls ?? world.calls).some(
     ({ outcome, fromMs, toMs }) =>
       outcome === 'answered' && world.bands.some(({ name }) => isAlone(name, fromMs) && isAlone(name, toMs)),
   );
@@ -100,6 +105,7 @@ export const chaos: PictureLesson<'seeds'> = {
         'run 11 fails': (seen) =>
           seen.end.searches[1]?.failed[SEED - 1] === true && verdictOf(seen, 0)?.isBroken === true,
         'a leader that is cut off calls a write saved': (seen) => savesAlone(seen, 0),
+        'that write is marked as lost': (seen) => savesAlone(seen, 0, markedLost(seen.end, 0)),
         'in the end A and B are cut off, and C leads': ({ end }) =>
           end.timeline?.worlds[0]?.bands.map(({ states }) => states.at(-1)?.state).join() ===
           'cut off,cut off,leads,follows,follows',
@@ -131,6 +137,8 @@ export const chaos: PictureLesson<'seeds'> = {
       shows: [{ type: 'run' }],
       because: say`The same code with the same seed gives the same run, message for message. So one number is a whole bug report, and you can replay it in a debugger.`,
       claims: {
+        'both runs mark the loss, but not before it happens': ({ start, end }) =>
+          [0, 1].every((run) => markedLost(start, run).length === 0 && markedLost(end, run).length > 0),
         'the two runs are the same': ({ end }) => end.hashes.length === 2 && end.hashes[0] === end.hashes[1],
       },
     },
@@ -165,6 +173,7 @@ export const chaos: PictureLesson<'seeds'> = {
           end.timeline?.worlds[1]?.bands.some(({ states }) =>
             states.some(({ state }) => state === 'leads, cut off'),
           ) === true,
+        'the repaired run marks no loss': ({ end }) => markedLost(end, 1).length === 0,
         'the runs differ': ({ end }) => end.hashes[0] !== end.hashes[1],
       },
     },

@@ -1,6 +1,17 @@
 /** Tests of Polder's Raft in the simulator, seed by seed, with and without a mistake of the zoo. */
-import { BUGS, noSabotage, type RaftTypes, Run, type RunReport, raft, scenario } from '@polder/core/simulation';
+import {
+  BUGS,
+  noSabotage,
+  type RaftSimulationOptions,
+  type RaftTypes,
+  Run,
+  type RunReport,
+  raft,
+  scenario,
+} from '@polder/core/simulation';
 import { LATENCY, TIMING } from '../../../../engine/engine.ts';
+import { type StoreTracer, tapped } from '../../../../engine/tapped-store.ts';
+import type { LogEntry } from '../../../../run/film.ts';
 import { nameOf } from '../../../../run/scene.ts';
 import { SLOW_DISKS, WRITES } from '../../../zoo/staging/store.ts';
 import { TROUBLE } from '../../../zoo/staging/trouble.ts';
@@ -90,14 +101,23 @@ function failuresOf(test: Test): readonly boolean[] {
   return failed;
 }
 
+type Sabotage = NonNullable<RaftSimulationOptions['sabotage']>;
+type Tracer = StoreTracer & { readonly onStep: (run: Run<RaftTypes>) => void };
+
 /** Runs a seed until the end of the picture, or until a leader lacks a saved entry of the log. */
-function played({ bug, trouble }: Test, seed: number, onStep?: (run: Run<RaftTypes>) => void): Run<RaftTypes> {
+function played({ bug, trouble }: Test, seed: number, tracer?: Tracer): Run<RaftTypes> {
   const caughtBy = BUGS.find(({ id }) => id === bug)?.caughtBy;
   const mistake = caughtBy !== undefined && 'raft' in caughtBy ? caughtBy.raft : undefined;
   if (bug !== null && mistake === undefined) throw new Error(`The zoo has no mistake "${bug}" of Raft.`);
+  const sabotage: Sabotage = { ...noSabotage(), ...mistake };
+  const options = tapped(
+    () => tracer ?? null,
+    () => false,
+    sabotage,
+  );
   const { spec } = scenario<RaftTypes>({
     name: 'lesson',
-    replicas: () => raft(5, { timing: TIMING, sabotage: { ...noSabotage(), ...mistake } }),
+    replicas: () => raft(5, { timing: TIMING, ...options }),
     mayStop: true,
     clients: CLIENTS,
     latency: LATENCY,
@@ -110,19 +130,26 @@ function played({ bug, trouble }: Test, seed: number, onStep?: (run: Run<RaftTyp
     .faults(...(trouble === 'none' ? [] : TROUBLE[trouble]))
     .always(raft.leaderCompleteness);
   const run = new Run(spec, seed);
-  for (let goesOn = true; goesOn && run.simulation.nowUs < UNTIL_MS * 1_000; onStep?.(run)) goesOn = run.step();
+  for (let goesOn = true; goesOn && run.simulation.nowUs < UNTIL_MS * 1_000; tracer?.onStep(run)) goesOn = run.step();
   return run;
 }
 
 function watched(test: Test, seed: number): { readonly world: World; readonly hash: string } {
   const states = new Map<number, Band['states'][number][]>();
-  const run = played(test, seed, (running) => {
+  const logs = new Map<number, readonly LogEntry[]>();
+  const onStep = (running: Run<RaftTypes>): void => {
     for (const id of running.simulation.ids) {
       const own = states.get(id) ?? [];
       const state = stateOf(running, id);
       if (own.at(-1)?.state !== state) own.push({ fromMs: running.simulation.nowUs / 1_000, state });
       states.set(id, own);
     }
+  };
+  const run = played(test, seed, {
+    onStep,
+    onVote: () => {},
+    onRecovered: (id, entries) => logs.set(id, entries),
+    onEntry: (id, entry) => logs.set(id, [...(logs.get(id) ?? []).filter(({ index }) => index < entry.index), entry]),
   });
   const { violation } = run;
   const atMs = violation === null ? UNTIL_MS : violation.atUs / 1_000;
@@ -133,22 +160,29 @@ function watched(test: Test, seed: number): { readonly world: World; readonly ha
   const bands = [...states].map(([id, own]) => ({ name: nameOf(id), states: own }));
   const verdict = { atMs, text, isBroken: violation !== null };
   const { hash, history } = run.report();
+  const termOf = (id: number): number => run.simulation.member(id).status()?.term ?? 0;
+  const leaders = run.simulation.ids.filter((id) => run.simulation.member(id).status()?.leads === true);
+  const [newLeader = 0] = leaders.sort((a, b) => termOf(b) - termOf(a));
+  const isLost = (value: unknown): boolean =>
+    violation !== null && logs.get(newLeader)?.some((entry) => entry.text === `x=${String(value)}`) !== true;
   const groups = [{ name: 'writes', rows: CLIENTS }];
   const counts = [
     { kind: 'call', outcome: 'answered', text: 'writes saved' },
     { kind: 'call', outcome: 'failed', text: 'not confirmed' },
   ] as const;
-  return { world: { title: test.title, bands, groups, calls: writesOf(history), counts, verdict }, hash };
+  return { world: { title: test.title, bands, groups, calls: writesOf(history, isLost), counts, verdict }, hash };
 }
 
-function writesOf(history: RunReport['history']): Call[] {
+function writesOf(history: RunReport['history'], isLost: (value: unknown) => boolean): Call[] {
   const calls: Call[] = [];
-  for (const { type, index, process, time } of history) {
+  for (const { type, index, process, time, value } of history) {
     if (type !== 'invoke') continue;
     const end = history.find((each) => each.index > index && each.process === process);
     const [fromMs, toMs] = [time / 1_000, (end?.time ?? Infinity) / 1_000];
     const row = calls.some((call) => call.row === 0 && call.toMs > fromMs) ? 1 : 0;
-    calls.push({ row, kind: 'call', fromMs, toMs, outcome: end?.type === 'ok' ? 'answered' : 'failed' });
+    const isSaved = end?.type === 'ok';
+    const outcome = isSaved ? 'answered' : 'failed';
+    calls.push({ row, kind: 'call', fromMs, toMs, outcome, isLost: isSaved && isLost(value) });
   }
   return calls;
 }

@@ -1,6 +1,6 @@
 /** From a world to shapes: bands of states above, rows of calls below, and time from left to right. */
 import type { Size } from '../../../../page/size.ts';
-import { callsAt, type State, statesAt, type Timeline, type World } from './timeline.ts';
+import { callsAt, lostAt, type State, statesAt, type Timeline, type World } from './timeline.ts';
 
 interface Box {
   readonly x: number;
@@ -22,6 +22,9 @@ export interface WorldShapes {
   readonly grounds: readonly Box[];
   /** A refused call is a cross in its box. */
   readonly calls: readonly (Box & { readonly look: string; readonly isCross: boolean })[];
+  /** A ring around each lost write, and one label for all of them. */
+  readonly losses: readonly { readonly cx: number; readonly cy: number; readonly rx: number }[];
+  readonly lossLabel: Label | null;
   readonly ticks: readonly Label[];
   readonly nowX: number;
   readonly bottom: number;
@@ -74,11 +77,18 @@ export function worldShapes(world: World, { atMs: nowMs, untilMs }: Timeline, { 
       ? { x: x(fromMs) - side / 2, y: y + (thick - side) / 2, width: side, height: side, look, isCross: true }
       : { x: x(fromMs), y, width: Math.max(3, x(toMs) - x(fromMs)), height: thick, look, isCross: false };
   });
+  const losses = lostAt(world, atMs).map(({ row, fromMs, toMs }) => {
+    const { y, height: thick } = rows[row] ?? { y: 0, height: 0 };
+    return { cx: (x(fromMs) + x(toMs)) / 2, cy: y + thick / 2, rx: Math.max(9, (x(toMs) - x(fromMs)) / 2 + 5) };
+  });
+  // The run ends with the loss, so nothing is drawn right of the present moment.
+  const lossText = width < 600 ? '← lost' : '← saved, then lost';
+  const lossLabel = losses[0] === undefined ? null : { x: x(atMs) + 12, y: losses[0].cy + 4, text: lossText };
   const everyMs = untilMs <= 5_000 ? 1_000 : width < 600 ? 4_000 : 2_000;
   const ticks = Array.from({ length: Math.ceil(untilMs / everyMs) }, (_, i) => {
     return { x: x(i * everyMs), y: top + 13, text: `${(i * everyMs) / 1_000} s` };
   });
-  return { names, spans, grounds, calls, ticks, nowX: x(atMs), bottom: top };
+  return { names, spans, grounds, calls, losses, lossLabel, ticks, nowX: x(atMs), bottom: top };
 }
 
 function labelOf(state: State, { x, y, width, height }: Box): Label | null {

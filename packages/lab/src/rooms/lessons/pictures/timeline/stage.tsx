@@ -70,7 +70,7 @@ interface DrawingProps {
 }
 
 function Drawing({ shapes, width, height }: DrawingProps): JSX.Element {
-  const { names, spans, grounds, calls, ticks, nowX, bottom } = shapes;
+  const { names, spans, grounds, calls, losses, lossLabel, ticks, nowX, bottom } = shapes;
   return (
     <svg width={width} height={height} aria-hidden="true">
       {grounds.map((ground) => (
@@ -93,6 +93,15 @@ function Drawing({ shapes, width, height }: DrawingProps): JSX.Element {
           <rect key={i} class={`sign ${look}`} {...box} rx="1.5" />
         ),
       )}
+      <g class="lost-write">
+        {losses.map((ring, i) => (
+          <g key={i}>
+            <ellipse {...ring} ry="9" />
+            <path d={`M${ring.cx - 4} ${ring.cy - 4}l8 8m0 -8l-8 8`} />
+          </g>
+        ))}
+        {lossLabel !== null && <Text label={lossLabel} />}
+      </g>
       {[...names, ...ticks].map((label, i) => (
         <Text key={i} label={label} />
       ))}

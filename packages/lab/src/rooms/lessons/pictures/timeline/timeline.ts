@@ -29,6 +29,8 @@ export interface Call {
   readonly fromMs: number;
   readonly toMs: number;
   readonly outcome: Outcome;
+  /** Whether it is a confirmed write that the world's verdict finds missing. */
+  readonly isLost?: boolean;
 }
 
 /** A kind of call that the world counts in its heading. */
@@ -61,6 +63,11 @@ export function callsAt({ calls }: World, atMs: number): (Omit<Call, 'outcome'> 
   return calls
     .filter(({ fromMs }) => fromMs <= atMs)
     .map((call) => (call.toMs <= atMs ? call : { ...call, toMs: atMs, outcome: 'waiting' }));
+}
+
+/** Returns the confirmed writes that are known to be lost at this moment. */
+export function lostAt({ calls, verdict }: World, atMs: number): Call[] {
+  return verdict === undefined || atMs < verdict.atMs ? [] : calls.filter(({ isLost }) => isLost === true);
 }
 
 export function countAt(world: World, atMs: number, kind: Call['kind'], outcome: Count['outcome']): number {
