@@ -3,6 +3,7 @@
 import type { Chart, ChartMark } from '@polder/core/clocks';
 import { batch, computed, type ReadonlySignal, signal } from '@preact/signals';
 import { ownScenario } from '../../run/own-scenario.ts';
+import { HEAD_BYTES, rejectForeignFile } from './file-kind.ts';
 import { type Cone, firstFrom, type Window } from './layout.ts';
 import type { Finding, MarkId, Opened, Progress, ToRoom, ToWorker, View } from './opened.ts';
 
@@ -69,15 +70,17 @@ export class Files {
 
   async openFile(file: File): Promise<void> {
     this.#begin();
-    try {
-      this.open({
-        name: file.name,
-        source: new Uint8Array(await file.arrayBuffer()),
-        bug: null,
-        own: ownScenario.peek(),
+    const read = async (part: Blob): Promise<Uint8Array> => {
+      const bytes = await part.arrayBuffer().catch((cause: unknown) => {
+        throw new Error(`${file.name} cannot be read. Choose a file, not a folder.`, { cause });
       });
-    } catch {
-      this.#fail(`${file.name} cannot be read. Choose a file, not a folder.`);
+      return new Uint8Array(bytes);
+    };
+    try {
+      rejectForeignFile(file.name, file.size, await read(file.slice(0, HEAD_BYTES)));
+      this.open({ name: file.name, source: await read(file), bug: null, own: ownScenario.peek() });
+    } catch (error) {
+      this.#fail(error instanceof Error ? error.message : String(error));
     }
   }
 

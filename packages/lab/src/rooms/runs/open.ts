@@ -9,6 +9,7 @@ import { parseAddress } from '../../run/address.ts';
 import type { Plan } from '../../run/messages.ts';
 import { setupOfTrace } from '../../run/trace-link.ts';
 import { historyChart, logChart } from './file-charts.ts';
+import { ADVICE, rejectForeignFile } from './file-kind.ts';
 import { findingOf } from './history-finding.ts';
 import type { Finding, Opened, Tell, ToWorker, View } from './opened.ts';
 import { type Replayed, replay } from './replay.ts';
@@ -18,6 +19,8 @@ import { plural, valueText } from './words.ts';
 /** A line with a vector clock, with the process before it, or a log's first line that says where the clocks are. */
 const CLOCK = /^(?:\d+ )?\S+ \{\s*\\?"[^{}\n]*\\?":\s*\d+[^{}\n]*\}|^.*\(\?<clock>/m;
 const TRACE = /^\s*\{\s*"polder":\s*"trace"/;
+/** Every format of histories has this word. */
+const OPERATION = /\binvoke\b/;
 const MARKUP = /^\s*<(?:!doctype html|html|svg|\?xml)/i;
 /** How much of a file tells its kind. */
 const START = 100_000;
@@ -34,6 +37,7 @@ async function openRun(name: string, replayed: Replayed, broken: Told['broken'],
 }
 
 async function openFile({ name, bug, own }: ToWorker, bytes: Uint8Array, tell: Tell): Promise<void> {
+  rejectForeignFile(name, bytes.length, bytes);
   const text = decodeText(bytes);
   const start = text.slice(0, START);
   if (text.trim() === '') throw new Error('This file is empty.');
@@ -78,7 +82,7 @@ function planOf(link: string): Plan | null {
 
 function openHistory(name: string, text: string, tell: Tell): void {
   tell({ type: 'progress', text: 'Reading', share: null });
-  const read = readHistory(text);
+  const read = historyIn(name, text);
   const events = isKvHistory(read.events) ? read.events : inModelWords(read.events);
   const whole: View = { name: 'All keys', chart: historyChart(events, null) };
   const checking: Finding = {
@@ -93,6 +97,16 @@ function openHistory(name: string, text: string, tell: Tell): void {
   tell({ type: 'progress', text: 'Looking for an order that explains every answer', share: null });
   const finding = findingOf({ ...read, events });
   tell({ type: 'found', finding, view: keyView(events, finding) });
+}
+
+/** Any text that is of no other kind ends up here, so an error must not assume that it was meant as a history. */
+function historyIn(name: string, text: string): ReturnType<typeof readHistory> {
+  try {
+    return readHistory(text);
+  } catch (cause) {
+    if (!(cause instanceof Error) || OPERATION.test(text.slice(0, START))) throw cause;
+    throw new Error(`${name} is not a run. ${ADVICE} Read as a history, ${cause.message}.`, { cause });
+  }
 }
 
 /** Keys are independent, so operations on others say nothing about a violation. */

@@ -1,4 +1,6 @@
 import { readFileSync } from 'node:fs';
+import { gzipSync } from 'node:zlib';
+import { draw, scaled } from '@polder/core';
 import { formatHistory, type HistoryEvent } from '@polder/core/checkers';
 import { type Chart, ChartBuilder } from '@polder/core/clocks';
 import { describe, expect, test, vi } from 'vitest';
@@ -232,6 +234,54 @@ describe('a history', () => {
   test('that cannot be read says why, with the line', async () => {
     await expect(opened('{:process 0 :type :invoke :value 1}')).rejects.toThrow(/^line 1 has no :f/);
     await expect(opened('  ')).rejects.toThrow('This file is empty.');
+  });
+});
+
+describe('a file that is no run', () => {
+  const latin1 = (text: string): Uint8Array => Uint8Array.from(text, (character) => character.charCodeAt(0));
+  const noise = (seed: number) => Uint8Array.from({ length: 2_000 }, (_, i) => scaled(draw(seed, 0, 0, i), 256));
+
+  test.each<readonly [string, Uint8Array]>([
+    ['a picture', latin1('\x89PNG\r\n\x1a\n\0\0\0\rIHDR')],
+    ['a picture', latin1('\xff\xd8\xff\xe0\0\x10JFIF\0')],
+    ['a picture', latin1('GIF89a\x01\0\x01\0')],
+    ['a picture', latin1('RIFF\n\0\0\0WEBPVP8 ')],
+    ['a picture', latin1('\0\0\0\x18ftypheic')],
+    ['a PDF document', latin1('%PDF-1.7\n%\xe2\xe3\xcf\xd3\n1 0 obj')],
+    ['a PDF document', latin1('%PDF-1.1\n1 0 obj')],
+    ['a ZIP archive or an office document', latin1('PK\x03\x04\x14\0')],
+    ['a ZIP archive or an office document', latin1(`PK\x05\x06${'\0'.repeat(18)}`)],
+    ['an archive', new Uint8Array(gzipSync(example('register.edn')))],
+    ['a binary file', latin1('\x7fELF\x02\x01\x01\0\0\0\0\0')],
+    ['a binary file', new Uint8Array(10_000)],
+    ...[1, 2, 3].map((seed) => ['a binary file', noise(seed)] as const),
+  ])('is called %s (%#)', async (kind, bytes) => {
+    await expect(opened(bytes)).rejects.toThrow(`file is ${kind}, not a run.`);
+  });
+
+  test.each(['# Notes\n\nDear diary', '{ "name": "shop" }', 'a,b\n1,2\n'])('is called so if it is %j', async (text) => {
+    await expect(opened(text)).rejects.toThrow('file is not a run. Open a saved run,');
+  });
+
+  test('is not confused with a history in another encoding', async () => {
+    const text = example('register.edn');
+    const { finding } = await opened(text);
+    for (const mark of ['', '\ufeff']) {
+      const littleEndian = Buffer.from(mark + text, 'utf16le');
+      expect((await opened(littleEndian)).finding).toEqual(finding);
+      expect((await opened(littleEndian.swap16())).finding).toEqual(finding);
+    }
+    await expect(opened(latin1(`; caf\xe9\n${text}`))).rejects.toThrow('iconv');
+  });
+
+  test('is rejected unread if it is too large', async () => {
+    const file = new File([example('register.edn')], 'huge.edn');
+    vi.spyOn(file, 'size', 'get').mockReturnValue(3e9);
+    const read = vi.spyOn(file, 'arrayBuffer');
+    const files = new Files(() => expect.fail('no worker is needed'));
+    await files.openFile(file);
+    expect(files.problem.value).toMatch(/^huge.edn is too large: it has 3000 MB/);
+    expect(read).not.toHaveBeenCalled();
   });
 });
 

@@ -1,0 +1,42 @@
+/** Rejects files that cannot be a run, by their size and their first bytes, so that nobody has to read them whole. */
+
+/** How many of a file's first bytes `rejectForeignFile` looks at. */
+export const HEAD_BYTES = 4_096;
+/** Files are read into one string, and V8's longest has 2^29 - 24 characters. */
+const MAX_BYTES = 500_000_000;
+
+export const ADVICE = 'Open a saved run, a trace, a history or a log with vector clocks.';
+const UNPACK = 'If it contains one, unpack it first.';
+
+/** Magic numbers, matched against the first bytes read as Latin-1. */
+const SIGNATURES: readonly (readonly [pattern: RegExp, kind: string, advice?: string])[] = [
+  [/^(\x89PNG|\xff\xd8\xff|GIF8[79]a|RIFF.{4}WEBP|.{4}ftyp(hei[cx]|mif1|avif))/s, 'a picture'],
+  [/^%PDF-/, 'a PDF document'],
+  [/^PK\p{Cc}{2}/u, 'a ZIP archive or an office document', UNPACK],
+  [/^(\p{Cc}\x8b|BZh\d1AY|\xfd7zXZ|\(\xb5\/\xfd|7z\xbc\xaf|.{257}ustar(\0| {2}\0))/su, 'an archive', UNPACK],
+  [/^JEPSEN/, 'Jepsen’s binary file of a test', 'Open the history.edn beside it.'],
+];
+
+/** Throws an error with a sentence for people if the file is binary or too large. `head` is its first bytes. */
+export function rejectForeignFile(name: string, size: number, head: Uint8Array): void {
+  const start = String.fromCharCode(...head.subarray(0, HEAD_BYTES));
+  const [, kind, advice = ADVICE] = SIGNATURES.find(([pattern]) => pattern.test(start)) ?? [];
+  if (kind !== undefined || isBinary(start)) {
+    throw new Error(`${name} is ${kind ?? 'a binary file'}, not a run. ${advice}`);
+  }
+  if (size > MAX_BYTES) {
+    const sizes = `${Math.ceil(size / 1e6)} MB, and the page opens at most ${MAX_BYTES / 1e6} MB`;
+    throw new Error(`${name} is too large: it has ${sizes}. Open a part of it.`);
+  }
+}
+
+/** Text has hardly any control characters besides white space and colour codes, but UTF-16 has a NUL in most characters. */
+function isBinary(start: string): boolean {
+  // A byte-order mark.
+  if (/^(\xff\xfe|\xfe\xff|\0\0\xfe\xff)/.test(start)) return false;
+  const codes = Array.from(start, (character) => character.charCodeAt(0));
+  const nuls = [0, 1].map((parity) => codes.filter((code, i) => code === 0 && i % 2 === parity).length);
+  const isUtf16 = Math.min(...nuls) === 0 && Math.max(...nuls) >= codes.length / 4;
+  const controls = codes.filter((code) => code < 32 && !(code >= 9 && code <= 13) && code !== 27);
+  return !isUtf16 && controls.length > codes.length / 20;
+}
