@@ -69,6 +69,8 @@ interface TextsProps {
 
 function Texts(props: TextsProps): JSX.Element {
   const { lesson, index, number, step } = props.place;
+  // On a phone, the link to this step was below the picture in which the step begins.
+  useEffect(() => scrollTo({ top: 0 }), [lesson, index]);
   return (
     <div class="lesson" key={linkTo(lesson, index)}>
       <p class="where">
@@ -90,13 +92,15 @@ function Asking(props: AskingProps): JSX.Element {
   useEffect(() => {
     if (isSeen) remember(place.lesson, place.index);
     // People who answered by keyboard continue by keyboard.
-    if (isSeen && box.current?.contains(document.activeElement) === true) {
-      box.current.querySelector<HTMLElement>('.main')?.focus();
-    }
+    if (!isSeen || box.current?.contains(document.activeElement) !== true) return;
+    const usesKeyboard = document.activeElement?.matches(':focus-visible') === true;
+    box.current.querySelector<HTMLElement>('.main')?.focus();
+    // The focus scrolls to the explanation, which is about the picture. Only a keyboard user needs to see the button.
+    if (!usesKeyboard) showPicture();
   }, [isSeen]);
   useEffect(() => {
     // In a small window, people have scrolled the picture away to reach the answers.
-    if (guessed !== null) document.querySelector('.stage')?.scrollIntoView({ block: 'nearest' });
+    if (guessed !== null) showPicture();
   }, [guessed]);
   return (
     <div ref={box}>
@@ -125,6 +129,10 @@ function Asking(props: AskingProps): JSX.Element {
       <Answer {...props} />
     </div>
   );
+}
+
+function showPicture(): void {
+  document.querySelector('.stage')?.scrollIntoView({ block: 'nearest' });
 }
 
 function Answer({ view, place, player, step, scene }: AskingProps): JSX.Element {
