@@ -1,5 +1,6 @@
 import { simulateFleet } from '@polder/resilience/fleet';
 import { describe, expect, test } from 'vitest';
+import { formatExperiment, parseExperiment, runExperiment } from './experiments.ts';
 import { FIRST, fleetOf, formatSettings, parseSettings, type Settings } from './settings.ts';
 import { chartShapes, countText, secondsText } from './shapes.ts';
 import { storyOf } from './story.ts';
@@ -19,6 +20,32 @@ describe('the story of an outage', () => {
     const story = storyOf(run(settings), settings);
     expect(story.main).toContain(words);
     expect(story.isBroken).toBe(isBroken);
+  });
+});
+
+describe('the experiments on jitter and bulkheads', () => {
+  const parsed = (view: string) => parseExperiment(view) ?? expect.fail(`${view} names no experiment`);
+
+  test.each([
+    ['herd', 'breaks down again and again. Without jitter'],
+    ['herd.backoff', 'breaks down again and again. Without jitter'],
+    ['herd.jitter', 'breaks down again and again. Jitter spreads the retries, but without back-off'],
+    ['herd.backoff.jitter', 'comes back, and answers 40 clients'],
+    ['shop.3', 'Reviews hang, and payments fail. Without a bulkhead'],
+    ['shop.bulkhead.3', 'Reviews hang, and payments go on. The bulkhead keeps'],
+    ['shop.bulkhead.8', 'Reviews hang, and payments fail. With a limit this high'],
+    ['shop.rush.3', 'in demand, and payments go on. There are enough workers'],
+    ['shop.bulkhead.rush.3', 'in demand, and payments go on. The bulkhead keeps'],
+    ['shop.bulkhead.rush.5', 'in demand, and payments go on. There are enough workers'],
+  ])('%s says "%s"', (view, words) => {
+    const { main, more } = runExperiment(parsed(view)).story;
+    expect(`${main} ${more}`).toContain(words);
+    expect(formatExperiment(parsed(view))).toBe(view);
+  });
+
+  test('keep the limit within its slider, and leave other addresses to the outage', () => {
+    expect(['shop', 'shop.0', 'shop.99'].map(parsed)).toMatchObject([{ limit: 3 }, { limit: 1 }, { limit: 8 }]);
+    for (const view of ['', 'retries.800.5', '<b>']) expect(parseExperiment(view)).toBeNull();
   });
 });
 

@@ -1,4 +1,4 @@
-/** A short outage, and what retries make of it. */
+/** Calls under load: what retries make of a short outage, and what jitter and bulkheads do. */
 import type { Room } from '../../page/rooms.ts';
 import { OwnTime } from '../controls/own-time.tsx';
 import { Stage } from './stage.tsx';

@@ -1,13 +1,26 @@
 import { signal } from '@preact/signals';
 import type { JSX } from 'preact';
+import type { RoomProps } from '../../page/rooms.ts';
 import { useSize } from '../../page/size.ts';
+import { Timelines } from '../lessons/pictures/timeline/stage.tsx';
 import { Chart } from './chart.tsx';
+import { parseExperiment, runExperiment } from './experiments.ts';
 import { shown } from './fleet.ts';
 
 /** The moment whose values are written over the curves. At first it is long after the outage. */
 const atMs = signal(40_000);
 
-export function Stage(): JSX.Element {
+export function Stage({ run }: RoomProps): JSX.Element {
+  const experiment = parseExperiment(run.view.value);
+  if (experiment === null) return <OutageStage />;
+  return (
+    <div class="picture timelines">
+      <Timelines timeline={runExperiment(experiment).timeline} />
+    </div>
+  );
+}
+
+function OutageStage(): JSX.Element {
   const { box, size } = useSize();
   return (
     <div class="curves" ref={box}>

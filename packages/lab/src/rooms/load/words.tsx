@@ -2,12 +2,58 @@ import type { JSX } from 'preact';
 import { useEffect } from 'preact/hooks';
 import type { RoomProps } from '../../page/rooms.ts';
 import { Slider, Switch } from '../controls/controls.tsx';
+import { HerdControls, ShopControls } from './experiment-controls.tsx';
+import { type Experiment, formatExperiment, parseExperiment, runExperiment } from './experiments.ts';
 import { show, shown } from './fleet.ts';
 import { formatSettings, LOAD, OUTAGE, parseSettings, type Settings } from './settings.ts';
 import { countText } from './shapes.ts';
-import { storyOf } from './story.ts';
+import { type Story, storyOf } from './story.ts';
+
+/** The room's experiments, with the start of their addresses. */
+const TABS = [
+  ['', 'Retry storm'],
+  ['herd', 'Jitter'],
+  ['shop', 'Bulkhead'],
+] as const;
 
 export function Words({ run }: RoomProps): JSX.Element {
+  const experiment = parseExperiment(run.view.value);
+  return (
+    <>
+      <div class="experiments" role="group" aria-label="Experiment">
+        {TABS.map(([view, name]) => {
+          const isShown = view === (experiment?.type ?? '');
+          return (
+            <button key={name} type="button" aria-pressed={isShown} onClick={() => isShown || (run.view.value = view)}>
+              {name}
+            </button>
+          );
+        })}
+      </div>
+      {experiment === null ? <OutageWords run={run} /> : <ExperimentWords run={run} experiment={experiment} />}
+    </>
+  );
+}
+
+function ExperimentWords({ run, experiment }: RoomProps & { readonly experiment: Experiment }): JSX.Element {
+  const change = (settings: Experiment): void => {
+    run.view.value = formatExperiment(settings);
+  };
+  return (
+    <>
+      <Caption story={runExperiment(experiment).story} />
+      <div class="acts settings">
+        {experiment.type === 'herd' ? (
+          <HerdControls settings={experiment} onChange={change} />
+        ) : (
+          <ShopControls settings={experiment} onChange={change} />
+        )}
+      </div>
+    </>
+  );
+}
+
+function OutageWords({ run }: RoomProps): JSX.Element {
   const text = run.view.value;
   const settings = parseSettings(text);
   useEffect(() => show(settings), [text]);
@@ -17,7 +63,7 @@ export function Words({ run }: RoomProps): JSX.Element {
   const { retries, budget, breaker, load, outageS } = settings;
   return (
     <>
-      <Caption />
+      <Caption story={shown.value && storyOf(shown.value.samples, shown.value.settings)} />
       <div class="acts settings">
         <div>
           <Switch
@@ -61,14 +107,12 @@ export function Words({ run }: RoomProps): JSX.Element {
   );
 }
 
-function Caption(): JSX.Element {
-  if (shown.value === null) return <div class="caption" />;
-  const { samples, settings } = shown.value;
-  const { main, more, isBroken } = storyOf(samples, settings);
+function Caption({ story }: { readonly story: Story | null }): JSX.Element {
+  if (story === null) return <div class="caption" />;
   return (
     <div class="caption" aria-live="polite">
-      <h1 class={isBroken ? 'broken' : ''}>{main}</h1>
-      <p class="more">{more}</p>
+      <h1 class={story.isBroken ? 'broken' : ''}>{story.main}</h1>
+      <p class="more">{story.more}</p>
     </div>
   );
 }

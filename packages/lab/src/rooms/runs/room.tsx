@@ -50,6 +50,13 @@ async function openPresent(run: RunStore): Promise<void> {
     followed = path;
     return openServed(path, name);
   }
+  const view = run.view.peek();
+  if (EXAMPLES.some(({ id }) => id === view)) {
+    // The address names an example. Later links are about whatever is open by then.
+    run.view.value = '';
+    followed = JSON.stringify(run.plan);
+    return openExample(files, view);
+  }
   const setup = run.setup.peek();
   const isOver = setup.course !== 'calm' || run.film?.ending?.violation != null;
   if (!isOver || JSON.stringify(run.plan) === followed) {

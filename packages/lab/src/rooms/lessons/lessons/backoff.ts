@@ -40,7 +40,7 @@ export const backoff: PictureLesson<'calls'> = {
     file: 'packages/resilience/src/retry/retry-core.ts',
   },
   picture: 'calls',
-  room: { link: '#load', text: 'Try retries under load yourself' },
+  room: { link: '#load?view=herd', text: 'Try back-off and jitter yourself' },
   steps: [
     {
       name: 'Every second',

@@ -36,7 +36,7 @@ export const bulkheads: PictureLesson<'calls'> = {
     file: 'packages/resilience/src/bulkhead/bulkhead-core.ts',
   },
   picture: 'calls',
-  room: { link: '#load', text: 'Overload a service yourself' },
+  room: { link: '#load?view=shop', text: 'Try a bulkhead yourself' },
   steps: [
     {
       name: 'Shared',

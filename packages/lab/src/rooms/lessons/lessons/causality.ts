@@ -34,7 +34,7 @@ export const causality: PictureLesson<'clocks'> = {
     file: 'packages/core/src/clocks/vector-clock.ts',
   },
   picture: 'clocks',
-  room: { link: '#runs', text: 'See causes in a real log' },
+  room: { link: '#runs?view=log', text: 'See causes in a real log' },
   steps: [
     {
       name: 'Too early',

@@ -33,7 +33,7 @@ export const clocks: PictureLesson<'clocks'> = {
     file: 'packages/core/src/clocks/lamport-clock.ts',
   },
   picture: 'clocks',
-  room: { link: '#runs', text: 'See vector clocks in a real log' },
+  room: { link: '#runs?view=log', text: 'See vector clocks order a real log' },
   steps: [
     {
       name: 'Wrong clocks',

@@ -47,8 +47,13 @@ export function film(past: readonly Part[], next: readonly Part[]): Frame[] {
 
 function after(frame: Frame, part: Part): Frame {
   if (part.type === 'run') return { ...frame, atMs: part.untilS * 1_000 };
-  const untilMs = Math.max(...part.worlds.map(({ type }) => UNTIL_MS[type]));
-  return { worlds: part.worlds.map(worldOf), untilMs, atMs: part.atS * 1_000 };
+  return { ...timelineOf(part.worlds), atMs: part.atS * 1_000 };
+}
+
+/** Returns these worlds at their last moment. */
+export function timelineOf(settings: readonly Setting[]): Timeline {
+  const untilMs = Math.max(...settings.map(({ type }) => UNTIL_MS[type]));
+  return { worlds: settings.map(worldOf), untilMs, atMs: untilMs };
 }
 
 export function worldOf(setting: Setting): World {

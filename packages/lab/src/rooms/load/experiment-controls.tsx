@@ -1,0 +1,59 @@
+import type { JSX } from 'preact';
+import { Slider, Switch } from '../controls/controls.tsx';
+import { type Experiment, type Herd, LIMIT, type Shop, WORKERS } from './experiments.ts';
+
+interface ControlsProps<Settings extends Experiment> {
+  readonly settings: Settings;
+  readonly onChange: (settings: Settings) => void;
+}
+
+export function HerdControls({ settings, onChange }: ControlsProps<Herd>): JSX.Element {
+  return (
+    <div>
+      <Switch
+        label="Back-off"
+        detail="The wait doubles: 1, 2, 4, then 8 seconds."
+        shortcut="B"
+        isOn={settings.backoff}
+        onChange={(backoff) => onChange({ ...settings, backoff })}
+      />
+      <Switch
+        label="Jitter"
+        detail="Each client waits a random part of that time."
+        shortcut="J"
+        isOn={settings.jitter}
+        onChange={(jitter) => onChange({ ...settings, jitter })}
+      />
+    </div>
+  );
+}
+
+export function ShopControls({ settings, onChange }: ControlsProps<Shop>): JSX.Element {
+  return (
+    <>
+      <div>
+        <Switch
+          label="Bulkhead"
+          detail="Limits how many workers wait for reviews."
+          shortcut="B"
+          isOn={settings.bulkhead}
+          onChange={(bulkhead) => onChange({ ...settings, bulkhead })}
+        />
+        <Switch
+          label="Busy day"
+          detail="Nothing hangs, but many people want reviews."
+          shortcut="D"
+          isOn={settings.rush}
+          onChange={(rush) => onChange({ ...settings, rush })}
+        />
+      </div>
+      <Slider
+        label="Limit of the bulkhead"
+        {...LIMIT}
+        value={settings.limit}
+        text={`${settings.limit} of ${WORKERS} workers`}
+        onChange={(limit) => onChange({ ...settings, bulkhead: true, limit })}
+      />
+    </>
+  );
+}

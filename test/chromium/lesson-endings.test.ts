@@ -1,0 +1,92 @@
+/** Where each lesson ends, and what a phone shows at the end of a step, in the page that `polder lab` serves. */
+import { describe, expect, test } from 'vitest';
+import { expectAccessible, lacksChromium, PHONE, serveLab, WIDE } from './lab-page.ts';
+
+const CLUSTER = /Write x = \d/;
+const LOG = /Example: orders\.shiviz/;
+
+/** For each lesson, what the view at its end must offer. */
+const ENDINGS: Readonly<Record<string, RegExp>> = {
+  quorums: CLUSTER,
+  elections: CLUSTER,
+  replication: CLUSTER,
+  partition: CLUSTER,
+  figure8: CLUSTER,
+  reads: CLUSTER,
+  membership: CLUSTER,
+  paxos: CLUSTER,
+  pbft: CLUSTER,
+  clocks: LOG,
+  causality: LOG,
+  levels: /eventual/,
+  retries: /Each call is tried up to four times/,
+  backoff: /Each client waits a random part/,
+  breaker: /Sends nothing while half of the calls fail/,
+  bulkheads: /Limits how many workers wait/,
+  chaos: /bug/,
+};
+
+describe.skipIf(lacksChromium)('the end of a lesson', () => {
+  const lab = serveLab();
+
+  test('is checked here for every lesson', async () => {
+    const page = await lab.open('#lessons');
+    await page.locator('.contents').waitFor();
+    const links = await Promise.all((await page.locator('.contents a').all()).map((a) => a.getAttribute('href')));
+    expect(links.map((link) => link?.split('/')[1])).toEqual(Object.keys(ENDINGS));
+    await page.close();
+  });
+
+  test.each(Object.entries(ENDINGS))('"%s" leads to a view that has its subject', async (lesson, subject) => {
+    const page = await lab.open(`#lessons/${lesson}/99`);
+    await page.locator('.lesson a[aria-keyshortcuts="B"]').click();
+    await page.locator('.room:not(.room-lessons) .words').getByText(subject).first().waitFor();
+    expect(await page.locator('.notice').innerText()).toBe('');
+    await page.close();
+  });
+
+  test.each([
+    { colorScheme: 'light', viewport: WIDE },
+    { colorScheme: 'dark', viewport: PHONE },
+  ] as const)('lets people switch on jitter and a bulkhead: $colorScheme, $viewport.width pixels', async (options) => {
+    const page = await lab.open('#load?view=herd', options);
+    await page.getByRole('heading', { name: 'breaks down again and again' }).waitFor();
+    await page.getByRole('switch', { name: 'Back-off' }).click();
+    await page.getByRole('switch', { name: 'Jitter' }).click();
+    await page.getByText('40 of 40 clients answered').waitFor();
+    await expectAccessible(page);
+    await page.getByRole('button', { name: 'Bulkhead' }).click();
+    await page.getByRole('heading', { name: 'payments fail' }).waitFor();
+    await page.getByRole('switch', { name: 'Bulkhead' }).click();
+    await page.getByRole('heading', { name: 'payments go on' }).waitFor();
+    await expectAccessible(page);
+    await page.getByRole('button', { name: 'Retry storm' }).click();
+    await page.getByRole('heading', { name: 'never comes back' }).waitFor();
+    await page.close();
+  });
+});
+
+describe.skipIf(lacksChromium)('the end of a step, on a phone', () => {
+  const lab = serveLab();
+  const HIDDEN_PX = `(() => {
+    const { top, bottom, height } = document.querySelector('.stage').getBoundingClientRect();
+    return Math.min(height, innerHeight) - (Math.min(bottom, innerHeight) - Math.max(top, 0));
+  })()`;
+
+  // One step for each kind of picture.
+  test.each(['breaker/2', 'chaos/2', 'retries/2', 'causality/3', 'levels/3', 'reads/3', 'quorums/1'])(
+    '%s keeps its picture in sight, and so does the next step',
+    async (step) => {
+      const options = { viewport: PHONE, isMobile: true, hasTouch: true, reducedMotion: 'reduce' } as const;
+      const page = await lab.open(`#lessons/${step}`, options);
+      await page.locator('.stage > *').first().waitFor();
+      await page.locator('.option').last().tap();
+      await page.locator('.act.main:focus').waitFor();
+      expect(await page.evaluate(HIDDEN_PX)).toBeLessThan(1);
+      await page.locator('.act.main').tap();
+      await page.getByText('Guess first').waitFor();
+      await expect.poll(() => page.evaluate('scrollY')).toBe(0);
+      await page.close();
+    },
+  );
+});
