@@ -15,7 +15,6 @@ import { useFrames } from './frames.ts';
 import { Icon, Logo } from './icons.tsx';
 import { onKey } from './keys.ts';
 import { ROOMS, type Room, type RoomEntry } from './rooms.ts';
-import { SetupDialog } from './setup-dialog.tsx';
 import { hasShareSheet, share } from './share.ts';
 import { ThemeButton } from './theme-button.tsx';
 
@@ -140,6 +139,7 @@ function Notice({ run }: { readonly run: RunStore }): JSX.Element {
   );
 }
 
+type SetupDialogView = typeof import('./setup-dialog.tsx').SetupDialog;
 type SaveDialogView = typeof import('../save/save-dialog.tsx').SaveDialog;
 
 interface HeaderProps {
@@ -150,13 +150,16 @@ interface HeaderProps {
 const OWN_SCENARIO = 'Only your computer has this scenario, so others cannot open a link. Send the run as a page.';
 
 function Header({ run, room }: HeaderProps): JSX.Element {
-  const isSetupOpen = useSignal(false);
+  const SetupDialog = useSignal<SetupDialogView | null>(null);
   const isCopied = useSignal(false);
   const [saving, setSaving] = useState<{ readonly Dialog: SaveDialogView; readonly reason: string } | null>(null);
   const { members, seed, course, bug } = run.setup.value;
   const what = course.startsWith('trace-') ? 'trace' : course === 'hunt' ? `hunted seed ${seed}` : `seed ${seed}`;
   const save = async (reason: string): Promise<void> => {
     setSaving({ Dialog: (await import('../save/save-dialog.tsx')).SaveDialog, reason });
+  };
+  const openSetup = async (): Promise<void> => {
+    SetupDialog.value = (await import('./setup-dialog.tsx')).SetupDialog;
   };
   const send = async (): Promise<void> => {
     write(run.address(room.id));
@@ -174,7 +177,7 @@ function Header({ run, room }: HeaderProps): JSX.Element {
       <Rooms room={room} />
       {room.isReal !== true && (
         <>
-          <button type="button" class="text setup" aria-keyshortcuts="S" onClick={() => (isSetupOpen.value = true)}>
+          <button type="button" class="text setup" aria-keyshortcuts="S" onClick={() => void openSetup()}>
             <span>
               {titleOf(run.setup.value)}
               <span class="detail">
@@ -202,7 +205,7 @@ function Header({ run, room }: HeaderProps): JSX.Element {
       {saving !== null && (
         <saving.Dialog run={run} room={room} reason={saving.reason} onClose={() => setSaving(null)} />
       )}
-      {isSetupOpen.value && <SetupDialog run={run} onClose={() => (isSetupOpen.value = false)} />}
+      {SetupDialog.value !== null && <SetupDialog.value run={run} onClose={() => (SetupDialog.value = null)} />}
     </header>
   );
 }

@@ -2,6 +2,7 @@
 import { useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
+import { HEAD_BYTES, rejectForeignFile } from '../rooms/runs/file-kind.ts';
 import { ownScenario } from '../run/own-scenario.ts';
 import { PROTOCOLS, type ProtocolId, type Setup } from '../run/setup.ts';
 import type { RunStore } from '../run/store.ts';
@@ -34,6 +35,7 @@ export function SetupDialog({ run, onClose }: SetupDialogProps): JSX.Element {
     const [file] = files ?? [];
     if (file === undefined) return;
     try {
+      rejectForeignFile(file.name, file.size, new Uint8Array(await file.slice(0, HEAD_BYTES).arrayBuffer()));
       run.begin(await setupOfTrace(await file.text(), ownScenario.peek()));
     } catch (error) {
       run.notice.value = error instanceof Error ? error.message : String(error);
