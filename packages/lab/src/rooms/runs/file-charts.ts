@@ -1,5 +1,5 @@
 /** Arranges histories of clients, and logs with vector clocks, as charts. */
-import type { HistoryEvent } from '@polder/core/checkers';
+import { clientOf, type HistoryEvent } from '@polder/core/checkers';
 import {
   type Chart,
   type ChartBar,
@@ -27,9 +27,11 @@ interface Open {
 export function historyChart(events: readonly HistoryEvent[], key: string | null): Chart {
   const builder = new ChartBuilder();
   const shown = events.filter((event) => key === null || event.key === key);
+  const names = new Map(shown.map((event) => [event.process, printableText(String(clientOf(event)))]));
   const { lanes, laneOf } = clientLanes(
     shown.map(({ process }) => process),
     'process',
+    names,
   );
   builder.lanes.push(...lanes);
   const open = new Map<number, Open>();
@@ -49,8 +51,8 @@ export function historyChart(events: readonly HistoryEvent[], key: string | null
     const { type, process, value } = event;
     const outcome = type === 'invoke' ? 'info' : type;
     const deed = deedText({ ...event, value, outcome });
-    const text =
-      type === 'invoke' ? `Process ${process} begins: ${deed}.` : `Process ${process}: ${deed}.${ENDINGS[type]}`;
+    const who = `Process ${names.get(process)}`;
+    const text = type === 'invoke' ? `${who} begins: ${deed}.` : `${who}: ${deed}.${ENDINGS[type]}`;
     const tone = type === 'invoke' ? 'plain' : TONES[type];
     const mark = builder.mark({ id: position, lane, x, text, label: '', tone });
     if (type === 'invoke') {
@@ -132,8 +134,12 @@ export interface ClientLanes {
   readonly laneOf: ReadonlyMap<number, number>;
 }
 
-/** `moments`: which client did something, in order. `noun`: what the clients are called. */
-export function clientLanes(moments: readonly number[], noun: string): ClientLanes {
+/** `moments`: which client did something, in order. `noun`: what the clients are called. `names`: used instead of numbers. */
+export function clientLanes(
+  moments: readonly number[],
+  noun: string,
+  names?: ReadonlyMap<number, string>,
+): ClientLanes {
   const first = new Map<number, number>();
   const last = new Map<number, number>();
   for (const [i, client] of moments.entries()) {
@@ -153,6 +159,9 @@ export function clientLanes(moments: readonly number[], noun: string): ClientLan
     laneOf.set(client, lane);
   }
   const nameOf = (numbers: readonly number[]): string =>
-    `${noun} ${numbers.slice(0, NAMED).join(', ')}${numbers.length > NAMED ? '…' : ''}`;
+    `${noun} ${numbers
+      .slice(0, NAMED)
+      .map((client) => names?.get(client) ?? client)
+      .join(', ')}${numbers.length > NAMED ? '…' : ''}`;
   return { lanes: members.map((numbers) => ({ name: nameOf(numbers), type: 'client' })), laneOf };
 }

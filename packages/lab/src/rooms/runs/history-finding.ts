@@ -3,6 +3,7 @@ import {
   checkKv,
   checkLinearizable,
   checkTransactions,
+  clientOf,
   type HistoryEvent,
   isKvHistory,
   type Operation,
@@ -40,7 +41,7 @@ function judge(events: readonly HistoryEvent[], where: Judged['where']): Finding
     const { result, reason, violation } = checkKv(events, { where });
     if (violation === undefined) return calm(result, reason, events);
     const { operation, sentence } = violation;
-    const title = `No order explains what process ${operation.process} was told.`;
+    const title = `No order explains what process ${printableText(String(clientOf(operation)))} was told.`;
     return { result: 'broken', title, more: sentence, focus: endOf(operation), order: null, notes: [] };
   }
   if (events.some(({ f }) => f === 'txn')) return judgeTransactions(events, where);
@@ -138,11 +139,11 @@ export function brokenBy(violation: Violation, operations: readonly Operation[],
 }
 
 function registerTitle(operation: Operation, operations: readonly Operation[], who: string): string {
-  const { f, key, process, value, invokedAt, completedAt } = operation;
+  const { f, key, value, invokedAt, completedAt } = operation;
   const seen = f === 'cas' ? (value as unknown[])[0] : value;
   // Values stay beside their names when the title is broken into lines.
   const name = key === '' ? '' : `${printableText(key)}\u00a0=\u00a0`;
-  const start = `${who} ${process} ${f === 'cas' ? 'found' : 'read'} ${name}${valueText(seen)}`;
+  const start = `${who} ${printableText(String(clientOf(operation)))} ${f === 'cas' ? 'found' : 'read'} ${name}${valueText(seen)}`;
   const writes = operations.filter((each) => each.key === key && each.f !== 'read' && each.outcome !== 'fail');
   const isSeen = (each: Operation): boolean => valueText(writtenBy(each)) === valueText(seen);
   if (seen !== null && !writes.some((each) => isSeen(each) && each.invokedAt < completedAt))

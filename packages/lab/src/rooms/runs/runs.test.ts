@@ -149,6 +149,14 @@ describe('a trace', () => {
 });
 
 describe('a history', () => {
+  test('with named clients shows their names', async () => {
+    const event = (type: string, value: number | null) => JSON.stringify({ process: 'alice', type, f: 'read', value });
+    const write = ['invoke', 'ok'].map((type) => JSON.stringify({ process: 'bob', type, f: 'write', value: 1 }));
+    const file = await opened([...write, event('invoke', null), event('ok', 2)].join('\n'));
+    expect(file.finding.title).toMatch(/^Process alice read 2/);
+    expect(chartOf(file).lanes.map(({ name }) => name)).toEqual(['process bob', 'process alice']);
+  });
+
   test('that no order explains names the read, and shows only its key at first', async () => {
     const file = await opened(example('register.edn'));
     expect(file.finding.title.replaceAll('\u00a0', ' ')).toBe('Process 2 read x = 2, which no order explains.');
