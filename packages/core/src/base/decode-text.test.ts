@@ -42,5 +42,6 @@ test('other text is refused with the reason and the line, and no letter is ever 
   expect(() => decodeText(utf16('\ufeffa\ud834b', 'little'))).toThrow(/damaged UTF-16/);
   expect(() => decodeText(Uint8Array.of(0xff, 0xfe, 0, 0, 0x61, 0, 0, 0))).toThrow(/UTF-32/);
   expect(() => decodeText(Uint8Array.of(0x1f, 0x8b, 8, 0))).toThrow(/compressed.*gzip/);
+  expect(() => decodeText(Uint8Array.of(0x89, 0x50, 0x4e, 0x47))).toThrow('is a PNG image');
   expect(() => decodeText(Uint8Array.of(0x50, 0x4b, 3, 4))).toThrow(/workbook/);
 });

@@ -2,11 +2,14 @@ import { PolderError } from './error.ts';
 
 /** Number of bytes that are checked to recognize UTF-16 without a byte-order mark. */
 const SAMPLE_BYTES = 4_096;
-/** The first bytes of files that are not plain text, in hex, with advice. Longer ones come first. */
+/** The first bytes of files that are not plain text, in hex, with advice. */
 const FOREIGN: readonly (readonly [string, string])[] = [
   ['fffe0000', 'is UTF-32, which is not supported: save it as UTF-8'],
   ['0000feff', 'is UTF-32, which is not supported: save it as UTF-8'],
   ['504b0304', 'is a ZIP archive or a workbook: unpack it, or save it as plain text'],
+  ['89504e47', 'is a PNG image, not text'],
+  ['25504446', 'is a PDF document, not text'],
+  ['ffd8ff', 'is a JPEG image, not text'],
   ['28b52ffd', 'is compressed: unpack it first, with zstd -d'],
   ['fd377a58', 'is compressed: unpack it first, with xz -d'],
   ['425a68', 'is compressed: unpack it first, with bzip2 -d'],
