@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { freeBasePortFlag, startPolder } from './processes.test-support.ts';
+import { startPolder } from './processes.test-support.ts';
 
 test('the three examples of --help work in order', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'polder-examples-'));
@@ -14,7 +14,7 @@ test('the three examples of --help work in order', async () => {
   expect(examples).toHaveLength(3);
   const [up = [], ...others] = examples;
   // Only the ports differ from the example, because the default ones may belong to a real cluster.
-  const cluster = startPolder([...up, ...(await freeBasePortFlag())], env);
+  const cluster = startPolder([...up, '--base-port=0'], env);
   await expect.poll(() => cluster.err).toContain('The cluster stays up');
   for (const words of others) {
     const run = startPolder(words, env);

@@ -2,7 +2,6 @@ import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { expect, onTestFinished } from 'vitest';
-import { checkFree, findFreePorts } from './up/free-ports.ts';
 
 const POLDER = fileURLToPath(new URL('../bin/polder.js', import.meta.url));
 
@@ -33,19 +32,6 @@ export class TestProcess {
   stop(signal: NodeJS.Signals): Promise<number | null> {
     this.child.kill(signal);
     return this.closed;
-  }
-}
-
-/** Returns the flag that puts `polder up` with three members on free ports. */
-export async function freeBasePortFlag(): Promise<string[]> {
-  for (;;) {
-    const [base = 0] = await findFreePorts(1);
-    const ports = Array.from({ length: 6 }, (_, i) => base + i);
-    const isFree = await checkFree(ports, () => '').then(
-      () => true,
-      () => false,
-    );
-    if (isFree) return ['--base-port', String(base)];
   }
 }
 

@@ -6,7 +6,7 @@ import { connect, type Store } from '@polder/client';
 import { type Member, startMember } from '@polder/server';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { addressOfNobody } from '../nobody.test-support.ts';
-import { freeBasePortFlag, startPolder, TestProcess } from '../processes.test-support.ts';
+import { startPolder, TestProcess } from '../processes.test-support.ts';
 
 const hasEtcdctl = spawnSync('etcdctl', ['version'], { env: { ...process.env, ETCDCTL_API: '3' } }).status === 0;
 /** A key that is gone while the test runs was released, and did not expire. */
@@ -263,7 +263,7 @@ test('stops the command when the cluster stays down', async () => {
 test('holder and waiter keep their order when the leader of the cluster is killed', async () => {
   const directory = temporaryDirectory();
   const on = ['--data', join(directory, 'data')];
-  const up = ['up', '--members', '3', '--breakable', ...(await freeBasePortFlag()), ...on];
+  const up = ['up', '--members', '3', '--breakable', '--base-port=0', ...on];
   const cluster = startPolder(up, { XDG_STATE_HOME: directory });
   await expect.poll(() => cluster.err).toContain('The cluster stays up');
   const output = async (...args: string[]): Promise<string> => {
