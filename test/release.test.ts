@@ -38,7 +38,7 @@ test('all packages, their needs of each other, the lock file and the changelog h
   const needed = packages.flatMap((each) =>
     own({ ...each.dependencies, ...each.devDependencies }).map(([, wanted]) => wanted),
   );
-  const newest = /^## (.+)$/m.exec(text('CHANGELOG.md'))?.[1];
+  const newest = /^## (\d.+)$/m.exec(text('CHANGELOG.md'))?.[1];
   expect([...new Set([...packages.map((each) => each.version), ...locked, ...needed, newest])]).toEqual([version]);
 });
 
