@@ -47,7 +47,7 @@ export class Terminal {
   /** With `needsRegistry` the command runs in the machine's network, and otherwise in the terminal's own. */
   start(command: string, { needsRegistry = false } = {}): Running {
     const enter = ['nsenter', `--target=${this.#network.pid}`, '--user', '--net', '--preserve-credentials'];
-    const [program = '', ...args] = [...(needsRegistry ? [] : enter), 'sh', '-c', command];
+    const [program, ...args] = [...(needsRegistry ? [] : enter), 'sh', '-c', command];
     const child = spawn(program, args, { cwd: this.directory, env: this.#env, detached: true });
     child.stdin.end();
     let output = '';

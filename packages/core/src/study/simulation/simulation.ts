@@ -33,7 +33,7 @@ import type { Codec } from '../../consensus/replica.ts';
 import { MEMBER_COUNT, MICROSECONDS, PROTOCOL } from './argument-kinds.ts';
 import { describeCallback, describeCrash, Refusal, Violation } from './errors.ts';
 import type { Ending } from './faults/fault.ts';
-import { between, randomSplit } from './faults/partitions.ts';
+import { betweenGroups, randomSplit } from './faults/partitions.ts';
 import { SimulatedMember } from './member.ts';
 import type { Activity, Control, Protocol, ProtocolRun, ProtocolTypes } from './protocol.ts';
 import { EVENT_KINDS, EventQueue, type QueuedEvent } from './world/event-queue.ts';
@@ -354,17 +354,13 @@ export class Simulation<Types extends ProtocolTypes> {
 
   /** Cuts all links between the groups, in both directions. A single group is cut off from all other members. */
   partition(...groups: readonly (readonly number[])[]): void {
-    const [first = [], ...others] = groups;
     checkArgument(
       listOf(listOf(this.#memberId())),
       groups.length === 0 ? [undefined] : groups,
       'groups',
       'simulation.partition([1, 2], [3, 4, 5])',
     );
-    const sides = others.length > 0 ? groups : [first, this.ids.filter((id) => !first.includes(id))];
-    for (const [at, side] of sides.entries()) {
-      for (const [from, to] of between(side, sides.slice(at + 1).flat())) this.network.block(from, to);
-    }
+    for (const [from, to] of betweenGroups(groups, this.ids)) this.network.block(from, to);
   }
 
   /** Splits the members into two groups that the seed chooses, cuts the links between them, and returns the groups. */

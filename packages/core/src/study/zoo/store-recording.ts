@@ -3,6 +3,7 @@ import { text } from '../../base/bytes.ts';
 import type { HistoryEvent } from '../checkers/index.ts';
 import { Account } from '../simulation/account/account.ts';
 import type { Fault } from '../simulation/faults/index.ts';
+import { betweenGroups } from '../simulation/faults/partitions.ts';
 import type { Simulation } from '../simulation/simulation.ts';
 import type { Intent } from '../simulation/workloads/index.ts';
 import { answerOf, type KvAnswer } from '../store/requests.ts';
@@ -61,8 +62,8 @@ function interceptFaults(cluster: Cluster, before: (fault: Fault) => void, after
   intercept(cluster, 'setWeather', (weather) => ({ type: 'weather', weather }));
   intercept(cluster, 'heal', () => ({ type: 'heal' }));
   intercept(cluster, 'blockOneWay', (from, to) => ({ type: 'partition', shape: 'one-way', links: [[from, to]] }));
-  intercept(cluster, 'partition', (a, b) => {
-    const links = a.flatMap((left) => b.flatMap((right) => [[left, right] as const, [right, left] as const]));
+  intercept(cluster, 'partition', (...groups: readonly (readonly number[])[]) => {
+    const links = betweenGroups(groups, cluster.ids);
     return { type: 'partition', shape: 'split', links };
   });
   for (const member of cluster.ids) {

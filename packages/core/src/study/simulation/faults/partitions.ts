@@ -9,6 +9,13 @@ export function between(a: readonly number[], b: readonly number[]): Links {
   return a.flatMap((left) => b.flatMap((right) => [[left, right] as const, [right, left] as const]));
 }
 
+/** Returns every link between different groups. A single group is separated from the rest of `ids`. */
+export function betweenGroups(groups: readonly (readonly number[])[], ids: readonly number[]): Links {
+  const [first = []] = groups;
+  const sides = groups.length > 1 ? groups : [first, ids.filter((id) => !first.includes(id))];
+  return sides.flatMap((side, at) => between(side, sides.slice(at + 1).flat()));
+}
+
 /** Returns two random groups in ascending order. Neither is empty, unless there is only one member. */
 export function randomSplit(ids: readonly number[], draw: Draw): [number[], number[]] {
   const chosen = shuffled(ids, draw).slice(0, 1 + draw(Math.max(1, ids.length - 1)));
