@@ -55,12 +55,13 @@ test('no other module of the command decodes files', () => {
   const others = files
     .filter((name) => name.endsWith('.ts') && !name.endsWith('.test.ts'))
     .filter((name) => readFileSync(new URL(name, source), 'utf8').includes('readFileSync('));
-  // These read files of Polder itself, or serve files as they are.
+  // These read files of Polder itself or of /proc, or serve files as they are.
   expect(others.toSorted()).toEqual([
     'chaos/member/unsynced-data.ts',
     'chaos/workload/workload-load.ts',
     'lab/opened.ts',
     'lab/page-server.ts',
+    'lock/guarded-process.ts',
     'run-command.ts',
     'simulate/hunt/report-page.ts',
   ]);
