@@ -9,6 +9,9 @@ const folder = fileURLToPath(new URL('.', import.meta.url));
 /** On a busy machine it would report each time what took how long. */
 const rolldownOptions = { checks: { bundlerTimings: false } };
 
+/** One chunk for the part of core that a worker needs at its start, which compresses better than one for each set of lazy importers. */
+const codeSplitting = { groups: [{ name: 'core', test: /[\\/]core[\\/]dist[\\/]/, tags: ['$initial' as const] }] };
+
 export default defineConfig({
   root: folder,
   base: './',
@@ -20,7 +23,7 @@ export default defineConfig({
     modulePreload: { polyfill: false },
     rolldownOptions: { ...rolldownOptions, input: { index: 'index.html', lesson: 'lessons/index.html' } },
   },
-  worker: { format: 'es', rolldownOptions, plugins: () => [onlyOneRun()] },
+  worker: { format: 'es', rolldownOptions: { ...rolldownOptions, output: { codeSplitting } }, plugins: () => [onlyOneRun()] },
   plugins: [
     {
       name: 'allow-styles-of-the-development-server',
