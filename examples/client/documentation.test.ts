@@ -165,11 +165,16 @@ console.log('restored', await restored.read((sql) => sql.prepare('select custome
   for (const line of ['registers v 1', 'restored ann']) expect(printed).toContain(line);
 });
 
-it('the samples of docs/RESILIENCE.md repeat a request that was answered with 503', async () => {
-  const blocks = (await samplesOf('RESILIENCE')).map((code) => {
+it('the samples of docs/RESILIENCE.md retry a request that was answered with 503, and poll until a job ends', async () => {
+  const [fetching = '', piped = '', polling = ''] = await samplesOf('RESILIENCE');
+  const blocks = [fetching, piped].map((code) => {
     const local = code.replace("'https://example.org/users'", "'http://' + address");
     return `{ requests = 0;\n${local}console.log(response.status, requests); }`;
   });
   const query = 'const query = async (_: AbortSignal) => [];';
-  expect(await runSamples('resilience', [SERVER, query, ...blocks].join('\n'))).toEqual(['200 2', '200 2', '']);
+  const job =
+    "const states = ['processing', 'processing', 'done']; const fetch = async (_: string) => new Response(states.shift());";
+  const polled = `{ ${job}\n${polling.replace(/^import .*|https:\/\/example.org/gm, '')}console.log(outcome.ok && outcome.value); }`;
+  const printed = await runSamples('resilience', [SERVER, query, ...blocks, polled].join('\n'));
+  expect(printed).toEqual(['200 2', '200 2', 'done', '']);
 });
