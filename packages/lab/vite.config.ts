@@ -23,7 +23,11 @@ export default defineConfig({
     modulePreload: { polyfill: false },
     rolldownOptions: { ...rolldownOptions, input: { index: 'index.html', lesson: 'lessons/index.html' } },
   },
-  worker: { format: 'es', rolldownOptions: { ...rolldownOptions, output: { codeSplitting } }, plugins: () => [onlyOneRun()] },
+  worker: {
+    format: 'es',
+    rolldownOptions: { ...rolldownOptions, output: { codeSplitting } },
+    plugins: () => [onlyOneRun()],
+  },
   plugins: [
     {
       name: 'allow-styles-of-the-development-server',

@@ -50,6 +50,7 @@ export function transactionsText(verdict: TransactionVerdict): string {
     if (more > 0) lines.push(`  … and ${more} more`);
     if (violations.some(({ anomaly }) => anomaly === 'thin-air-read')) lines.push(EMPTY_AT_FIRST);
   }
+  if (verdict.caveat !== undefined) lines.push(`this is no proof: ${verdict.caveat}`);
   if (kinds.length > 0) lines.push(`seen too, but ${model} allows it: ${kinds.join(', ')}`);
   return lines.join('\n');
 }
@@ -64,7 +65,7 @@ function resultLine(verdict: TransactionVerdict): string {
   const count = countViolations(verdict);
   switch (result) {
     case 'valid':
-      return `${model}: nothing that the transactions read contradicts it`;
+      return `${model}: no anomaly was found in what the transactions read`;
     case 'invalid':
       return `NOT ${model}: ${count === 1 ? 'one anomaly' : `${count} anomalies`}`;
     case 'unknown':

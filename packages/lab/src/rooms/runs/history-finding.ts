@@ -79,8 +79,18 @@ function judgeTransactions(events: readonly HistoryEvent[], where: Judged['where
     const more = `${capital(where(other))} is not a transaction, and it may have written what a transaction read.`;
     return unknown('Transactions and other operations are checked separately.', more, []);
   }
-  const { result, reason, violations } = checkTransactions(pairOperations(events, where), { model: 'serializable' });
+  const operations = pairOperations(events, where);
+  const { result, reason, violations, caveat } = checkTransactions(operations, { model: 'serializable' });
   const [violation] = violations;
+  if (result === 'valid') {
+    const [stale] = checkTransactions(operations, { model: 'strict-serializable' }).violations;
+    const notes = [
+      ...(stale === undefined ? [] : [`They are not strictly serializable: ${stale.sentence}`]),
+      ...(caveat === undefined ? [] : [`This is no proof: ${caveat}.`]),
+    ];
+    const more = 'The transactions were checked for serializability, which allows an order that contradicts real time.';
+    return { result: 'kept', title: 'No anomaly was found.', more, focus: null, order: null, notes };
+  }
   if (violation === undefined) return calm(result, reason, events);
   const { anomaly, sentence, transactions } = violation;
   const title =

@@ -177,6 +177,20 @@ describe('a history', () => {
     expect(finding.title.replaceAll('\u00a0', ' ')).toMatch(title);
   });
 
+  test('of transactions says that a stale read is serializable, but not strictly', async () => {
+    const steps = [
+      ['w', 'x', 1],
+      ['w', 'x', 2],
+      ['r', 'x', 1],
+    ];
+    const events = steps.flatMap((step) =>
+      (['invoke', 'ok'] as const).map((type) => ({ type, f: 'txn', key: '', value: [step] })),
+    );
+    const { finding } = await opened(history(events));
+    expect(finding).toMatchObject({ result: 'kept', more: expect.stringContaining('serializability') });
+    expect(finding.notes[0]).toContain('not strictly serializable');
+  });
+
   test('of transactions tells the cycle', async () => {
     const txn = (process: number, asked: unknown, answered: unknown) => [
       { process, f: 'txn', key: '', type: 'invoke', value: asked } as const,

@@ -177,8 +177,28 @@ const registerHistories = fc
   });
 
 describe('registers against brute force', () => {
+  test('a write that an overlapping update has lost shows in a later read', () => {
+    const txn = (process: number, invokedAt: number, completedAt: number, ...value: unknown[]): RecordedOperation => ({
+      process,
+      f: 'txn',
+      key: '',
+      value,
+      outcome: 'ok',
+      invokedAt,
+      completedAt,
+    });
+    const history = [
+      txn(0, 0, 2, ['w', 'x', 1]),
+      txn(1, 1, 3, ['r', 'x', null], ['w', 'x', 2]),
+      txn(2, 4, 5, ['r', 'x', 2]),
+    ];
+    expect([isSerializable(history, false), isSerializable(history, true)]).toEqual([true, false]);
+    expect(checkTransactions(history, { model: 'serializable' }).result).toBe('valid');
+    expect(checkTransactions(history, { model: 'strict-serializable' }).anomalies).toEqual({ 'G-single-realtime': 1 });
+  });
+
   test.each([false, true])(
-    'what is called invalid has no serial order (strict: %s)',
+    'what is called invalid has no serial order, and a missed anomaly comes with a caveat (strict: %s)',
     (strict) => {
       const seen = { valid: 0, invalid: 0, unknown: 0, missed: 0 };
       fc.assert(
@@ -189,7 +209,10 @@ describe('registers against brute force', () => {
           if (verdict.result === 'unknown') return;
           const serializable = isSerializable(history, strict);
           if (verdict.result === 'invalid') expect(serializable, verdict.violations[0]?.sentence).toBe(false);
-          else if (!serializable) seen.missed++;
+          else if (!serializable) {
+            seen.missed++;
+            expect(verdict.caveat, JSON.stringify(history)).toContain('blind writes');
+          }
         }),
         trials(4_000),
       );

@@ -68,7 +68,30 @@ export function checkTransactions(
   const forbidden = findings.violations.filter(({ anomaly }) => FORBIDDEN[model].has(anomaly));
   const tolerated = findings.violations.filter(({ anomaly }) => !FORBIDDEN[model].has(anomaly));
   const reason = whyUnknown(history, tolerated.length > 0 && !exhaustive, maxVisits);
-  return { ...verdictOf(forbidden, reason), model, anomalies: findings.counts, tolerated, transactions };
+  const verdict = { ...verdictOf(forbidden, reason), model, anomalies: findings.counts, tolerated, transactions };
+  const caveat = verdict.result === 'valid' ? blindWriteCaveat(history) : null;
+  return caveat === null ? verdict : { ...verdict, caveat };
+}
+
+/** The order of a register's versions is known only where each writer has read the previous one. */
+function blindWriteCaveat({ type, transactions, interned }: TransactionHistory): string | null {
+  if (type === 'list-append') return null;
+  const writtenKeys = new Set<number>();
+  const [rewrittenKeys, blindKeys] = [new Set<number>(), new Set<number>()];
+  for (const { outcome, steps } of transactions) {
+    if (outcome === 'fail') continue;
+    const seen = new Set<number>();
+    for (const step of steps) {
+      if (step.type === 'write' && !seen.has(step.key)) blindKeys.add(step.key);
+      if (step.type === 'write' && interned.isFinal[step.element])
+        (writtenKeys.has(step.key) ? rewrittenKeys : writtenKeys).add(step.key);
+      seen.add(step.key);
+    }
+  }
+  const key = [...blindKeys].find((each) => rewrittenKeys.has(each));
+  if (key === undefined) return null;
+  const why = `${keyShown(interned, key)} has blind writes, whose order is partly unknown`;
+  return `${why}, so an anomaly can have gone unnoticed: append to lists, or read each key before writing it`;
 }
 
 function whyRepeated({ transactions, interned }: TransactionHistory): string | null {

@@ -1,7 +1,7 @@
 import { componentsOf } from '../graph/components.ts';
 import { CycleSearch, type CycleShape } from '../graph/cycles.ts';
 import type { Digraph, Edge } from '../graph/digraph.ts';
-import { LABELS, RW_IN_TIME } from './dependencies.ts';
+import { LABELS, RW_IN_TIME, WW_IN_TIME } from './dependencies.ts';
 import { explainCycle } from './explain.ts';
 import type { Findings } from './findings.ts';
 import type { Anomaly, TimeOrder } from './model.ts';
@@ -34,8 +34,8 @@ export function findCycles(
   maxVisits: number,
 ): boolean {
   const inTime = timeOrder === 'none' ? 0 : LABELS[timeOrder];
-  /** Adds the rw dependencies that follow only from the order in time. */
-  const timed = (labels: number): number => ((labels & rw) === 0 ? labels : labels | RW_IN_TIME);
+  /** Adds the rw and ww dependencies that follow only from the order in time. */
+  const timed = (labels: number): number => labels | (labels & rw ? RW_IN_TIME : 0) | (labels & ww ? WW_IN_TIME : 0);
   const all = componentsOf(graph, inTime === 0 ? ww | wr | rw : timed(ww | wr | rw) | inTime);
   if (all.cyclic.length === 0) return true;
   const search = new CycleSearch(graph, maxVisits);

@@ -4,8 +4,9 @@ import { INITIAL, type Interned, NOBODY } from './parse.ts';
 
 export const LABELS: Readonly<Record<DependencyType, number>> = { ww: 1, wr: 2, rw: 4, process: 8, realtime: 16 };
 
-/** Label of an rw dependency that holds only because the model requires an order in time. */
+/** Labels of an rw and a ww dependency that hold only because the model requires an order in time. */
 export const RW_IN_TIME = 32;
+export const WW_IN_TIME = 64;
 
 /**
  * Maximum number of transactions that read the same version and replaced it which are compared with each other. Each
@@ -70,8 +71,8 @@ export class Dependencies {
     return this.#interned.writerOf[element] ?? NOBODY;
   }
 
-  follows(before: number, after: number): void {
-    this.builder.addEdge(this.writer(before), this.writer(after), LABELS.ww, before, after);
+  follows(before: number, after: number, label = LABELS.ww): void {
+    this.builder.addEdge(this.writer(before), this.writer(after), label, before, after);
   }
 
   observed(element: number, reader: Transaction): void {

@@ -1,7 +1,7 @@
 import { assert, defined } from '../../../base/assert.ts';
 import type { Edge } from '../graph/digraph.ts';
 import { canonical, clientOf } from '../history.ts';
-import { LABELS, RW_IN_TIME } from './dependencies.ts';
+import { LABELS, RW_IN_TIME, WW_IN_TIME } from './dependencies.ts';
 import type { Anomaly, Dependency, DependencyType, Transaction, TransactionViolation } from './model.ts';
 import { INITIAL, type Interned, type TransactionHistory } from './parse.ts';
 import { elementShown, keyShown } from './words.ts';
@@ -64,6 +64,7 @@ function sentenceOf(type: DependencyType, { evidence: [one, other] }: Edge, inte
 
 function typeOf(edge: Edge): DependencyType {
   if (edge.label === RW_IN_TIME) return 'rw';
+  if (edge.label === WW_IN_TIME) return 'ww';
   const type = DEPENDENCY_TYPES.find((each) => LABELS[each] === edge.label);
   return defined(type, 'an edge has one of the known labels');
 }

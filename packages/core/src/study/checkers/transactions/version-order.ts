@@ -1,4 +1,4 @@
-import { type Dependencies, LABELS, RW_IN_TIME } from './dependencies.ts';
+import { type Dependencies, LABELS, RW_IN_TIME, WW_IN_TIME } from './dependencies.ts';
 import type { TimeOrder, Transaction } from './model.ts';
 import { INITIAL, type TransactionHistory } from './parse.ts';
 
@@ -51,11 +51,17 @@ export function addVersionOrder(
   const isLaterInTime = ({ readers, element }: Version, later: Version): void => {
     dependencies.replaced(readers, element, later.element, RW_IN_TIME);
   };
+  const isLaterByRead = (version: Version, later: Version): void => {
+    isLaterInTime(version, later);
+    // The order in time already connects writers that do not overlap.
+    if (begins(version) < later.writer.operation.completedAt && begins(later) < version.writer.operation.completedAt)
+      dependencies.follows(version.element, later.element, WW_IN_TIME);
+  };
   for (const ofKey of byKey) {
     if (ofKey.length < 2) continue;
     addByCause(ofKey, sources, isLater);
     if (timeOrder === 'process') addByProcess(ofKey, isLaterInTime);
-    if (timeOrder === 'realtime') addByTime(ofKey, isLaterInTime);
+    if (timeOrder === 'realtime') addByTime(ofKey, isLaterInTime, isLaterByRead);
   }
 }
 
@@ -88,7 +94,7 @@ function addByProcess(ofKey: readonly Version[], isLater: IsLater): void {
 }
 
 /** `ofKey` is in order of invocation. Later versions follow through the order in time. */
-function addByTime(ofKey: readonly Version[], isLater: IsLater): void {
+function addByTime(ofKey: readonly Version[], isLater: IsLater, isLaterByRead: IsLater): void {
   const ended = ofKey.filter(({ writer }) => writer.outcome === 'ok');
   ended.sort((a, b) => a.writer.operation.completedAt - b.writer.operation.completedAt);
   let next = 0;
@@ -110,7 +116,7 @@ function addByTime(ofKey: readonly Version[], isLater: IsLater): void {
       const version = ended[at] as Version;
       if (version.writer.operation.completedAt < lastBegin) break;
       lastBegin = Math.max(lastBegin, version.writer.operation.invokedAt);
-      if (version !== later) isLater(version, later);
+      if (version !== later) isLaterByRead(version, later);
     }
   }
 }
