@@ -74,3 +74,13 @@ test('a process may continue after an operation of unknown outcome (H3)', () => 
   const lines = [LINE, info, next, { ...next, index: 3, type: 'ok' }].map((line) => JSON.stringify(line)).join('\n');
   expect(checkLinearizable(parseHistory(lines)).operations.write).toEqual({ ok: 1, fail: 0, info: 1 });
 });
+
+test('checks events from a program that have neither index nor time', () => {
+  const events = (read: number) =>
+    [
+      ['write', 1],
+      ['read', read],
+    ].flatMap(([f, value]) => ['invoke', 'ok'].map((type) => ({ process: 0, type, f, key: 'x', value }))) as never;
+  expect(checkLinearizable(events(1)).result).toBe('valid');
+  expect(checkLinearizable(events(2)).violation?.operation).toMatchObject({ invokeIndex: 2, completeIndex: 3 });
+});

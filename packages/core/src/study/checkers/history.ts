@@ -89,11 +89,12 @@ export class EventPairs {
   /** Returns the position of the invocation that this event completes, or -1 if it is an invocation itself. */
   add(event: HistoryEvent, position: number): number {
     checkEvent(event, position, this.#where);
-    if (event.index <= this.#lastIndex) {
-      const order = `has index ${event.index} after ${this.#lastIndex}: put the events in order of index`;
+    const index = indexOf(event, position);
+    if (index <= this.#lastIndex) {
+      const order = `has index ${index} after ${this.#lastIndex}: put the events in order of index`;
       throw malformed(this.#where(position), order);
     }
-    this.#lastIndex = event.index;
+    this.#lastIndex = index;
     const current = this.#open.get(event.process);
     if (event.type === 'invoke') {
       if (current !== undefined) throw this.#stillOpen(event, position, current.position);
@@ -167,11 +168,16 @@ export function operationOf(
     ...(invoke.processName === undefined ? null : { processName: invoke.processName }),
     outcome,
     value: valueOf(invoke, outcome === 'ok' ? complete : null),
-    invokeIndex: invoke.index,
-    completeIndex: complete?.index ?? null,
+    invokeIndex: indexOf(invoke, invokedAt),
+    completeIndex: complete === null ? null : indexOf(complete, at),
     invokedAt,
     completedAt: completed ? at : Number.POSITIVE_INFINITY,
   };
+}
+
+/** Programs in JavaScript may leave out `index` and `time`, as files may. */
+function indexOf({ index }: Partial<HistoryEvent>, position: number): number {
+  return index ?? position;
 }
 
 function valueOf(invoke: HistoryEvent, ok: HistoryEvent | null): unknown {
@@ -185,7 +191,7 @@ export function checkEvent(value: unknown, position: number, where: Where): Hist
     throw malformed(where(position), 'is not an object: write {index, process, type, f, key, value, time}');
   }
   const event = value as Record<keyof HistoryEvent, unknown>;
-  if (!Number.isSafeInteger(event.index) || (event.index as number) < 0) {
+  if (event.index !== undefined && (!Number.isSafeInteger(event.index) || (event.index as number) < 0)) {
     throw malformed(where(position), 'has no index: number the events from 0');
   }
   // Programs in JavaScript may name their clients here. The checkers only compare and print them.
@@ -199,8 +205,10 @@ export function checkEvent(value: unknown, position: number, where: Where): Hist
   if (typeof event.f !== 'string' || event.f === '') {
     throw malformed(where(position), 'has no f: write what the operation does, such as "read"');
   }
-  if (typeof event.key !== 'string') throw malformed(where(position), 'has no key: write a string');
-  if (typeof event.time !== 'number') throw malformed(where(position), 'has no time: write a number');
+  if (typeof event.key !== 'string')
+    throw malformed(where(position), 'has no key: write a string, which may be empty if there is only one object');
+  if (event.time !== undefined && typeof event.time !== 'number')
+    throw malformed(where(position), 'has no time: write a number');
   return value as HistoryEvent;
 }
 
