@@ -6,14 +6,14 @@ import { isResilienceError, type Outcome } from './outcome.ts';
 /** Responses of HTTP clients: reading them for several callers, ending them unread, and when they ask to be called again. */
 
 /**
- * The status if the value is an HTTP response that says that the service failed (from 500 on) or gets too many requests (429): a `Response`
+ * The status if the value is an HTTP response that says that the service failed (from 500 on) or asks for a retry (408, 425, 429): a `Response`
  * of any `fetch`, an answer of undici, or an `IncomingMessage`. Other objects may have a status that means something else.
  */
 export function failedStatusOf(value: unknown): number | undefined {
   if (typeof value !== 'object' || value === null) return undefined;
   const { status, statusCode } = value as { readonly status?: unknown; readonly statusCode?: unknown };
   const code = isResponse(value) ? status : 'rawHeaders' in value || 'trailers' in value ? statusCode : undefined;
-  return typeof code === 'number' && (code >= 500 || code === 429) ? code : undefined;
+  return typeof code === 'number' && (code >= 500 || code === 408 || code === 425 || code === 429) ? code : undefined;
 }
 
 function isResponse(value: unknown): boolean {

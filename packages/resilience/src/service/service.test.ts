@@ -41,6 +41,8 @@ describe('fetch', () => {
   test.each([
     ['a 503', 503],
     ['a 500', 500],
+    ['a 408', 408],
+    ['a 425', 425],
     ['a 429', 429],
     ['a lost connection', broken()],
   ])('repeats a GET after %s', async (_, first) => {
