@@ -5,7 +5,7 @@ import { globalsOf } from './globals.ts';
 import type { Host, Program, ProgramsOptions } from './host.ts';
 import { type Body, isDefinite } from './maelstrom/message.ts';
 import { MessageNode, type NodeProgram } from './maelstrom/node.ts';
-import { type AsyncProtocol, type ProgramTypes, programs } from './protocol.ts';
+import { type AsyncProtocol, checkProtocolOptions, type ProgramTypes, programs } from './protocol.ts';
 
 /** Options of `nodes`. */
 export interface NodesOptions<State>
@@ -18,10 +18,9 @@ export interface NodesOptions<State>
 type Request = Intent | Body;
 
 /** Creates a protocol whose members run this program, for `scenario`. */
-export function nodes<State = unknown>({
-  program,
-  ...options
-}: NodesOptions<State>): AsyncProtocol<ProgramTypes<Request>> {
+export function nodes<State = unknown>(given: NodesOptions<State>): AsyncProtocol<ProgramTypes<Request>> {
+  checkProtocolOptions(given, 'program', "nodes({ name: 'echo', members: 3, program: (node) => node.on('echo', …) })");
+  const { program, ...options } = given;
   return programs<Request, State>({
     ...options,
     onlyPromises: true,

@@ -1,8 +1,15 @@
-import { PolderError, utf8 } from '@polder/core';
+import { argumentChecks, PolderError, utf8 } from '@polder/core';
 import type { Answer, Intent, Process, Protocol, ProtocolRun, ProtocolTypes } from '@polder/core/simulation';
 import type { ProgramsOptions, States } from './host.ts';
 import { Kinds } from './kinds.ts';
 import { Life, type ProgramStatus, type Shared } from './life.ts';
+
+const { checkArgument, FUNCTION, openFields, POSITIVE } = argumentChecks;
+
+/** Throws `InvalidArgument` unless the options have a number of members and the function `code`. */
+export function checkProtocolOptions(options: unknown, code: string, usage: string): void {
+  checkArgument(openFields({ members: POSITIVE, [code]: FUNCTION }, 'members', code), options, 'options', usage);
+}
 
 /** The types of requests, outcomes and status of asynchronous members. */
 export interface ProgramTypes<Request = Intent> {
@@ -26,6 +33,7 @@ export interface AsyncRun<Types extends ProtocolTypes> extends ProtocolRun<Types
 export function programs<Request = Intent, State = unknown>(
   options: ProgramsOptions<Request, State>,
 ): AsyncProtocol<ProgramTypes<Request>> {
+  checkProtocolOptions(options, 'start', "programs({ name: 'echo', members: 3, start: async (host) => … })");
   const { name, members, askedMembers = members, reliable = [] } = options;
   const refuse = (): never => {
     const sentence = `"${name}" runs asynchronous code, and this function cannot wait for promises`;

@@ -30,6 +30,7 @@ describe('a wrong argument is rejected with a correct call', () => {
     ['The member id must be a well-formed string', () => clock.tick(wrong())],
     ['bytes, and is 1.', () => clock.tick(wrong(1))],
     ['id must be a string', () => clock.get(wrong(1))],
+    ['merge takes one clock', () => Reflect.apply(clock.merge.bind(clock), null, [clock, clock])],
     ['other must be a VectorClock, and is an object', () => clock.merge(wrong({ a: 1 }))],
     ['other must be a VectorClock, and is missing', () => clock.compare(wrong())],
     ['json must be a string', () => clocks.parseVectorClock(wrong({ a: 1 }))],

@@ -118,7 +118,9 @@ export class VectorClock {
   }
 
   /** Returns the clock with the larger count of each member. Throws `ClockLimit`. */
-  merge(other: VectorClock): VectorClock {
+  merge(other: VectorClock): VectorClock;
+  merge(other: VectorClock, extra?: unknown): VectorClock {
+    if (extra instanceof VectorClock) throw invalidArgument('merge takes one clock', 'clock.merge(a).merge(b)');
     if (!this.#sharesMembership(other)) return this.#mergeOfDifferentMembers(other);
     const mine = this.#counts;
     const theirs = other.#counts;

@@ -24,7 +24,8 @@ export const {
   orNull,
 } = argumentChecks;
 
-export const TEXT = kind(isText, 'a string, with no half of a surrogate pair');
+const WELL_FORMED = kind(isText, 'a string, with no half of a surrogate pair');
+export const TEXT: Kind = (value, name) => argumentChecks.STRING(value, name) ?? WELL_FORMED(value, name);
 export const BYTE_COUNT = kind((value) => Number.isSafeInteger(value) && Number(value) > 0, 'a number of bytes');
 export const PORT = kind((value) => Number.isInteger(value) && Number(value) >= 0 && Number(value) <= 65_535, 'a port');
 export const MILLISECONDS = kind(isNumber, 'a number of milliseconds, such as 1000');

@@ -1,5 +1,5 @@
 /** `member.registers`: a store in which each request chooses its consistency (docs/REGISTERS.md). */
-import { assert, utf8 } from '@polder/core';
+import { argumentChecks, assert, utf8 } from '@polder/core';
 import {
   DEFAULT_LEVEL,
   DEFAULT_TIMEOUT_US,
@@ -251,8 +251,9 @@ function siblingTerms<Asked extends WeakerLevel>(
 
 /** Throws `InvalidRequest`, which only callers without types can cause. */
 function terms({ level = DEFAULT_LEVEL, degradeTo, timeoutMs, token }: RegisterReadOptions): Terms {
-  if (![level, degradeTo ?? level].every((each) => LEVELS.includes(each))) {
-    throw invalidRequest(`a level is ${LEVELS.join(', ')}`);
+  for (const each of [level, degradeTo ?? level]) {
+    if (!LEVELS.includes(each))
+      throw invalidRequest(`a level is ${LEVELS.join(', ')}, not ${argumentChecks.shown(each)}`);
   }
   if (degradeTo !== undefined && (level !== 'strong' || (degradeTo as Level) === 'strong')) {
     throw invalidRequest('degradeTo names a lower level, for a request at level strong');

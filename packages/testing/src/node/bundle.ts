@@ -8,7 +8,7 @@ import { isBuiltin, SourceMap } from 'node:module';
 import { dirname, extname, isAbsolute, join, relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Script } from 'node:vm';
-import { PolderError } from '@polder/core';
+import { argumentChecks, PolderError } from '@polder/core';
 import type { Plugin, PluginContext } from 'rolldown';
 import { importKey, Modules, Scripts } from './commonjs.ts';
 import { OwnFiles, packageOf } from './files/own-files.ts';
@@ -48,6 +48,10 @@ interface Findings {
 /** `cwd` is the program's working directory. Default: the folder of its package.json. */
 export async function bundle(program: string | URL, cwd?: string | URL): Promise<Bundle> {
   const file = pathOf(program);
+  if (!existsSync(file)) {
+    const usage = "await program(new URL('server.js', import.meta.url), options)";
+    throw argumentChecks.invalidArgument(`The program ${file} does not exist`, usage);
+  }
   const [{ rolldown }, { parseAst }] = await Promise.all([import('rolldown'), import('rolldown/parseAst')]).catch(
     (cause) => {
       const sentence = 'The simulator bundles Node programs with the package rolldown';

@@ -2,7 +2,7 @@ import { nextTick } from 'node:process';
 import type { Answer, Control, Intent, Json } from '@polder/core/simulation';
 import { globalsOf, withRealGlobals } from '../globals.ts';
 import type { Host, Program, ProgramsOptions, States } from '../host.ts';
-import { type AsyncProtocol, type ProgramTypes, programs } from '../protocol.ts';
+import { type AsyncProtocol, checkProtocolOptions, type ProgramTypes, programs } from '../protocol.ts';
 import { type Bundle, bundle } from './bundle.ts';
 import type { Handle } from './network/context.ts';
 import { fetchOf } from './network/fetch.ts';
@@ -104,6 +104,8 @@ export async function program<State = unknown>(
   file: string | URL,
   options: ProgramOptions<State>,
 ): Promise<AsyncProtocol<ProgramTypes>> {
+  const usage = "await program('server.js', { members: 1, operation: (operation, { fetch }) => … })";
+  checkProtocolOptions(options, 'operation', usage);
   const { members, hosts = {} } = options;
   const numbers = Array.from({ length: members }, (_, at) => at + 1);
   const names = new Names([...numbers.map((member) => options.hostname?.(member)), ...Object.keys(hosts)]);

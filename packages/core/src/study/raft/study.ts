@@ -1,6 +1,6 @@
 /** Raft with the key-value store, as the simulator runs it. */
 
-import { checkArgument, INTEGER, openFields } from '../../base/argument-checks.ts';
+import { checkArgument, OBJECT } from '../../base/argument-checks.ts';
 import type { RaftMessage, RaftRules } from '../../consensus/raft/index.ts';
 import { RAFT } from '../../consensus/raft/protocol.ts';
 import { type ExplorationBounds, type ExplorationReport, exploreModel } from '../explore/exploration.ts';
@@ -91,6 +91,6 @@ export class SimulatedCluster extends StudiedCluster<RaftMessage, RaftRules, Inv
 export function cluster(members: number, options: Partial<Omit<ClusterOptions, 'members'>> = {}): SimulatedCluster {
   const usage = 'cluster(5, { seed: 7 })';
   checkArgument(MEMBER_COUNT, members, 'members', usage);
-  checkArgument(openFields({ seed: INTEGER }), options, 'options', usage);
+  checkArgument(OBJECT, options, 'options', usage);
   return new SimulatedCluster({ ...options, seed: options.seed ?? 1, members });
 }

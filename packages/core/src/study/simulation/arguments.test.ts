@@ -11,7 +11,9 @@ describe('a wrong argument is rejected with a correct call', () => {
   const base = scenario({ replicas: raft(3) });
   const calls: [problem: string, call: () => unknown][] = [
     ['members must be a number of members from 1 to 31, and is an object', () => cluster(wrong({ members: 3 }))],
-    ['options must be an object with seed, and is 7', () => cluster(3, wrong(7))],
+    ['options must be an object, and is 7', () => cluster(3, wrong(7))],
+    ['options has no field "sead": perhaps seed is meant', () => cluster(3, wrong({ sead: 7 }))],
+    ['options has no field "consensus"', () => cluster(3, wrong({ consensus: 'paxos' }))],
     ['members must be a number of members from 1 to 31, and is missing', () => raft(wrong())],
     ['and is 32', () => simulation.paxos(32)],
     ['and is "4"', () => simulation.pbft(wrong('4'))],

@@ -2,8 +2,13 @@ import {
   BYTES,
   COUNT,
   checkArgument,
+  FLAG,
+  FUNCTION,
+  fields,
   INTEGER,
   listOf,
+  NON_NEGATIVE,
+  OBJECT,
   openFields,
   POSITIVE,
   STRING,
@@ -22,7 +27,33 @@ import { type StoreRun, type StoreStudy, storeProtocol } from './protocol.ts';
 import type { StoreOptions, StoreOutcome, StoreTypes } from './types.ts';
 
 const REQUEST = openFields({ type: STRING, key: BYTES, value: BYTES, rangeEnd: BYTES }, 'type');
-const OPTIONS = openFields({ members: MEMBER_COUNT, seed: INTEGER }, 'members', 'seed');
+const OPTIONS = /* @__PURE__ */ fields<ClusterOptions<never, never>>(
+  {
+    members: MEMBER_COUNT,
+    seed: INTEGER,
+    diskSpeed: OBJECT,
+    mayStop: FLAG,
+    initial: COUNT,
+    leaseReads: FLAG,
+    rules: OBJECT,
+    startedWith: FUNCTION,
+    timing: OBJECT,
+    snapshotEntries: NON_NEGATIVE,
+    trailingEntries: NON_NEGATIVE,
+    snapshotBytes: NON_NEGATIVE,
+    trailingBytes: NON_NEGATIVE,
+    snapshotChunkBytes: NON_NEGATIVE,
+    segmentBytes: NON_NEGATIVE,
+    durable: FLAG,
+    checkpoints: OBJECT,
+    maxOverlayBytes: NON_NEGATIVE,
+    supportedRules: FUNCTION,
+    observer: FUNCTION,
+    sabotage: OBJECT,
+  },
+  'members',
+  'seed',
+);
 
 /** The outcome of a request so far. */
 export type Outcome = { readonly type: 'pending' } | StoreOutcome;
@@ -133,7 +164,7 @@ export class StudiedCluster<
   Invariants extends StoreInvariants<Message>,
 > extends StoreCluster<Message> {
   constructor(study: StoreStudy<Message, Rules, Invariants>, options: ClusterOptions<Message, Rules>) {
-    checkArgument(OPTIONS, options, 'options', 'new SimulatedCluster({ members: 5, seed: 1 })');
+    checkArgument(OPTIONS, options, 'options', 'cluster(5, { seed: 1 }), or new PaxosCluster({ members: 5, seed: 1 })');
     const { seed, members, diskSpeed, mayStop = false, ...others } = options;
     const protocol = storeProtocol(study, members, others);
     super({ protocol, seed, mayStop, ...definedOf({ diskSpeed }) }, study.protocol.codec);

@@ -259,7 +259,7 @@ export function scenario<Types extends ProtocolTypes>(options: ScenarioOptions<T
     OPTIONS,
     options,
     'options',
-    'scenario({ replicas: raft(5) }).workload(kv.registers()).faults(crash())',
+    "scenario({ replicas: await program('server.js', options) }).workload(direct(…)).faults(crash())",
   );
   const { replicas, name } = options;
   return new Scenario({
