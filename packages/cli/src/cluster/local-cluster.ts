@@ -13,14 +13,13 @@ export function startCommand({ directory, file }: LocalCluster, breakable = file
   return [polderCommand(), 'up --data', shellWord(directory), ...flags].join(' ');
 }
 
-/** Whether the process of `polder up` has ended. Its members end with it. */
-export function isStopped({ pid }: ClusterFile): boolean {
-  if (pid === 0) return true;
+/** Whether a process of a cluster file still exists. 0 stands for none. */
+export function isAlive(pid: number): boolean {
+  if (pid === 0) return false;
   try {
-    process.kill(pid, 0);
-    return false;
+    return process.kill(pid, 0);
   } catch (error) {
-    return (error as NodeJS.ErrnoException).code === 'ESRCH';
+    return (error as NodeJS.ErrnoException).code !== 'ESRCH';
   }
 }
 

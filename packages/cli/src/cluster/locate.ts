@@ -2,7 +2,7 @@ import { CommandError, ExitCode } from '../exit-code.ts';
 import { polderCommand, shellWord } from '../shell-word.ts';
 import { clientUrl, readClusterFile, readPointer, usesDefaultPorts } from './cluster-file.ts';
 import { type CredentialFiles, useCredentials } from './credentials.ts';
-import { isStopped, type LocalCluster, notRunning } from './local-cluster.ts';
+import { isAlive, type LocalCluster, notRunning } from './local-cluster.ts';
 import { type UserOptions, useUser } from './user.ts';
 
 /** The flags of every command that talks to a cluster. */
@@ -50,7 +50,7 @@ export function locate(options: ClusterFlags, environment: NodeJS.ProcessEnv = p
     throw new CommandError(ExitCode.noCluster, text);
   }
   // Whatever answers on the default ports now is most likely another cluster, which must not get this one's writes.
-  if (usesDefaultPorts(file) && isStopped(file)) {
+  if (usesDefaultPorts(file) && !isAlive(file.pid)) {
     const advice = 'To reach a cluster that was started in another way, use --endpoints.';
     throw new CommandError(ExitCode.noCluster, `${notRunning({ directory, file })}\n${advice}`);
   }

@@ -1,6 +1,7 @@
 /** Writes the configuration file of each member: NAME.json, beside its data. */
 import { join } from 'node:path';
 import { TRUSTING } from '@polder/core';
+import type { RegistersSettings } from '@polder/server';
 import { type ClusterFile, type MemberEntry, writeWhole } from '../cluster/cluster-file.ts';
 import { readTextFile } from '../files/text-file.ts';
 import { TLS_FIELDS } from '../serve/tls-config.ts';
@@ -27,17 +28,22 @@ export function configPath(directory: string, name: string): string {
 
 /**
  * Writes the file of a member that exists when `polder up` starts. The cluster's first members, and whether this member
- * joined later, stay as they were written first. Only the settings of this start change.
+ * joined later, stay as they were written first. Only the settings of this start change. Returns a function that restores
+ * the previous file, if there was one.
  */
 export function writeFounderConfig(
   directory: string,
   { cluster, members }: Pick<ClusterFile, 'cluster' | 'members'>,
   member: MemberEntry,
   settings: Settings,
-): void {
+): () => void {
+  const previous = read(directory, member.name);
   const dataDirectory = join(directory, member.name);
   const fresh = { name: member.name, cluster, members: members.map(addressesOf), dataDirectory };
-  write(directory, member.name, { ...(read(directory, member.name) ?? fresh), ...fieldsOf(settings, member.name) });
+  write(directory, member.name, { ...(previous ?? fresh), ...fieldsOf(settings, member.name, previous) });
+  return () => {
+    if (previous !== null) write(directory, member.name, previous);
+  };
 }
 
 /** Writes the file of a member that joins. Its directory has the ID in its name, as names may be used again. */
@@ -59,17 +65,21 @@ export function writeJoinerConfig(
   write(directory, name, { ...file, ...fieldsOf({ ...others, ...protocol }, name) });
 }
 
-/** The fields that a start changes. The protocol and the buckets stay if not given; the event log ends. */
+/** The fields that a start changes. The protocol and each kind of bucket stay if not given; the event log ends. */
 function fieldsOf(
   { breakable, logLevel, consensus, eventLog: directory, certificates, signing, ...settings }: Settings,
   name: string,
+  previous: { readonly registers?: RegistersSettings } | null = null,
 ) {
   const eventLog = directory === undefined ? undefined : join(directory, `${name}${EVENT_LOG_EXTENSION}`);
   const { strongPrefix = [], siblingsPrefix = [] } = settings;
-  const buckets = [
+  const given = [
     ...strongPrefix.map((prefix) => ({ prefix, admits: 'strong' })),
     ...siblingsPrefix.map((prefix) => ({ prefix, admits: 'siblings' })),
   ];
+  const kept = (previous?.registers?.buckets ?? []).filter(
+    (old) => !given.some(({ prefix, admits }) => admits === old.admits || prefix === old.prefix),
+  );
   const protocol = consensus === undefined ? {} : { consensus };
   const tls = Object.fromEntries(TLS_FIELDS.map((field) => [field, certificates?.member[field]]));
   return {
@@ -79,7 +89,7 @@ function fieldsOf(
     ...tls,
     ...protocol,
     ...signing?.fieldsOf(name),
-    ...(buckets.length === 0 ? {} : { registers: { buckets } }),
+    ...(given.length === 0 ? {} : { registers: { ...previous?.registers, buckets: [...kept, ...given] } }),
   };
 }
 

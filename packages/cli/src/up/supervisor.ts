@@ -1,6 +1,6 @@
 /** Runs the members of a cluster on this machine, keeps their files, and serves the commands that control them. */
 import { randomBytes } from 'node:crypto';
-import { accessSync, constants, mkdtempSync, rmSync } from 'node:fs';
+import { accessSync, constants, mkdtempSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { TRUSTING } from '@polder/core';
@@ -17,12 +17,12 @@ import {
 } from '../cluster/cluster-file.ts';
 import { type ControlRequest, ControlServer, isControlled, type MemberAction } from '../cluster/control.ts';
 import { useCredentials } from '../cluster/credentials.ts';
-import { faultInjectionIsOff } from '../cluster/local-cluster.ts';
+import { faultInjectionIsOff, isAlive } from '../cluster/local-cluster.ts';
 import { CommandError, ExitCode, systemReason } from '../exit-code.ts';
 import { makeDirectory } from '../files/make-directory.ts';
 import { polderCommand, shellWord } from '../shell-word.ts';
 import { type LocalCertificates, makeCertificates } from './certificates.ts';
-import { accepts, checkFree, findFreePorts } from './free-ports.ts';
+import { accepts, areFree, checkFree, findFreePorts } from './free-ports.ts';
 import { readableLog } from './log-lines.ts';
 import { configPath, writeFounderConfig, writeJoinerConfig } from './member-config.ts';
 import { MemberProcess } from './member-process.ts';
@@ -31,6 +31,7 @@ import { makeSigningKeys, type SigningKeyFiles } from './signing-keys.ts';
 
 /** Long, because a busy machine starts members slowly. A member that dies is noticed at once. */
 const READY_TIMEOUT_MS = 120_000;
+const SHUTDOWN_TIMEOUT_MS = 15_000;
 const POLL_MS = 50;
 
 const MEMBERS_DEFAULT = 5;
@@ -73,6 +74,7 @@ export class Supervisor {
   readonly #options: UpOptions & Created;
   readonly #control: ControlServer;
   readonly #token = randomBytes(24).toString('base64url');
+  readonly #restoreConfigs: readonly (() => void)[];
   #members: readonly RunMember[];
   #controlUrl = '';
   #stopping = false;
@@ -82,7 +84,7 @@ export class Supervisor {
     this.#cluster = plan.cluster;
     this.#options = { ...options, ...created };
     this.#control = new ControlServer(this.#token, (request, member) => this.#onControl(request, member));
-    for (const entry of plan.members) writeFounderConfig(directory, plan, entry, this.#options);
+    this.#restoreConfigs = plan.members.map((entry) => writeFounderConfig(directory, plan, entry, this.#options));
     this.#members = plan.members.map((entry) => ({ entry, process: this.#newProcess(entry.name) }));
   }
 
@@ -134,9 +136,9 @@ export class Supervisor {
       if (dead !== undefined) {
         const lines = readableLog(dead.logTail());
         const text = `Member ${dead.name} failed to start. Last lines of its log (${dead.logPath}):\n${lines}`;
-        throw new CommandError(ExitCode.failure, text);
+        throw this.#rejectSettings(text);
       }
-      if (await this.#isReady()) return;
+      if ((await this.#isReady()) && (await this.#haveNewBuckets())) return;
       if (performance.now() > deadline) {
         const text = `No leader was elected within ${READY_TIMEOUT_MS / 1000} s, so the cluster cannot serve requests. Check the logs in ${this.directory}.`;
         throw new CommandError(ExitCode.failure, text);
@@ -155,6 +157,24 @@ export class Supervisor {
     const statuses = await Promise.all(this.#members.map(({ entry }) => fetchStatus(clientUrl(this.file, entry))));
     const isEachReady = statuses.every((status) => status !== null && (knowsLeader(status) || !isMember(status)));
     return isEachReady && statuses.some((status) => status !== null && knowsLeader(status));
+  }
+
+  /** Whether the registers have opened with the buckets of this start. If their data contradicts them, only the registers fail. */
+  async #haveNewBuckets(): Promise<boolean> {
+    if (this.#options.siblingsPrefix === undefined && this.#options.strongPrefix === undefined) return true;
+    const { collectRegisters } = await import('../registers/status.ts');
+    const { file } = this;
+    const rows = await collectRegisters(file.members.map((entry) => ({ ...entry, url: clientUrl(file, entry) })));
+    const failed = rows.find(({ status }) => status?.state === 'failed');
+    if (failed === undefined) return rows.every(({ status }) => status?.state !== 'opening');
+    const why = `The registers of ${failed.name} failed to start: ${failed.status?.failure}`;
+    throw this.#rejectSettings(`${why}\nThe previous prefixes are restored. Start again without the prefix flags.`);
+  }
+
+  /** Later starts inherit the protocol and the buckets, and must not inherit those with which this one has failed. */
+  #rejectSettings(text: string): CommandError {
+    for (const restore of this.#restoreConfigs) restore();
+    return new CommandError(ExitCode.failure, text);
   }
 
   async #onControl(request: ControlRequest, name: string): Promise<void> {
@@ -254,6 +274,8 @@ function prepareDirectory(data: string | undefined): string {
     const text = `Cannot create ${directory}: ${systemReason(cause)}. Choose a writable directory with --data.`;
     throw new CommandError(ExitCode.failure, text, { cause });
   }
+  if (!statSync(directory).isDirectory())
+    throw new CommandError(ExitCode.failure, `${directory} is not a directory. Choose another one with --data.`);
   try {
     accessSync(directory, constants.W_OK | constants.X_OK);
   } catch (cause) {
@@ -263,6 +285,16 @@ function prepareDirectory(data: string | undefined): string {
     });
   }
   return directory;
+}
+
+/** The members of a `polder up` that was killed hold their ports until they have shut down. */
+async function untilEnded(members: readonly MemberEntry[]): Promise<void> {
+  const deadline = performance.now() + SHUTDOWN_TIMEOUT_MS;
+  for (const { pid, clientPort, peerPort } of members) {
+    const holdsPorts = async (): Promise<boolean> =>
+      pid !== null && isAlive(pid) && !(await areFree([clientPort, peerPort]));
+    while (performance.now() < deadline && (await holdsPorts())) await new Promise((wake) => setTimeout(wake, POLL_MS));
+  }
 }
 
 async function planCluster(directory: string, options: UpOptions): Promise<Plan> {
@@ -277,6 +309,7 @@ async function planCluster(directory: string, options: UpOptions): Promise<Plan>
       const text = `This cluster is already running: "${command}" was started in another terminal.`;
       throw new CommandError(ExitCode.failure, text);
     }
+    await untilEnded(existing.members);
     if (usesDefaultPorts(existing)) await reserveDefaultPorts(existing.members.length);
     const ports = existing.members.flatMap((member) => [member.peerPort, member.clientPort]);
     await checkFree(
