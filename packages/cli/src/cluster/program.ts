@@ -1,3 +1,5 @@
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { PBFT_LIES, type PbftLie } from '@polder/core';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { applyPlan, heal, type LinkPlan, parseGroup, planPartition } from '../commands/links.ts';
@@ -6,11 +8,15 @@ import { CommandError, ExitCode } from '../exit-code.ts';
 import { integer } from '../integer-flag.ts';
 import { polderCommand } from '../shell-word.ts';
 import type { Terminal } from '../terminal.ts';
+import { readClusterFile } from './cluster-file.ts';
 import { clusterCommand } from './command.ts';
 import { askControl, MEMBER_ACTIONS } from './control.ts';
-import { type ClusterFlags, locate } from './locate.ts';
-import type { LinkFault } from './member-http.ts';
+import { type ClusterFlags, type Located, locate } from './locate.ts';
+import { fetchStatus, type LinkFault } from './member-http.ts';
 import { noMemberAnswers } from './no-answer.ts';
+
+const RECOVER_TIMEOUT_MS = 120_000;
+const POLL_MS = 50;
 
 const STATES = `
 States:
@@ -63,7 +69,7 @@ function addMemberFaults(program: Command, terminal: Terminal): void {
     clusterCommand(program, `${action} <member>`)
       .description(descriptions[action])
       .action(async (name: string, options: ClusterFlags) => {
-        const { local } = locate(options);
+        const { local, members } = locate(options);
         if (local === null) {
           throw new CommandError(
             ExitCode.unknown,
@@ -71,8 +77,24 @@ function addMemberFaults(program: Command, terminal: Terminal): void {
           );
         }
         await askControl(local, action, name);
+        const member = members.find((each) => each.name === name);
+        if (action === 'recover' && member !== undefined) await untilAnswers(member, local.directory);
         terminal.progress(`${name}: ${action} done`);
       });
+  }
+}
+
+/** Waits for a restarted member, so that a script's next command finds it. */
+async function untilAnswers({ name, url }: Located['members'][number], directory: string): Promise<void> {
+  const deadline = performance.now() + RECOVER_TIMEOUT_MS;
+  while ((await fetchStatus(url)) === null) {
+    const isDead = readClusterFile(directory)?.members.find((each) => each.name === name)?.pid == null;
+    if (isDead || performance.now() > deadline)
+      throw new CommandError(
+        ExitCode.failure,
+        `${name} was started, but does not answer. Read ${join(directory, `${name}.log`)}.`,
+      );
+    await sleep(POLL_MS);
   }
 }
 

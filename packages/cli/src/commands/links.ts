@@ -40,6 +40,13 @@ export function planPartition(groups: readonly (readonly string[])[], oneWay: bo
 
 export async function applyPlan(located: Located, plan: LinkPlan): Promise<void> {
   const chosen = located.members.filter((member) => plan.has(member.name));
+  // Otherwise a member that is down would leave the plan half applied.
+  const statuses = await Promise.all(chosen.map(({ url }) => fetchStatus(url)));
+  const silent = chosen.filter((_, at) => statuses[at] === null).map(({ name }) => name);
+  if (silent.length > 0) {
+    const text = `${silent.join(', ')} does not answer, so no link was changed. Start or resume it, or leave it out.`;
+    throw new CommandError(ExitCode.failure, text);
+  }
   await Promise.all(chosen.map((member) => postLinks(member, plan.get(member.name) ?? [], located.local)));
 }
 

@@ -6,7 +6,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import { expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { startPolder } from '../processes.test-support.ts';
 import { runProgram } from '../program.ts';
 
 const COMMAND = fileURLToPath(new URL('../../bin/polder.js', import.meta.url));
@@ -50,10 +51,48 @@ test('polder up starts a cluster that keeps a write when a member is killed, and
     expect(await polder('get', 'key', ...on)).toContain('value');
     const { members } = JSON.parse(await polder('status', '--json', ...on)) as { members: { state: string }[] };
     expect(members.map(({ state }) => state)).toContain('failed');
+    // With m1 down, half of this partition would separate m2 from m3, and no write could succeed.
+    await expect(polder('partition', 'm1,m2', 'm3', ...on)).rejects.toThrow('no link was changed');
+    await polder('put', 'key', 'next', ...on);
+    await polder('recover', 'm1', ...on);
+    await polder('partition', 'm1,m2', 'm3', ...on);
   } finally {
     cluster.kill('SIGTERM');
     await ended;
     await rm(directory, { recursive: true, force: true });
   }
   expect(await ended).toEqual([0, null]);
+});
+
+describe('a restart', () => {
+  async function newCluster(...firstFlags: string[]) {
+    const directory = await mkdtemp(join(tmpdir(), 'polder-up-'));
+    onTestFinished(() => rm(directory, { recursive: true, force: true }));
+    const on = ['--data', join(directory, 'data')];
+    const up = (...flags: string[]) =>
+      startPolder(['up', '--base-port=0', ...on, ...flags], { XDG_STATE_HOME: directory });
+    const first = up('--members=1', ...firstFlags);
+    await first.printed('m1');
+    return { on, up, first };
+  }
+
+  test.each(['--consensus=paxos', '--consensus=pbft', '--siblings-prefix=carts/'])(
+    'with %s fails, and the next one without it has the data',
+    async (flag) => {
+      const { on, up, first } = await newCluster();
+      await polder('write', 'carts/a', 'milk', '--level=strong', ...on);
+      await first.stop('SIGTERM');
+      expect(await up(flag).closed).toBe(1);
+      await up().printed('m1');
+      expect(await polder('read', 'carts/a', ...on)).toContain('milk');
+    },
+  );
+
+  test('right after SIGKILL, with a new strong prefix, keeps the prefixes of siblings', async () => {
+    const { on, up, first } = await newCluster('--siblings-prefix=carts/');
+    await polder('write', 'carts/a', 'milk', '--siblings', ...on);
+    await first.stop('SIGKILL');
+    await up('--strong-prefix=locks/').printed('m1');
+    expect(await polder('read', 'carts/a', '--siblings', ...on)).toContain('milk');
+  });
 });
