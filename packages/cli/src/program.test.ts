@@ -59,6 +59,8 @@ test('wrong usage exits with 2, explains the problem on stderr and prints no dat
     [['put', 'key'], "missing required argument 'value'"],
     [['up', '--members', 'many'], 'integer from 1 to 31'],
     [['up', '--members', '0'], 'integer from 1 to 31'],
+    [['up', '3'], 'Usage: polder up [options]'],
+    [['lease', 'grant'], 'Usage: polder lease grant [options] <'],
     [['up', '--tour'], '--tour requires --breakable'],
     [['slow', 'm1'], '--delay-ms'],
     [['lossy', 'm1', '--rate', '1.5'], 'from 0 to 1'],

@@ -21,7 +21,11 @@ export async function runCommand(
     const program = await newProgram(groups, args[0], terminal, (code) => {
       exitCode = code;
     });
-    await program.parseAsync([...args], { from: 'user' });
+    await program.parseAsync([...args], { from: 'user' }).catch((error: unknown) => {
+      if (error instanceof CommanderError && ARGUMENT_ERRORS.includes(error.code))
+        terminal.progress(usageOf(program, args));
+      throw error;
+    });
     return exitCode;
   } catch (error) {
     // Commander has already printed its message. It reports --help and --version as errors with exit code 0.
@@ -29,6 +33,20 @@ export async function runCommand(
     terminal.progress(`${terminal.style('red', 'error:')} ${visibleText(messageOf(error))}`);
     return error instanceof CommandError ? error.exitCode : ExitCode.failure;
   }
+}
+
+/** Commander's messages for these do not say which arguments the command takes. */
+const ARGUMENT_ERRORS = ['commander.excessArguments', 'commander.missingArgument'];
+
+function usageOf(program: Command, args: readonly string[]): string {
+  const path = [program];
+  for (const arg of args) {
+    const next = path.at(-1)?.commands.find((command) => command.name() === arg);
+    if (next === undefined) break;
+    path.push(next);
+  }
+  const name = path.map((command) => command.name()).join(' ');
+  return `Usage: ${name} ${path.at(-1)?.usage()}. For the options, run: ${name} --help`;
 }
 
 function version(): string {

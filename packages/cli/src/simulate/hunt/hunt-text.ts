@@ -120,7 +120,7 @@ function sizeText(size: WrittenFinding['size'], runs: number): string {
     case 'minimal':
       return `the smallest that still breaks the rule, after ${plural(runs, 'run')}`;
     case 'smaller':
-      return `made smaller in ${plural(runs, 'run')}, not yet the smallest (replay it with --shrink to go on)`;
+      return `made smaller in ${plural(runs, 'run')}, not yet the smallest (raise --shrink-for to go on)`;
     case 'whole':
       return 'complete, because another run of it does not repeat the violation';
     case 'interrupted':
