@@ -26,7 +26,7 @@ const EXPECTED: [command: RegExp, expected: { prints?: RegExp; exitCode?: number
 
 /** Returns the samples, whose first line names their file, and the commands in blocks and in the prose. */
 function stepsOf(page: string): Step[] {
-  return [...page.matchAll(/^```(\w*)\n(.*?)^```|`((?:npm|npx|node) [^`]+)`/gms)].flatMap(
+  return [...page.matchAll(/^```(\w*)\n(.*?)^```|`((?:npm|npx|node|export) [^`]+)`/gms)].flatMap(
     ([, language, block, span]): Step[] => {
       const code = block ?? span ?? '';
       if (language === 'js')
@@ -82,6 +82,7 @@ describe.runIf(canIsolateNetwork)('the README', () => {
     for (const step of some) {
       if ('file' in step) writeFileSync(join(terminal.directory, step.file), step.code);
       else if (step.command.startsWith('cd ')) terminal.directory = resolve(terminal.directory, step.command.slice(3));
+      else if (step.command.startsWith('export PATH=')) await terminal.exportPath(step.command);
       else await type(step.command);
     }
   }

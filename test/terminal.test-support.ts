@@ -77,6 +77,13 @@ export class Terminal {
     return running;
   }
 
+  /** Runs `export PATH=…`, and keeps its effect for later commands. */
+  async exportPath(command: string): Promise<void> {
+    const { ended, output } = this.start(`${command} && printf %s "$PATH"`);
+    if ((await ended) !== 0) throw new Error(`"${command}" failed:\n${output()}`);
+    this.#env['PATH'] = output();
+  }
+
   /** Presses Ctrl-C in each command that still runs, and waits for its end. */
   async interruptAll(): Promise<void> {
     const running = [...this.#running];
