@@ -2,6 +2,7 @@
  * An operator's year on the simulated hosts of `year.test.ts`: three hosts and two spare ones. It runs the commands that the docs
  * print, and begins with the first release, whose build is in `versions/8eb0bdf`.
  */
+import { KV_RULES } from '../packages/core/src/kv/rules.ts';
 import { type Shell, startHosts, steps } from './hosts.test-support.ts';
 
 const RELEASED = '8eb0bdf';
@@ -64,7 +65,7 @@ await change(m2, RELEASED);
 for (const shell of [m2, m3, m1]) await change(shell, 'main');
 await on(
   [m1],
-  `until [ "$(polder status ${LOGIN} --json | grep -o '"rulesVersion":2' | wc -l)" = 3 ]; do sleep 1; done`,
+  `until [ "$(polder status ${LOGIN} --json | grep -o '"rulesVersion":${KV_RULES}' | wc -l)" = 3 ]; do sleep 1; done`,
 );
 await on(
   [m3],
