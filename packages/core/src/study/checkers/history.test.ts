@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { PolderError } from '../../base/error.ts';
-import { checkLinearizable, type HistoryEvent, parseHistory, readHistory } from './index.ts';
+import { checkLinearizable, formatHistory, type HistoryEvent, parseHistory, readHistory } from './index.ts';
 
 const LINE = { index: 0, process: 1, type: 'invoke', f: 'write', key: 'a', value: 1, time: 0 };
 const READ = { index: 0, process: 1, type: 'invoke', f: 'read', key: 'a', time: 0 };
@@ -83,4 +83,37 @@ test('checks events from a program that have neither index nor time', () => {
     ].flatMap(([f, value]) => ['invoke', 'ok'].map((type) => ({ process: 0, type, f, key: 'x', value }))) as never;
   expect(checkLinearizable(events(1)).result).toBe('valid');
   expect(checkLinearizable(events(2)).violation?.operation).toMatchObject({ invokeIndex: 2, completeIndex: 3 });
+});
+
+test.each<[string, unknown, unknown, unknown]>([
+  ['a Set', new Set([1, 2]), new Set([2, 1]), new Set([1])],
+  [
+    'a Map',
+    new Map([
+      ['a', 1],
+      ['b', 2],
+    ]),
+    new Map([
+      ['b', 2],
+      ['a', 1],
+    ]),
+    new Map([['a', 2]]),
+  ],
+  ['a nested Set', { tags: new Set([1]) }, { tags: new Set([1]) }, { tags: new Set() }],
+  ['a BigInt', 2n ** 60n, 2n ** 60n, 2n ** 60n + 1n],
+])('compares %s by its content, also after it was written to a file', (_, written, same, other) => {
+  const verdicts = [same, other].map((read) => {
+    const steps = [
+      ['invoke', 'write', written],
+      ['ok', 'write', written],
+      ['invoke', 'read', null],
+      ['ok', 'read', read],
+    ];
+    const events = steps.map(([type, f, value]) => ({ process: 0, type, f, key: 'x', value })) as never;
+    return [events, parseHistory(formatHistory(events))].map((history) => checkLinearizable(history).result);
+  });
+  expect(verdicts).toEqual([
+    ['valid', 'valid'],
+    ['invalid', 'invalid'],
+  ]);
 });

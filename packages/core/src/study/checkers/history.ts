@@ -1,6 +1,7 @@
 import { checkArgument, FUNCTION } from '../../base/argument-checks.ts';
 import { assert } from '../../base/assert.ts';
 import { PolderError } from '../../base/error.ts';
+import { integerOf } from '../../base/exact-json.ts';
 import { checkEvents } from './arguments.ts';
 
 /**
@@ -71,7 +72,7 @@ export function formatHistory(history: readonly HistoryEvent[]): string {
   for (const event of history) {
     const { index, type, f, key, value, time } = event;
     const process = clientOf(event);
-    lines += `${JSON.stringify({ index, process, type, f, key, value: value ?? null, time })}\n`;
+    lines += `${JSON.stringify({ index, process, type, f, key, value: value ?? null, time }, (_, part: unknown) => jsonFormOf(part))}\n`;
   }
   return lines;
 }
@@ -214,9 +215,22 @@ export function checkEvent(value: unknown, position: number, where: Where): Hist
 
 /** Returns what JSON stores for a value. A program may record its own, such as a date. */
 export function storedAs(value: unknown): unknown {
-  if (typeof value !== 'object' || value === null) return value;
+  if (typeof value !== 'object' || value === null) return jsonFormOf(value);
   const { toJSON } = value as { readonly toJSON?: unknown };
-  return typeof toJSON === 'function' ? (toJSON.call(value) as unknown) : value;
+  return jsonFormOf(typeof toJSON === 'function' ? (toJSON.call(value) as unknown) : value);
+}
+
+/** JSON would reject a BigInt, and store every set and map as `{}`, which would make them all equal. */
+function jsonFormOf(value: unknown): unknown {
+  if (typeof value === 'bigint') return integerOf(`${value}`);
+  if (!(value instanceof Set || value instanceof Map)) return value;
+  return { [value instanceof Set ? '#set' : '#map']: inCanonicalOrder(Array.from<unknown>(value)) };
+}
+
+/** Sorts the elements of an unordered collection, so that equal collections give equal JSON. */
+export function inCanonicalOrder(items: readonly unknown[]): unknown[] {
+  const sorted = items.map((item) => [canonical(item), item] as const).sort(([a], [b]) => (a < b ? -1 : 1));
+  return sorted.map(([, item]) => item);
 }
 
 /** Returns a value as JSON text, which is the same whatever the order of object keys. */

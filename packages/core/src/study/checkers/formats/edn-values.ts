@@ -5,7 +5,7 @@
  */
 
 import { integerOf } from '../../../base/exact-json.ts';
-import { canonical } from '../history.ts';
+import { canonical, inCanonicalOrder } from '../history.ts';
 
 const INTEGER = /^[+-]?(?:0|[1-9]\d*)N?$/;
 const DOUBLE = /^[+-]?\d+(?:\.\d*)?(?:[eE][+-]?\d+)?$/;
@@ -69,8 +69,7 @@ function ratioOf(numerator: string, denominator: string): unknown {
 }
 
 export function setOf(items: readonly unknown[]): unknown {
-  const sorted = items.map((item) => [canonical(item), item] as const).sort(([a], [b]) => (a < b ? -1 : 1));
-  return { [SET]: sorted.map(([, item]) => item) };
+  return { [SET]: inCanonicalOrder(items) };
 }
 
 /** Returns the elements of a set, or undefined for anything else. */
