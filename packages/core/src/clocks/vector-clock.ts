@@ -71,6 +71,10 @@ export class VectorClock {
   /** Creates a clock from a parsed `{"id": count, …}`, of which only own properties count. Throws like `from`. */
   static fromJson(value: unknown): VectorClock {
     if (typeof value !== 'object' || value === null || Array.isArray(value)) throw malformed('is not a JSON object');
+    if (value instanceof VectorClock) return value;
+    // A Map or a promise has no own properties, and would pass for the empty clock.
+    if (Object.prototype.toString.call(value) !== '[object Object]')
+      throw invalidArgument('value must be a plain object', FROM_USAGE);
     return VectorClock.from(Object.entries(value as Record<string, number>));
   }
 
