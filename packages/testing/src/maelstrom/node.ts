@@ -110,6 +110,10 @@ export class MessageNode implements Node {
   }
 
   sleep(ms: number): Promise<void> {
+    if (typeof ms !== 'number' || Number.isNaN(ms))
+      throw new TypeError(
+        `Invalid delay ${JSON.stringify(ms)} for node.sleep. Use milliseconds, as in node.sleep(1000).`,
+      );
     return new Promise((done) => void this.#wire.setTimer(ms, done));
   }
 

@@ -39,6 +39,10 @@ describe('a wrong argument is rejected with a correct call', () => {
     ['predicate must be a function', () => base.sometimes('seen', wrong())],
     ['options must be an object with withinUs and holds', () => base.eventually('agree', wrong())],
     ['checks[0] must be a check', () => base.check(wrong(linearizable))],
+    [
+      'the value of a read must be a list of balances',
+      () => base.workload(kv.registers()).check(simulation.conserved(10)).record(1),
+    ],
     ['options lacks seeds', () => base.run(wrong({ seed: 7 }))],
     ['seed must be a whole number', () => base.record(wrong())],
     ['trace must be a trace', () => base.replay(wrong('bug.trace.json'))],

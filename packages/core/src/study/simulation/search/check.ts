@@ -92,6 +92,8 @@ export function strictlySerializable(): Check {
   });
 }
 
+const BALANCES = /* @__PURE__ */ kind(Array.isArray, 'a list of balances');
+
 /** Checks that the balances in every `read` of all accounts add up to `total`. */
 export function conserved(total: number): Check {
   checkArgument(kind(Number.isFinite, 'a number'), total, 'total', 'conserved(100)');
@@ -100,6 +102,12 @@ export function conserved(total: number): Check {
     for (const { type, f, value, process } of history) {
       if (type !== 'ok' || f !== 'read') continue;
       reads++;
+      checkArgument(
+        BALANCES,
+        value,
+        'the value of a read',
+        'conserved(100), with a workload whose reads return all balances',
+      );
       const balances = value as readonly number[];
       const sum = balances.reduce((all, balance) => all + balance, 0);
       if (sum === total) continue;
