@@ -33,6 +33,17 @@ export interface GuardOptions {
 
 /** Returns the command's exit code, as a shell reports it. After `stop` or `lost`, also waits for the rest of its group. */
 export async function runGuarded(file: string, args: readonly string[], options: GuardOptions): Promise<number> {
+  // The command runs before `supervise` handles Ctrl-Z. A listener makes Node deliver the signal later, instead of stopping alone.
+  const defer = (): void => {};
+  if (HAS_GROUPS) process.on('SIGTSTP', defer);
+  try {
+    return await startAndSupervise(file, args, options);
+  } finally {
+    process.off('SIGTSTP', defer);
+  }
+}
+
+async function startAndSupervise(file: string, args: readonly string[], options: GuardOptions): Promise<number> {
   let child: ChildProcess;
   try {
     child = spawn(file, args, { env: options.env, stdio: 'inherit', detached: HAS_GROUPS });

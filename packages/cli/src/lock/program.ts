@@ -17,7 +17,8 @@ const SEPARATOR_ADVICE = 'Put -- before a command that has flags: polder lock NA
 const LOCK_HELP = `
 Without a command, prints the lock's key and holds the lock until Ctrl-C. A command runs without a shell, with
 ETCD_LOCK_KEY and ETCD_LOCK_REV (a fencing token) in its environment, and is stopped if the lock is lost. Its
-exit code becomes that of polder: 128+N after signal N, 127 if it is not found, 126 if it cannot be executed.`;
+exit code becomes that of polder: 128+N after signal N, 127 if it is not found, 126 if it cannot be executed.
+It inherits stdin, but cannot open /dev/tty, so sudo and ssh cannot prompt for a password.`;
 
 export function addLocks(program: Command, terminal: Terminal, setExit: (code: number) => void): void {
   // Otherwise the top-level --version would match in `polder lock NAME node --version`.
