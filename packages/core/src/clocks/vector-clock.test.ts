@@ -291,3 +291,12 @@ describe('hostile and impossible input', () => {
     expect(parseVectorClock(largest.toString()).compare(largest)).toBe('equal');
   });
 });
+
+test('clocks are deeply equal only if they are equal, and a copy of their fields is not read as the empty clock', () => {
+  const [alice, bob] = [VectorClock.empty.tick('alice'), VectorClock.empty.tick('bob')];
+  expect(alice).not.toEqual(bob);
+  expect(alice.merge(bob)).toEqual(VectorClock.fromJson({ bob: 1, alice: 1, carol: 0 }));
+  expect(() => VectorClock.fromJson({ ids: alice.ids, counts: alice.counts })).toThrow(
+    expect.objectContaining({ code: 'MalformedClock' }),
+  );
+});
