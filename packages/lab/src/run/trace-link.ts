@@ -11,7 +11,7 @@ export async function setupOfTrace(text: string, own: OwnScenario | null): Promi
   const protocol = (Object.keys(PROTOCOLS) as ProtocolId[]).find((id) => id !== 'own' && scenario.split('-')[0] === id);
   if (protocol === undefined) {
     throw new Error(
-      `This trace belongs to the scenario "${scenario}", which the page does not have. Open it with: polder lab TRACE --scenario FILE`,
+      `This trace belongs to the scenario "${scenario}", which the page does not have. Open it with: polder lab TRACE --scenario FILE. For Node programs and members with promises, open the page that polder hunt wrote beside the trace.`,
     );
   }
   return { protocol, members, seed, course };

@@ -1,6 +1,6 @@
 /** Connects members in one process without sockets, for tests and for first experiments. */
 import { generateKeyPairSync } from 'node:crypto';
-import { assert, PolderError } from '@polder/core';
+import { PolderError } from '@polder/core';
 import { accept, listOf, TEXT } from '../base/accepted.ts';
 import { unfit } from '../base/errors.ts';
 import type { Hello } from '../transport/handshake.ts';
@@ -97,7 +97,11 @@ export class LocalNetwork {
     this.#names.set(name, id);
     return {
       listen: async () => {
-        assert(!this.#ports.has(id), 'a member joins a network once at a time');
+        if (this.#ports.has(id))
+          throw new PolderError(
+            'InvalidOptions',
+            `Member ${name} already runs on this network. Close it before you start it again.`,
+          );
         this.#ports.set(id, { introduction, directory, onFrame });
       },
       ask: async ({ host }) => this.#ask(host, id),

@@ -255,6 +255,8 @@ function terms({ level = DEFAULT_LEVEL, degradeTo, timeoutMs, token }: RegisterR
     if (!LEVELS.includes(each))
       throw invalidRequest(`a level is ${LEVELS.join(', ')}, not ${argumentChecks.shown(each)}`);
   }
+  if (timeoutMs === Number.POSITIVE_INFINITY)
+    throw invalidRequest('timeoutMs is Infinity, and must be finite, such as 5000');
   if (degradeTo !== undefined && (level !== 'strong' || (degradeTo as Level) === 'strong')) {
     throw invalidRequest('degradeTo names a lower level, for a request at level strong');
   }
