@@ -156,6 +156,11 @@ describe('dependencies', () => {
     );
   });
 
+  test('npm ci runs no node-gyp for better-sqlite3 (npm install drops "gypfile": false from the lock file: put it back)', () => {
+    expect(JSON.parse(text('package.json')).allowScripts).toMatchObject({ 'better-sqlite3': false });
+    expect(JSON.parse(text('package-lock.json')).packages['node_modules/better-sqlite3'].gypfile).toBe(false);
+  });
+
   test('core depends on nothing', () => {
     expect(JSON.parse(text('packages/core/package.json'))).not.toHaveProperty('dependencies');
   });
