@@ -130,6 +130,12 @@ export function optionalFunction<Callback>(value: Callback, option: string): Cal
   throw misconfigured(`${option} is ${shown(value)}: give a function`);
 }
 
+/** For callbacks whose result is used immediately. The promise of an async one would count as true. */
+export function optionalSyncFunction<Callback>(value: Callback, option: string): Callback {
+  if (Object.prototype.toString.call(value) !== '[object AsyncFunction]') return optionalFunction(value, option);
+  throw misconfigured(`${option} is an async function, but its result is not awaited: give a synchronous one`);
+}
+
 export function checkMethods(value: unknown, option: string, methods: readonly string[]): void {
   const object = value as Readonly<Record<string, unknown>> | null | undefined;
   const missing = methods.find((method) => typeof object?.[method] !== 'function');

@@ -7,6 +7,7 @@ import {
   numberWithin,
   oneOf,
   optionalFunction,
+  optionalSyncFunction,
   positiveDurationMs,
   shown,
   wholeNumber,
@@ -127,7 +128,7 @@ export class Breaker extends Policy {
     const given = complete<AnyBreakerOptions, typeof BREAKER_DEFAULTS>('breaker', options, BREAKER_DEFAULTS);
     super('breaker', given);
     this.core = new BreakerCore(rulesOf(given), this.runtime.random, (change) => this.#listeners.emit(change));
-    this.#on = optionalFunction(given.on, 'on');
+    this.#on = optionalSyncFunction(given.on, 'on');
     this.#refusal = `"${this.name}" is open, or half open with its probes under way: try again after retryAfterMs`;
     const onStateChange = optionalFunction(given.onStateChange, 'onStateChange');
     if (onStateChange !== undefined) this.#listeners.subscribe(onStateChange);

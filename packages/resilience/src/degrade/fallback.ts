@@ -1,5 +1,5 @@
 import { isWorthHiding } from '../base/classify.ts';
-import { complete, misconfigured, optionalFunction, shown } from '../base/options.ts';
+import { complete, misconfigured, optionalSyncFunction, shown } from '../base/options.ts';
 import type { Outcome, OutcomePredicate } from '../base/outcome.ts';
 import { releaseResponse } from '../base/response.ts';
 import type { Call } from '../pipeline/call.ts';
@@ -28,7 +28,7 @@ export class Fallback<T> extends Policy<T> {
     const { on, ...own } = complete('fallback', options, FALLBACK_DEFAULTS);
     super('fallback', own);
     this.#give = give;
-    this.#on = optionalFunction(on, 'on');
+    this.#on = optionalSyncFunction(on, 'on');
   }
 
   /** @internal */

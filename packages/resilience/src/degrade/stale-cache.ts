@@ -1,5 +1,5 @@
 import { classify, isWorthHiding } from '../base/classify.ts';
-import { complete, type Duration, optionalFunction, positiveDurationMs, wholeNumber } from '../base/options.ts';
+import { complete, type Duration, optionalSyncFunction, positiveDurationMs, wholeNumber } from '../base/options.ts';
 import type { Outcome, OutcomePredicate } from '../base/outcome.ts';
 import { isUnreadResponse, readForMany, releaseResponse } from '../base/response.ts';
 import type { Call } from '../pipeline/call.ts';
@@ -40,7 +40,7 @@ export class StaleCache extends Policy<never, 'key'> {
     super('stale-cache', own);
     this.#maxAgeMs = positiveDurationMs(maxAge, 'maxAge');
     this.#maxEntries = wholeNumber(maxEntries, 'maxEntries', 1);
-    this.#on = optionalFunction(on, 'on');
+    this.#on = optionalSyncFunction(on, 'on');
   }
 
   /** @internal */

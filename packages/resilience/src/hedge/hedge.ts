@@ -5,7 +5,7 @@ import {
   durationMs,
   misconfigured,
   numberWithin,
-  optionalFunction,
+  optionalSyncFunction,
   wholeNumber,
 } from '../base/options.ts';
 import type { Outcome, OutcomePredicate } from '../base/outcome.ts';
@@ -72,7 +72,7 @@ export class Hedge extends Policy {
     if (budget !== undefined && budget !== null) checkMethods(budget, 'budget', ['deposit', 'tryWithdraw']);
     this.#maxHedges = wholeNumber(maxHedges, 'maxHedges', 1);
     this.#budget = budget === undefined ? new RetryBudget({ ratio: 0.1 }) : budget;
-    this.#on = optionalFunction(on, 'on') ?? isError;
+    this.#on = optionalSyncFunction(on, 'on') ?? isError;
   }
 
   /** @internal */

@@ -4,7 +4,7 @@ import {
   type Duration,
   misconfigured,
   oneOf,
-  optionalFunction,
+  optionalSyncFunction,
   positiveDurationMs,
   wholeNumber,
 } from '../base/options.ts';
@@ -58,7 +58,7 @@ export class AdaptiveLimit extends Policy {
     this.algorithm = algorithm === 'aimd' ? new AimdLimit(bounds) : new GradientLimit(bounds);
     this.slots = new BulkheadCore(bounds.initial, wholeNumber(given.queue, 'queue', 0));
     this.#queueForMs = given.queueFor === undefined ? Infinity : positiveDurationMs(given.queueFor, 'queueFor');
-    this.#on = optionalFunction(given.on, 'on');
+    this.#on = optionalSyncFunction(given.on, 'on');
   }
 
   /** @internal */

@@ -1,5 +1,5 @@
 import { verdictOf } from '../base/classify.ts';
-import { complete, type Duration, numberWithin, optionalFunction, positiveDurationMs } from '../base/options.ts';
+import { complete, type Duration, numberWithin, optionalSyncFunction, positiveDurationMs } from '../base/options.ts';
 import type { OutcomePredicate } from '../base/outcome.ts';
 import type { Call } from '../pipeline/call.ts';
 import { type Part, Policy, type PolicyOptions } from '../pipeline/policy.ts';
@@ -26,7 +26,7 @@ export class Throttle extends Policy {
     const { ratio, window, on, ...own } = complete('throttle', options, THROTTLE_DEFAULTS);
     super('throttle', own);
     this.core = new ThrottleCore(numberWithin(ratio, 'ratio', 1, 1_000), positiveDurationMs(window, 'window'));
-    this.#on = optionalFunction(on, 'on');
+    this.#on = optionalSyncFunction(on, 'on');
   }
 
   /** @internal */

@@ -7,6 +7,7 @@ import {
   durationMs,
   oneOf,
   optionalFunction,
+  optionalSyncFunction,
   positiveDurationMs,
   wholeNumber,
 } from '../base/options.ts';
@@ -110,8 +111,8 @@ export class Retry extends Policy {
   constructor(options: RetryOptions = {}) {
     const given = complete('retry', options, RETRY_DEFAULTS);
     const { budget, deadline, maxRetryAfter } = given;
-    for (const option of ['on', 'retryAfter', 'onRetry', 'beforeRetry'] as const)
-      optionalFunction(given[option], option);
+    for (const option of ['on', 'retryAfter'] as const) optionalSyncFunction(given[option], option);
+    for (const option of ['onRetry', 'beforeRetry'] as const) optionalFunction(given[option], option);
     for (const option of ['idempotent', 'nested'] as const) oneOf(given[option] ?? false, option, [true, false]);
     if (budget !== undefined && budget !== null) checkMethods(budget, 'budget', ['deposit', 'tryWithdraw']);
     super('retry', given);
