@@ -1,5 +1,6 @@
 /** Writes the configuration file of each member: NAME.json, beside its data. */
-import { join } from 'node:path';
+import { existsSync } from 'node:fs';
+import { basename, dirname, isAbsolute, join, sep } from 'node:path';
 import { TRUSTING } from '@polder/core';
 import type { RegistersSettings } from '@polder/server';
 import { type ClusterFile, type MemberEntry, writeWhole } from '../cluster/cluster-file.ts';
@@ -37,7 +38,7 @@ export function writeFounderConfig(
   member: MemberEntry,
   settings: Settings,
 ): () => void {
-  const previous = read(directory, member.name);
+  const previous = relocated(read(directory, member.name), directory);
   const dataDirectory = join(directory, member.name);
   const fresh = { name: member.name, cluster, members: members.map(addressesOf), dataDirectory };
   write(directory, member.name, { ...(previous ?? fresh), ...fieldsOf(settings, member.name, previous) });
@@ -91,6 +92,19 @@ function fieldsOf(
     ...signing?.fieldsOf(name),
     ...(given.length === 0 ? {} : { registers: { ...previous?.registers, buckets: [...kept, ...given] } }),
   };
+}
+
+/**
+ * The file's paths are absolute. If the cluster's directory was moved or copied, they must follow it, or the member would start
+ * empty or write to the original. A member whose data is not beside its file was placed elsewhere on purpose, and stays there.
+ */
+function relocated(config: { readonly dataDirectory?: string } | null, directory: string): object | null {
+  const data = config?.dataDirectory;
+  if (data === undefined || !isAbsolute(data) || !existsSync(join(directory, basename(data)))) return config;
+  const from = dirname(data) + sep;
+  const follow = (_: string, value: unknown): unknown =>
+    typeof value === 'string' && value.startsWith(from) ? join(directory, value.slice(from.length)) : value;
+  return JSON.parse(JSON.stringify(config), follow) as object;
 }
 
 function addressesOf({ pid: _pid, ...addresses }: MemberEntry): object {

@@ -1,7 +1,8 @@
 /** One cluster of processes, so that each run of the tests has one. More of them: `npm run test:long`. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtemp, rm } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
+import { mkdtemp, rename, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -87,6 +88,17 @@ describe('a restart', () => {
       expect(await polder('read', 'carts/a', ...on)).toContain('milk');
     },
   );
+
+  test('of a moved directory serves its data, and leaves the old place alone', async () => {
+    const { on, up, first } = await newCluster();
+    await polder('put', 'key', 'value', ...on);
+    await first.stop('SIGTERM');
+    const [, data = ''] = on;
+    await rename(data, `${data}-moved`);
+    await up('--data', `${data}-moved`).printed('m1');
+    expect(await polder('get', 'key', '--data', `${data}-moved`)).toContain('value');
+    expect(existsSync(data)).toBe(false);
+  });
 
   test('right after SIGKILL, with a new strong prefix, keeps the prefixes of siblings', async () => {
     const { on, up, first } = await newCluster('--siblings-prefix=carts/');
