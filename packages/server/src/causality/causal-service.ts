@@ -4,6 +4,7 @@
  */
 
 import { AsyncLocalStorage } from 'node:async_hooks';
+import type { EventEmitter } from 'node:events';
 import type { IncomingHttpHeaders, RequestListener, ServerResponse } from 'node:http';
 import { PolderError } from '@polder/core';
 import {
@@ -101,6 +102,11 @@ export class CausalService {
       const name = `${request.method ?? 'GET'} ${(request.url ?? '/').split('?', 1)[0]}`;
       this.#receive(request.headers, name);
       this.#sendWithHead(response, name);
+      // Node emits a body's events in the context of the connection, not in that of the listener that waits for them.
+      for (const stream of [request, response] as EventEmitter[]) {
+        const emit = stream.emit.bind(stream);
+        stream.emit = (event: string | symbol, ...args: unknown[]) => current.run(this, () => emit(event, ...args));
+      }
       current.run(this, () => listener(request, response));
     };
   }
@@ -152,7 +158,10 @@ export class CausalService {
         if (sent !== null)
           for (const [header, value] of this.#headersOf(sent.clock, new Headers())) response.setHeader(header, value);
       }
-      return writeHead(...parameters);
+      // After `setHeader`, Node takes a list of headers only in its flat form, not as pairs.
+      return writeHead(
+        ...parameters.map((each) => (Array.isArray(each) && Array.isArray(each[0]) ? each.flat() : each)),
+      );
     };
   }
 

@@ -1,0 +1,37 @@
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { createServer, type RequestListener } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { CausalService, logEvent } from './causal-service.ts';
+
+async function serve(listener: RequestListener): Promise<string> {
+  const directory = mkdtempSync(join(tmpdir(), 'polder-causal-'));
+  const service = new CausalService({ process: 'shop', file: join(directory, 'shop.log') });
+  const server = createServer(service.handle(listener)).listen(0, '127.0.0.1');
+  onTestFinished(() => {
+    server.close().closeAllConnections();
+    service.close();
+    rmSync(directory, { recursive: true });
+  });
+  await once(server, 'listening');
+  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
+test('logs events from the listeners of a request body', async () => {
+  const url = await serve((request, response) => {
+    request.resume().on('end', () => response.end(logEvent('charged')?.text));
+  });
+  expect(await (await fetch(url, { method: 'POST', body: 'x'.repeat(200_000) })).text()).toBe('charged');
+});
+
+test('sends headers that a listener gives as pairs', async () => {
+  const pairs = [
+    ['x-tag', 'a'],
+    ['x-tag', 'b'],
+  ];
+  const url = await serve((_, response) => void response.writeHead(200, pairs).end());
+  expect((await fetch(url)).headers.get('x-tag')).toBe('a, b');
+});
