@@ -70,3 +70,9 @@ test.each<[string, () => unknown]>([
 ])('rejects %s', async (_, misuse) => {
   await expect((async () => await misuse())()).rejects.toMatchObject(MISCONFIGURED);
 });
+
+test('a breaker counts any truthy result of its predicate, as retry does', async () => {
+  const circuit = main.breaker({ consecutiveFailures: 1, on: wrong((outcome: { error?: Error }) => outcome.error) });
+  await circuit.tryRun(() => Promise.reject(new Error('down')));
+  await expect(circuit.run(work)).rejects.toMatchObject({ code: 'CIRCUIT_OPEN' });
+});

@@ -168,7 +168,7 @@ export function verdictOf(call: Call, depth: number, on: OutcomePredicate | unde
     return timedOut && call.begun ? 'failure' : 'ignored';
   }
   const outcome = call.outcome();
-  if (on?.(outcome) === true) return 'failure';
+  if (on?.(outcome)) return 'failure';
   if (outcome.ok) return 'success';
   if (on !== undefined) return isAnswer(outcome.error) ? 'success' : 'ignored';
   return VERDICTS[targetOf(outcome)];
