@@ -47,7 +47,8 @@ export class Terminal {
   /** With `needsRegistry` the command runs in the machine's network, and otherwise in the terminal's own. */
   start(command: string, { needsRegistry = false } = {}): Running {
     const enter = ['nsenter', `--target=${this.#network.pid}`, '--user', '--net', '--preserve-credentials'];
-    const [program, ...args] = [...(needsRegistry ? [] : enter), 'sh', '-c', command];
+    // One stream, as on a terminal: with two, a later line of stderr can be read before an earlier one of stdout.
+    const [program, ...args] = [...(needsRegistry ? [] : enter), 'sh', '-c', `exec 2>&1; ${command}`];
     const child = spawn(program, args, { cwd: this.directory, env: this.#env, detached: true });
     child.stdin.end();
     let output = '';
