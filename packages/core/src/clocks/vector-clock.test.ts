@@ -296,7 +296,7 @@ test('clocks are deeply equal only if they are equal, and a copy of their fields
   const [alice, bob] = [VectorClock.empty.tick('alice'), VectorClock.empty.tick('bob')];
   expect(alice).not.toEqual(bob);
   expect(alice.merge(bob)).toEqual(VectorClock.fromJson({ bob: 1, alice: 1, carol: 0 }));
-  expect(() => VectorClock.fromJson({ ids: alice.ids, counts: alice.counts })).toThrow(
+  expect(() => VectorClock.fromJson({ ids: alice.ids, slotCounts: alice.counts })).toThrow(
     expect.objectContaining({ code: 'MalformedClock' }),
   );
 });

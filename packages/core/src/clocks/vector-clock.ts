@@ -21,10 +21,9 @@ const NO_MEMBERS = new Membership([]);
 export class VectorClock {
   /** Can be replaced by an equal one that another clock uses, so that the next comparison is fast. */
   #membership: Membership;
-  /** The members in ascending order. This and `counts` are own properties, so that deep equality tells clocks apart. */
+  /** The members in ascending order. This and `slotCounts` are own properties, so that deep equality tells clocks apart. */
   readonly ids: readonly string[];
-  /** The counts in the order of the membership's slots. */
-  readonly counts: readonly number[];
+  private readonly slotCounts: readonly number[];
 
   /** Without arguments, it creates an empty clock. For other clocks use `tick`, `from` or `fromJson`. */
   constructor(membership: Membership = NO_MEMBERS, counts: readonly number[] = []) {
@@ -36,7 +35,7 @@ export class VectorClock {
     }
     this.#membership = membership;
     this.ids = membership.ids;
-    this.counts = counts;
+    this.slotCounts = counts;
   }
 
   /** The clock without any event, which is before every other clock. */
@@ -84,23 +83,28 @@ export class VectorClock {
 
   /** Number of members with at least one event. */
   get size(): number {
-    return this.counts.length;
+    return this.slotCounts.length;
   }
 
   get membership(): Membership {
     return this.#membership;
   }
 
+  /** The counts in the order of the membership's slots. */
+  get counts(): readonly number[] {
+    return this.slotCounts;
+  }
+
   /** Returns the number of known events of a member; 0 if the clock does not contain it. */
   get(id: string): number {
     if (typeof id !== 'string') checkArgument(STRING, id, 'id', "clock.get('alice')");
     const slot = this.#membership.slotOf(id);
-    return slot < 0 ? 0 : (this.counts[slot] as number);
+    return slot < 0 ? 0 : (this.slotCounts[slot] as number);
   }
 
   /** Returns the ids and counts in ascending order of ids. No count is 0. */
   entries(): (readonly [string, number])[] {
-    return this.#membership.ids.map((id, slot) => [id, this.counts[slot] as number] as const);
+    return this.#membership.ids.map((id, slot) => [id, this.slotCounts[slot] as number] as const);
   }
 
   /** Returns the clock of the member's next event. Throws `InvalidMemberId`, `ClockLimit`, `ClockOverflow`. */
@@ -109,9 +113,9 @@ export class VectorClock {
     if (slot < 0) {
       checkMemberId(id);
       checkMembers(this.size + 1);
-      return new VectorClock(this.#membership.with(id, ~slot), this.counts.toSpliced(~slot, 0, 1));
+      return new VectorClock(this.#membership.with(id, ~slot), this.slotCounts.toSpliced(~slot, 0, 1));
     }
-    const counts = this.counts.slice();
+    const counts = this.slotCounts.slice();
     const count = counts[slot] as number;
     if (count === Number.MAX_SAFE_INTEGER) {
       throw new PolderError('ClockOverflow', `the count of ${id} cannot grow: give the member a new id`);
@@ -125,8 +129,8 @@ export class VectorClock {
   merge(other: VectorClock, extra?: unknown): VectorClock {
     if (extra instanceof VectorClock) throw invalidArgument('merge takes one clock', 'clock.merge(a).merge(b)');
     if (!this.#sharesMembership(other)) return this.#mergeOfDifferentMembers(other);
-    const mine = this.counts;
-    const theirs = other.counts;
+    const mine = this.slotCounts;
+    const theirs = other.slotCounts;
     // If one clock includes the other, it is the result. It can be shared, because clocks are immutable.
     let slot = firstDifferent(mine, theirs);
     if (slot === mine.length) return this;
@@ -145,7 +149,7 @@ export class VectorClock {
   /** `before`: the other clock knows everything that this one knows, and more. */
   compare(other: VectorClock): Causality {
     if (!this.#sharesMembership(other)) return this.#compareOfDifferentMembers(other);
-    return compareCounts(this.counts, other.counts);
+    return compareCounts(this.slotCounts, other.slotCounts);
   }
 
   /** Returns an object without a prototype, so that every id is an ordinary property. */
@@ -192,7 +196,7 @@ export class VectorClock {
       const a = mine[i] as string;
       const b = theirs[j] as string;
       if (a === b) {
-        const difference = (this.counts[i++] as number) - (other.counts[j++] as number);
+        const difference = (this.slotCounts[i++] as number) - (other.slotCounts[j++] as number);
         if (difference < 0) less = true;
         else if (difference > 0) greater = true;
       } else if (a < b) {
@@ -228,8 +232,8 @@ export class VectorClock {
     for (let i = 0; i < wanted.length; i++, slot++) {
       while (ids[slot] !== wanted[i]) if (++slot >= ids.length) return null;
       const count = smaller.counts[i] as number;
-      if (count <= (this.counts[slot] as number)) continue;
-      counts ??= this.counts.slice();
+      if (count <= (this.slotCounts[slot] as number)) continue;
+      counts ??= this.slotCounts.slice();
       counts[slot] = count;
     }
     return counts === null ? this : new VectorClock(this.#membership, counts);
