@@ -26,7 +26,7 @@ const alias = [
 ];
 
 const common = {
-  setupFiles: [source('test/property-seed.ts')],
+  setupFiles: [source('test/support/src/setup.ts')],
   // Bounds for what hangs. What is well takes as long as it gets little of a busy machine.
   testTimeout: 240_000,
   hookTimeout: 240_000,
@@ -99,6 +99,12 @@ export default defineConfig({
   test: {
     // On every core: by default one is left over, which of two is half of them.
     maxWorkers: '100%',
+    coverage: {
+      include: ['packages/*/src/**/*.{ts,tsx}'],
+      exclude: ['**/*.{test,test-support,fixture,d}.ts', '**/generated/**', 'packages/{client,server}/src/testing/**'],
+      reporter: ['text-summary', 'html', 'json'],
+      reportOnFailure: true,
+    },
     projects: [
       project('core', ['packages/core/src/**/*.test.ts'], { pool: 'threads', ...shared }),
       project('resilience', ['packages/resilience/src/**/*.test.ts'], { pool: 'threads', ...shared }),

@@ -3,9 +3,9 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { startMember } from '@polder/server';
+import { freePort } from '@polder/test-support/ports';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { TestAuthority } from '../packages/server/src/testing/certificates.test-support.ts';
-import { freePort } from '../packages/server/src/testing/free-ports.test-support.ts';
 import { root, text } from './tree.ts';
 
 const NAME = /\b(?:etcd|polder|grpc|process|os|nodejs)_[a-z_]+[a-z]\b/g;

@@ -1,6 +1,7 @@
 /** The samples of the pages for programmers compile, and run against members and servers on loopback. */
+
+import { freePort, loopbackMembers } from '@polder/test-support/ports';
 import { expect, it } from 'vitest';
-import { freePort, loopbackMembers } from '../../packages/server/src/testing/free-ports.test-support.ts';
 import { runSamples, samplesOf } from './run-samples.test-support.ts';
 
 /** A web server at `address`, whose first answer is a 503. */

@@ -1,6 +1,7 @@
 /** The sample of docs/MIGRATING.md for programs that use `etcd3` compiles, and both versions run against a member. */
+
+import { loopbackMembers } from '@polder/test-support/ports';
 import { expect, it } from 'vitest';
-import { loopbackMembers } from '../../packages/server/src/testing/free-ports.test-support.ts';
 import { runSamples, samplesOf } from './run-samples.test-support.ts';
 
 it('the sample for programs that use etcd3 compiles and does what it says', async () => {

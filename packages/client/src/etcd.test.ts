@@ -1,6 +1,6 @@
 import { startMember } from '@polder/server';
+import { loopbackMembers } from '@polder/test-support/ports';
 import { expect, it } from 'vitest';
-import { loopbackMembers } from '../../server/src/testing/free-ports.test-support.ts';
 import { EtcdClient } from './etcd.ts';
 import { failureOf } from './testing/failure.ts';
 import { ScriptedServer } from './testing/scripted-server.ts';

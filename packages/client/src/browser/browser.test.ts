@@ -1,9 +1,9 @@
 /** What a page can do, in Node. `test/chromium` tries it in a browser. */
 import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
+import { freePort } from '@polder/test-support/ports';
 import { rolldown } from 'rolldown';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { freePort } from '../../../server/src/testing/free-ports.test-support.ts';
 import { del, get, key, put } from '../operations.ts';
 import { failureOf } from '../testing/failure.ts';
 import { Proxy } from '../testing/proxy.ts';

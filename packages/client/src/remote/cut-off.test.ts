@@ -1,7 +1,7 @@
 /** A member that is cut off from the majority, or stops, sends its clients away. */
 import { LocalNetwork, type Member, startMember } from '@polder/server';
+import { loopbackMembers } from '@polder/test-support/ports';
 import { afterEach, expect, test } from 'vitest';
-import { loopbackMembers } from '../../../server/src/testing/free-ports.test-support.ts';
 import { trioOf } from '../../../server/src/testing/trio.test-support.ts';
 import { connect } from '../connect.ts';
 import { PutRequest } from '../generated/etcdserverpb/rpc.ts';

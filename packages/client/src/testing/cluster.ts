@@ -5,7 +5,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { freePort } from '../../../server/src/testing/free-ports.test-support.ts';
+import { freePort } from '@polder/test-support/ports';
 import { MoveLeaderRequest, StatusRequest, StatusResponse } from '../generated/etcdserverpb/rpc.ts';
 import { GrpcClient } from '../grpc/client.ts';
 import { Proxy } from './proxy.ts';

@@ -1,6 +1,7 @@
 /** What `connect` and single calls promise, on any server. */
+
+import { freePort } from '@polder/test-support/ports';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { freePort } from '../../../server/src/testing/free-ports.test-support.ts';
 import { connect } from '../connect.ts';
 import { get, key, put } from '../operations.ts';
 import type { ConnectionEvent } from '../remote/connect-options.ts';

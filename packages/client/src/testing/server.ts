@@ -5,7 +5,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type Member, startMember } from '@polder/server';
-import { freePort } from '../../../server/src/testing/free-ports.test-support.ts';
+import { freePort } from '@polder/test-support/ports';
 import { Permission_Type } from '../generated/authpb/auth.ts';
 import {
   AuthEnableRequest,

@@ -3,10 +3,10 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:f
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type EventLog, readShiViz } from '@polder/core/clocks';
+import { loopbackMembers } from '@polder/test-support/ports';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { MemberAddresses } from '../base/member-addresses.ts';
 import { type Member, type MemberConfig, startMember } from '../embed/member.ts';
-import { loopbackMembers } from '../testing/free-ports.test-support.ts';
 
 let directory: string;
 let running: Member[];

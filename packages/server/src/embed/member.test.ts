@@ -7,12 +7,12 @@ import { pipeline } from 'node:stream';
 import { PutRequest, RangeRequest, RangeResponse } from '@polder/client/generated/etcdserverpb/rpc';
 import { GrpcClient } from '@polder/client/grpc/client';
 import { utf8 } from '@polder/core';
+import { freePort, loopbackMembers } from '@polder/test-support/ports';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { MemberAddresses } from '../base/member-addresses.ts';
 import type { MemberEnvironment } from '../host/options.ts';
 import { type FileSystem, realFileSystem } from '../storage/disk/file-system.ts';
 import { LmdbStorage, type LmdbStorageOptions } from '../storage/lmdb-storage.ts';
-import { freePort, loopbackMembers } from '../testing/free-ports.test-support.ts';
 import { type Member, startMember } from './member.ts';
 import { startReplicated } from './replicated.ts';
 

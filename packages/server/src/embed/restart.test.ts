@@ -3,11 +3,11 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text, utf8 } from '@polder/core';
+import { freePort } from '@polder/test-support/ports';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { MemberAddresses } from '../base/member-addresses.ts';
 import { LocalNetwork, type Replicated, startReplicated } from '../index.ts';
 import { Client } from '../testing/client.ts';
-import { freePort } from '../testing/free-ports.test-support.ts';
 import { NAMES, optionsOf } from '../testing/pbft.test-support.ts';
 import { type Member, type MemberOptions, startMember } from './member.ts';
 

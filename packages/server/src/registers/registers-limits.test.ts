@@ -2,10 +2,10 @@
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join, sep } from 'node:path';
 import { text } from '@polder/core';
+import { loopbackMembers } from '@polder/test-support/ports';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Member } from '../embed/member.ts';
 import { type FileSystem, realFileSystem } from '../storage/disk/file-system.ts';
-import { loopbackMembers } from '../testing/free-ports.test-support.ts';
 import { type Metric, parsePrometheus } from '../testing/prometheus-text.ts';
 import { inTime, setLinks, TestMembers } from '../testing/register-members.ts';
 

@@ -1,9 +1,9 @@
 /** Registers of real members that join, leave and replace each other, with sockets and files. */
 import { text, utf8 } from '@polder/core';
+import { freePort } from '@polder/test-support/ports';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { type Member, startMember } from '../embed/member.ts';
 import { LocalNetwork } from '../host/local-network.ts';
-import { freePort } from '../testing/free-ports.test-support.ts';
 import { inTime, TestMembers, until } from '../testing/register-members.ts';
 
 const LEVELS = ['weak', 'eventual', 'causal', 'strong'] as const;

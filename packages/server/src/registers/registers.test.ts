@@ -1,8 +1,8 @@
 /** Registers of three real members with real sockets and files. */
 import { text } from '@polder/core';
+import { loopbackMembers } from '@polder/test-support/ports';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type Member, startMember } from '../index.ts';
-import { loopbackMembers } from '../testing/free-ports.test-support.ts';
 import { inTime, setLinks, TestMembers, until } from '../testing/register-members.ts';
 import { RegistersClient, type RegisterWriteOptions } from './registers-client.ts';
 

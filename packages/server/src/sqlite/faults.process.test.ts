@@ -9,8 +9,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+import { loopbackMembers } from '@polder/test-support/ports';
 import { afterEach, expect, it } from 'vitest';
-import { loopbackMembers } from '../testing/free-ports.test-support.ts';
 
 const MEMBER = fileURLToPath(new URL('faults.fixture.ts', import.meta.url));
 const FAULTS = Number(process.env['POLDER_FAULTS'] ?? 8);

@@ -7,9 +7,9 @@ import { fileURLToPath } from 'node:url';
 import { PutRequest, RangeRequest, RangeResponse } from '@polder/client/generated/etcdserverpb/rpc';
 import { GrpcClient } from '@polder/client/grpc/client';
 import { utf8 } from '@polder/core';
+import { loopbackMembers } from '@polder/test-support/ports';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { MemberAddresses } from '../base/member-addresses.ts';
-import { loopbackMembers } from '../testing/free-ports.test-support.ts';
 
 const FIXTURE = fileURLToPath(new URL('../testing/crash.fixture.ts', import.meta.url));
 const QUICK = { electionTimeoutUs: 200_000, heartbeatUs: 20_000, proposalTimeoutUs: 2_000_000 };

@@ -17,10 +17,10 @@ import {
 import { GrpcClient } from '@polder/client/grpc/client';
 import { utf8 } from '@polder/core';
 import type { KvRequest } from '@polder/core/kv';
+import { freePort } from '@polder/test-support/ports';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type Member, type MemberConfig, startMember } from '../embed/member.ts';
 import type { MemberEnvironment } from '../host/options.ts';
-import { freePort } from '../testing/free-ports.test-support.ts';
 import { LmdbStorage, type LmdbStorageOptions, type MemberStorage } from './lmdb-storage.ts';
 import type { DiskSpace } from './space-monitor.ts';
 import { RESERVE_BYTES, SpaceMonitor } from './space-monitor.ts';

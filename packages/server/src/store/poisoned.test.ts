@@ -4,10 +4,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { AssertionError, utf8 } from '@polder/core';
 import { KvStateMachine } from '@polder/core/kv';
+import { loopbackMembers } from '@polder/test-support/ports';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import type { MemberAddresses } from '../base/member-addresses.ts';
 import { type Member, startMember } from '../embed/member.ts';
-import { loopbackMembers } from '../testing/free-ports.test-support.ts';
 
 let directory = '';
 let running: Member[] = [];

@@ -1,12 +1,12 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { freePort, loopbackMembers } from '@polder/test-support/ports';
 import { Etcd3 } from 'etcd3';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { startMember } from '../embed/member.ts';
 import { startReplicated } from '../embed/replicated.ts';
 import { type IssuedFiles, TestAuthority } from '../testing/certificates.test-support.ts';
-import { freePort, loopbackMembers } from '../testing/free-ports.test-support.ts';
 import { trioOf } from '../testing/trio.test-support.ts';
 
 const TIMING = { electionTimeoutUs: 300_000, heartbeatUs: 20_000 };

@@ -3,7 +3,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { freePort } from './free-ports.test-support.ts';
+import { freePort } from '@polder/test-support/ports';
 
 /** Prints a warning if etcd is not installed. */
 export async function hasEtcd(): Promise<boolean> {

@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { PutRequest, RangeRequest } from '@polder/client/generated/etcdserverpb/rpc';
 import { GrpcClient } from '@polder/client/grpc/client';
 import { utf8 } from '@polder/core';
+import { loopbackMembers } from '@polder/test-support/ports';
 import { type Member, type MemberConfig, startMember } from '../embed/member.ts';
-import { loopbackMembers } from './free-ports.test-support.ts';
 
 /**
  * A new cluster elects a leader quickly, and another one soon after a connection breaks. There should be no other

@@ -6,7 +6,7 @@ import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
 import { GrpcClient } from '@polder/client/grpc/client';
 import { GrpcError } from '@polder/client/grpc/status';
 import { utf8 } from '@polder/core';
-import { freePort } from './free-ports.test-support.ts';
+import { freePort } from '@polder/test-support/ports';
 
 const TIMEOUT_MS = 30_000;
 const NONE = new Uint8Array(0);

@@ -2,11 +2,11 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { loopbackMembers } from '@polder/test-support/ports';
 import type { MemberAddresses } from '../base/member-addresses.ts';
 import { type Member, type MemberConfig, type MemberOptions, startMember } from '../embed/member.ts';
 import { LocalNetwork } from '../host/local-network.ts';
 import type { MemberEnvironment } from '../host/options.ts';
-import { loopbackMembers } from './free-ports.test-support.ts';
 
 const ATTEMPTS = 10;
 /** Elections may happen at any time, so wait for them. */

@@ -4,11 +4,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
 import { utf8 } from '@polder/core';
+import { loopbackMembers } from '@polder/test-support/ports';
 import { Etcd3 } from 'etcd3';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { type Member, startMember } from '../../embed/member.ts';
 import { Client, grant, guard } from '../../testing/client.ts';
-import { loopbackMembers } from '../../testing/free-ports.test-support.ts';
 
 const DENIED = { code: 7, message: 'etcdserver: permission denied' };
 const NAMELESS = { code: 3, message: 'etcdserver: user name is empty' };

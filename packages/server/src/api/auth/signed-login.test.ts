@@ -4,10 +4,10 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
+import { loopbackMembers } from '@polder/test-support/ports';
 import { afterAll, afterEach, expect, test } from 'vitest';
 import { type Member, startMember } from '../../embed/member.ts';
 import { Client, guard } from '../../testing/client.ts';
-import { loopbackMembers } from '../../testing/free-ports.test-support.ts';
 import { readAuthToken } from './json-web-tokens.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'polder-signed-login-'));

@@ -3,11 +3,11 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text, utf8 } from '@polder/core';
+import { loopbackMembers } from '@polder/test-support/ports';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { MemberAddresses } from '../../base/member-addresses.ts';
 import { type Member, type MemberOptions, startMember } from '../../embed/member.ts';
 import { Client, guard } from '../../testing/client.ts';
-import { loopbackMembers } from '../../testing/free-ports.test-support.ts';
 import { type GuardedHost, StartGuard } from './start-guard.ts';
 
 const TIMING = { electionTimeoutUs: 300_000, heartbeatUs: 20_000 };

@@ -2,9 +2,9 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { freePort } from '@polder/test-support/ports';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type Member, type MemberOptions, startMember } from '../../index.ts';
-import { freePort } from '../../testing/free-ports.test-support.ts';
 import { NAMES, optionsOf, publicKeys } from '../../testing/pbft.test-support.ts';
 
 const TIMING = { electionTimeoutUs: 500_000, heartbeatUs: 25_000, proposalTimeoutUs: 5_000_000 };

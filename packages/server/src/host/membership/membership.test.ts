@@ -17,9 +17,9 @@ import {
 } from '@polder/client/generated/etcdserverpb/rpc';
 import { GrpcClient } from '@polder/client/grpc/client';
 import { utf8 } from '@polder/core';
+import { freePort } from '@polder/test-support/ports';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { type Member, startMember } from '../../embed/member.ts';
-import { freePort } from '../../testing/free-ports.test-support.ts';
 import { untilKnown } from '../../testing/until-known.test-support.ts';
 import type { NumberedMember } from './cluster-members.ts';
 import { MEMBERSHIP_PATH, type MembershipRequest } from './request.ts';

@@ -1,0 +1,65 @@
+/** Free ports on loopback, which no other test process gets in the meantime. */
+import { createServer, type Server } from 'node:net';
+import type { MemberAddresses } from '@polder/server';
+
+/**
+ * Below the ports that `polder up` chooses, and those that Linux and macOS use for outgoing connections: both could take a port before its
+ * member listens.
+ */
+const LOWEST_PORT = 10_000;
+const PORTS_PER_RANGE = 200;
+const RANGES = 24;
+
+let range: Promise<number> | undefined;
+let offset = 0;
+
+function tryListen(port: number): Promise<Server | null> {
+  const server = createServer();
+  return new Promise((resolve) => {
+    server.once('error', () => resolve(null));
+    server.listen(port, '127.0.0.1', () => resolve(server));
+  });
+}
+
+/** A process owns a range for as long as it listens on the range's first port, which keeps concurrent test runs apart too. */
+async function claimRange(): Promise<number> {
+  for (let index = 0; index < RANGES; index++) {
+    const first = LOWEST_PORT + ((process.pid + index) % RANGES) * PORTS_PER_RANGE;
+    const lock = await tryListen(first);
+    if (lock === null) continue;
+    lock.unref();
+    return first;
+  }
+  throw noFreePort(`All ${RANGES} port ranges from ${LOWEST_PORT} are in use. Run fewer test processes.`);
+}
+
+function noFreePort(message: string): Error {
+  return Object.assign(new Error(message), { code: 'NoFreePort' });
+}
+
+/** Returns the next free port of this process's range. Ports are reused round robin. */
+export async function freePort(): Promise<number> {
+  range ??= claimRange();
+  const first = await range;
+  for (let attempt = 1; attempt < PORTS_PER_RANGE; attempt++) {
+    offset = (offset % (PORTS_PER_RANGE - 1)) + 1;
+    const port = first + offset;
+    const server = await tryListen(port);
+    if (server === null) continue;
+    await new Promise((resolve) => server.close(resolve));
+    return port;
+  }
+  throw noFreePort(
+    `All ${PORTS_PER_RANGE} ports from ${first} are in use. Stop the servers that earlier tests started.`,
+  );
+}
+
+/** Returns `m1` to `m<count>` on loopback, each with its own ports for peers and clients. */
+export async function loopbackMembers(count: number): Promise<Required<MemberAddresses>[]> {
+  const members: Required<MemberAddresses>[] = [];
+  for (let id = 1; id <= count; id++) {
+    const [peerPort, clientPort] = [await freePort(), await freePort()];
+    members.push({ name: `m${id}`, id, peerHost: '127.0.0.1', peerPort, clientHost: '127.0.0.1', clientPort });
+  }
+  return members;
+}
