@@ -14,6 +14,15 @@ const COMMAND = fileURLToPath(new URL('../../packages/cli/bin/polder.js', import
 /** For a page that hangs: on a busy machine one takes its time. */
 const WAIT_MS = 120_000;
 
+/** Speeds up the clocks that the lab's animations follow. Playwright's own clock can jump, but not run faster. */
+const FAST_FORWARD = `{
+  const SPEED = 15;
+  const [now, onFrame, every] = [performance.now.bind(performance), requestAnimationFrame, setInterval];
+  performance.now = () => now() * SPEED;
+  window.requestAnimationFrame = (draw) => onFrame((time) => draw(time * SPEED));
+  window.setInterval = (act, ms) => every(act, ms / SPEED);
+}`;
+
 const path = chromiumPath();
 if (path === null) console.warn('skipped: chromium is not installed (apt-get install chromium)');
 
@@ -25,6 +34,8 @@ export interface ServedLab {
   readonly url: string;
   /** Opens the page. It fails the test if the page has an error, or asks for anything elsewhere. */
   open(hash?: string, options?: BrowserContextOptions): Promise<Page>;
+  /** Opens the page with animations that play many times faster, for tests that only wait for their ends. */
+  openFastForwarded(hash?: string, options?: BrowserContextOptions): Promise<Page>;
 }
 
 /** Serves the page from before the first to after the last test of the `describe` that calls this. */
@@ -45,6 +56,16 @@ export function serveLab(): ServedLab {
     server?.kill('SIGTERM');
   });
 
+  async function open(hash = '', options: BrowserContextOptions = {}, initScript?: string): Promise<Page> {
+    const page = await browser.newPage({ viewport: WIDE, ...options });
+    page.setDefaultTimeout(WAIT_MS);
+    page.on('pageerror', (error) => expect.fail(error.stack ?? error.message));
+    page.on('request', (request) => expect(new URL(request.url()).origin).toBe(new URL(url).origin));
+    if (initScript !== undefined) await page.addInitScript(initScript);
+    await page.goto(url + hash);
+    return page;
+  }
+
   return {
     get browser() {
       return browser;
@@ -52,14 +73,8 @@ export function serveLab(): ServedLab {
     get url() {
       return url;
     },
-    async open(hash = '', options = {}) {
-      const page = await browser.newPage({ viewport: WIDE, ...options });
-      page.setDefaultTimeout(WAIT_MS);
-      page.on('pageerror', (error) => expect.fail(error.stack ?? error.message));
-      page.on('request', (request) => expect(new URL(request.url()).origin).toBe(new URL(url).origin));
-      await page.goto(url + hash);
-      return page;
-    },
+    open: (hash, options) => open(hash, options),
+    openFastForwarded: (hash, options) => open(hash, options, FAST_FORWARD),
   };
 }
 

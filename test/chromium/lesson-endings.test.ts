@@ -78,7 +78,7 @@ describe.skipIf(lacksChromium)('the end of a step, on a phone', () => {
     '%s keeps its picture in sight, and so does the next step',
     async (step) => {
       const options = { viewport: PHONE, isMobile: true, hasTouch: true, reducedMotion: 'reduce' } as const;
-      const page = await lab.open(`#lessons/${step}`, options);
+      const page = await lab.openFastForwarded(`#lessons/${step}`, options);
       await page.locator('.stage > *').first().waitFor();
       await page.locator('.option').last().tap();
       await page.locator('.act.main:focus').waitFor();

@@ -5,7 +5,7 @@ import { expectAccessible, lacksChromium, PHONE, serveLab, WIDE } from './lab-pa
 
 describe.skipIf(lacksChromium)('the lessons with other pictures, and the one with a liar', () => {
   const lab = serveLab();
-  const open = lab.open;
+  const open = lab.openFastForwarded;
 
   /** The texts of the right answers, step by step. A person guesses, and is wrong most of the time. */
   async function rightAnswers(page: Page): Promise<string[]> {
@@ -67,7 +67,7 @@ describe.skipIf(lacksChromium)('the lessons with other pictures, and the one wit
   });
 
   test('a step with a picture has a link, is answered by keys alone, and can be watched again', async () => {
-    const page = await open('#lessons/clocks/3');
+    const page = await lab.open('#lessons/clocks/3');
     await page.getByRole('button', { name: 'Play' }).waitFor();
     await page.keyboard.press('3');
     await page.getByText('Right', { exact: true }).waitFor();
@@ -105,7 +105,7 @@ describe.skipIf(lacksChromium)('the lessons with other pictures, and the one wit
   });
 
   test('a picture waits for its own frames, however slowly they come', async () => {
-    const page = await open('#lessons/levels/5');
+    const page = await lab.open('#lessons/levels/5');
     await page.locator('.registers').waitFor();
     // From now on the worker never answers, so the frames of the first lesson stay.
     await page.evaluate('Worker.prototype.postMessage = () => {}');
@@ -121,7 +121,7 @@ describe.skipIf(lacksChromium)('the lessons with other pictures, and the one wit
     { width: 720, height: 450 },
     { width: 360, height: 450 },
   ])('the picture is in sight while it shows the answer, in a window of $width × $height', async (viewport) => {
-    const page = await open('#lessons/quorums/1', { viewport });
+    const page = await lab.open('#lessons/quorums/1', { viewport });
     await page.locator('.replica').first().waitFor();
     // When the answer has been seen, the focus moves on to its explanation. So the last frame before that counts.
     await page.evaluate(`(function look() {

@@ -7,7 +7,7 @@ const STEPS = 6;
 
 describe.skipIf(lacksChromium)('the lessons', () => {
   const lab = serveLab();
-  const open = lab.open;
+  const open = lab.openFastForwarded;
 
   const right = (page: Page) => page.locator('.option.right').waitFor();
 
@@ -66,7 +66,7 @@ describe.skipIf(lacksChromium)('the lessons', () => {
   });
 
   test('a link leads to a step with a mistake, and from there back to the run without it', async () => {
-    const page = await open('#lessons/reads/3');
+    const page = await lab.open('#lessons/reads/3');
     const heard = (answer: string) => page.getByRole('img', { name: `Client Ben: I get ${answer}` });
     await page.getByText('Guess first').waitFor();
     await page.getByRole('button', { name: 'Play' }).waitFor();
