@@ -1,46 +1,17 @@
 import { fileURLToPath } from 'node:url';
 import { defineConfig, type TestProjectInlineConfiguration as Project } from 'vitest/config';
+import { BaseSequencer, type TestSpecification } from 'vitest/node';
 
-const source = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
-
-/** Tests import the sources, never `dist`: a stale build cannot make a test pass. */
-const alias = [
-  { find: /^@polder\/core$/, replacement: source('packages/core/src/index.ts') },
-  { find: /^@polder\/core\/(clocks|kv|registers)$/, replacement: source('packages/core/src/$1/index.ts') },
-  {
-    find: /^@polder\/core\/(checkers|explore|simulation)$/,
-    replacement: source('packages/core/src/study/$1/index.ts'),
-  },
-  { find: /^@polder\/resilience$/, replacement: source('packages/resilience/src/index.ts') },
-  { find: /^@polder\/resilience\/(fleet|testing)$/, replacement: source('packages/resilience/src/$1/index.ts') },
-  { find: /^@polder\/client$/, replacement: source('packages/client/src/index.ts') },
-  {
-    find: /^@polder\/client\/(balancer|browser|migration|partitions|queue-page)$/,
-    replacement: source('packages/client/src/$1/index.ts'),
-  },
-  { find: /^@polder\/client\/(.+)$/, replacement: source('packages/client/src/$1.ts') },
-  { find: /^@polder\/testing$/, replacement: source('packages/testing/src/index.ts') },
-  { find: /^@polder\/testing\/maelstrom$/, replacement: source('packages/testing/src/maelstrom/index.ts') },
-  { find: /^@polder\/server\/sqlite$/, replacement: source('packages/server/src/sqlite/index.ts') },
-  { find: /^@polder\/server$/, replacement: source('packages/server/src/index.ts') },
-];
-
-const common = {
-  setupFiles: [source('test/support/src/setup.ts')],
-  // Bounds for what hangs. What is well takes as long as it gets little of a busy machine.
-  testTimeout: 240_000,
-  hookTimeout: 240_000,
-  expect: { poll: { timeout: 60_000 } },
-};
+const setupFile = (name: string): string => fileURLToPath(new URL(`test/support/src/vitest/${name}`, import.meta.url));
 
 /**
- * Slow by nature: campaigns of many seeds, the zoo, clusters of processes, crash points, and what has to be installed first.
- * `npm run test:long` runs these and `npm test` all others, among them a small sample of each kind.
+ * Slow by nature: campaigns of many seeds, the zoo, clusters of processes, browsers, and installations.
+ * `npm run test:long` runs these and `npm test` all others, among them a small sample of each kind. CI runs both.
  */
 const long = [
   'packages/core/src/study/{raft,paxos,pbft,registers}/general.test.ts',
-  'packages/core/src/study/{raft/durable,store/membership}.test.ts',
-  'packages/core/src/study/{raft/leases,simulation/workloads/workloads}.test.ts',
+  'packages/core/src/study/store/membership.test.ts',
+  'packages/core/src/study/simulation/workloads/workloads.test.ts',
   'packages/core/src/study/{zoo,*/mistakes}/**/*.test.ts',
   'packages/core/src/study/checkers/every-model.test.ts',
   'packages/core/src/study/explore/raft-system.test.ts',
@@ -60,16 +31,10 @@ const long = [
   'packages/cli/src/snapshot/snapshot.process.test.ts',
   'packages/client/src/exit.test.ts',
   'packages/lab/src/rooms/zoo/every-mistake.test.ts',
-  'packages/server/src/api/auth/{access,start-guard}.test.ts',
-  'packages/server/src/api/{etcd/alarm-board,http/watch}.test.ts',
+  'packages/server/src/api/etcd/alarm-board.test.ts',
   'packages/server/src/api/grpc/http2/h2spec.test.ts',
-  'packages/server/src/causality/member-event-log.test.ts',
   'packages/server/src/host/membership/membership.test.ts',
-  'packages/server/src/metrics/tracing.test.ts',
-  'packages/server/src/registers/registers.test.ts',
-  'packages/server/src/store/{embedded,lease/leases,pbft-return}.test.ts',
   'packages/server/src/embed/large-state.test.ts',
-  'packages/server/src/storage/{crash,full-disk,restore/restore-member}.test.ts',
   'packages/testing/src/databases/sqlite/sqlite.test.ts',
   'packages/testing/src/databases/redis/redis.test.ts',
   'test/chromium/*.test.ts',
@@ -86,10 +51,38 @@ const long = [
   'test/page/client.test.ts',
 ];
 
+/** Files that take much longer than their neighbours. Started late, one of them would keep a single core busy at the end. */
+const START_FIRST =
+  /\/(readme|installed|year|node-parallel|etcd-alerts|gallery|chaos\.process|clusters|crash|lock\.process)\.test\.ts$/;
+
+class SlowestFirst extends BaseSequencer {
+  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
+    const rank = ({ moduleId }: TestSpecification): number => (START_FIRST.test(moduleId) ? 0 : 1);
+    return (await super.sort(files)).toSorted(
+      // A worker without isolation serves one project, so the projects stay together.
+      (a, b) => (a.project === b.project ? rank(a) - rank(b) : 0),
+    );
+  }
+}
+
 const everywhere = ['**/node_modules/**', '**/dist/**'];
 
-function project(name: string, include: string[], options: Project['test']) {
-  return { resolve: { alias }, test: { name, include, exclude: [...everywhere, ...long], ...common, ...options } };
+/** Node's own loader runs the tests. Vite's turns every use of an import into a getter call, which slows simulations down. */
+function project(name: string, include: string[], options: Project['test']): Project {
+  return {
+    test: {
+      name,
+      include,
+      exclude: [...everywhere, ...long],
+      experimental: { viteModuleRunner: false, nodeLoader: false },
+      setupFiles: [setupFile('loader.ts'), setupFile('setup.ts')],
+      // Bounds for what hangs. A sound test takes longer the less it gets of a busy machine.
+      testTimeout: 240_000,
+      hookTimeout: 240_000,
+      expect: { poll: { timeout: 60_000 } },
+      ...options,
+    },
+  };
 }
 
 /** One worker runs file after file, and loads what they import once. */
@@ -99,6 +92,7 @@ export default defineConfig({
   test: {
     // On every core: by default one is left over, which of two is half of them.
     maxWorkers: '100%',
+    sequence: { sequencer: SlowestFirst },
     coverage: {
       include: ['packages/*/src/**/*.{ts,tsx}'],
       exclude: ['**/*.{test,test-support,fixture,d}.ts', '**/generated/**', 'packages/{client,server}/src/testing/**'],
@@ -109,7 +103,7 @@ export default defineConfig({
       project('core', ['packages/core/src/**/*.test.ts'], { pool: 'threads', ...shared }),
       project('resilience', ['packages/resilience/src/**/*.test.ts'], { pool: 'threads', ...shared }),
       project('examples', ['examples/**/*.test.ts'], { pool: 'threads', ...shared }),
-      project('tidy', ['test/*.test.ts', 'test/models/*.test.ts'], { pool: 'threads', ...shared }),
+      project('tidy', ['test/*.test.ts', 'test/{models,support}/**/*.test.ts'], { pool: 'threads', ...shared }),
       project('testing', ['packages/testing/src/**/*.test.ts'], { pool: 'forks', ...shared }),
       project('lab', ['packages/lab/src/**/*.test.ts'], { pool: 'threads', ...shared }),
       project('client', ['packages/client/src/**/*.test.ts'], { pool: 'forks', ...shared }),
@@ -121,11 +115,7 @@ export default defineConfig({
         ...shared,
         sequence: { groupOrder: 1 },
       }),
-      project('long', long, {
-        pool: 'forks',
-        exclude: everywhere,
-        sequence: { groupOrder: 2 },
-      }),
+      project('long', long, { pool: 'forks', exclude: everywhere, sequence: { groupOrder: 2 } }),
     ],
   },
 });

@@ -1,6 +1,7 @@
 /** Debian's Chromium without a window, with our own sources in an empty page. It reaches for no network. */
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
+import { sourceOf } from '@polder/test-support/vitest/sources';
 import { type Browser, chromium, type Page } from 'playwright-core';
 import { rolldown } from 'rolldown';
 
@@ -38,7 +39,7 @@ export async function openPage(browser: Browser, entry: URL, before?: () => void
 
 /** One classic script, from the sources and never from `dist`. */
 async function bundle(entry: URL): Promise<string> {
-  const source = fileURLToPath(new URL('../../packages/core/src/study/simulation/index.ts', import.meta.url));
+  const source = fileURLToPath(sourceOf('@polder/core/simulation') as URL);
   const bundler = await rolldown({
     input: fileURLToPath(entry),
     platform: 'browser',

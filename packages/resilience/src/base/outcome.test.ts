@@ -1,12 +1,11 @@
-import { expect, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import { breaker } from '../breaker/breaker.ts';
 import { failure, VirtualPlatform } from '../testing/support.test-support.ts';
 import { classify } from './classify.ts';
 import { isResilienceError, ResilienceError } from './outcome.ts';
 
 test('errors of another copy of the package are recognised', async () => {
-  vi.resetModules();
-  const other = await import('./outcome.ts');
+  const other: typeof import('./outcome.ts') = await import(new URL('outcome.ts?copy', import.meta.url).href);
   expect(other.ResilienceError).not.toBe(ResilienceError);
   for (const thrown of [true, false]) {
     const error = other.refusal('CIRCUIT_OPEN', 'open', 5, thrown);

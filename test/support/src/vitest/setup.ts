@@ -1,12 +1,20 @@
 /** Runs before each test file. */
 import fc from 'fast-check';
-import { afterAll } from 'vitest';
-import { removeTemporaryDirectories } from './directories.ts';
+import { afterAll, TestRunner } from 'vitest';
+import { removeTemporaryDirectories } from '../directories.ts';
+import { takeRealTimeUse } from './real-time.ts';
 
 // Property tests generate the same cases in every run, unless POLDER_PROPERTY_SEED is another number or `random`.
 // A failure prints its seed either way.
 const seed = process.env['POLDER_PROPERTY_SEED'] ?? '1';
 if (seed !== 'random') fc.configureGlobal({ ...fc.readConfigureGlobal(), seed: Number(seed) });
 
+// The worker's previous file does not count.
+takeRealTimeUse();
+
 // Hooks run in reverse order, so the file's own hooks have stopped its members by now.
-afterAll(removeTemporaryDirectories);
+const { file } = TestRunner.getCurrentSuite();
+afterAll(() => {
+  file.meta.usesRealTime = takeRealTimeUse();
+  removeTemporaryDirectories();
+});

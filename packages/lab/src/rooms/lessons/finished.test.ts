@@ -1,10 +1,11 @@
 import { afterEach, expect, test, vi } from 'vitest';
 import { paxos } from './lessons/paxos.ts';
 
+let visits = 0;
+
 /** Returns the module as a newly opened page has it. */
 function visit(): Promise<typeof import('./finished.ts')> {
-  vi.resetModules();
-  return import('./finished.ts');
+  return import(`./finished.ts?visit=${++visits}`);
 }
 
 afterEach(() => vi.unstubAllGlobals());

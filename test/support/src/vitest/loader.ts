@@ -1,0 +1,23 @@
+/** Teaches Node's own loader the sources. Child processes and worker threads do not inherit these hooks, and load the build. */
+import { readFileSync } from 'node:fs';
+import { createRequire, registerHooks } from 'node:module';
+import { fileURLToPath } from 'node:url';
+import { sourceOf } from './sources.ts';
+
+/** Node strips types, but does not compile the lab's JSX. Few tests need the compiler, so it is loaded late. */
+function compileJsx(path: string): string {
+  const { transformSync }: typeof import('rolldown/utils') = createRequire(import.meta.url)('rolldown/utils');
+  const options = { jsx: { importSource: 'preact' }, sourcemap: true, tsconfig: false };
+  const { code, map, errors } = transformSync(path, readFileSync(path, 'utf8'), options);
+  if (errors[0] !== undefined) throw errors[0];
+  return `${code}\n//# sourceMappingURL=data:application/json;base64,${Buffer.from(JSON.stringify(map)).toString('base64')}`;
+}
+
+registerHooks({
+  resolve: (specifier, context, next) => next(sourceOf(specifier)?.href ?? specifier, context),
+  load(url, context, next) {
+    if (url.endsWith('.css')) return { format: 'module', source: '', shortCircuit: true };
+    if (url.endsWith('.tsx')) return { format: 'module', source: compileJsx(fileURLToPath(url)), shortCircuit: true };
+    return next(url, context);
+  },
+});

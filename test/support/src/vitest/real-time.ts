@@ -1,0 +1,35 @@
+/** Observes whether a test file depends on the machine's speed: whether it starts processes or threads, or opens sockets. */
+import childProcess from 'node:child_process';
+import { subscribe } from 'node:diagnostics_channel';
+import { syncBuiltinESMExports } from 'node:module';
+
+declare module 'vitest' {
+  interface TaskMeta {
+    usesRealTime?: boolean;
+  }
+}
+
+const CHANNELS = ['child_process', 'worker_threads', 'net.client.socket', 'tracing:net.server.listen:asyncStart'];
+
+let isUsed = false;
+
+for (const channel of CHANNELS) subscribe(channel, () => (isUsed = true));
+
+// Node publishes nothing for these.
+for (const name of ['spawnSync', 'execSync', 'execFileSync'] as const) {
+  const spawn = new Proxy(childProcess[name], {
+    apply(target, self, args) {
+      isUsed = true;
+      return Reflect.apply(target, self, args);
+    },
+  });
+  Object.assign(childProcess, { [name]: spawn });
+}
+syncBuiltinESMExports();
+
+/** Returns whether real time was used since the previous call. */
+export function takeRealTimeUse(): boolean {
+  const wasUsed = isUsed;
+  isUsed = false;
+  return wasUsed;
+}
