@@ -1,24 +1,21 @@
 /**
- * Runs etcd's alerts and dashboard in Prometheus against three members. Needs Linux, root, and Debian's iproute2, jsonnet
- * and prometheus. ETCD_DOCUMENTATION names the folder `Documentation` of Debian's source package etcd (apt-get source etcd).
+ * Runs etcd's alerts and dashboard in Prometheus against three members. Needs Linux, root, and what `.ci/install` gets:
+ * iproute2, jsonnet, prometheus, and the folder `Documentation` of Debian's source package etcd.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
-import { existsSync, mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, test } from 'vitest';
 
 const ISOLATED = ['--net', '--pid', '--fork', '--kill-child', '--mount-proc'];
-const documentation = process.env['ETCD_DOCUMENTATION'] ?? '';
+const documentation = fileURLToPath(new URL('../.cache/etcd', import.meta.url));
 const canRun =
   existsSync(join(documentation, 'etcd-mixin/mixin.libsonnet')) &&
   spawnSync('unshare', [...ISOLATED, 'ip', 'link']).status === 0 &&
   ['jsonnet', 'prometheus'].every((program) => spawnSync(program, ['--version']).status === 0);
-if (!canRun)
-  console.warn(
-    'SKIPPED: etcd’s alerts run only on Linux, as root, with iproute2, jsonnet, prometheus and ETCD_DOCUMENTATION',
-  );
+if (!canRun) console.warn('SKIPPED: etcd’s alerts run only on Linux, as root, after `bash .ci/install`');
 
 /** A busy machine really is slow, and these say so. */
 const ABOUT_SPEED = /Slow|Duration/;
@@ -26,33 +23,29 @@ const ABOUT_SPEED = /Slow|Duration/;
 test.runIf(canRun)(
   'etcd’s alerts are quiet on a healthy cluster, fire when something is wrong, and end with it',
   () => {
-    const scratch = mkdtempSync(join(tmpdir(), 'polder-alerts-'));
-    try {
-      const fixture = fileURLToPath(new URL('etcd/alerts.fixture.ts', import.meta.url));
-      const network = ['sh', '-c', 'ip link set lo up; exec "$@"', 'sh'];
-      const command = [...ISOLATED, ...network, process.execPath, fixture, scratch, documentation];
-      const output = execFileSync('unshare', command, { encoding: 'utf8', timeout: 1_000_000 });
-      const lines = output
-        .trim()
-        .split('\n')
-        .map((line) => JSON.parse(line));
-      const alerts = (situation) => lines.find((line) => line.situation === situation)?.alerts;
+    const scratch = temporaryDirectory();
+    const fixture = fileURLToPath(new URL('etcd/alerts.fixture.ts', import.meta.url));
+    const network = ['sh', '-c', 'ip link set lo up; exec "$@"', 'sh'];
+    const command = [...ISOLATED, ...network, process.execPath, fixture, scratch, documentation];
+    const output = execFileSync('unshare', command, { encoding: 'utf8', timeout: 1_000_000 });
+    const lines = output
+      .trim()
+      .split('\n')
+      .map((line) => JSON.parse(line));
+    const alerts = (situation) => lines.find((line) => line.situation === situation)?.alerts;
 
-      expect(alerts('healthy').filter((name) => !ABOUT_SPEED.test(name))).toEqual([]);
-      // Only the query for failed calls finds nothing.
-      const { queries, empty } = lines.find((line) => line.situation === 'dashboard');
-      expect(queries).toBeGreaterThan(10);
-      expect(empty.filter((query) => !query.includes('grpc_code!="OK"'))).toEqual([]);
+    expect(alerts('healthy').filter((name) => !ABOUT_SPEED.test(name))).toEqual([]);
+    // Only the query for failed calls finds nothing.
+    const { queries, empty } = lines.find((line) => line.situation === 'dashboard');
+    expect(queries).toBeGreaterThan(10);
+    expect(empty.filter((query) => !query.includes('grpc_code!="OK"'))).toEqual([]);
 
-      expect(alerts('quota')).toContain('quotaLow');
-      expect(alerts('compacted')).not.toContain('quotaLow');
-      expect(alerts('compacted')).not.toContain('fragmented');
-      expect(alerts('slow commits')).toContain('etcdHighCommitDurations');
-      expect(alerts('leader changes')).toContain('leaderChanges');
-      expect(alerts('one member down')).toContain('etcdMembersDown');
-      expect(alerts('two members down')).toEqual(expect.arrayContaining(['etcdInsufficientMembers', 'etcdNoLeader']));
-    } finally {
-      rmSync(scratch, { recursive: true, force: true });
-    }
+    expect(alerts('quota')).toContain('quotaLow');
+    expect(alerts('compacted')).not.toContain('quotaLow');
+    expect(alerts('compacted')).not.toContain('fragmented');
+    expect(alerts('slow commits')).toContain('etcdHighCommitDurations');
+    expect(alerts('leader changes')).toContain('leaderChanges');
+    expect(alerts('one member down')).toContain('etcdMembersDown');
+    expect(alerts('two members down')).toEqual(expect.arrayContaining(['etcdInsufficientMembers', 'etcdNoLeader']));
   },
 );

@@ -1,8 +1,8 @@
 /** Follows the README as a new user does: every command and sample in order, as typed. Needs Linux, iproute2 and npm's registry. */
 import { execFileSync } from 'node:child_process';
-import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { cpSync, existsSync, mkdirSync, statSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { canIsolateNetwork, Terminal } from './terminal.test-support.ts';
 import { root, text } from './tree.ts';
@@ -54,17 +54,14 @@ describe.runIf(canIsolateNetwork)('the README', () => {
   let terminal: Terminal;
 
   beforeAll(async () => {
-    scratch = mkdtempSync(join(tmpdir(), 'polder-readme-'));
+    scratch = temporaryDirectory();
     publishTo(join(scratch, 'origin'));
     terminal = await Terminal.open(scratch);
   });
 
   afterEach(() => terminal.interruptAll());
 
-  afterAll(async () => {
-    await terminal.close();
-    rmSync(scratch, { recursive: true, force: true });
-  });
+  afterAll(() => terminal.close());
 
   async function type(command: string): Promise<void> {
     const [, expected] =

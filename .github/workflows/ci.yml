@@ -6,24 +6,14 @@ concurrency: { group: "${{ github.workflow }}-${{ github.ref }}", cancel-in-prog
 jobs:
   linux:
     runs-on: ubuntu-latest
-    timeout-minutes: 60
+    # The tests compare Polder with Debian 12's programs, and create network namespaces and mounts.
+    container: { image: "node:24-bookworm", options: --privileged --init }
+    timeout-minutes: 95
     steps:
       - uses: actions/checkout@v4
-      - uses: actions/setup-node@v4
-        with: { node-version: 24, cache: npm }
+        with: { fetch-depth: 0 }
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: bash .ci/run
-
-  slow-tests:
-    runs-on: ubuntu-latest
-    timeout-minutes: 60
-    steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-node@v4
-        with: { node-version: 24, cache: npm }
-      - run: sudo apt-get update && sudo apt-get install -y --no-install-recommends etcd-server etcd-client
-      - run: npm ci
-      - run: npm run test:long
-        env: { CHROMIUM_PATH: /usr/bin/google-chrome }
 
   macos:
     runs-on: macos-latest

@@ -10,11 +10,13 @@ concurrency: { group: release }
 jobs:
   test:
     runs-on: ubuntu-latest
-    timeout-minutes: 60
+    # The tests compare Polder with Debian 12's programs, and create network namespaces and mounts.
+    container: { image: "node:24-bookworm", options: --privileged --init }
+    timeout-minutes: 95
     steps:
       - uses: actions/checkout@v4
-      - uses: actions/setup-node@v4
-        with: { node-version: 24 }
+        with: { fetch-depth: 0 }
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - name: The tag names the version
         if: github.event_name == 'release'
         run: |

@@ -9,6 +9,7 @@ WORKDIR /opt/polder
 COPY --from=build /opt/polder/package.json /opt/polder/package-lock.json ./
 COPY --from=build /opt/polder/scripts scripts
 COPY --from=build /opt/polder/packages packages
+COPY --from=build /opt/polder/test/support/package.json test/support/
 # The first stage has compiled everything, so no script needs to run.
 RUN npm ci --omit=dev --ignore-scripts --workspace packages/cli \
   && ln -s /opt/polder/packages/cli/bin/polder.js /usr/local/bin/polder \

@@ -1,10 +1,10 @@
 /** People bring their own scenario into the lab, and take runs and pictures out of it. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { chromiumPath, launch } from './chromium.ts';
@@ -20,7 +20,7 @@ describe.skipIf(lacksChromium)('the lab', () => {
   let browser: Browser;
   let server: ChildProcess;
   let url: string;
-  const directory = mkdtempSync(join(tmpdir(), 'polder-lab-'));
+  const directory = temporaryDirectory();
 
   beforeAll(async () => {
     const args = [COMMAND, 'lab', '--scenario', SCENARIO, '--export', 'tickets'];
@@ -35,7 +35,6 @@ describe.skipIf(lacksChromium)('the lab', () => {
   afterAll(async () => {
     await browser?.close();
     server?.kill('SIGTERM');
-    rmSync(directory, { recursive: true });
   });
 
   /** Fails the test if the page has an error, shows a dialog, or asks for anything elsewhere. */

@@ -1,12 +1,12 @@
 /** The lab as people send it to each other: on a plain host below a path, with links, previews and a header that fits. */
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { tmpdir } from 'node:os';
 import { extname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import type { BrowserContextOptions, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { makeSite } from '../../scripts/site.ts';
@@ -31,7 +31,7 @@ describe.skipIf(lacksChromium)('a page that people can send', () => {
   });
 
   beforeAll(async () => {
-    folder = mkdtempSync(join(tmpdir(), 'polder-site-'));
+    folder = temporaryDirectory();
     await once(host.listen(0, '127.0.0.1'), 'listening');
     home = `http://127.0.0.1:${(host.address() as AddressInfo).port}${BELOW}`;
     await makeSite(lab.browser, lab.url, join(folder, BELOW), ['lessons/elections.html']);
@@ -39,7 +39,6 @@ describe.skipIf(lacksChromium)('a page that people can send', () => {
 
   afterAll(() => {
     host.close();
-    rmSync(folder, { recursive: true, force: true });
   });
 
   async function visit(url: string, options: BrowserContextOptions = {}): Promise<Page> {

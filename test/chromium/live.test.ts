@@ -1,11 +1,10 @@
 /** What people do with a real cluster in the lab, in the page that `polder up` serves. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import axe from 'axe-core';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -29,7 +28,7 @@ describe.skipIf(path === null)('a real cluster in the lab', () => {
   let member = '';
 
   beforeAll(async () => {
-    directory = await mkdtemp(join(tmpdir(), 'polder-live-'));
+    directory = temporaryDirectory();
     cluster = spawn(
       process.execPath,
       [COMMAND, 'up', '--base-port=0', '--members', '3', '--breakable', '--data', join(directory, 'data')],
@@ -56,7 +55,6 @@ describe.skipIf(path === null)('a real cluster in the lab', () => {
       cluster.kill('SIGTERM');
       await ended;
     }
-    await rm(directory, { recursive: true, force: true });
   });
 
   /** Uses etcd's JSON API of a member. */

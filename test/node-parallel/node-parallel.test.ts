@@ -1,4 +1,5 @@
-/** Node's own tests of the simulated modules. `bash scripts/fetch-node-tests.sh FOLDER` gets them. */
+/** Node's own tests of the simulated modules. `.ci/install` gets them from Debian's source package. */
+import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { expect, it } from 'vitest';
 import { ACCEPTED, LEFT_OUT } from './accepted.ts';
@@ -11,10 +12,9 @@ const namesIn = (reasons: typeof ACCEPTED): string[] =>
 it("passes Node's own tests, refuses them by name, or differs for a known reason", { timeout: LIMIT_MS }, async ({
   skip,
 }) => {
-  const given = process.env['NODE_TESTS'];
-  if (given === undefined) return skip('NODE_TESTS names no folder; see scripts/fetch-node-tests.sh');
+  const folder = resolve(import.meta.dirname, '../../.cache/nodejs');
+  if (!existsSync(folder)) return skip("Node's tests are missing. Run `bash .ci/install`.");
   if (!canIsolate()) return skip('`unshare` and `ip` cannot give the tests a network of their own');
-  const folder = resolve(given);
   const counted = await prepare(folder);
   const [accepted, leftOut] = [namesIn(ACCEPTED), namesIn(LEFT_OUT)];
   const tried = counted.filter((name) => !leftOut.includes(name));

@@ -1,9 +1,9 @@
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, test } from 'vitest';
 import { ServerConnection } from './connection.ts';
 import { encodeHeaders } from './hpack.ts';
@@ -44,7 +44,7 @@ test.skipIf(!isThere)('h2spec finds no broken rule besides those that are accept
     );
   const server = createServer((socket) => new ServerConnection(socket, { serve }));
   await once(server.listen(0, '127.0.0.1'), 'listening');
-  const directory = mkdtempSync(join(tmpdir(), 'polder-h2spec-'));
+  const directory = temporaryDirectory();
   try {
     const report = join(directory, 'report.xml');
     await h2spec('--strict', '--port', `${(server.address() as AddressInfo).port}`, '--junit-report', report);
@@ -52,7 +52,6 @@ test.skipIf(!isThere)('h2spec finds no broken rule besides those that are accept
     expect(failed.filter((id) => ACCEPTED[id] === undefined)).toEqual([]);
   } finally {
     server.close();
-    rmSync(directory, { recursive: true });
   }
 });
 

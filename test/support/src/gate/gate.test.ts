@@ -1,0 +1,130 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { delimiter, join, resolve } from 'node:path';
+import { expect, test } from 'vitest';
+import { temporaryDirectory } from '../directories.ts';
+
+const MODULES = resolve(import.meta.dirname, '../../../../node_modules');
+const SETUP = resolve(import.meta.dirname, '../vitest/setup.ts');
+
+/** Each test file counts its own runs, and has the count in `attempt`. */
+const HEADER = `
+import { beforeAll, expect, test } from 'vitest';
+import { appendFileSync, readFileSync } from 'node:fs';
+appendFileSync(import.meta.filename + '.runs', 'x');
+const attempt = readFileSync(import.meta.filename + '.runs').length;
+`;
+
+const PASSES = `test('passes', () => {});`;
+const passesAt = (attempt, work = '') =>
+  `test('flaky', async () => { ${work}; expect(attempt).toBeGreaterThanOrEqual(${attempt}); });`;
+const SPAWN_SYNC = `(await import('node:child_process')).execFileSync(process.execPath, ['--version'])`;
+
+/** Starts the gate in a new project with these test files, which share one worker. */
+function startGate(files, { allowedSkips = {}, command = ['vitest', 'run'], config = {} } = {}) {
+  const cwd = temporaryDirectory();
+  mkdirSync(join(cwd, '.ci'));
+  symlinkSync(MODULES, join(cwd, 'node_modules'), 'junction');
+  writeFileSync(join(cwd, '.ci/allowed-skips.json'), JSON.stringify(allowedSkips));
+  const experimental = { viteModuleRunner: false, nodeLoader: false };
+  const options = { setupFiles: [SETUP], isolate: false, maxWorkers: 1, cache: false, experimental, ...config };
+  writeFileSync(join(cwd, 'package.json'), '{ "type": "module" }');
+  writeFileSync(join(cwd, 'vitest.config.js'), `export default ${JSON.stringify({ test: options })};`);
+  for (const [name, code] of Object.entries(files)) writeFileSync(join(cwd, `${name}.test.js`), HEADER + code);
+  const env = { PATH: [join(MODULES, '.bin'), process.env['PATH']].join(delimiter) };
+  const args = [join(import.meta.dirname, 'main.ts'), 'summary', ...command];
+  const gate = spawn(process.execPath, args, { cwd, env, stdio: 'ignore', detached: true });
+  const runsOf = (name) => {
+    const path = join(cwd, `${name}.test.js.runs`);
+    return existsSync(path) ? readFileSync(path).length : 0;
+  };
+  const ended = once(gate, 'exit').then(([code]) => ({
+    code,
+    summary: readFileSync(join(cwd, 'summary'), 'utf8').trim().split('\n').toSorted(),
+  }));
+  return { pid: gate.pid, runsOf, ended };
+}
+
+test('a file with a process, a thread or a socket is retried once, and the summary names it', async () => {
+  const { ended, runsOf } = startGate({
+    process: passesAt(2, `(await import('node:child_process')).spawn(process.execPath, ['--version'])`),
+    socket: passesAt(2, `(await import('node:net')).createServer().listen(0, '127.0.0.1').unref()`),
+    thread: passesAt(2, `new (await import('node:worker_threads')).Worker('', { eval: true })`),
+    well: PASSES,
+  });
+  expect(await ended).toEqual({
+    code: 0,
+    summary: [...['process', 'socket', 'thread'].map((name) => `RETRIED ${name}.test.js: flaky`), 'counts 4 0'],
+  });
+  expect(['process', 'socket', 'thread', 'well'].map(runsOf)).toEqual([2, 2, 2, 1]);
+});
+
+test('a file that fails twice gets no third attempt', async () => {
+  expect(await startGate({ a: passesAt(3, SPAWN_SYNC) }).ended).toEqual({
+    code: 1,
+    summary: ['FAILED a.test.js: flaky', 'RETRIED a.test.js: flaky', 'counts 0 1'],
+  });
+});
+
+test('a file without real time is never retried, whatever its worker ran before', async () => {
+  // Vitest runs the larger file first.
+  const { ended, runsOf } = startGate({ before: passesAt(1, SPAWN_SYNC), pure: passesAt(2) });
+  expect(await ended).toEqual({ code: 1, summary: ['FAILED pure.test.js: flaky', 'counts 1 1'] });
+  expect(runsOf('pure')).toBe(1);
+});
+
+test('a listed skip passes, and the summary has its reason', async () => {
+  const allowedSkips = { 'a.test.js': 'No package has the program.' };
+  expect(await startGate({ a: `test.skipIf(true)('absent', () => {}); ${PASSES}` }, { allowedSkips }).ended).toEqual({
+    code: 0,
+    summary: ['SKIPPED 1 in a.test.js: No package has the program.', 'counts 1 0'],
+  });
+});
+
+test('every other way not to pass a test fails the run', async () => {
+  const files = {
+    skipped: `test.skipIf(true)('absent', () => {});`,
+    'skipped-while-running': `test('absent', ({ skip }) => skip()); ${PASSES}`,
+    todo: `test['todo']('later'); ${PASSES}`,
+    only: `test['only']('alone', () => {}); ${PASSES}`,
+    retrying: `let tries = 0; test('again', { retry: 3 }, () => expect(++tries).toBe(2));`,
+    empty: '',
+    unloadable: `throw new Error('broken');`,
+    hook: `beforeAll(() => { throw new Error('broken'); }); ${PASSES}`,
+    listed: `test('wrong', () => expect(1).toBe(2));`,
+    unhandled: `test('leaks', async () => { Promise.reject(new Error('lost')); await new Promise(setImmediate); });`,
+    killed: `test('dies', () => { process.kill(process.pid, 'SIGKILL'); });`,
+  };
+  const { code, summary } = await startGate(files, { allowedSkips: { 'listed.test.js': 'Only skips.' } }).ended;
+  expect(code).toBe(1);
+  const named = summary.flatMap((line) => /^FAILED (\S+)\.test\.js:/.exec(line)?.[1] ?? []);
+  expect(new Set(named)).toEqual(new Set(Object.keys(files)));
+});
+
+test('a command that runs no test fails, such as one whose build broke', async () => {
+  const { code, summary } = await startGate({}, { command: [process.execPath, '-e', '0', '--'] }).ended;
+  expect([code, summary]).toEqual([1, [expect.stringContaining('No test ran.'), 'counts 0 1']]);
+});
+
+test('a command that fails after all tests have passed fails the run', async () => {
+  const command = ['sh', '-c', 'vitest run "$@"; exit 3', 'sh'];
+  const { code, summary } = await startGate({ a: PASSES }, { command }).ended;
+  expect([code, summary]).toEqual([1, [expect.stringContaining('It ended with 3'), 'counts 1 1']]);
+});
+
+test('the list of skips stays short', async () => {
+  const allowedSkips = Object.fromEntries([...'abcdef'].map((name) => [`${name}.test.js`, 'A reason.']));
+  const { code, summary } = await startGate({ a: PASSES }, { allowedSkips }).ended;
+  expect([code, summary]).toEqual([1, [expect.stringContaining('more than 5 files'), 'counts 1 1']]);
+});
+
+test('at the time limit, the summary names the file that hangs', async () => {
+  const { pid, runsOf, ended } = startGate({ hangs: `test('for ever', () => new Promise(() => {}), 200_000);` });
+  await expect.poll(() => runsOf('hangs')).toBe(1);
+  process.kill(-pid, 'SIGTERM');
+  expect(await ended).toEqual({
+    code: 1,
+    summary: ['FAILED hangs.test.js: The file did not run to its end.', 'counts 0 1'],
+  });
+});

@@ -1,0 +1,79 @@
+/**
+ * Runs a test suite by the rules of CI (docs/TESTING.md): `node main.ts SUMMARY COMMAND...`, where the command ends in Vitest.
+ * Appends lines to the file SUMMARY: `counts PASSED FAILED`, and notes for people. Exits with 1 if anything failed.
+ */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { temporaryDirectory } from '../directories.ts';
+import { type FileResult, REPORT_VARIABLE } from './reporter.ts';
+
+const ALLOWED_SKIPS = '.ci/allowed-skips.json';
+const MAX_ALLOWED_SKIPS = 5;
+/** More failing files than this are no coincidence. */
+const MAX_RETRIED_FILES = 5;
+
+const [summary = '', ...command] = process.argv.slice(2);
+const reasonsByFile: Record<string, string> = JSON.parse(readFileSync(ALLOWED_SKIPS, 'utf8'));
+/** Failures that belong to no file. */
+const runFailures: string[] = [];
+
+// The time limit signals the whole process group. This process stays, to name the files that did not finish.
+let isTerminated = false;
+process.on('SIGTERM', () => (isTerminated = true));
+
+function note(line: string): void {
+  appendFileSync(summary, `${line}\n`);
+}
+
+function failuresOf({ file, failures, skips }: FileResult): readonly string[] {
+  // The tests behind a failed `beforeAll` count as skipped, and would bury the cause.
+  if (failures.length > 0 || reasonsByFile[file]) return failures;
+  return skips.map((title) => `${title} was skipped. Install what it needs, or give a reason in ${ALLOWED_SKIPS}.`);
+}
+
+const hasFailed = (result: FileResult): boolean => failuresOf(result).length > 0;
+
+async function runVitest([program = '', ...args]: readonly string[]): Promise<FileResult[]> {
+  const report = join(temporaryDirectory(), 'report.jsonl');
+  writeFileSync(report, '');
+  const reporters = ['--reporter=default', `--reporter=${join(import.meta.dirname, 'reporter.ts')}`];
+  const env = { ...process.env, CI: 'true', [REPORT_VARIABLE]: report };
+  const [code, signal] = await once(spawn(program, [...args, ...reporters], { env, stdio: 'inherit' }), 'exit');
+  const lines = readFileSync(report, 'utf8').split('\n').slice(0, -1);
+  const all = lines.map((line): FileResult => JSON.parse(line));
+  const results = [...new Map(all.map((result) => [result.file, result])).values()];
+  const shown = [program, ...args].join(' ');
+  if (results.length === 0) runFailures.push(`${shown}: No test ran.`);
+  else if (code !== 0 && results.every(({ failures }) => failures.length === 0))
+    runFailures.push(`${shown}: It ended with ${code ?? signal}, although no test failed.`);
+  return results;
+}
+
+/** Retries each failed file once, alone, if that can still make the run pass. */
+async function retryFailedFiles(results: readonly FileResult[]): Promise<FileResult[]> {
+  const failed = results.filter(hasFailed);
+  if (failed.length > MAX_RETRIED_FILES || !failed.every(({ usesRealTime }) => usesRealTime)) return [...results];
+  const final = results.filter((result) => !hasFailed(result));
+  for (const first of failed) {
+    if (!isTerminated) note(`RETRIED ${first.file}: ${failuresOf(first).join('; ')}`);
+    const retried = isTerminated ? [] : await runVitest(['vitest', 'run', resolve(first.file)]);
+    final.push(...(retried.length > 0 ? retried : [first]));
+  }
+  return final;
+}
+
+if (Object.keys(reasonsByFile).length > MAX_ALLOWED_SKIPS)
+  runFailures.push(`${ALLOWED_SKIPS}: It names more than ${MAX_ALLOWED_SKIPS} files. Make the others run.`);
+
+const results = await retryFailedFiles(await runVitest(command));
+const failures = [
+  ...runFailures,
+  ...results.flatMap((result) => failuresOf(result).map((failure) => `${result.file}: ${failure}`)),
+];
+for (const { file, skips } of results)
+  if (skips.length > 0 && reasonsByFile[file]) note(`SKIPPED ${skips.length} in ${file}: ${reasonsByFile[file]}`);
+for (const failure of failures) note(`FAILED ${failure}`);
+note(`counts ${results.reduce((sum, { passed }) => sum + passed, 0)} ${failures.length}`);
+process.exitCode = failures.length > 0 ? 1 : 0;

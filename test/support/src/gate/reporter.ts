@@ -1,0 +1,67 @@
+/** A Vitest reporter that tells the gate what happened, one JSON line at a time, so that a run that is killed leaves a report too. */
+import { appendFileSync } from 'node:fs';
+import { relative } from 'node:path';
+import type { SerializedError } from 'vitest';
+import type { Reporter, TestModule, TestSpecification } from 'vitest/node';
+
+export interface FileResult {
+  /** Relative to the repository's root. */
+  readonly file: string;
+  readonly usesRealTime: boolean;
+  readonly passed: number;
+  /** Titles of failed tests, and errors outside of tests. */
+  readonly failures: readonly string[];
+  /** Titles of skipped tests. */
+  readonly skips: readonly string[];
+}
+
+export const REPORT_VARIABLE = 'POLDER_GATE_REPORT';
+
+/** Stands for the file of an error that Vitest cannot attribute to one. */
+const UNKNOWN_FILE = 'Vitest';
+
+const firstLine = ({ message }: SerializedError): string => String(message).split('\n', 1)[0] ?? '';
+
+function resultOf(module: TestModule): Omit<FileResult, 'file'> {
+  const failures = [module, ...module.children.allSuites()].flatMap((suite) => suite.errors().map(firstLine));
+  const skips: string[] = [];
+  let passed = 0;
+  for (const test of module.children.allTests()) {
+    const { state } = test.result();
+    if (test.options.retry) failures.push(`${test.fullName} has the option retry. Remove it: only the gate retries.`);
+    else if (state === 'passed') passed++;
+    else (state === 'skipped' ? skips : failures).push(test.fullName);
+  }
+  return { usesRealTime: module.meta().usesRealTime === true, passed, failures, skips };
+}
+
+/** A later line about a file replaces the earlier ones. */
+export default class GateReporter implements Reporter {
+  readonly #report = process.env[REPORT_VARIABLE] ?? '';
+  readonly #results = new Map<string, FileResult>();
+
+  onTestRunStart(specifications: readonly TestSpecification[]): void {
+    for (const { moduleId } of specifications) this.#addFailure(moduleId, 'The file did not run to its end.');
+  }
+
+  onTestModuleEnd(module: TestModule): void {
+    if (['passed', 'failed', 'skipped'].includes(module.state()))
+      this.#write({ file: relative('', module.moduleId), ...resultOf(module) });
+  }
+
+  onTestRunEnd(_modules: readonly TestModule[], unhandledErrors: readonly SerializedError[]): void {
+    for (const error of unhandledErrors)
+      this.#addFailure(String(error['VITEST_TEST_PATH'] ?? UNKNOWN_FILE), `Unhandled error: ${firstLine(error)}`);
+  }
+
+  #addFailure(path: string, failure: string): void {
+    const file = relative('', path);
+    const result = this.#results.get(file) ?? { file, usesRealTime: false, passed: 0, failures: [], skips: [] };
+    this.#write({ ...result, failures: [...result.failures, failure] });
+  }
+
+  #write(result: FileResult): void {
+    this.#results.set(result.file, result);
+    appendFileSync(this.#report, `${JSON.stringify(result)}\n`);
+  }
+}
