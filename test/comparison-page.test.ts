@@ -1,13 +1,13 @@
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, test } from 'vitest';
 import { compare } from '../packages/cli/src/simulate/compare/compare.ts';
 
 const PAGE = new URL('../docs/BENCHMARKS.md', import.meta.url);
 
 test('docs/BENCHMARKS.md has the figures that polder compare prints (if not, run this test with --update)', async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'comparison-'));
+  const directory = temporaryDirectory();
   const printed: string[] = [];
   const terminal = {
     data: (line: string) => printed.push(line),
@@ -16,13 +16,9 @@ test('docs/BENCHMARKS.md has the figures that polder compare prints (if not, run
     style: (_: unknown, text: string) => text,
   };
   const svg = join(directory, 'messages.svg');
-  try {
-    const flags = { with: 'examples/simulation/chain-replication.ts', markdown: true, svg };
-    await compare(flags, terminal, new AbortController().signal);
-    const page = readFileSync(PAGE, 'utf8').replace(/^\|  \| Raft[^]*?\n(?!\|)/m, `${printed.join('\n').trim()}\n`);
-    await expect(page).toMatchFileSnapshot('../docs/BENCHMARKS.md');
-    await expect(readFileSync(svg, 'utf8')).toMatchFileSnapshot('../docs/figures/messages.svg');
-  } finally {
-    rmSync(directory, { recursive: true });
-  }
+  const flags = { with: 'examples/simulation/chain-replication.ts', markdown: true, svg };
+  await compare(flags, terminal, new AbortController().signal);
+  const page = readFileSync(PAGE, 'utf8').replace(/^\|  \| Raft[^]*?\n(?!\|)/m, `${printed.join('\n').trim()}\n`);
+  await expect(page).toMatchFileSnapshot('../docs/BENCHMARKS.md');
+  await expect(readFileSync(svg, 'utf8')).toMatchFileSnapshot('../docs/figures/messages.svg');
 });

@@ -1,7 +1,6 @@
 /** `polder up` on etcd's ports, in a network of its own. Needs Linux and iproute2. */
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { canIsolateNetwork, type Running, Terminal } from './terminal.test-support.ts';
 import { root } from './tree.ts';
@@ -13,13 +12,12 @@ describe.runIf(canIsolateNetwork)('polder up', () => {
   let terminal: Terminal;
 
   beforeEach(async () => {
-    scratch = mkdtempSync(join(tmpdir(), 'polder-ports-'));
+    scratch = temporaryDirectory();
     terminal = await Terminal.open(scratch);
   });
 
   afterEach(async () => {
     await terminal.close();
-    rmSync(scratch, { recursive: true, force: true });
   });
 
   async function up(data: string): Promise<Running> {

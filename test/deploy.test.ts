@@ -1,9 +1,7 @@
 /** Follows docs/DEPLOY.md on three simulated hosts. Needs Linux, root, and Debian's iproute2 and etcd-client. */
 import { execFileSync, spawnSync } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, test } from 'vitest';
 
 const ISOLATED = ['--net', '--mount', '--pid', '--fork', '--kill-child', '--mount-proc'];
@@ -13,14 +11,10 @@ if (!canIsolate)
   console.warn('SKIPPED: docs/DEPLOY.md is followed only on Linux, as root, with iproute2 and etcd-client');
 
 function run(what: 'hosts' | 'containers'): string {
-  const scratch = mkdtempSync(join(tmpdir(), 'polder-deploy-'));
+  const scratch = temporaryDirectory();
   const fixture = fileURLToPath(new URL('deploy-hosts.fixture.ts', import.meta.url));
-  try {
-    const command = [...ISOLATED, process.execPath, fixture, scratch, what];
-    return execFileSync('unshare', command, { encoding: 'utf8', timeout: 600_000 });
-  } finally {
-    rmSync(scratch, { recursive: true, force: true });
-  }
+  const command = [...ISOLATED, process.execPath, fixture, scratch, what];
+  return execFileSync('unshare', command, { encoding: 'utf8', timeout: 600_000 });
 }
 
 test.runIf(canIsolate)('the commands of docs/DEPLOY.md lead to a cluster with TLS, a user and a backup', () => {

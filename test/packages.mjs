@@ -1,9 +1,9 @@
 // Packs core, resilience, client, server, testing, lab and cli as npm would publish them, installs them into an empty project, and there compiles
 // against their types, runs them, and starts the command: node test/packages.mjs <node package | this>
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { pack } from '../scripts/pack.ts';
 import { repositoryOf } from '../scripts/repository.ts';
 import { install } from './install.mjs';
@@ -218,8 +218,7 @@ function execute(command, parameters, options) {
   });
 }
 
-const project = mkdtempSync(join(tmpdir(), 'polder-packages-'));
-process.on('exit', () => rmSync(project, { recursive: true, force: true }));
+const project = temporaryDirectory();
 const files = pack(join(project, 'tarballs'), repositoryOf(process.env));
 
 writeFileSync(join(project, 'package.json'), JSON.stringify({ name: 'empty', private: true, type: 'module' }));

@@ -1,8 +1,8 @@
 /** What a release publishes. `test/installed.test.ts` packs the packages and installs them. */
-import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { cpSync, existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, onTestFinished, test } from 'vitest';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { expect, test } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
 import { copyPages } from '../scripts/manual.ts';
 import { addAddresses, PACKAGES } from '../scripts/pack.ts';
@@ -25,12 +25,6 @@ const own = (needed: Record<string, string> = {}) =>
   Object.entries(needed).filter(([name]) => name.startsWith('@polder/'));
 const linksIn = (page: string) =>
   [...withoutBlocks(page).matchAll(/\]\(([^)\s#]+)[^)\s]*\)/g)].map(([, link = '']) => link);
-
-function newFolder(): string {
-  const folder = mkdtempSync(join(tmpdir(), 'polder-release-'));
-  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
-  return folder;
-}
 
 test('all packages, their needs of each other, the lock file and the changelog have one version', () => {
   const lock = JSON.parse(text('package-lock.json')) as { packages: Record<string, Manifest> };
@@ -89,7 +83,7 @@ test('relative links get other targets; anchors, full links and code stay', () =
 });
 
 test.each(PACKAGES)('the published package %s names its repository, and its README has only full links', (name) => {
-  const [copy, directory] = [newFolder(), `packages/${name}`];
+  const [copy, directory] = [temporaryDirectory(), `packages/${name}`];
   for (const file of ['package.json', 'README.md']) cpSync(join(root, directory, file), join(copy, file));
   addAddresses(copy, directory, REPOSITORY);
   const repository = { type: 'git', url: 'git+https://git.example/owner/name.git', directory };
@@ -103,7 +97,7 @@ test.each(PACKAGES)('the published package %s names its repository, and its READ
 });
 
 test('the website has every page and picture to which its pages link, and leads to the repository for other files', () => {
-  const folder = newFolder();
+  const folder = temporaryDirectory();
   const titles = copyPages(folder, REPOSITORY);
   expect(titles).toMatchObject({ index: 'Polder', CONFIGURATION: 'Configuration' });
   const links = Object.keys(titles).flatMap((name) => linksIn(readFileSync(join(folder, `${name}.md`), 'utf8')));

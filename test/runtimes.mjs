@@ -1,9 +1,9 @@
 // Runs the tests of embedded members inside Bun and Deno, which npm installs into a temporary folder: node test/runtimes.mjs
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { install } from './install.mjs';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
@@ -23,8 +23,7 @@ const files = [
 const tests = ['run', '--project', 'server', ...files.map((file) => `packages/server/src/${file}`)];
 const limitMs = 900_000;
 
-const folder = mkdtempSync(join(tmpdir(), 'polder-runtimes-'));
-process.on('exit', () => rmSync(folder, { recursive: true, force: true }));
+const folder = temporaryDirectory();
 writeFileSync(join(folder, 'package.json'), JSON.stringify({ name: 'runtimes', private: true }));
 install(folder, ...runtimes.map(({ name, version }) => `${name}@${version}`));
 for (const { name, version, before, after } of runtimes) {

@@ -1,9 +1,9 @@
 /** Follows the docs through an operator's year, with clients that write all the time. Needs Linux, root, iproute2, etcd-client and git's history. */
 import { execFileSync, spawnSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, readdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, test } from 'vitest';
 
 const RELEASED = '8eb0bdf';
@@ -43,21 +43,17 @@ function buildReleased(directory: string): void {
 test.runIf(canRun)(
   "an operator's year costs no acknowledged write",
   () => {
-    const scratch = mkdtempSync(join(tmpdir(), 'polder-year-'));
-    try {
-      buildReleased(join(scratch, 'versions', RELEASED));
-      symlinkSync(project, join(scratch, 'versions/main'));
-      const fixture = fileURLToPath(new URL('year-hosts.fixture.ts', import.meta.url));
-      const output = execFileSync('unshare', [...ISOLATED, process.execPath, fixture, scratch], {
-        encoding: 'utf8',
-        timeout: 1_800_000,
-      });
-      // The record of the run.
-      console.log(output);
-      expect(output).toMatch(/all \d+ acknowledged writes are there\n+the year is over/);
-    } finally {
-      rmSync(scratch, { recursive: true, force: true });
-    }
+    const scratch = temporaryDirectory();
+    buildReleased(join(scratch, 'versions', RELEASED));
+    symlinkSync(project, join(scratch, 'versions/main'));
+    const fixture = fileURLToPath(new URL('year-hosts.fixture.ts', import.meta.url));
+    const output = execFileSync('unshare', [...ISOLATED, process.execPath, fixture, scratch], {
+      encoding: 'utf8',
+      timeout: 1_800_000,
+    });
+    // The record of the run.
+    console.log(output);
+    expect(output).toMatch(/all \d+ acknowledged writes are there\n+the year is over/);
   },
   1_900_000,
 );

@@ -8,18 +8,17 @@
  * fixed ports, so each runs in a network of its own.
  */
 import { execFileSync, spawn } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { EXPECTED_FAILURES } from './results.ts';
 
 const ETCD = '/usr/share/gocode/src/go.etcd.io/etcd';
 const SECONDS_PER_TEST = 180;
 const AT_ONCE = 2;
 
-const scratch = mkdtempSync(join(tmpdir(), 'polder-etcd-'));
+const scratch = temporaryDirectory();
 const program = process.env['ETCD_TESTS'] ?? join(scratch, 'e2e.test');
 
 /** Compiles the tests, and arranges the folders as they expect them. */
@@ -78,26 +77,22 @@ function runTest(name: string): Promise<Result> {
   });
 }
 
-try {
-  prepare();
-  const pattern = new RegExp(process.argv[2] ?? '.');
-  const listed = execFileSync(program, ['-test.list', '.'], { encoding: 'utf8', cwd: scratch }).split('\n');
-  const names = listed.filter((name) => name.startsWith('Test') && pattern.test(name));
-  const counts = new Map<string, number>();
-  const work = async (): Promise<void> => {
-    for (let name = names.shift(); name !== undefined; name = names.shift()) {
-      const { outcome, output } = await runTest(name);
-      counts.set(outcome, (counts.get(outcome) ?? 0) + 1);
-      const reason = whyNot(name);
-      const note = reason === null ? '' : outcome === 'pass' ? '\tpasses, but is listed' : `\t${reason}`;
-      console.log(`${outcome}\t${name}${note}`);
-      if (reason !== null || outcome === 'pass' || outcome === 'skip') continue;
-      process.exitCode = 1;
-      console.log(output.replace(/^/gm, '    ').trimEnd());
-    }
-  };
-  await Promise.all(Array.from({ length: AT_ONCE }, work));
-  console.log([...counts].map(([outcome, count]) => `${count} ${outcome}`).join(', '));
-} finally {
-  rmSync(scratch, { recursive: true, force: true });
-}
+prepare();
+const pattern = new RegExp(process.argv[2] ?? '.');
+const listed = execFileSync(program, ['-test.list', '.'], { encoding: 'utf8', cwd: scratch }).split('\n');
+const names = listed.filter((name) => name.startsWith('Test') && pattern.test(name));
+const counts = new Map<string, number>();
+const work = async (): Promise<void> => {
+  for (let name = names.shift(); name !== undefined; name = names.shift()) {
+    const { outcome, output } = await runTest(name);
+    counts.set(outcome, (counts.get(outcome) ?? 0) + 1);
+    const reason = whyNot(name);
+    const note = reason === null ? '' : outcome === 'pass' ? '\tpasses, but is listed' : `\t${reason}`;
+    console.log(`${outcome}\t${name}${note}`);
+    if (reason !== null || outcome === 'pass' || outcome === 'skip') continue;
+    process.exitCode = 1;
+    console.log(output.replace(/^/gm, '    ').trimEnd());
+  }
+};
+await Promise.all(Array.from({ length: AT_ONCE }, work));
+console.log([...counts].map(([outcome, count]) => `${count} ${outcome}`).join(', '));

@@ -1,12 +1,11 @@
 /** Tests the built command and its processes, also with clients of other projects. */
 import { type ChildProcess, execFile, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { Etcd3 } from 'etcd3';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 
@@ -27,7 +26,7 @@ let directory = '';
 let cluster: ChildProcess;
 
 beforeAll(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'polder-cluster-'));
+  directory = temporaryDirectory();
   cluster = spawn(
     process.execPath,
     [
@@ -60,7 +59,6 @@ beforeAll(async () => {
 afterAll(async () => {
   cluster.kill('SIGTERM');
   if (cluster.exitCode === null) await once(cluster, 'exit');
-  await rm(directory, { recursive: true, force: true });
 });
 
 /** Uses a separate state directory, so that a developer's own cluster stays the default. */

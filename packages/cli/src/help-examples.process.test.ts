@@ -1,12 +1,9 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { expect, onTestFinished, test } from 'vitest';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { expect, test } from 'vitest';
 import { startPolder } from './processes.test-support.ts';
 
 test('the three examples of --help work in order', async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'polder-examples-'));
-  onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
+  const directory = temporaryDirectory();
   const env = { XDG_STATE_HOME: directory, TMPDIR: directory, POLDER_ENDPOINTS: undefined, POLDER_DATA: undefined };
   const help = startPolder(['--help']);
   await help.closed;

@@ -2,12 +2,11 @@
 import { type ChildProcess, execFile, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { judge } from './chaos/verdict.ts';
 import { type ClusterFile, clientUrl, readClusterFile } from './cluster/cluster-file.ts';
@@ -32,7 +31,7 @@ let cluster: ChildProcess;
 const joiners: ChildProcess[] = [];
 
 beforeAll(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'polder-membership-'));
+  directory = temporaryDirectory();
   data = join(directory, 'data');
   cluster = await up('--members', '1');
 });
@@ -40,7 +39,6 @@ beforeAll(async () => {
 afterAll(async () => {
   for (const joiner of joiners) joiner.kill('SIGKILL');
   await stopped(cluster);
-  await rm(directory, { recursive: true, force: true });
 });
 
 function environment(): NodeJS.ProcessEnv {

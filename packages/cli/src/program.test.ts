@@ -1,9 +1,9 @@
 import { execFile } from 'node:child_process';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { Command } from 'commander';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { GROUPS } from './command-groups.ts';
@@ -14,7 +14,7 @@ import type { Terminal } from './terminal.ts';
 let directory: string;
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), 'polder-cli-test-'));
+  directory = temporaryDirectory();
   vi.stubEnv('XDG_STATE_HOME', directory);
   vi.stubEnv('POLDER_DATA', '');
   vi.stubEnv('POLDER_ENDPOINTS', '');
@@ -22,7 +22,6 @@ beforeEach(() => {
 
 afterEach(() => {
   vi.unstubAllEnvs();
-  rmSync(directory, { recursive: true, force: true });
 });
 
 async function run(...args: string[]): Promise<{ code: number; out: string; progress: string }> {

@@ -1,8 +1,8 @@
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { readdirSync, rmSync } from 'node:fs';
 import { Session } from 'node:inspector';
-import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { resolve } from 'node:path';
 import { check, leaderChurn } from '@polder/core/simulation';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterEach, beforeEach, expect, type MockInstance, test, vi } from 'vitest';
 import { run } from './run.ts';
 import { seats, theatre } from './seats.test-support.ts';
@@ -16,12 +16,11 @@ let out: string;
 let said: MockInstance;
 
 beforeEach(() => {
-  out = mkdtempSync(join(tmpdir(), 'polder-simulate-'));
+  out = temporaryDirectory();
   said = vi.spyOn(console, 'error').mockImplementation(() => {});
 });
 
 afterEach(() => {
-  rmSync(out, { recursive: true, force: true });
   vi.restoreAllMocks();
   vi.unstubAllEnvs();
 });

@@ -1,7 +1,5 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { GrpcClient, type Member, rpc, startMember } from '@polder/server';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, test } from 'vitest';
 import { resetLostPassword } from './reset-password.ts';
 
@@ -19,43 +17,35 @@ async function logIn({ clientUrl }: Member, name: string, password: string): Pro
 }
 
 test('changes a user whose name has a colon, instead of creating one with the part before it', async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'polder-reset-'));
+  const directory = temporaryDirectory();
   const config = { name: 'm1', members: [{ name: 'm1', id: 1, clientPort: 0 }], dataDirectory: directory };
   const meanings = [
     { name: 'team', password: 'ann' },
     { name: 'team:ann', password: 'new' },
   ] as const;
-  try {
-    await resetLostPassword(config, { name: 'root', password: 'root' }, terminal);
-    await resetLostPassword(config, { name: 'team:ann', password: 'lost' }, terminal);
-    await resetLostPassword(config, meanings[0], terminal, meanings[1]);
-    const member = await startMember(config);
-    await member.propose({ type: 'auth', command: { do: 'enable' } }, {});
-    expect((await logIn(member, 'team:ann', 'new')).length).toBeGreaterThan(0);
-    await expect(logIn(member, 'team', 'ann')).rejects.toThrow('authentication failed');
-    await member.close();
-  } finally {
-    rmSync(directory, { recursive: true });
-  }
+  await resetLostPassword(config, { name: 'root', password: 'root' }, terminal);
+  await resetLostPassword(config, { name: 'team:ann', password: 'lost' }, terminal);
+  await resetLostPassword(config, meanings[0], terminal, meanings[1]);
+  const member = await startMember(config);
+  await member.propose({ type: 'auth', command: { do: 'enable' } }, {});
+  expect((await logIn(member, 'team:ann', 'new')).length).toBeGreaterThan(0);
+  await expect(logIn(member, 'team', 'ann')).rejects.toThrow('authentication failed');
+  await member.close();
 });
 
 test('replaces a lost password of root, and can create another user with the root role', async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'polder-reset-'));
+  const directory = temporaryDirectory();
   const config = { name: 'm1', members: [{ name: 'm1', id: 1, clientPort: 0 }], dataDirectory: directory };
-  try {
-    await resetLostPassword(config, { name: 'root', password: 'lost' }, terminal);
-    const before = await startMember(config);
-    await before.propose({ type: 'auth', command: { do: 'enable' } }, {});
-    await logIn(before, 'root', 'lost');
-    await before.close();
-    await resetLostPassword(config, { name: 'root', password: 'new' }, terminal);
-    await resetLostPassword(config, { name: 'ops', password: 'too' }, terminal);
-    const after = await startMember(config);
-    await expect(logIn(after, 'root', 'lost')).rejects.toThrow('authentication failed');
-    expect((await logIn(after, 'root', 'new')).length).toBeGreaterThan(0);
-    expect((await logIn(after, 'ops', 'too')).length).toBeGreaterThan(0);
-    await after.close();
-  } finally {
-    rmSync(directory, { recursive: true });
-  }
+  await resetLostPassword(config, { name: 'root', password: 'lost' }, terminal);
+  const before = await startMember(config);
+  await before.propose({ type: 'auth', command: { do: 'enable' } }, {});
+  await logIn(before, 'root', 'lost');
+  await before.close();
+  await resetLostPassword(config, { name: 'root', password: 'new' }, terminal);
+  await resetLostPassword(config, { name: 'ops', password: 'too' }, terminal);
+  const after = await startMember(config);
+  await expect(logIn(after, 'root', 'lost')).rejects.toThrow('authentication failed');
+  expect((await logIn(after, 'root', 'new')).length).toBeGreaterThan(0);
+  expect((await logIn(after, 'ops', 'too')).length).toBeGreaterThan(0);
+  await after.close();
 });

@@ -1,13 +1,13 @@
 /** Breaks real clusters: `npm run test:long`. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { readHistory } from '@polder/core/checkers';
 import { readShiViz } from '@polder/core/clocks';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import type { WorkloadEvent } from './workload/workload.ts';
 
@@ -17,12 +17,11 @@ const PAGE = new URL('README.md', import.meta.url);
 let directory: string;
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), 'polder-chaos-'));
+  directory = temporaryDirectory();
 });
 
 afterEach(() => {
   vi.unstubAllEnvs();
-  rmSync(directory, { recursive: true, force: true });
 });
 
 /** Runs the command. `onLine` gets each line of its progress. */

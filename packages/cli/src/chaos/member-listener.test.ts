@@ -1,7 +1,7 @@
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Member, startMember } from '@polder/server';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { findFreePorts } from '../up/free-ports.ts';
 import { MemberListener } from './member-listener.ts';
@@ -21,7 +21,7 @@ async function start(): Promise<void> {
 }
 
 beforeEach(async () => {
-  directory = mkdtempSync(join(tmpdir(), 'polder-listener-'));
+  directory = temporaryDirectory();
   [clientPort = 0] = await findFreePorts(1);
   await start();
   failures = [];
@@ -33,7 +33,6 @@ afterEach(async () => {
   ended.abort();
   await listening;
   await member.close();
-  rmSync(directory, { recursive: true, force: true });
 });
 
 test('hears every change, and that a member shows an older state after a restart', async () => {

@@ -1,12 +1,10 @@
 /** Lets members of a real PBFT cluster lie. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { PBFT_LIES } from '@polder/core';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { runProgram } from '../program.ts';
 import { clientUrl, readClusterFile } from './cluster-file.ts';
@@ -17,7 +15,7 @@ let directory = '';
 let cluster: ChildProcess;
 
 beforeAll(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'polder-corrupt-'));
+  directory = temporaryDirectory();
   const flags = ['--consensus', 'pbft', '--members', '4', '--breakable', '--data', directory];
   cluster = spawn(process.execPath, [COMMAND, 'up', '--base-port=0', ...flags], { stdio: ['pipe', 'ignore', 'pipe'] });
   for await (const line of createInterface({ input: cluster.stderr as NodeJS.ReadableStream })) {
@@ -29,7 +27,6 @@ beforeAll(async () => {
 afterAll(async () => {
   cluster.kill('SIGTERM');
   if (cluster.exitCode === null) await once(cluster, 'exit');
-  await rm(directory, { recursive: true, force: true });
 });
 
 async function polder(...words: string[]): Promise<string> {

@@ -1,8 +1,6 @@
-import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { type Member, startMember } from '@polder/server';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { runProgram } from '../program.ts';
 import { findFreePorts } from '../up/free-ports.ts';
@@ -13,7 +11,7 @@ let clientPort: number;
 
 /** Leaves the files of a cluster with one member, whose `polder up` has ended. */
 beforeEach(async () => {
-  directory = mkdtempSync(join(tmpdir(), 'polder-local-cluster-'));
+  directory = temporaryDirectory();
   vi.stubEnv('XDG_STATE_HOME', directory);
   vi.stubEnv('npm_command', '');
   const [control = 0, peerPort = 0, port = 0] = await findFreePorts(3);
@@ -31,7 +29,6 @@ beforeEach(async () => {
 
 afterEach(() => {
   vi.unstubAllEnvs();
-  rmSync(directory, { recursive: true });
 });
 
 async function run(...args: string[]): Promise<{ code: number; out: string; progress: string }> {

@@ -1,7 +1,6 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type Member, resetPassword, startMember } from '@polder/server';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { runProgram } from '../program.ts';
 import type { Terminal } from '../terminal.ts';
@@ -15,7 +14,7 @@ let there: string[];
 let asAdministrator: string[];
 
 beforeAll(async () => {
-  directory = mkdtempSync(join(tmpdir(), 'polder-cli-login-'));
+  directory = temporaryDirectory();
   const { member: files, client } = await makeCertificates(directory);
   const { certFile = '', keyFile = '', trustedCaFile = '' } = files;
   const clientTls = { certFile, keyFile, trustedCaFile, clientCertAuth: true };
@@ -41,7 +40,6 @@ beforeAll(async () => {
 afterAll(async () => {
   vi.unstubAllEnvs();
   await member.close();
-  rmSync(directory, { recursive: true });
 });
 
 /** Copies all keys of the member to an empty one. */

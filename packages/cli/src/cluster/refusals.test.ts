@@ -1,8 +1,8 @@
-import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { performMembership } from '../member/membership-call.ts';
 import { saveSnapshot } from '../snapshot/save.ts';
@@ -25,7 +25,7 @@ let located: Located;
 
 beforeEach(async () => {
   paths = [];
-  directory = mkdtempSync(join(tmpdir(), 'polder-refusals-'));
+  directory = temporaryDirectory();
   member = createServer((request, response) => {
     request.resume();
     const { status, body } = request.url === '/polder/status' ? { status: 200, body: STATUS } : answer;
@@ -37,7 +37,6 @@ beforeEach(async () => {
 });
 
 afterEach(async () => {
-  rmSync(directory, { recursive: true });
   await new Promise((resolve) => member.close(resolve));
 });
 

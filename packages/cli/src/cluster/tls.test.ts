@@ -1,7 +1,6 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type Member, startMember } from '@polder/server';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { runProgram } from '../program.ts';
 import type { Terminal } from '../terminal.ts';
@@ -13,7 +12,7 @@ let member: Member;
 let shown: string[];
 
 beforeAll(async () => {
-  directory = mkdtempSync(join(tmpdir(), 'polder-cli-tls-'));
+  directory = temporaryDirectory();
   certificates = await makeCertificates(directory);
   const members = [{ name: 'm1', id: 1, clientPort: 0 }];
   const { certFile = '', keyFile = '', trustedCaFile = '' } = certificates.member;
@@ -23,7 +22,6 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await member.close();
-  rmSync(directory, { recursive: true });
 });
 
 async function run(...args: string[]): Promise<{ code: number; out: string; said: string }> {

@@ -1,6 +1,6 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, test } from 'vitest';
 import { userOf } from './user.ts';
 
@@ -11,14 +11,14 @@ test('reads the user from flags or the environment; the password may contain a c
 });
 
 test('reads a password from a file without its line break, and reports a missing password', () => {
-  const directory = mkdtempSync(join(tmpdir(), 'polder-user-'));
+  const directory = temporaryDirectory();
   const passwordFile = join(directory, 'password');
   writeFileSync(passwordFile, ' secret \n');
   expect(userOf({ user: 'ann', passwordFile }, {})).toEqual({ name: 'ann', password: ' secret ' });
   expect(userOf({ user: 'ann:ops', passwordFile }, {})).toEqual({ name: 'ann:ops', password: ' secret ' });
   writeFileSync(passwordFile, Buffer.from('päss', 'latin1'));
   expect(() => userOf({ user: 'ann', passwordFile }, {})).toThrow(/not UTF-8/);
-  rmSync(directory, { recursive: true });
+  rmSync(passwordFile);
   expect(() => userOf({ user: 'ann', passwordFile }, {})).toThrow(/^Cannot read the password file/);
   expect(() => userOf({ user: 'ann' }, {})).toThrow(/--password-file or POLDER_PASSWORD/);
 });

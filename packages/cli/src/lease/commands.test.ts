@@ -1,13 +1,11 @@
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { type Member, startMember } from '@polder/server';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, test } from 'vitest';
 import { runProgram } from '../program.ts';
 import type { Terminal } from '../terminal.ts';
 
 test('keep-alive continues after a time without an answering member', async () => {
-  const dataDirectory = await mkdtemp(join(tmpdir(), 'polder-lease-'));
+  const dataDirectory = temporaryDirectory();
   const start = (clientPort: number): Promise<Member> =>
     startMember({ name: 'm1', members: [{ name: 'm1', id: 1, clientPort }], dataDirectory });
   let member = await start(0);
@@ -35,5 +33,4 @@ test('keep-alive continues after a time without an answering member', async () =
   await member.propose({ type: 'leaseRevoke', id: 7n }, {});
   expect(await ended).toBe(1);
   await member.close();
-  await rm(dataDirectory, { recursive: true });
 });

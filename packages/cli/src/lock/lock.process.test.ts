@@ -1,10 +1,11 @@
 import { spawnSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect, type Store } from '@polder/client';
 import { type Member, startMember } from '@polder/server';
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { addressOfNobody } from '../nobody.test-support.ts';
 import { startPolder, TestProcess } from '../processes.test-support.ts';
 
@@ -38,12 +39,6 @@ const polder = (command: string, ...args: string[]) => startPolder([command, '--
 const etcdctl = (...args: string[]) => new TestProcess('etcdctl', ['--endpoints', endpoint, ...args]);
 const countKeys = async (name: string) => (await store.range({ prefix: `${name}/` })).count;
 const queued = (name: string, count: number) => expect.poll(() => countKeys(name)).toBe(count);
-
-function temporaryDirectory(): string {
-  const directory = mkdtempSync(join(tmpdir(), 'polder-lock-'));
-  onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
-  return directory;
-}
 
 describe('lock with a command', () => {
   test('passes arguments, stdin, the key and the exit code through, and releases the lock', async () => {

@@ -1,11 +1,11 @@
 /** Runs the command with real node processes: the examples pass, and the bugs of broken nodes are found. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { describe, expect, test } from 'vitest';
 import { runProgram } from '../program.ts';
 import { programOf } from './node-process.ts';
@@ -194,18 +194,14 @@ describe.concurrent('a node that does not keep to the protocol is named, with wh
 });
 
 test('--log-dir keeps history, messages, results and stderr', async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'polder-maelstrom-'));
-  try {
-    const flags = `--node-count 1 --time-limit 0.2 --rate 50 --log-dir ${directory} -- tells-pid`;
-    await runUntil(({ code }) => code === 0, 'echo', BROKEN, flags);
-    const lines = (name: string): string[] => readFileSync(join(directory, name), 'utf8').trim().split('\n');
-    expect(lines('history.jsonl')[0]).toContain('"type":"invoke","f":"echo"');
-    expect(lines('messages.jsonl').some((line) => line.includes('"event":"receive"'))).toBe(true);
-    expect(lines(join('node-logs', 'n1.log'))[0]).toMatch(/^pid \d+$/);
-    expect((JSON.parse(lines('results.json').join('\n')) as Report).result).toBe('valid');
-  } finally {
-    rmSync(directory, { recursive: true, force: true });
-  }
+  const directory = temporaryDirectory();
+  const flags = `--node-count 1 --time-limit 0.2 --rate 50 --log-dir ${directory} -- tells-pid`;
+  await runUntil(({ code }) => code === 0, 'echo', BROKEN, flags);
+  const lines = (name: string): string[] => readFileSync(join(directory, name), 'utf8').trim().split('\n');
+  expect(lines('history.jsonl')[0]).toContain('"type":"invoke","f":"echo"');
+  expect(lines('messages.jsonl').some((line) => line.includes('"event":"receive"'))).toBe(true);
+  expect(lines(join('node-logs', 'n1.log'))[0]).toMatch(/^pid \d+$/);
+  expect((JSON.parse(lines('results.json').join('\n')) as Report).result).toBe('valid');
 });
 
 test('a node of the examples ends with its standard input, so that none outlives a runner that was killed', async () => {

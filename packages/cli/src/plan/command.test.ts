@@ -1,7 +1,7 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { beforeAll, expect, test } from 'vitest';
 import { ExitCode } from '../exit-code.ts';
 import { runProgram } from '../program.ts';
 import { EXAMPLE } from './example.ts';
@@ -10,12 +10,10 @@ let directory: string;
 let file: string;
 
 beforeAll(() => {
-  directory = mkdtempSync(join(tmpdir(), 'polder-plan-'));
+  directory = temporaryDirectory();
   file = join(directory, 'plan.json');
   writeFileSync(file, JSON.stringify({ ...EXAMPLE, requests: 500, probes: 10, perSecond: 100 }));
 });
-
-afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 async function polder(...args: string[]): Promise<{ code: number; data: string; progress: string }> {
   const [data, progress]: [string[], string[]] = [[], []];

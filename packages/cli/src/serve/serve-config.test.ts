@@ -1,7 +1,7 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, expect, test } from 'vitest';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { expect, test } from 'vitest';
 import { resolveServeConfig, strangeVariables } from './serve-config.ts';
 import { FIELDS } from './settings.ts';
 
@@ -11,9 +11,7 @@ const MEMBERS = [
   { name: 'm2', id: 2, peerHost: '::1', peerPort: 2380, clientHost: 'm2.example', clientPort: 2379 },
 ];
 const WHOLE = { name: 'm1', dataDirectory: 'x', members: MEMBERS };
-const directory = mkdtempSync(join(tmpdir(), 'polder-serve-config-'));
-
-afterAll(() => rmSync(directory, { recursive: true }));
+const directory = temporaryDirectory();
 
 function fromFile(config: object, flags: object = {}, environment: NodeJS.ProcessEnv = {}) {
   const path = join(directory, 'polder.json');

@@ -1,24 +1,20 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { AssertionError, PolderError } from '@polder/core';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, test } from 'vitest';
 import { failure, serve } from './serve.ts';
 import { resolveServeConfig } from './serve-config.ts';
 
 test('a member that does not start names the code by which OPERATIONS says what to do', async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'polder-serve-'));
-  try {
-    const data = join(directory, 'file');
-    writeFileSync(data, '');
-    const flags = { name: 'm1', members: 'm1=1@127.0.0.1:1/127.0.0.1:2', data };
-    await expect(serve(resolveServeConfig(flags, {}), false)).rejects.toMatchObject({
-      message: `m1 did not start (NotADirectory): ${data} is not a directory. Choose another data directory.`,
-      exitCode: 1,
-    });
-  } finally {
-    rmSync(directory, { recursive: true });
-  }
+  const directory = temporaryDirectory();
+  const data = join(directory, 'file');
+  writeFileSync(data, '');
+  const flags = { name: 'm1', members: 'm1=1@127.0.0.1:1/127.0.0.1:2', data };
+  await expect(serve(resolveServeConfig(flags, {}), false)).rejects.toMatchObject({
+    message: `m1 did not start (NotADirectory): ${data} is not a directory. Choose another data directory.`,
+    exitCode: 1,
+  });
 });
 
 test.runIf(process.platform === 'linux')('a member whose directory cannot be created says so', async () => {

@@ -1,6 +1,5 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { load } from 'koffi';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { serve } from './serve.ts';
@@ -43,14 +42,13 @@ describe.runIf(process.platform === 'linux')('systemd', () => {
   const address = () => join(directory, 'notify');
 
   beforeEach(() => {
-    directory = mkdtempSync(join(tmpdir(), 'polder-systemd-'));
+    directory = temporaryDirectory();
     supervisor = new Supervisor(address());
   });
   afterEach(() => {
     vi.useRealTimers();
     vi.unstubAllEnvs();
     supervisor.close();
-    rmSync(directory, { recursive: true });
   });
 
   test('hears when a member serves and when it stops', async () => {

@@ -1,14 +1,10 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { afterAll, expect, test } from 'vitest';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { expect, test } from 'vitest';
 import { configPath, writeFounderConfig } from '../up/member-config.ts';
 import { resolveServeConfig } from './serve-config.ts';
 
 const MEMBER = { name: 'm1', data: 'x', members: 'm1=1@h:1/h:2' };
-const directory = mkdtempSync(join(tmpdir(), 'polder-tls-config-'));
-
-afterAll(() => rmSync(directory, { recursive: true }));
+const directory = temporaryDirectory();
 
 test('reads certificates from flags and the environment, with the names of etcd', () => {
   const flags = { ...MEMBER, certFile: 'c', keyFile: 'k', trustedCaFile: 'ca', clientCertAuth: true };

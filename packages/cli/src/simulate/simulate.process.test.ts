@@ -1,12 +1,12 @@
 /** Runs the built command with real worker threads, and compares their results with runs in this process. */
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { BUGS, type CampaignReport, formatTrace, generalRaft, parseTrace, Scenario } from '@polder/core/simulation';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { beforeAll, expect, test } from 'vitest';
 
 const COMMAND = fileURLToPath(new URL('../../bin/polder.js', import.meta.url));
 
@@ -25,7 +25,7 @@ const { spec } = generalRaft();
 const quick = new Scenario({ ...spec, options: { ...spec.options, troubleUs: QUICK_US } });
 
 beforeAll(() => {
-  directory = mkdtempSync(join(tmpdir(), 'polder-hunt-'));
+  directory = temporaryDirectory();
   writeFileSync(
     join(directory, 'own.mjs'),
     `${MODULE}
@@ -61,8 +61,6 @@ export default scenario({
     `,
   );
 });
-
-afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 const QUICK = ['--scenario', 'own.mjs', '--export', 'quick'] as const;
 

@@ -1,24 +1,20 @@
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, test } from 'vitest';
 import { restoreSnapshot } from './restore.ts';
 
 test('a new disk counts as an empty directory, although ext4 has created lost+found there', async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'polder-restore-'));
+  const directory = temporaryDirectory();
   const quiet = { data() {}, bytes() {}, progress() {}, style: (_: unknown, text: string) => text };
-  try {
-    const data = join(directory, 'disk');
-    mkdirSync(join(data, 'lost+found'), { recursive: true });
-    const file = join(directory, 'backup');
-    writeFileSync(file, 'no backup');
-    const restore = () =>
-      restoreSnapshot(file, { data, name: 'm1', cluster: 'new', consensus: 'raft', bumpRevision: 0 }, quiet);
-    // The file is read only after the directory was accepted.
-    await expect(restore()).rejects.toThrow('This is not a backup of Polder.');
-    writeFileSync(join(data, 'other'), '');
-    await expect(restore()).rejects.toThrow(`${data} is not empty (other).`);
-  } finally {
-    rmSync(directory, { recursive: true });
-  }
+  const data = join(directory, 'disk');
+  mkdirSync(join(data, 'lost+found'), { recursive: true });
+  const file = join(directory, 'backup');
+  writeFileSync(file, 'no backup');
+  const restore = () =>
+    restoreSnapshot(file, { data, name: 'm1', cluster: 'new', consensus: 'raft', bumpRevision: 0 }, quiet);
+  // The file is read only after the directory was accepted.
+  await expect(restore()).rejects.toThrow('This is not a backup of Polder.');
+  writeFileSync(join(data, 'other'), '');
+  await expect(restore()).rejects.toThrow(`${data} is not empty (other).`);
 });

@@ -1,12 +1,12 @@
 /** Backs up a cluster of real processes, and restores it. */
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdir, mkdtemp, open, readdir, readFile, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { mkdir, open, readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { Etcd3 } from 'etcd3';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 
@@ -71,13 +71,12 @@ async function fill(): Promise<void> {
   }
 }
 
-beforeAll(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'polder-snapshot-'));
+beforeAll(() => {
+  directory = temporaryDirectory();
 });
 
 afterAll(async () => {
   await down();
-  await rm(directory, { recursive: true, force: true });
 });
 
 describe('polder snapshot', () => {

@@ -2,12 +2,12 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
-import { mkdtemp, rename, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { describe, expect, test } from 'vitest';
 import { startPolder } from '../processes.test-support.ts';
 import { runProgram } from '../program.ts';
 
@@ -27,7 +27,7 @@ async function polder(...words: string[]): Promise<string> {
 }
 
 test('polder up starts a cluster that keeps a write when a member is killed, and ends with SIGTERM', async () => {
-  const directory = await mkdtemp(join(tmpdir(), 'polder-up-'));
+  const directory = temporaryDirectory();
   const data = join(directory, 'data');
   const cluster = spawn(
     process.execPath,
@@ -60,15 +60,13 @@ test('polder up starts a cluster that keeps a write when a member is killed, and
   } finally {
     cluster.kill('SIGTERM');
     await ended;
-    await rm(directory, { recursive: true, force: true });
   }
   expect(await ended).toEqual([0, null]);
 });
 
 describe('a restart', () => {
   async function newCluster(...firstFlags: string[]) {
-    const directory = await mkdtemp(join(tmpdir(), 'polder-up-'));
-    onTestFinished(() => rm(directory, { recursive: true, force: true }));
+    const directory = temporaryDirectory();
     const on = ['--data', join(directory, 'data')];
     const up = (...flags: string[]) =>
       startPolder(['up', '--base-port=0', ...on, ...flags], { XDG_STATE_HOME: directory });

@@ -1,20 +1,18 @@
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, onTestFinished, test } from 'vitest';
 import { CausalService, logEvent } from './causal-service.ts';
 
 async function serve(listener: RequestListener): Promise<string> {
-  const directory = mkdtempSync(join(tmpdir(), 'polder-causal-'));
+  const directory = temporaryDirectory();
   const service = new CausalService({ process: 'shop', file: join(directory, 'shop.log') });
   const server = createServer(service.handle(listener)).listen(0, '127.0.0.1');
   onTestFinished(() => {
     server.close().closeAllConnections();
     service.close();
-    rmSync(directory, { recursive: true });
   });
   await once(server, 'listening');
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;

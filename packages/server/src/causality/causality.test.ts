@@ -1,10 +1,10 @@
-import fs, { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, fs, readFileSync, writeFileSync } from 'node:fs';
 import { createServer, type RequestListener, type Server } from 'node:http';
 import { syncBuiltinESMExports } from 'node:module';
 import type { AddressInfo } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type EventLog, readShiViz, shortestChain } from '@polder/core/clocks';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { CausalService, type CausalServiceOptions, causalFetch, logEvent } from './causal-service.ts';
 
@@ -22,7 +22,7 @@ let servers: Server[];
 let services: CausalService[];
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), 'polder-causality-test-'));
+  directory = temporaryDirectory();
   servers = [];
   disk.full = false;
   services = [];
@@ -35,7 +35,6 @@ afterEach(async () => {
   syncBuiltinESMExports();
   for (const service of services) service.close();
   await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve).closeAllConnections())));
-  rmSync(directory, { recursive: true, force: true });
 });
 
 function service(process: string, options: Partial<CausalServiceOptions> = {}): CausalService {

@@ -1,8 +1,8 @@
 /** Event logs of real members. Together they form one valid log, in which each event follows its causes. */
-import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { type EventLog, readShiViz } from '@polder/core/clocks';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { loopbackMembers } from '@polder/test-support/ports';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { MemberAddresses } from '../base/member-addresses.ts';
@@ -12,13 +12,12 @@ let directory: string;
 let running: Member[];
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), 'polder-event-log-'));
+  directory = temporaryDirectory();
   running = [];
 });
 
 afterEach(async () => {
   await stopAll();
-  rmSync(directory, { recursive: true, force: true });
 });
 
 async function stopAll(): Promise<void> {

@@ -1,14 +1,12 @@
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
+import { readdirSync } from 'node:fs';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { expect, it } from 'vitest';
 import { startReplicated } from './replicated.ts';
 
 const MEGABYTE = 'x'.repeat(1_000_000);
 
 it('a member keeps a state whose JSON is longer than any string, also over a restart', async () => {
-  const dataDirectory = mkdtempSync(join(tmpdir(), 'polder-large-state-'));
-  onTestFinished(() => rmSync(dataDirectory, { recursive: true, force: true }));
+  const dataDirectory = temporaryDirectory();
   const stateMachine = () => {
     let texts: string[] = [];
     return {

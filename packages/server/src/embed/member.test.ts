@@ -1,12 +1,12 @@
 /** Complete members in one process, with real sockets and files. */
-import { mkdtemp, rm } from 'node:fs/promises';
+import { rm } from 'node:fs/promises';
 import { createServer, connect as dial } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream';
 import { PutRequest, RangeRequest, RangeResponse } from '@polder/client/generated/etcdserverpb/rpc';
 import { GrpcClient } from '@polder/client/grpc/client';
 import { utf8 } from '@polder/core';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { freePort, loopbackMembers } from '@polder/test-support/ports';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { MemberAddresses } from '../base/member-addresses.ts';
@@ -22,8 +22,8 @@ let directory = '';
 let running: Member[] = [];
 let clients: GrpcClient[] = [];
 
-beforeEach(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'polder-member-'));
+beforeEach(() => {
+  directory = temporaryDirectory();
 });
 
 afterEach(async () => {
@@ -31,7 +31,6 @@ afterEach(async () => {
   await Promise.all(running.map((member) => member.close()));
   running = [];
   clients = [];
-  await rm(directory, { recursive: true, force: true });
 });
 
 async function start(members: MemberAddresses[], name: string, environment?: MemberEnvironment): Promise<Member> {

@@ -1,7 +1,6 @@
 /** What the operators of an embedded member see and set. */
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { readdirSync } from 'node:fs';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, it, onTestFinished } from 'vitest';
 import { LocalNetwork } from '../host/local-network.ts';
 import { type ReplicatedOptions, startReplicated } from './replicated.ts';
@@ -82,8 +81,7 @@ it('commands for which there is no room are refused, or wait for it', async () =
 });
 
 it('the state is saved as often as the options say', async () => {
-  const dataDirectory = mkdtempSync(join(tmpdir(), 'polder-operators-'));
-  onTestFinished(() => rmSync(dataDirectory, { recursive: true, force: true }));
+  const dataDirectory = temporaryDirectory();
   const member = await startLengths({ dataDirectory, snapshots: { everyEntries: 10 } });
   for (let count = 0; count < 12; count++) await member.propose('text');
   await expect.poll(() => readdirSync(dataDirectory).some((name) => /^snapshot-\d+$/.test(name))).toBe(true);
@@ -93,8 +91,7 @@ it('the state is saved as often as the options say', async () => {
 });
 
 it('the state is saved on demand, and the log before it goes', async () => {
-  const dataDirectory = mkdtempSync(join(tmpdir(), 'polder-operators-'));
-  onTestFinished(() => rmSync(dataDirectory, { recursive: true, force: true }));
+  const dataDirectory = temporaryDirectory();
   const member = await startLengths({ dataDirectory, snapshots: { keepEntries: 0 } });
   for (let round = 0; round < 2; round++) {
     await member.propose('text');

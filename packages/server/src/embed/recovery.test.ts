@@ -1,7 +1,6 @@
 /** What operators do when machines are lost with their disks: they go on with a survivor, or with a backup. */
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { LocalNetwork } from '../host/local-network.ts';
 import { restoreReplicated } from './backup.ts';
@@ -47,14 +46,13 @@ async function stop(...stopped: (Total | undefined)[]): Promise<void> {
 }
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), 'polder-recovery-'));
+  directory = temporaryDirectory();
   network = new LocalNetwork();
   running = [];
 });
 
 afterEach(async () => {
   await stop(...running);
-  rmSync(directory, { recursive: true, force: true });
 });
 
 it('a member goes on alone with everything in its log, and grows again', async () => {

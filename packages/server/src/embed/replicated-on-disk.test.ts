@@ -1,9 +1,9 @@
 /** A state machine whose state is a file with one JSON line for each commit. */
-import { appendFileSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, truncateSync } from 'node:fs';
+import { appendFileSync, existsSync, readdirSync, readFileSync, truncateSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { LocalNetwork } from '../host/local-network.ts';
 import type { MemberEnvironment } from '../host/options.ts';
@@ -81,13 +81,12 @@ async function start(
 }
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), 'polder-on-disk-'));
+  directory = temporaryDirectory();
   running = [];
 });
 
 afterEach(async () => {
   await Promise.all(running.map((member) => member.close({ handOver: false })));
-  rmSync(directory, { recursive: true, force: true });
 });
 
 it('continues from its last commit, and applies the rest of the log again', async () => {

@@ -1,8 +1,7 @@
 /** What callers see right after a member's restart, whichever way they ask it. */
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text, utf8 } from '@polder/core';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { freePort } from '@polder/test-support/ports';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { MemberAddresses } from '../base/member-addresses.ts';
@@ -20,8 +19,8 @@ let network: LocalNetwork;
 let running: { close(options: { handOver: boolean }): Promise<void> }[] = [];
 let clients: Client[] = [];
 
-beforeEach(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'polder-restart-'));
+beforeEach(() => {
+  directory = temporaryDirectory();
   network = new LocalNetwork();
 });
 
@@ -29,7 +28,6 @@ afterEach(async () => {
   await Promise.all(clients.map((client) => client.close()));
   await Promise.all(running.map((member) => member.close({ handOver: false })));
   [clients, running] = [[], []];
-  await rm(directory, { recursive: true });
 });
 
 async function start(options: Partial<MemberOptions> & { readonly name: string }): Promise<Member> {

@@ -1,7 +1,7 @@
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { CopySource } from '../embed/disk-copy.ts';
@@ -28,7 +28,7 @@ function take(step: typeof STEP extends fc.Arbitrary<infer Value> ? Value : neve
 
 it('a copy holds the database of one moment, whatever happens while it is read', async () => {
   const property = fc.asyncProperty(CASES, async ({ before, during }) => {
-    const directory = mkdtempSync(join(tmpdir(), 'polder-copy-'));
+    const directory = temporaryDirectory();
     const [machine, restored] = [new SqliteMachine(() => undefined), new SqliteMachine(() => undefined)];
     try {
       mkdirSync(join(directory, 'copy'));
@@ -53,7 +53,6 @@ it('a copy holds the database of one moment, whatever happens while it is read',
     } finally {
       machine.close();
       restored.close();
-      rmSync(directory, { recursive: true, force: true });
     }
   });
   await fc.assert(property, { numRuns: 15 });

@@ -4,11 +4,10 @@
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { loopbackMembers } from '@polder/test-support/ports';
 import { afterEach, expect, it } from 'vitest';
 
@@ -18,7 +17,7 @@ const SEED = Number(process.env['POLDER_SEED'] ?? 1);
 
 type Message = { readonly id?: string; readonly rows?: unknown[] };
 
-const directory = mkdtempSync(join(tmpdir(), 'polder-sqlite-faults-'));
+const directory = temporaryDirectory();
 const processes = new Map<string, ChildProcess>();
 const acknowledged = new Set<string>();
 /** How long nobody got an answer, each time. */
@@ -27,7 +26,6 @@ let lastMs = 0;
 
 afterEach(() => {
   for (const child of processes.values()) child.kill('SIGKILL');
-  rmSync(directory, { recursive: true, force: true });
 });
 
 /** A small generator, so that a seed repeats a plan. */

@@ -1,7 +1,6 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { LocalNetwork } from '../host/local-network.ts';
@@ -103,7 +102,7 @@ async function replaceProcess(all: Member[], at: number): Promise<void> {
 }
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), 'polder-sqlite-'));
+  directory = temporaryDirectory();
   network = new LocalNetwork();
   running = [];
 });
@@ -111,7 +110,6 @@ beforeEach(() => {
 afterEach(async () => {
   vi.restoreAllMocks();
   await Promise.all(running.map((db) => db.close({ handOver: false })));
-  rmSync(directory, { recursive: true, force: true });
 });
 
 describe('a replicated database', () => {

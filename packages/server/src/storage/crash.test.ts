@@ -1,12 +1,12 @@
 /** Kills real processes at each step of a checkpoint, a compaction, and the installation of a peer's snapshot. */
 import { type ChildProcess, spawn } from 'node:child_process';
-import { mkdtemp, readdir, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { PutRequest, RangeRequest, RangeResponse } from '@polder/client/generated/etcdserverpb/rpc';
 import { GrpcClient } from '@polder/client/grpc/client';
 import { utf8 } from '@polder/core';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { loopbackMembers } from '@polder/test-support/ports';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { MemberAddresses } from '../base/member-addresses.ts';
@@ -44,14 +44,13 @@ const INSTALLING_TOO: readonly [string, number][] = [
 let directory = '';
 let processes: ChildProcess[] = [];
 
-beforeEach(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'polder-crash-'));
+beforeEach(() => {
+  directory = temporaryDirectory();
 });
 
 afterEach(async () => {
   await Promise.all(processes.map((child) => kill(child)));
   processes = [];
-  await rm(directory, { recursive: true, force: true });
 });
 
 /** Resolves when the member serves requests or is dead. */

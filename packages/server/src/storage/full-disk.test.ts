@@ -1,21 +1,17 @@
 /** A disk that is really full: a small file system in memory, which any user may mount in a separate namespace. */
 import { execFile } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { beforeEach, expect, it } from 'vitest';
 
 const FIXTURE = fileURLToPath(new URL('../testing/full-disk.fixture.ts', import.meta.url));
 const run = promisify(execFile);
 let disk: string;
 
 beforeEach(() => {
-  disk = mkdtempSync(join(tmpdir(), 'polder-full-disk-'));
+  disk = temporaryDirectory();
 });
-
-afterEach(() => rmSync(disk, { recursive: true, force: true }));
 
 it('a member with a full disk refuses puts, serves reads and deletions, and has all acknowledged data when there is space again (T8)', async () => {
   const alone = ['--user', '--map-root-user', '--mount', 'sh', '-c'];

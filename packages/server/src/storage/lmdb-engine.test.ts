@@ -1,11 +1,11 @@
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type DiskResult, utf8 } from '@polder/core';
 import { type Change, checkOrderedStore, OverlayStore, type ValueCodec } from '@polder/core/kv';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import fc from 'fast-check';
 import { open } from 'lmdb';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { LmdbEngine } from './lmdb-engine.ts';
 
 const BYTES: ValueCodec<Uint8Array> = {
@@ -21,12 +21,8 @@ const BYTES: ValueCodec<Uint8Array> = {
 
 let directory = '';
 
-beforeEach(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'polder-lmdb-'));
-});
-
-afterEach(async () => {
-  await rm(directory, { recursive: true, force: true });
+beforeEach(() => {
+  directory = temporaryDirectory();
 });
 
 /** An engine that returns the results of commits as promises. */

@@ -1,20 +1,16 @@
-import { mkdtemp, readdir, readFile, rm, stat } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { readdir, readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ByteWriter, type DiskResult, type Entry, encodeRaise, utf8 } from '@polder/core';
 import { DurableKvStateMachine, encodeKvRequest, KvStateMachine } from '@polder/core/kv';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { LmdbStorage } from './lmdb-storage.ts';
 
 const FIRST = 'store-0-0';
 let directory = '';
 
-beforeEach(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'polder-storage-'));
-});
-
-afterEach(async () => {
-  await rm(directory, { recursive: true, force: true });
+beforeEach(() => {
+  directory = temporaryDirectory();
 });
 
 function put(index: number): Entry {

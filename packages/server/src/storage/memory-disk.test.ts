@@ -1,7 +1,5 @@
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import type { DiskOperation, DiskResult } from '@polder/core';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { FileDisk } from './disk/file-disk.ts';
@@ -43,13 +41,9 @@ describe('the disk in memory', () => {
   it('gives the same results as files for any operations', async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(operation, { maxLength: 25 }), async (operations) => {
-        const directory = await mkdtemp(join(tmpdir(), 'polder-memory-disk-'));
-        try {
-          const files = await FileDisk.open(directory, { cluster: 'test', member: 'a' });
-          expect(await outcomes(new MemoryDisk(), operations)).toEqual(await outcomes(files, operations));
-        } finally {
-          await rm(directory, { recursive: true, force: true });
-        }
+        const directory = temporaryDirectory();
+        const files = await FileDisk.open(directory, { cluster: 'test', member: 'a' });
+        expect(await outcomes(new MemoryDisk(), operations)).toEqual(await outcomes(files, operations));
       }),
       { numRuns: 60, seed: 1 },
     );

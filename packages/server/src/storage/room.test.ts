@@ -1,6 +1,3 @@
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import {
   AlarmRequest,
   AlarmResponse,
@@ -17,6 +14,7 @@ import {
 import { GrpcClient } from '@polder/client/grpc/client';
 import { utf8 } from '@polder/core';
 import type { KvRequest } from '@polder/core/kv';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { freePort } from '@polder/test-support/ports';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type Member, type MemberConfig, startMember } from '../embed/member.ts';
@@ -33,14 +31,13 @@ let directory = '';
 let member: Member | null = null;
 let client: GrpcClient | null = null;
 
-beforeEach(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'polder-room-'));
+beforeEach(() => {
+  directory = temporaryDirectory();
 });
 
 afterEach(async () => {
   await client?.close();
   await member?.close();
-  await rm(directory, { recursive: true, force: true });
 });
 
 async function start(config: Partial<MemberConfig>, environment: MemberEnvironment = {}): Promise<void> {

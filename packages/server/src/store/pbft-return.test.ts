@@ -1,7 +1,6 @@
 /** Members that run PBFT on disk, and come back. */
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, it } from 'vitest';
 import { LocalNetwork, type Member, startMember, text } from '../index.ts';
 import { NAMES, optionsOf } from '../testing/pbft.test-support.ts';
@@ -9,7 +8,7 @@ import { NAMES, optionsOf } from '../testing/pbft.test-support.ts';
 const valueAt = async (member: Member, key: string) => text((await member.get(key))?.value ?? new Uint8Array(0));
 
 it('restarts with its data, and a member that was away takes the state from the others', async () => {
-  const directory = await mkdtemp(join(tmpdir(), 'polder-pbft-'));
+  const directory = temporaryDirectory();
   let running: Member[] = [];
   try {
     const network = new LocalNetwork();
@@ -28,6 +27,5 @@ it('restarts with its data, and a member that was away takes the state from the 
     expect(await valueAt(again, 'key 299')).toBe('value');
   } finally {
     await Promise.all(running.map((member) => member.close()));
-    await rm(directory, { recursive: true, force: true });
   }
 });

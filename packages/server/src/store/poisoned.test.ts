@@ -1,9 +1,8 @@
 /** An unknown bug in the execution of log entries: see docs/TROUBLESHOOTING.md, "Every member stops with the same error". */
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { AssertionError, utf8 } from '@polder/core';
 import { KvStateMachine } from '@polder/core/kv';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { loopbackMembers } from '@polder/test-support/ports';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import type { MemberAddresses } from '../base/member-addresses.ts';
@@ -12,14 +11,13 @@ import { type Member, startMember } from '../embed/member.ts';
 let directory = '';
 let running: Member[] = [];
 
-beforeEach(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'polder-poisoned-'));
+beforeEach(() => {
+  directory = temporaryDirectory();
 });
 
 afterEach(async () => {
   vi.restoreAllMocks();
   await stopAll();
-  await rm(directory, { recursive: true, force: true });
 });
 
 async function start(members: readonly MemberAddresses[], { name }: MemberAddresses): Promise<Member> {

@@ -1,9 +1,9 @@
 import { execFile } from 'node:child_process';
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, it } from 'vitest';
 import { hashOf } from './determinism.fixture.ts';
 
@@ -20,18 +20,14 @@ const SERVICE = `
 `;
 
 it('the same seed gives the same run, again and in a new process', async () => {
-  const folder = await mkdtemp(join(tmpdir(), 'polder-determinism-'));
-  try {
-    const file = join(folder, 'service.ts');
-    await writeFile(file, SERVICE);
-    const first = await hashOf(file, 3);
-    expect(await hashOf(file, 3)).toBe(first);
-    expect(await hashOf(file, 4)).not.toBe(first);
-    const fixture = fileURLToPath(new URL('determinism.fixture.ts', import.meta.url));
-    const flags = ['--disable-warning=ExperimentalWarning', '--experimental-strip-types'];
-    const { stdout } = await promisify(execFile)(process.execPath, [...flags, fixture, file]);
-    expect(stdout).toBe(first);
-  } finally {
-    await rm(folder, { recursive: true });
-  }
+  const folder = temporaryDirectory();
+  const file = join(folder, 'service.ts');
+  await writeFile(file, SERVICE);
+  const first = await hashOf(file, 3);
+  expect(await hashOf(file, 3)).toBe(first);
+  expect(await hashOf(file, 4)).not.toBe(first);
+  const fixture = fileURLToPath(new URL('determinism.fixture.ts', import.meta.url));
+  const flags = ['--disable-warning=ExperimentalWarning', '--experimental-strip-types'];
+  const { stdout } = await promisify(execFile)(process.execPath, [...flags, fixture, file]);
+  expect(stdout).toBe(first);
 });

@@ -1,7 +1,7 @@
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { direct, type FaultSource, type RunReport, scenario, seconds } from '@polder/core/simulation';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { record } from '../run.ts';
 import { type ProgramOptions, program } from './program.ts';
 
@@ -35,23 +35,19 @@ export async function linesOf(
   }: Partial<ProgramOptions & Setting> = {},
 ): Promise<Lines> {
   const lines: string[] = [];
-  const folder = await mkdtemp(join(tmpdir(), 'polder-program-'));
-  try {
-    await writeFile(join(folder, 'program.ts'), source);
-    const hosts = Object.fromEntries(Object.keys(sources).map((name) => [name, join(folder, `${name}.ts`)]));
-    for (const [name, text] of Object.entries(sources)) await writeFile(join(folder, `${name}.ts`), text);
-    const print = (line: string): void => void lines.push(line.replace(/^.* ms, member /, ''));
-    const replicas = await program(join(folder, 'program.ts'), {
-      members: 1,
-      operation: () => null,
-      print,
-      hosts,
-      ...options,
-    });
-    const alone = scenario({ replicas, troubleUs, mayStop }).faults(...faults);
-    const report = await record(options.operation === undefined ? alone : alone.workload(asking), seed);
-    return { lines, report };
-  } finally {
-    await rm(folder, { recursive: true });
-  }
+  const folder = temporaryDirectory();
+  await writeFile(join(folder, 'program.ts'), source);
+  const hosts = Object.fromEntries(Object.keys(sources).map((name) => [name, join(folder, `${name}.ts`)]));
+  for (const [name, text] of Object.entries(sources)) await writeFile(join(folder, `${name}.ts`), text);
+  const print = (line: string): void => void lines.push(line.replace(/^.* ms, member /, ''));
+  const replicas = await program(join(folder, 'program.ts'), {
+    members: 1,
+    operation: () => null,
+    print,
+    hosts,
+    ...options,
+  });
+  const alone = scenario({ replicas, troubleUs, mayStop }).faults(...faults);
+  const report = await record(options.operation === undefined ? alone : alone.workload(asking), seed);
+  return { lines, report };
 }

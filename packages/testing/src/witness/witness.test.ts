@@ -1,7 +1,6 @@
 /** Stories of small programs. test/stories.test.ts has whole services. */
 import { execFileSync } from 'node:child_process';
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import {
   Account,
@@ -18,14 +17,14 @@ import {
   seconds,
   unseen,
 } from '@polder/core/simulation';
-import { afterAll, describe, expect, it, vi } from 'vitest';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { describe, expect, it, vi } from 'vitest';
 import { type ProgramOptions, program } from '../node/program.ts';
 import { play, run } from '../run.ts';
 import { tellRun } from '../story.ts';
 import { Lines } from './lines.ts';
 
-const folder = await mkdtemp(join(tmpdir(), 'polder-story-'));
-afterAll(() => rm(folder, { recursive: true }));
+const folder = temporaryDirectory();
 let programs = 0;
 
 /** The first line of `source` is empty, so the code begins in line 2. */

@@ -1,7 +1,7 @@
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { beforeEach, expect, test } from 'vitest';
 import { BreakableDisk } from './breakable-disk.ts';
 import { UnsyncedData } from './unsynced-data.ts';
 
@@ -11,13 +11,11 @@ let keep: string;
 let disk: BreakableDisk;
 
 beforeEach(async () => {
-  directory = mkdtempSync(join(tmpdir(), 'polder-power-'));
+  directory = temporaryDirectory();
   [data, keep] = [join(directory, 'm1'), join(directory, 'm1-synced')];
   start();
   await disk.fileSystem.mkdir(data);
 });
-
-afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 /** As a new process does. */
 function start(): void {

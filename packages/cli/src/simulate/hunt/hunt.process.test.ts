@@ -1,12 +1,12 @@
 /** Runs the built command in a project of a user, in which things go wrong after a violation was found. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseTrace, type Trace } from '@polder/core/simulation';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { beforeEach, expect, test } from 'vitest';
 
 const PACKAGES = fileURLToPath(new URL('../../../..', import.meta.url));
 
@@ -39,13 +39,11 @@ export const hard = scenario({ clients: 1, thinkUs: 1_000, troubleUs: 1_000_000,
 let folder: string;
 
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'polder-hunt-'));
+  folder = temporaryDirectory();
   mkdirSync(join(folder, 'node_modules/@polder'), { recursive: true });
   for (const name of ['core', 'testing']) symlinkSync(join(PACKAGES, name), join(folder, 'node_modules/@polder', name));
   writeFileSync(join(folder, 'own.mjs'), SCENARIOS);
 });
-
-afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
 /** Sends the signal once the scenario says that it is spinning. */
 async function polder(words: string, signal?: NodeJS.Signals) {

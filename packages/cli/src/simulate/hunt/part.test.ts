@@ -1,9 +1,8 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type CampaignReport, emptyReport, type FoundViolation, generalRaft } from '@polder/core/simulation';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import fc from 'fast-check';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { beforeEach, expect, test } from 'vitest';
 import { mergeParts } from './merge.ts';
 import { type Part, partFlag, partOf } from './part.ts';
 import { writeResumeFile } from './resume-file.ts';
@@ -11,10 +10,8 @@ import { writeResumeFile } from './resume-file.ts';
 let directory: string;
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), 'polder-parts-'));
+  directory = temporaryDirectory();
 });
-
-afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 test('the parts of a campaign have each of its seeds once', () => {
   fc.assert(

@@ -1,8 +1,8 @@
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { emptyReport, generalRaft } from '@polder/core/simulation';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { beforeEach, expect, test } from 'vitest';
 import { demandSame, readResumeFile, writeResumeFile } from './resume-file.ts';
 
 const identity = { scenario: '--protocol raft', hash: 'abc', hashOfSeed: 1 };
@@ -12,11 +12,9 @@ let directory: string;
 let path: string;
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), 'polder-resume-'));
+  directory = temporaryDirectory();
   path = join(directory, 'campaign.json');
 });
-
-afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 test('reads back what it wrote, and leaves no other file', () => {
   expect(readResumeFile(path)).toBeNull();

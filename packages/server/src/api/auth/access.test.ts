@@ -1,9 +1,9 @@
 /** Members with authentication: every way to the data checks the caller's permission. */
-import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
 import { utf8 } from '@polder/core';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { loopbackMembers } from '@polder/test-support/ports';
 import { Etcd3 } from 'etcd3';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
@@ -145,15 +145,13 @@ describe('one member with authentication', () => {
 });
 
 describe('members of a cluster', () => {
-  let directory: string | null = null;
   let members: Member[] = [];
   let clients: Client[] = [];
 
   afterEach(async () => {
     await Promise.all(clients.map((client) => client.close()));
     await Promise.all(members.map((member) => member.close()));
-    if (directory !== null) await rm(directory, { recursive: true });
-    [directory, members, clients] = [null, [], []];
+    [members, clients] = [[], []];
   });
 
   test('accept each other’s tokens immediately', async () => {
@@ -192,10 +190,10 @@ describe('members of a cluster', () => {
   });
 
   test('require authentication after a restart, and store no passwords or tokens in their files', async () => {
-    directory = await mkdtemp(join(tmpdir(), 'polder-auth-'));
+    const directory = temporaryDirectory();
     const start = async (): Promise<Client> => {
       const member = await startMember({
-        dataDirectory: directory ?? '',
+        dataDirectory: directory,
         members: [{ name: 'm1', id: 1, clientPort: 0 }],
         name: 'm1',
       });

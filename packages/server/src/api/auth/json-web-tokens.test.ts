@@ -1,15 +1,13 @@
 import { createHmac, generateKeyPairSync, type KeyObject, sign } from 'node:crypto';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { PolderError } from '@polder/core';
-import { afterAll, expect, test } from 'vitest';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { expect, test } from 'vitest';
 import { type JsonWebTokens, readAuthToken } from './json-web-tokens.ts';
 
-const directory = mkdtempSync(join(tmpdir(), 'polder-jwt-'));
+const directory = temporaryDirectory();
 const ANN = { username: 'ann', revision: 8 };
-
-afterAll(() => rmSync(directory, { recursive: true }));
 
 function write(name: string, content: string | Buffer): string {
   writeFileSync(join(directory, name), content);

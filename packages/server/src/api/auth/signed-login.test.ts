@@ -1,16 +1,16 @@
 /** Members that sign the tokens of their clients. */
 import { generateKeyPairSync } from 'node:crypto';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { loopbackMembers } from '@polder/test-support/ports';
-import { afterAll, afterEach, expect, test } from 'vitest';
+import { afterEach, expect, test } from 'vitest';
 import { type Member, startMember } from '../../embed/member.ts';
 import { Client, guard } from '../../testing/client.ts';
 import { readAuthToken } from './json-web-tokens.ts';
 
-const directory = mkdtempSync(join(tmpdir(), 'polder-signed-login-'));
+const directory = temporaryDirectory();
 const keyFile = join(directory, 'key');
 writeFileSync(keyFile, generateKeyPairSync('ed25519').privateKey.export({ type: 'pkcs8', format: 'pem' }));
 const authToken = `jwt,sign-method=EdDSA,priv-key=${keyFile}`;
@@ -19,8 +19,6 @@ const INVALID = { code: 16, message: 'etcdserver: invalid auth token' };
 
 let members: Member[] = [];
 const clients: Client[] = [];
-
-afterAll(() => rmSync(directory, { recursive: true }));
 
 afterEach(async () => {
   await Promise.all(clients.splice(0).map((client) => client.close()));

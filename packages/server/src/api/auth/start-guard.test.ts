@@ -1,8 +1,7 @@
 /** Members that start while the others know users that they do not know yet. */
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text, utf8 } from '@polder/core';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { loopbackMembers } from '@polder/test-support/ports';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { MemberAddresses } from '../../base/member-addresses.ts';
@@ -20,7 +19,7 @@ const running = new Map<string, Member>();
 const clients: Client[] = [];
 
 beforeEach(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'polder-start-'));
+  directory = temporaryDirectory();
   addresses = await loopbackMembers(3);
 });
 
@@ -28,7 +27,6 @@ afterEach(async () => {
   await Promise.all(clients.splice(0).map((client) => client.close()));
   await Promise.all([...running.values()].map((member) => member.close({ handOver: false })));
   running.clear();
-  await rm(directory, { recursive: true });
 });
 
 async function start(name: string, storage: 'lmdb' | 'memory', more: Partial<MemberOptions> = {}): Promise<Client> {

@@ -1,6 +1,6 @@
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { LocalNetwork, type Member, startMember } from '../../index.ts';
 
@@ -10,13 +10,12 @@ let directory = '';
 let members: Member[] = [];
 
 beforeEach(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'polder-alarms-'));
+  directory = temporaryDirectory();
   await start();
 });
 
 afterEach(async () => {
   await stop();
-  await rm(directory, { recursive: true, force: true });
 });
 
 async function start(): Promise<void> {

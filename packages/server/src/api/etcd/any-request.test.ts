@@ -1,7 +1,4 @@
 /** POLDER_REQUESTS=100000 npx vitest run --project server packages/server/src/api/etcd/any-request.test.ts */
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import {
   CompactionRequest,
@@ -18,8 +15,9 @@ import {
 import { GrpcError } from '@polder/client/grpc/status';
 import { ByteWriter, type DiskResult, equalBytes } from '@polder/core';
 import { DurableKvStateMachine, encodeKvRequest, type KvRequest, type KvResult } from '@polder/core/kv';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import fc from 'fast-check';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { beforeEach, expect, it } from 'vitest';
 import type { ProposeOptions } from '../../host/host.ts';
 import { LmdbStorage } from '../../storage/lmdb-storage.ts';
 import type { LeaseOperations, StoreAnswer } from '../../store/store.ts';
@@ -34,12 +32,8 @@ const NEVER = new AbortController().signal;
 
 let directory = '';
 
-beforeEach(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'polder-any-'));
-});
-
-afterEach(async () => {
-  await rm(directory, { recursive: true, force: true });
+beforeEach(() => {
+  directory = temporaryDirectory();
 });
 
 /** Compares a member in memory with one in LMDB. Both must have the same state. */

@@ -1,7 +1,6 @@
 import { execFileSync } from 'node:child_process';
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { loopbackMembers } from '@polder/test-support/ports';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { MemberAddresses } from '../../base/member-addresses.ts';
@@ -13,12 +12,11 @@ import { ClusterMembers } from './cluster-members.ts';
 let directory = '';
 let running: Member[] = [];
 
-beforeEach(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'polder-client-addresses-'));
+beforeEach(() => {
+  directory = temporaryDirectory();
 });
 afterEach(async () => {
   await stop();
-  await rm(directory, { recursive: true });
 });
 
 async function start(members: readonly MemberAddresses[], options: (name: string) => MemberOptions): Promise<void> {

@@ -1,7 +1,6 @@
 /** Members that are started with lists that do not fit, with real sockets and files. */
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { freePort } from '@polder/test-support/ports';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type Member, type MemberOptions, startMember } from '../../index.ts';
@@ -18,13 +17,12 @@ interface Listed {
 let directory = '';
 const running = new Map<string, Member>();
 
-beforeEach(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'polder-lists-'));
+beforeEach(() => {
+  directory = temporaryDirectory();
 });
 
 afterEach(async () => {
   await stop(...running.keys());
-  await rm(directory, { recursive: true, force: true });
 });
 
 async function listed(count: number): Promise<Listed[]> {

@@ -1,15 +1,14 @@
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { crc32c } from '@polder/core';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { beforeAll, expect, it } from 'vitest';
 import { Backup, readBackup } from './backup.ts';
 
 let directory = '';
-beforeAll(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'polder-backup-'));
+beforeAll(() => {
+  directory = temporaryDirectory();
 });
-afterAll(() => rm(directory, { recursive: true }));
 
 const snapshotOf = (length: number): Uint8Array => new Uint8Array(length).map((_, i) => i % 251);
 

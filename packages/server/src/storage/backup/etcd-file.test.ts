@@ -1,11 +1,11 @@
 import { spawnSync } from 'node:child_process';
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { KeyValue } from '@polder/client/generated/mvccpb/kv';
 import { utf8 } from '@polder/core';
 import type { KvRequest } from '@polder/core/kv';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { MemoryStore } from '../../testing/memory-store.ts';
 import { Backup } from './backup.ts';
 import { writeEtcdFile } from './etcd-file.ts';
@@ -17,10 +17,8 @@ const hasEtcdctl = spawnSync('etcdctl', ['version'], { env: environment }).statu
 let directory = '';
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), 'polder-etcd-file-'));
+  directory = temporaryDirectory();
 });
-
-afterEach(() => rmSync(directory, { recursive: true }));
 
 async function exported(...requests: readonly KvRequest[]): Promise<string> {
   const store = new MemoryStore();

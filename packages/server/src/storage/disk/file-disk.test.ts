@@ -4,7 +4,6 @@ import {
   chmodSync,
   existsSync,
   mkdirSync,
-  mkdtempSync,
   readdirSync,
   readFileSync,
   rmSync,
@@ -12,10 +11,10 @@ import {
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { type DiskOperation, type DiskResult, utf8 } from '@polder/core';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { FileDisk } from './file-disk.ts';
 import { type FileSystem, type OpenFile, realFileSystem } from './file-system.ts';
@@ -28,13 +27,12 @@ const disks: FileDisk[] = [];
 const children: ChildProcess[] = [];
 
 beforeEach(() => {
-  root = mkdtempSync(join(tmpdir(), 'polder-disk-'));
+  root = temporaryDirectory();
 });
 
 afterEach(async () => {
   for (const child of children.splice(0)) child.kill('SIGKILL');
   for (const disk of disks.splice(0)) await disk.close();
-  rmSync(root, { recursive: true, force: true });
 });
 
 async function opened(path = join(root, 'data'), fileSystem?: FileSystem): Promise<FileDisk> {

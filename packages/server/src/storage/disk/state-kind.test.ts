@@ -1,7 +1,7 @@
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { startMember } from '../../embed/member.ts';
 import { startReplicated } from '../../embed/replicated.ts';
 import { LocalNetwork } from '../../host/local-network.ts';
@@ -9,12 +9,8 @@ import { FileDisk } from './file-disk.ts';
 
 let dataDirectory = '';
 
-beforeEach(async () => {
-  dataDirectory = await mkdtemp(join(tmpdir(), 'polder-state-'));
-});
-
-afterEach(async () => {
-  await rm(dataDirectory, { recursive: true, force: true });
+beforeEach(() => {
+  dataDirectory = temporaryDirectory();
 });
 
 const counter = () => ({ apply: ({ add }: { add: number }) => add, snapshot: () => 1, restore() {}, view: () => 1 });

@@ -1,10 +1,10 @@
 /** Members on a file system that refuses what Windows refuses. */
-import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { open } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type DiskOperation, type DiskResult, text, utf8 } from '@polder/core';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { beforeEach, expect, test } from 'vitest';
 import { startMember } from '../../embed/member.ts';
 import { WindowsCalls } from '../../testing/windows-calls.test-support.ts';
 import { FileDisk } from './file-disk.ts';
@@ -15,11 +15,9 @@ let root: string;
 let windows: WindowsCalls;
 
 beforeEach(() => {
-  root = mkdtempSync(join(tmpdir(), 'polder-windows-'));
+  root = temporaryDirectory();
   windows = new WindowsCalls();
 });
-
-afterEach(() => rmSync(root, { recursive: true }));
 
 function run(disk: FileDisk, operations: readonly DiskOperation[]): Promise<DiskResult[]> {
   return new Promise((resolve) => {

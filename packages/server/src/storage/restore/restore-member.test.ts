@@ -1,7 +1,7 @@
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { utf8 } from '@polder/core';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { type Member, startMember } from '../../embed/member.ts';
 import { LocalNetwork } from '../../host/local-network.ts';
@@ -16,14 +16,13 @@ const LIMIT = { timeoutMs: 30_000 };
 let directory = '';
 let running: Member[] = [];
 
-beforeEach(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'polder-restore-'));
+beforeEach(() => {
+  directory = temporaryDirectory();
 });
 
 afterEach(async () => {
   await Promise.all(running.map((member) => member.close({ handOver: false })));
   running = [];
-  await rm(directory, { recursive: true, force: true });
 });
 
 /** Creates a backup, and returns it with the revision that clients have seen since. */

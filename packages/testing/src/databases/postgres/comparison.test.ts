@@ -2,12 +2,12 @@
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readdirSync } from 'node:fs';
-import { chmod, mkdtemp, rm } from 'node:fs/promises';
+import { chmod } from 'node:fs/promises';
 import { type AddressInfo, createServer } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { CONVERSATIONS, talking } from './conversations.test-support.ts';
 import { postgres } from './postgres.ts';
@@ -37,7 +37,7 @@ describe.skipIf(programs === undefined)('answers as the real server (apt-get ins
   let talk: Awaited<ReturnType<typeof talking>>;
 
   beforeAll(async () => {
-    folder = await mkdtemp(join(tmpdir(), 'polder-postgres-'));
+    folder = temporaryDirectory();
     await chmod(folder, 0o777);
     const [data, port, options] = [join(folder, 'data'), await freePort(), { ...owner, cwd: folder }];
     await run(
@@ -54,7 +54,6 @@ describe.skipIf(programs === undefined)('answers as the real server (apt-get ins
   });
   afterAll(async () => {
     if (server?.kill('SIGQUIT') === true) await once(server, 'exit');
-    await rm(folder, { recursive: true, force: true });
   });
 
   it.each(Object.keys(compared))('%s', async (title) => {

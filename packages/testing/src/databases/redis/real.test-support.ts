@@ -1,10 +1,9 @@
 /** Sends the same commands to Debian's Redis and to the simulated one. */
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtemp, rm } from 'node:fs/promises';
 import { connect } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { loadLua } from './lua.ts';
 import { decode, encode, type Message } from './resp.ts';
 import { type Change, Server, type Surroundings } from './server.ts';
@@ -65,7 +64,7 @@ export interface Side {
 }
 
 export async function realRedis(): Promise<Side> {
-  const folder = await mkdtemp(join(tmpdir(), 'polder-redis-'));
+  const folder = temporaryDirectory();
   const path = join(folder, 'socket');
   const flags = ['--port', '0', '--unixsocket', path, '--dir', folder, '--save', ''];
   const child = spawn('redis-server', flags, { stdio: ['ignore', 'pipe', 'inherit'], timeout: 600_000 });
@@ -83,7 +82,6 @@ export async function realRedis(): Promise<Side> {
     stop: async () => {
       child.kill();
       await once(child, 'exit');
-      await rm(folder, { recursive: true });
     },
   };
 }

@@ -3,12 +3,12 @@
  * file share one bundle and a few processes, so that hundreds take seconds.
  */
 import { execFile } from 'node:child_process';
-import { mkdir, mkdtemp, realpath, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { mkdir, realpath, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { scenario, seconds } from '@polder/core/simulation';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { beforeAll, expect, it } from 'vitest';
 import { play } from '../../run.ts';
 import { program } from '../program.ts';
 
@@ -67,12 +67,11 @@ export function compare(programs: Readonly<Record<string, Source>>, options: Opt
   let simulate: (number: number) => Promise<readonly string[]>;
 
   beforeAll(async () => {
-    folder = await realpath(await mkdtemp(join(tmpdir(), 'polder-comparison-')));
+    folder = await realpath(temporaryDirectory());
     await writePrograms(folder, sources);
     simulate = await simulatorOf(folder, virtualSeconds);
     real = await linesInNode(folder, sources.length, processes);
   });
-  afterAll(() => rm(folder, { recursive: true, force: true }));
 
   it.each(Object.keys(programs).map((title, number) => [title, number] as const))('%s', async (_title, number) => {
     const expected = real[number]?.join('\n') ?? '';

@@ -1,19 +1,18 @@
 /** What only the simulator can show of files: crashes, faults, and a real disk that stays as it is. */
-import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type Fault, scenario } from '@polder/core/simulation';
-import { afterAll, describe, expect, it } from 'vitest';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { describe, expect, it } from 'vitest';
 import { play } from '../../run.ts';
 import { linesOf } from '../lines.test-support.ts';
 import { program } from '../program.ts';
 
 const SEEDS = 60;
-const folder = await mkdtemp(join(tmpdir(), 'polder-files-'));
+const folder = temporaryDirectory();
 await mkdir(join(folder, 'views'));
 await writeFile(join(folder, 'views/page'), 'own page');
 await writeFile(join(folder, 'config'), 'own');
-afterAll(() => rm(folder, { recursive: true }));
 
 const POWER_CUT: Fault = { type: 'crash', member: 1, power: true };
 const KILL: Fault = { ...POWER_CUT, power: false };
