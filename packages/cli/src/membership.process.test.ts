@@ -7,6 +7,7 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { temporaryDirectory } from '@polder/test-support/directories';
+import { freePort } from '@polder/test-support/ports';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { judge } from './chaos/verdict.ts';
 import { type ClusterFile, clientUrl, readClusterFile } from './cluster/cluster-file.ts';
@@ -14,7 +15,6 @@ import { askControl } from './cluster/control.ts';
 import { fetchStatus } from './cluster/member-http.ts';
 import { SteadyLoad } from './member/steady-load.test-support.ts';
 import { runProgram } from './program.ts';
-import { findFreePorts } from './up/free-ports.ts';
 
 const COMMAND = fileURLToPath(new URL('../bin/polder.js', import.meta.url));
 /** Longer time limits for etcdctl, whose default is five seconds. */
@@ -120,8 +120,8 @@ async function joiner(
   name: string,
   place?: { readonly id: number; readonly peerPort: number },
 ): Promise<{ child: ChildProcess; peerUrl: string; ended: Promise<unknown[]> }> {
-  const [freePort = 0, clientPort = 0] = await findFreePorts(2);
-  const { id, peerPort } = place ?? { id: await nextMember(), peerPort: freePort };
+  const clientPort = await freePort();
+  const { id, peerPort } = place ?? { id: await nextMember(), peerPort: await freePort() };
   const self = `${name}=${id}@127.0.0.1:${peerPort}/127.0.0.1:${clientPort}`;
   const flags = ['--name', name, '--cluster', file().cluster, '--members', self, '--data', join(directory, name)];
   const child = spawn(process.execPath, [COMMAND, 'serve', '--join', '--log-level', 'error', ...flags], {
@@ -183,7 +183,7 @@ describe('the members of a cluster of processes', () => {
   });
 
   it('can be added before they run, and the command explains how to start them', async () => {
-    const [peerPort = 0] = await findFreePorts(1);
+    const peerPort = await freePort();
     const id = await nextMember();
     const add = ['member', 'add', 'late', '--endpoints', endpoints(), '--peer-url', `http://127.0.0.1:${peerPort}`];
     expect(await polder(...add)).toBe(`number ${id}  not started  peers http://127.0.0.1:${peerPort}`);
@@ -200,7 +200,7 @@ describe('the members of a cluster of processes', () => {
         (
           await run('etcdctl', [`--endpoints=${endpoints()}`, ...PATIENT, ...words], { env: environment() })
         ).stdout.trim();
-      const [peerPort = 0] = await findFreePorts(1);
+      const peerPort = await freePort();
       const lateUrl = `http://127.0.0.1:${peerPort}`;
       const late = async (): Promise<string> =>
         (await etcdctl('member', 'list')).split('\n').find((each) => each.includes(lateUrl)) ?? '';

@@ -2,8 +2,8 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Member, startMember } from '@polder/server';
 import { temporaryDirectory } from '@polder/test-support/directories';
+import { freePort } from '@polder/test-support/ports';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { findFreePorts } from '../up/free-ports.ts';
 import { MemberListener } from './member-listener.ts';
 import { RevisionLog } from './revision-log.ts';
 
@@ -22,7 +22,7 @@ async function start(): Promise<void> {
 
 beforeEach(async () => {
   directory = temporaryDirectory();
-  [clientPort = 0] = await findFreePorts(1);
+  clientPort = await freePort();
   await start();
   failures = [];
   log = new RevisionLog(join(directory, 'revisions.jsonl'), failures);

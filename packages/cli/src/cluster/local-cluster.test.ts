@@ -1,9 +1,9 @@
 import { createServer } from 'node:net';
 import { type Member, startMember } from '@polder/server';
 import { temporaryDirectory } from '@polder/test-support/directories';
+import { freePort } from '@polder/test-support/ports';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { runProgram } from '../program.ts';
-import { findFreePorts } from '../up/free-ports.ts';
 import { CLUSTER_FILE_VERSION, writeClusterFile } from './cluster-file.ts';
 
 let directory: string;
@@ -14,7 +14,7 @@ beforeEach(async () => {
   directory = temporaryDirectory();
   vi.stubEnv('XDG_STATE_HOME', directory);
   vi.stubEnv('npm_command', '');
-  const [control = 0, peerPort = 0, port = 0] = await findFreePorts(3);
+  const [control, peerPort, port] = [await freePort(), await freePort(), await freePort()];
   clientPort = port;
   const host = '127.0.0.1';
   writeClusterFile(directory, {

@@ -1,11 +1,11 @@
 import { join } from 'node:path';
 import { type Member, resetPassword, startMember } from '@polder/server';
 import { temporaryDirectory } from '@polder/test-support/directories';
+import { freePort } from '@polder/test-support/ports';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { runProgram } from '../program.ts';
 import type { Terminal } from '../terminal.ts';
 import { makeCertificates } from '../up/certificates.ts';
-import { findFreePorts } from '../up/free-ports.ts';
 
 let directory: string;
 let member: Member;
@@ -18,7 +18,7 @@ beforeAll(async () => {
   const { member: files, client } = await makeCertificates(directory);
   const { certFile = '', keyFile = '', trustedCaFile = '' } = files;
   const clientTls = { certFile, keyFile, trustedCaFile, clientCertAuth: true };
-  const [peerPort = 0, clientPort = 0] = await findFreePorts(2);
+  const [peerPort, clientPort] = [await freePort(), await freePort()];
   const members = [{ name: 'm1', id: 1, peerPort, clientPort }];
   member = await startMember({ name: 'm1', members, clientTls, breakable: true });
   const shown = ['--endpoints', member.clientUrl ?? '', '--cacert', trustedCaFile];

@@ -1,10 +1,10 @@
 import { startMember } from '@polder/server';
+import { freePort } from '@polder/test-support/ports';
 import { expect, test } from 'vitest';
 import { runProgram } from '../program.ts';
-import { findFreePorts } from '../up/free-ports.ts';
 
 test('the command that starts an added member has its name in quotes, so that a shell runs nothing in it', async () => {
-  const [peerPort = 0, clientPort = 0, free = 0] = await findFreePorts(3);
+  const [peerPort, clientPort, free] = [await freePort(), await freePort(), await freePort()];
   const member = await startMember({ name: 'm1', members: [{ name: 'm1', id: 1, peerPort, clientPort }] });
   let said = '';
   const terminal = {

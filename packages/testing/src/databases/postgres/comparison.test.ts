@@ -3,11 +3,11 @@ import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readdirSync } from 'node:fs';
 import { chmod } from 'node:fs/promises';
-import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { temporaryDirectory } from '@polder/test-support/directories';
+import { freePort } from '@polder/test-support/ports';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { CONVERSATIONS, talking } from './conversations.test-support.ts';
 import { postgres } from './postgres.ts';
@@ -21,14 +21,6 @@ const EMPTY = 'drop schema public cascade; create schema public; grant usage on 
 const run = promisify(execFile);
 /** PostgreSQL refuses to run as root. */
 const owner = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : {};
-
-async function freePort(): Promise<number> {
-  const probe = createServer().listen(0, '127.0.0.1');
-  await once(probe, 'listening');
-  const { port } = probe.address() as AddressInfo;
-  await once(probe.close(), 'close');
-  return port;
-}
 
 describe.skipIf(programs === undefined)('answers as the real server (apt-get install postgresql)', () => {
   let folder = '';
