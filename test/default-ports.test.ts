@@ -1,9 +1,9 @@
 /** `polder up` on etcd's ports, in a network of its own. Needs Linux and iproute2. */
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
+import { root } from '@polder/test-support/tree';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { canIsolateNetwork, type Running, Terminal } from './terminal.test-support.ts';
-import { root } from './tree.ts';
 
 const POLDER = `exec node '${join(root, 'packages/cli/bin/polder.js')}'`;
 

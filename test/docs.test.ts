@@ -1,13 +1,11 @@
-/** What the pages show exists: commands with their flags, files, headings, test projects, benchmarks. The pages are short, and GitHub shows all of them. */
+/** What the pages show exists: files, headings, test projects, benchmarks. The pages are short, and GitHub shows all of them. */
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { Command } from 'commander';
-import { beforeAll, describe, expect, test } from 'vitest';
-import { GROUPS } from '../packages/cli/src/command-groups.ts';
-import { anchorsOf, brokenRows, lostTags, tableOf, withoutBlocks, wordsIn } from './markdown.ts';
-import { root, text, walk } from './tree.ts';
+import { anchorsOf, brokenRows, codeOf, lostTags, tableOf, wordsIn } from '@polder/test-support/markdown';
+import { documentationPages, root, text, walk } from '@polder/test-support/tree';
+import { describe, expect, test } from 'vitest';
 
-const pages = walk().filter((path) => /^([^/]+|docs\/[^/]+|packages\/.+\/README)\.md$/.test(path));
+const pages = documentationPages();
 /** `npm run commands` writes these pages. */
 const GENERATED = [
   'docs/COMMANDS.md',
@@ -15,55 +13,10 @@ const GENERATED = [
   'docs/ETCD.md',
   'packages/core/src/study/zoo/README.md',
 ];
-const program = new Command('polder');
-
-beforeAll(async () => {
-  const terminal = { data() {}, bytes() {}, progress() {}, style: (_: unknown, line: string) => line };
-  for (const { load } of GROUPS) (await load())(program, terminal, () => {});
-});
-
-/** Code in a page: each line of a block, and each span. */
-function codeOf(page: string): string[] {
-  const blocks = [...page.matchAll(/^ *```.*\n([\s\S]*?)^ *```/gm)].flatMap(([, block = '']) =>
-    block.replaceAll('\\\n', ' ').split('\n'),
-  );
-  const spans = [...withoutBlocks(page).matchAll(/`([^`\n]+)`/g)];
-  return [...blocks, ...spans.map(([, span = '']) => span)];
-}
-
-/** The words of each `polder …` in a line of code, up to what ends a command in a shell. */
-function invocations(line: string): string[][] {
-  return [...line.matchAll(/(?:^\s*|npx |&& |\| )polder (?=[a-z])([^#;]*)/g)].map(([, rest = '']) => {
-    const words = rest
-      .split(/ (?:&&|\\?\||--)(?: |$)/)[0]
-      ?.replace(/[[\](),]/g, ' ')
-      .split(/\s+/);
-    return (words ?? []).filter((word) => word !== '');
-  });
-}
-
-/** What the command line would not take; undefined: nothing. */
-function mistakeIn(words: readonly string[]): string | undefined {
-  let command = program;
-  for (const word of words) {
-    const next = command.commands.find((each) => each.name() === word);
-    if (next === undefined) break;
-    command = next;
-  }
-  if (command === program) return `polder ${words[0]}`;
-  const flags = words.filter((word) => /^--?[a-z]/.test(word)).map((word) => word.split('=')[0] ?? '');
-  const known = ['--help', ...command.options.flatMap(({ long, short }) => [long, short])];
-  const wrong = flags.find((flag) => !known.includes(flag));
-  return wrong && `polder ${command.name()} ${wrong}`;
-}
 
 describe.each(pages)('%s', (path) => {
   const page = text(path);
   const code = codeOf(page);
-
-  test('shows commands and flags that exist', () => {
-    expect(code.flatMap(invocations).map(mistakeIn).filter(Boolean)).toEqual([]);
-  });
 
   test('names files that exist', () => {
     const named = code.flatMap(

@@ -1,55 +1,9 @@
-/** Generates docs/ETCD.md from Polder's own descriptors and flags and the notes about them: npm run commands. */
-import { fromBinary } from '@bufbuild/protobuf';
-import { FileDescriptorProtoSchema } from '@bufbuild/protobuf/wkt';
-import { Command } from 'commander';
+/** Generates docs/ETCD.md from test/etcd/notes.ts: npm run commands. */
+import { startMember } from '@polder/server';
+import { tableOf } from '@polder/test-support/markdown';
 import { expect, test } from 'vitest';
-import { addServe } from '../packages/cli/src/serve/program.ts';
-import { ETCD_VERSION } from '../packages/server/src/api/etcd/errors.ts';
-import { descriptors } from '../packages/server/src/generated/descriptors.ts';
-import { FIELDS, FLAGS, type Note, RPCS, SAME_FIELDS } from './etcd/notes.ts';
+import { FIELDS, FLAGS, type Note, RPCS } from './etcd/notes.ts';
 import { EXPECTED_FAILURES } from './etcd/results.ts';
-import { tableOf } from './markdown.ts';
-
-const files = descriptors
-  .map(({ base64 }) => fromBinary(FileDescriptorProtoSchema, Buffer.from(base64, 'base64')))
-  .filter((file) => /^(etcdserverpb|mvccpb|authpb|v3lockpb|v3electionpb)$/.test(file.package));
-const program = new Command();
-addServe(program);
-
-const served = files.flatMap(({ service }) =>
-  service.flatMap(({ name, method }) => method.map((each) => `${name}.${each.name}`)),
-);
-const fields = files.flatMap(({ messageType }) =>
-  messageType.flatMap(({ name, field }) => field.map((each) => `${name}.${each.name}`)),
-);
-const flags = (program.commands[0]?.options ?? []).map(({ long }) => long?.replace('--', '') ?? '');
-
-const sameFields = SAME_FIELDS.trim()
-  .split('\n')
-  .map((line) => line.split(': '));
-const namesIn = (notes: readonly Note[]): string[] => notes.flatMap(([names]) => names.split(' '));
-const listedFields = [
-  ...namesIn(FIELDS),
-  ...sameFields.flatMap(([message = '', names = '']) => names.split(' ').map((name) => `${message}.${name}`)),
-];
-
-test.each([
-  ['RPC', served, namesIn(RPCS)],
-  ['field', fields, listedFields],
-  ['flag', flags, namesIn(FLAGS)],
-])('every %s of Polder has one line in test/etcd/notes.ts', (_, own, listed) => {
-  expect(own.length).toBeGreaterThan(20);
-  expect(own.filter((name) => !listed.includes(name))).toEqual([]);
-  expect(listed.filter((name, index) => listed.indexOf(name) !== index)).toEqual([]);
-});
-
-test('what the notes call absent is absent, and everything else that they name of the API exists', () => {
-  const absent = [...RPCS, ...FLAGS].filter(([, verdict]) => verdict === 'absent');
-  expect(namesIn(absent).filter((name) => [...served, ...flags].includes(name))).toEqual([]);
-  const present = namesIn(RPCS.filter(([, verdict]) => verdict !== 'absent'));
-  expect(present.filter((name) => !served.includes(name))).toEqual([]);
-  expect(listedFields.filter((name) => !fields.includes(name))).toEqual([]);
-});
 
 /** Returns a table of the notes that say something about a difference. */
 function differences(head: string, notes: readonly Note[], prefix = ''): string {
@@ -62,10 +16,16 @@ function differences(head: string, notes: readonly Note[], prefix = ''): string 
   return tableOf([head, 'in Polder'], rows);
 }
 
+async function reportedVersion(): Promise<string> {
+  await using member = await startMember({ name: 'm1', members: [{ name: 'm1', id: 1, clientPort: 0 }] });
+  const response = await fetch(`${member.clientUrl}/version`);
+  return ((await response.json()) as { etcdserver: string }).etcdserver;
+}
+
 test('docs/ETCD.md is up to date (if not, run: npm run commands)', async () => {
   const page = `# Polder and etcd
 
-Polder serves the v3 API of etcd 3.4 to 3.6, but not v2, and reports the version ${ETCD_VERSION} to clients. This page lists only what differs.
+Polder serves the v3 API of etcd 3.4 to 3.6, but not v2, and reports the version ${await reportedVersion()} to clients. This page lists only what differs.
 \`npm run commands\` generates it.
 
 ## What matters most

@@ -1,6 +1,7 @@
 /** The hand-written tables of options name every option, with the default that its comment in the source has. */
+
+import { text } from '@polder/test-support/tree';
 import { expect, test } from 'vitest';
-import { text } from './tree.ts';
 
 /** The page, the head of the table's first column, the source, its declarations, and what the table calls their options. */
 const TABLES: readonly (readonly [page: string, head: string, source: string, declaration: string, prefix?: string])[] =

@@ -2,13 +2,13 @@
 import { cpSync, existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
+import { withoutBlocks, wordsIn } from '@polder/test-support/markdown';
+import { root, text } from '@polder/test-support/tree';
 import { expect, test } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
 import { copyPages } from '../scripts/manual.ts';
 import { addAddresses, PACKAGES } from '../scripts/pack.ts';
 import { relinked, repositoryOf } from '../scripts/repository.ts';
-import { withoutBlocks, wordsIn } from './markdown.ts';
-import { root, text } from './tree.ts';
 
 interface Manifest {
   readonly name: string;

@@ -3,8 +3,8 @@ import { createServer, request as httpRequest, type IncomingMessage, type Server
 import type { AddressInfo } from 'node:net';
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
+import { bulkhead, hedge, isTransient, retry, service } from '@polder/resilience';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { bulkhead, hedge, isTransient, retry, service } from '../packages/resilience/src/index.ts';
 
 type Call = (input?: unknown, init?: unknown) => Promise<Response>;
 /** Calls `fetch`, and may then change what it has passed. */

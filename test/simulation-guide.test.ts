@@ -4,10 +4,10 @@ import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { accountText, formatTrace, type Trace } from '@polder/core/simulation';
+import { root, text } from '@polder/test-support/tree';
 import { record, replay, run, shrink, tellRun } from '@polder/testing';
 import { afterAll, describe, expect, test } from 'vitest';
 import type { AnyScenario } from './stories.test-support.ts';
-import { root, text } from './tree.ts';
 
 const folder = join(root, 'test/dist/simulation-guide');
 const guide = text('docs/SIMULATION.md');

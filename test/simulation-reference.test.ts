@@ -1,10 +1,9 @@
-/** The references of the simulator have every option with the default of its declaration, every fault and every search. */
+/** The references of the simulator have every option with the default of its declaration, and every search. */
 import * as simulation from '@polder/core/simulation';
-import { clock, disk, network, SEARCHES } from '@polder/core/simulation';
+import { SEARCHES } from '@polder/core/simulation';
+import { text } from '@polder/test-support/tree';
 import * as testing from '@polder/testing';
 import { expect, test } from 'vitest';
-import * as processes from '../packages/core/src/study/simulation/faults/processes.ts';
-import { text } from './tree.ts';
 
 const STUDY = 'packages/core/src/study';
 const TESTING = 'packages/testing/src';
@@ -44,16 +43,6 @@ test.each([
   expect([...table.keys()].toSorted()).toEqual(options.map(([option]) => option).toSorted());
   const stated = options.filter(([, byDefault]) => byDefault !== undefined);
   expect(stated.map(([option]) => [option, table.get(option)])).toEqual(stated);
-});
-
-test('docs/SCENARIOS.md has every source of faults', () => {
-  const groups = Object.entries({ network, disk, clock }).flatMap(([group, sources]) =>
-    Object.keys(sources).map((name) => `${group}.${name}`),
-  );
-  const page = text('docs/SCENARIOS.md');
-  expect(['partition', ...Object.keys(processes), ...groups].filter((name) => !page.includes(`\`${name}(`))).toEqual(
-    [],
-  );
 });
 
 test("the simulator's README has every value of --protocol", () => {

@@ -2,9 +2,9 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { accountText, type ProtocolTypes, type Scenario, type Trace } from '@polder/core/simulation';
+import { root } from '@polder/test-support/tree';
 import { record, run, shrink, tellRun } from '@polder/testing';
 import { expect } from 'vitest';
-import { root } from './tree.ts';
 
 export type AnyScenario = Scenario<ProtocolTypes>;
 

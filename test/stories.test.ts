@@ -2,6 +2,7 @@
 import { cp, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Account, check, crash, direct, scenario, seconds } from '@polder/core/simulation';
+import { root } from '@polder/test-support/tree';
 import { play, program, run } from '@polder/testing';
 import { afterAll, describe, expect, test } from 'vitest';
 import { call, invalid, VALID } from './services/scenario-parts.ts';
@@ -13,7 +14,6 @@ import {
   type Mistake,
   scenarioOf,
 } from './stories.test-support.ts';
-import { root } from './tree.ts';
 
 const MISTAKES: readonly Mistake[] = [
   ['a lost update', 'baskets', 'const basket = await load(', /For p\d+, member 1 (?:reads|finds no file) /],

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { names, root, text, titles, walk } from '@polder/test-support/tree';
 import { describe, expect, test } from 'vitest';
-import { names, root, text, titles, walk } from './tree.ts';
 
 const tree = walk();
 const sources = tree.filter((path) => /\.(ts|mjs|js)$/.test(path));

@@ -1,6 +1,7 @@
 /** docs/TROUBLESHOOTING.md against the source: each code has a row, and each row has a code and its real message. */
+
+import { text, walk } from '@polder/test-support/tree';
 import { expect, test } from 'vitest';
-import { text, walk } from './tree.ts';
 
 /** The code of a member and of the client. SQLite, event logs and the simulator explain their codes on their own pages. */
 const SERVING =

@@ -2,10 +2,11 @@
  * An operator's year on the simulated hosts of `year.test.ts`: three hosts and two spare ones. It runs the commands that the docs
  * print, and begins with the first release, whose build is in `versions/8eb0bdf`.
  */
-import { KV_RULES } from '../packages/core/src/kv/rules.ts';
+import { KvStateMachine } from '@polder/core';
 import { type Shell, startHosts, steps } from './hosts.test-support.ts';
 
 const RELEASED = '8eb0bdf';
+const NEWEST_RULES = new KvStateMachine().rules.supported;
 const LOGIN = '--user root --password-file /etc/polder/root-password';
 const LOAD = `node ${new URL('year-load.fixture.ts', import.meta.url).pathname}`;
 const ACKNOWLEDGED = '/root/acknowledged';
@@ -65,7 +66,7 @@ await change(m2, RELEASED);
 for (const shell of [m2, m3, m1]) await change(shell, 'main');
 await on(
   [m1],
-  `until [ "$(polder status ${LOGIN} --json | grep -o '"rulesVersion":${KV_RULES}' | wc -l)" = 3 ]; do sleep 1; done`,
+  `until [ "$(polder status ${LOGIN} --json | grep -o '"rulesVersion":${NEWEST_RULES}' | wc -l)" = 3 ]; do sleep 1; done`,
 );
 await on(
   [m3],

@@ -1,11 +1,15 @@
 /**
- * How Polder compares with etcd 3.4 to 3.6: the notes from which `test/etcd-page.test.ts` generates docs/ETCD.md. That
- * test fails if an RPC, a field or a flag of Polder has no line here.
+ * How Polder compares with etcd 3.4 to 3.6: the notes from which `test/etcd-page.test.ts` generates docs/ETCD.md. A
+ * test of the server fails if an RPC or a field has no line here, and a test of the command if a flag has none.
  */
 export type Verdict = 'same' | 'different' | 'absent' | 'only Polder';
 
 /** Names separated by spaces, the verdict, and how and why it differs. */
 export type Note = readonly [names: string, verdict: Verdict, note?: string];
+
+export function namesIn(notes: readonly Note[]): string[] {
+  return notes.flatMap(([names]) => names.split(' '));
+}
 
 /** Names are `Service.Method`. */
 export const RPCS: readonly Note[] = [

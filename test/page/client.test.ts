@@ -1,5 +1,5 @@
+import { createRequire } from 'node:module';
 import type { AddressInfo } from 'node:net';
-import { fileURLToPath } from 'node:url';
 import type * as client from '@polder/client/browser';
 import type { WebStore } from '@polder/client/browser';
 import { startMember } from '@polder/server';
@@ -49,7 +49,7 @@ async function enableUsers(url: string): Promise<void> {
 test.skipIf(executablePath === null)(
   '@polder/client/browser uses a member from a page of an allowed origin',
   async () => {
-    const script = await bundle(fileURLToPath(new URL('../../packages/client/src/browser/index.ts', import.meta.url)));
+    const script = await bundle(createRequire(import.meta.url).resolve('@polder/client/browser'));
     const { url, server } = await serve(script, () => 404);
     const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
     const self = { name: 'a', members: [{ name: 'a', id: 1, clientPort: 0 }] };

@@ -1,15 +1,7 @@
 /** Runs in the page: a pipeline around real fetches, and a simulation whose samples Node computes as well. */
 
-import { BROWNOUT, simulateFleet } from '../../packages/resilience/src/fleet/index.ts';
-import {
-  breaker,
-  bulkhead,
-  isResilienceError,
-  isTransient,
-  pipeline,
-  retry,
-  timeout,
-} from '../../packages/resilience/src/index.ts';
+import { breaker, bulkhead, isResilienceError, isTransient, pipeline, retry, timeout } from '@polder/resilience';
+import { BROWNOUT, simulateFleet } from '@polder/resilience/fleet';
 
 export interface PageReport {
   readonly retried: { readonly status: number; readonly attempts: number };

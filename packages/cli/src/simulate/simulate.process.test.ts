@@ -1,9 +1,11 @@
 /** Runs the built command with real worker threads, and compares their results with runs in this process. */
+
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { fileURLToPath, pathToFileURL } from 'node:url';
 import { BUGS, type CampaignReport, formatTrace, generalRaft, parseTrace, Scenario } from '@polder/core/simulation';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { beforeAll, expect, test } from 'vitest';
@@ -12,10 +14,12 @@ const COMMAND = fileURLToPath(new URL('../../bin/polder.js', import.meta.url));
 
 let directory: string;
 
+const quotedUrlOf = (name: string) => JSON.stringify(pathToFileURL(createRequire(import.meta.url).resolve(name)));
+
 /** A module of a user. Its absolute imports work in any directory. */
 const MODULE = `
-  import { RAFT_RULES } from ${JSON.stringify(new URL('../../../core/dist/index.js', import.meta.url).href)};
-  import { generalRaft, raftSteady, Scenario } from ${JSON.stringify(new URL('../../../core/dist/study/simulation/index.js', import.meta.url).href)};
+  import { RAFT_RULES } from ${quotedUrlOf('@polder/core')};
+  import { generalRaft, raftSteady, Scenario } from ${quotedUrlOf('@polder/core/simulation')};
   const during = (troubleUs, { spec }) => new Scenario({ ...spec, options: { ...spec.options, troubleUs } });
 `;
 

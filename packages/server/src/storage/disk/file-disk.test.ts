@@ -380,13 +380,9 @@ test('a file at the directory’s path is refused', async () => {
   await expect(FileDisk.open(join(root, 'file', 'below'), OWNER)).rejects.toMatchObject({ code: 'NotADirectory' });
 });
 
-/** Runs the fixture from its source, like the tests. */
+/** Starts a process that tries to lock the directory, and returns the first line that it prints. */
 async function holder(path: string): Promise<{ child: ChildProcess; line: string }> {
-  const core = new URL('../../../../core/src/index.ts', import.meta.url).href;
-  const hooks = `import { registerHooks } from 'node:module';
-    registerHooks({ resolve: (name, context, next) => next(name === '@polder/core' ? '${core}' : name, context) });`;
   const child = spawn(process.execPath, [
-    ...['--import', `data:text/javascript,${encodeURIComponent(hooks)}`],
     fileURLToPath(new URL('../../testing/lock-holder.fixture.ts', import.meta.url)),
     path,
   ]);

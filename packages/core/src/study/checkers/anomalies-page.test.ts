@@ -1,3 +1,5 @@
+import { text } from '@polder/test-support/tree';
+import { describe, expect, test } from 'vitest';
 import {
   type CausalModel,
   checkCausal,
@@ -7,10 +9,8 @@ import {
   checkTransactions,
   type TransactionModel,
   type VersionedOperation,
-} from '@polder/core/checkers';
-import { describe, expect, test } from 'vitest';
-import { ANOMALIES } from '../packages/core/src/study/checkers/transactions/model.ts';
-import { text } from './tree.ts';
+} from './index.ts';
+import { ANOMALIES } from './transactions/model.ts';
 
 interface Example {
   readonly section: string;

@@ -5,15 +5,17 @@
  *   npx polder zoo --json > zoo.json
  *   POLDER_ZOO=zoo.json npm run commands
  *
- * Those of clients are written into the page by hand. `packages/client/src/testing/hunt/hunt.test.ts` runs them.
+ * Those of clients are written into the page by hand. `hunt.test.ts` runs them.
  */
+
 import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { BUGS } from '@polder/core/simulation';
+import { tableOf } from '@polder/test-support/markdown';
+import { names, root, text, titles, walk } from '@polder/test-support/tree';
 import { expect, test } from 'vitest';
-import { MISTAKES } from '../packages/client/src/testing/hunt/mistakes.ts';
-import { tableOf } from './markdown.ts';
-import { PITFALLS } from './pitfalls.ts';
-import { names, text, titles, walk } from './tree.ts';
+import { PITFALLS } from '../../../../../test/pitfalls.ts';
+import { MISTAKES } from './mistakes.ts';
 
 const PAGE = 'packages/core/src/study/zoo/README.md';
 const MEASURED = '2026-12-22';
@@ -115,5 +117,5 @@ page from [the rules](../../../../../test/pitfalls.ts) and the mistakes.
 
 ${tableOf(['id', 'the rule, or what the broken code does', 'caught by', 'seeds', 'broken guarantee'], rows())}
 `;
-  await expect(page).toMatchFileSnapshot(`../${PAGE}`);
+  await expect(page).toMatchFileSnapshot(join(root, PAGE));
 });

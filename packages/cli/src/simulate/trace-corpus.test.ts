@@ -1,8 +1,8 @@
 /** Replays traces of bugs that were fixed, so that they stay fixed; see test/traces/README.md. */
 import { parseTrace } from '@polder/core/simulation';
+import { text, walk } from '@polder/test-support/tree';
 import { describe, expect, test } from 'vitest';
-import { BUILT_INS, loadScenario } from '../packages/cli/src/simulate/scenarios.ts';
-import { text, walk } from './tree.ts';
+import { BUILT_INS, loadScenario } from './scenarios.ts';
 
 const FOLDER = 'test/traces/';
 const traces = walk().filter((path) => path.startsWith(FOLDER) && path.endsWith('.trace.json'));

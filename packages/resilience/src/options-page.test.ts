@@ -1,20 +1,21 @@
 /** Generates the tables of options in docs/RESILIENCE.md from the policies' sources: npm run commands. */
+
+import { text } from '@polder/test-support/tree';
 import { expect, test } from 'vitest';
-import { BREAKER_DEFAULTS } from '../packages/resilience/src/breaker/breaker.ts';
-import { SHARED_BREAKER_DEFAULTS } from '../packages/resilience/src/breaker/shared-breaker.ts';
-import { BULKHEAD_DEFAULTS } from '../packages/resilience/src/bulkhead/bulkhead.ts';
-import { FALLBACK_DEFAULTS } from '../packages/resilience/src/degrade/fallback.ts';
-import { STALE_CACHE_DEFAULTS } from '../packages/resilience/src/degrade/stale-cache.ts';
-import { HEDGE_DEFAULTS } from '../packages/resilience/src/hedge/hedge.ts';
-import { ADAPTIVE_LIMIT_DEFAULTS } from '../packages/resilience/src/limits/adaptive-limit.ts';
-import { RATE_LIMIT_DEFAULTS } from '../packages/resilience/src/limits/rate-limit.ts';
-import { THROTTLE_DEFAULTS } from '../packages/resilience/src/limits/throttle.ts';
-import { RETRY_DEFAULTS } from '../packages/resilience/src/retry/retry.ts';
-import { RETRY_BUDGET_DEFAULTS } from '../packages/resilience/src/retry/retry-core.ts';
-import { SERVICE_DEFAULTS } from '../packages/resilience/src/service/service.ts';
-import { TELEMETRY_DEFAULTS } from '../packages/resilience/src/telemetry/opentelemetry.ts';
-import { TIMEOUT_DEFAULTS } from '../packages/resilience/src/timeout/timeout.ts';
-import { text } from './tree.ts';
+import { BREAKER_DEFAULTS } from './breaker/breaker.ts';
+import { SHARED_BREAKER_DEFAULTS } from './breaker/shared-breaker.ts';
+import { BULKHEAD_DEFAULTS } from './bulkhead/bulkhead.ts';
+import { FALLBACK_DEFAULTS } from './degrade/fallback.ts';
+import { STALE_CACHE_DEFAULTS } from './degrade/stale-cache.ts';
+import { HEDGE_DEFAULTS } from './hedge/hedge.ts';
+import { ADAPTIVE_LIMIT_DEFAULTS } from './limits/adaptive-limit.ts';
+import { RATE_LIMIT_DEFAULTS } from './limits/rate-limit.ts';
+import { THROTTLE_DEFAULTS } from './limits/throttle.ts';
+import { RETRY_DEFAULTS } from './retry/retry.ts';
+import { RETRY_BUDGET_DEFAULTS } from './retry/retry-core.ts';
+import { SERVICE_DEFAULTS } from './service/service.ts';
+import { TELEMETRY_DEFAULTS } from './telemetry/opentelemetry.ts';
+import { TIMEOUT_DEFAULTS } from './timeout/timeout.ts';
 
 const PAGE = 'docs/RESILIENCE.md';
 const [OPEN, CLOSE] = ['<!-- options -->\n', '<!-- /options -->\n'];
@@ -94,5 +95,5 @@ test('docs/RESILIENCE.md has the options of the policies (if not, run: npm run c
   const page = text(PAGE);
   const before = page.slice(0, page.indexOf(OPEN));
   const after = page.slice(page.indexOf(CLOSE) + CLOSE.length);
-  await expect(`${before}${OPEN}${sections.join('\n')}${CLOSE}${after}`).toMatchFileSnapshot(`../${PAGE}`);
+  await expect(`${before}${OPEN}${sections.join('\n')}${CLOSE}${after}`).toMatchFileSnapshot(`../../../${PAGE}`);
 });

@@ -1,22 +1,17 @@
-/** Generates docs/CONFIGURATION.md from the flags of `polder serve`, its fields and the members' defaults: npm run commands. */
+/**
+ * Generates docs/CONFIGURATION.md from the flags of `polder serve` and its fields: npm run commands. Defaults that are
+ * private to the server or to core are compared with the page there, in `documented-defaults.test.ts`.
+ */
+import type { RaftTiming } from '@polder/core';
+import { MAX_REQUEST_BYTES, MAX_TXN_OPS } from '@polder/core/kv';
+import { tableOf } from '@polder/test-support/markdown';
 import { Command, type Option } from 'commander';
 import { expect, test } from 'vitest';
-import { addMemberFlags } from '../packages/cli/src/serve/program.ts';
-import { resolveServeConfig, strangeVariables } from '../packages/cli/src/serve/serve-config.ts';
-import { FIELDS } from '../packages/cli/src/serve/settings.ts';
-import { variableOf } from '../packages/cli/src/serve/tls-config.ts';
-import { DEFAULT_TIMING, type Timing } from '../packages/core/src/consensus/timing.ts';
-import { MAX_REQUEST_BYTES, MAX_TXN_OPS } from '../packages/core/src/kv/check.ts';
-import { TOKEN_TTL } from '../packages/server/src/api/auth/tokens.ts';
-import { PROGRESS_MS } from '../packages/server/src/api/etcd/watch-service.ts';
-import { MAX_CONNECTIONS } from '../packages/server/src/api/http/connection-limit.ts';
-import { MAX_BYTES } from '../packages/server/src/causality/member-event-log.ts';
-import { PBFT_QUOTA_BYTES } from '../packages/server/src/embed/member.ts';
-import { SLOW_REQUEST_MS } from '../packages/server/src/host/telemetry.ts';
-import { QUOTA_BYTES } from '../packages/server/src/storage/space-monitor.ts';
-import { MAX_WATCHES } from '../packages/server/src/store/member-watches.ts';
-import { FLAGS } from './etcd/notes.ts';
-import { tableOf } from './markdown.ts';
+import { FLAGS } from '../../../../test/etcd/notes.ts';
+import { addMemberFlags } from './program.ts';
+import { resolveServeConfig, strangeVariables } from './serve-config.ts';
+import { FIELDS } from './settings.ts';
+import { variableOf } from './tls-config.ts';
 
 const MIB = 1024 * 1024;
 
@@ -56,7 +51,7 @@ const SECTIONS: Readonly<Record<string, Readonly<Record<string, Note>>>> = {
   },
   Data: {
     storage: { meaning: '`lmdb` keeps the data on disk. `memory` keeps it in memory, with log and snapshots on disk' },
-    quotaBytes: { default: `${QUOTA_BYTES / 1024 / MIB} GiB; ${PBFT_QUOTA_BYTES / MIB} MiB with PBFT` },
+    quotaBytes: { default: '2 GiB; 32 MiB with PBFT' },
     autoCompactionRetention: { same: 'should' },
     autoCompactionMode: {
       same: 'should',
@@ -112,17 +107,19 @@ const SECTIONS: Readonly<Record<string, Readonly<Record<string, Note>>>> = {
     logLevel: { meaning: 'Lowest level to log' },
     slowRequestMs: {},
     eventLog: { meaning: 'File for [events with vector clocks](CAUSALITY.md)' },
-    eventLogBytes: { default: `${MAX_BYTES / MIB} MiB`, meaning: 'Size at which the event log ends' },
+    eventLogBytes: { default: '64 MiB', meaning: 'Size at which the event log ends' },
     breakable: { meaning: 'Let clients inject faults. Never use it in production' },
   },
 };
 
-const TIMING: Readonly<Record<keyof Timing, string>> = {
-  heartbeatUs: 'Time between the leader’s signs of life. etcd: `--heartbeat-interval`',
-  electionTimeoutUs:
+const TIMING: Readonly<Record<keyof RaftTiming, readonly [meaning: string, byDefault: string]>> = {
+  heartbeatUs: ['Time between the leader’s signs of life. etcd: `--heartbeat-interval`', '100,000'],
+  electionTimeoutUs: [
     'Shortest time without a leader after which a member starts an election. etcd: `--election-timeout`',
-  electionSpreadUs: 'Most random time that is added, so that two members rarely start at once',
-  proposalTimeoutUs: 'Time after which a request without an answer fails',
+    '1,000,000',
+  ],
+  electionSpreadUs: ['Most random time that is added, so that two members rarely start at once', '`electionTimeoutUs`'],
+  proposalTimeoutUs: ['Time after which a request without an answer fails', '5,000,000'],
 };
 
 const { options } = addMemberFlags(new Command());
@@ -176,14 +173,9 @@ test('the defaults of the help texts are those of the members', () => {
   const used = {
     cluster,
     logLevel,
-    quotaBytes: `${QUOTA_BYTES / 1024 / MIB} GiB`,
+    quotaBytes: SECTIONS['Data']?.['quotaBytes']?.default?.split(';')[0],
     maxTxnOps: `${MAX_TXN_OPS}`,
     maxRequestBytes: `${MAX_REQUEST_BYTES / MIB} MiB`,
-    maxConnections: `${MAX_CONNECTIONS}, or 3/4 of the files that the process may open`,
-    maxWatches: `${MAX_WATCHES}`,
-    watchProgressNotifyInterval: `${PROGRESS_MS / 60_000}m`,
-    authTokenTtl: `${TOKEN_TTL}`,
-    slowRequestMs: `${SLOW_REQUEST_MS}`,
   };
   expect(Object.fromEntries(Object.keys(used).map((field) => [field, defaultOf(optionOf(field))]))).toEqual(used);
 });
@@ -194,11 +186,7 @@ test('docs/CONFIGURATION.md is up to date (if not, run: npm run commands)', asyn
     const rows = Object.entries(notes).map(([field, note]) => rowOf(field, note));
     return `### ${heading}\n\n${tableOf(head, rows)}`;
   });
-  const timing = Object.entries(TIMING).map(([field, meaning]) => [
-    `\`${field}\``,
-    meaning,
-    DEFAULT_TIMING[field as keyof Timing]?.toLocaleString('en-US') ?? '`electionTimeoutUs`',
-  ]);
+  const timing = Object.entries(TIMING).map(([field, cells]) => [`\`${field}\``, ...cells]);
   const page = `# Configuration
 
 These are the settings of \`polder serve\`. \`npm run commands\` generates this page. A setting can be given in three ways:
@@ -240,5 +228,5 @@ If leaders change although no member fails, set \`heartbeatUs\` to the longest r
 
 The price is a longer pause when the leader falls silent: 6 s in the same test.
 `;
-  await expect(page).toMatchFileSnapshot('../docs/CONFIGURATION.md');
+  await expect(page).toMatchFileSnapshot('../../../../docs/CONFIGURATION.md');
 });

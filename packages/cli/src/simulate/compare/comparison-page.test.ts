@@ -2,9 +2,9 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, test } from 'vitest';
-import { compare } from '../packages/cli/src/simulate/compare/compare.ts';
+import { compare } from './compare.ts';
 
-const PAGE = new URL('../docs/BENCHMARKS.md', import.meta.url);
+const PAGE = new URL('../../../../../docs/BENCHMARKS.md', import.meta.url);
 
 test('docs/BENCHMARKS.md has the figures that polder compare prints (if not, run this test with --update)', async () => {
   const directory = temporaryDirectory();
@@ -19,6 +19,6 @@ test('docs/BENCHMARKS.md has the figures that polder compare prints (if not, run
   const flags = { with: 'examples/simulation/chain-replication.ts', markdown: true, svg };
   await compare(flags, terminal, new AbortController().signal);
   const page = readFileSync(PAGE, 'utf8').replace(/^\|  \| Raft[^]*?\n(?!\|)/m, `${printed.join('\n').trim()}\n`);
-  await expect(page).toMatchFileSnapshot('../docs/BENCHMARKS.md');
-  await expect(readFileSync(svg, 'utf8')).toMatchFileSnapshot('../docs/figures/messages.svg');
+  await expect(page).toMatchFileSnapshot('../../../../../docs/BENCHMARKS.md');
+  await expect(readFileSync(svg, 'utf8')).toMatchFileSnapshot('../../../../../docs/figures/messages.svg');
 });

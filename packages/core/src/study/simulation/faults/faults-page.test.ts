@@ -1,0 +1,14 @@
+import { text } from '@polder/test-support/tree';
+import { expect, test } from 'vitest';
+import { clock, disk, network } from './index.ts';
+import * as processes from './processes.ts';
+
+test('docs/SCENARIOS.md has every source of faults', () => {
+  const groups = Object.entries({ network, disk, clock }).flatMap(([group, sources]) =>
+    Object.keys(sources).map((name) => `${group}.${name}`),
+  );
+  const page = text('docs/SCENARIOS.md');
+  expect(['partition', ...Object.keys(processes), ...groups].filter((name) => !page.includes(`\`${name}(`))).toEqual(
+    [],
+  );
+});

@@ -1,0 +1,41 @@
+/** The notes from which docs/ETCD.md is generated cover the API that members serve. */
+import { fromBinary } from '@bufbuild/protobuf';
+import { FileDescriptorProtoSchema } from '@bufbuild/protobuf/wkt';
+import { expect, test } from 'vitest';
+import { FIELDS, namesIn, RPCS, SAME_FIELDS } from '../../../../../test/etcd/notes.ts';
+import { descriptors } from '../../generated/descriptors.ts';
+
+const files = descriptors
+  .map(({ base64 }) => fromBinary(FileDescriptorProtoSchema, Buffer.from(base64, 'base64')))
+  .filter((file) => /^(etcdserverpb|mvccpb|authpb|v3lockpb|v3electionpb)$/.test(file.package));
+const served = files.flatMap(({ service }) =>
+  service.flatMap(({ name, method }) => method.map((each) => `${name}.${each.name}`)),
+);
+const fields = files.flatMap(({ messageType }) =>
+  messageType.flatMap(({ name, field }) => field.map((each) => `${name}.${each.name}`)),
+);
+
+const sameFields = SAME_FIELDS.trim()
+  .split('\n')
+  .map((line) => line.split(': '));
+const listedFields = [
+  ...namesIn(FIELDS),
+  ...sameFields.flatMap(([message = '', names = '']) => names.split(' ').map((name) => `${message}.${name}`)),
+];
+
+test.each([
+  ['RPC', served, namesIn(RPCS)],
+  ['field', fields, listedFields],
+])('every %s of Polder has one line in test/etcd/notes.ts', (_, own, listed) => {
+  expect(own.length).toBeGreaterThan(20);
+  expect(own.filter((name) => !listed.includes(name))).toEqual([]);
+  expect(listed.filter((name, index) => listed.indexOf(name) !== index)).toEqual([]);
+});
+
+test('what the notes call absent is absent, and everything else that they name of the API exists', () => {
+  const absent = namesIn(RPCS.filter(([, verdict]) => verdict === 'absent'));
+  expect(absent.filter((name) => served.includes(name))).toEqual([]);
+  const present = namesIn(RPCS.filter(([, verdict]) => verdict !== 'absent'));
+  expect(present.filter((name) => !served.includes(name))).toEqual([]);
+  expect(listedFields.filter((name) => !fields.includes(name))).toEqual([]);
+});
