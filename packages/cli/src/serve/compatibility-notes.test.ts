@@ -5,7 +5,7 @@ import { FLAGS, namesIn } from '../../../../test/etcd/notes.ts';
 import { addServe } from './program.ts';
 
 const program = new Command();
-addServe(program);
+addServe(program, { data() {}, bytes() {}, progress() {}, style: (_, line) => line });
 const flags = (program.commands[0]?.options ?? []).map(({ long }) => long?.replace('--', '') ?? '');
 
 test('every flag of Polder has one line in test/etcd/notes.ts', () => {
