@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { dirname, join, posix } from 'node:path';
 import { names, root, text, titles, walk } from '@polder/test-support/tree';
 import { describe, expect, test } from 'vitest';
 
@@ -7,6 +7,14 @@ const tree = walk();
 const sources = tree.filter((path) => /\.(ts|mjs|js)$/.test(path));
 const testFiles = sources.filter((path) => path.endsWith('.test.ts'));
 const allTitles = testFiles.flatMap((path) => titles(text(path)));
+
+/** Returns the modules that a file names by relative path: in imports, and in URLs for a bundler or a child process. */
+function relativeImportsOf(path: string): string[] {
+  const specifiers = text(path).matchAll(
+    /\b(?:from |import |(?:import|require|URL)\(\s*)'(\.\.?\/[^']+\.(?:tsx?|[cm]?js))'/g,
+  );
+  return [...specifiers].map(([, specifier = '']) => posix.join(posix.dirname(path), specifier));
+}
 
 describe('the tree', () => {
   // Functions over 70 lines are the linter's: max-lines-per-function knows the syntax, a brace counter only guesses.
@@ -178,30 +186,40 @@ describe('the texts', () => {
   });
 });
 
-describe('the zoo stays in its cage', () => {
-  const serving = sources.filter(
+describe('imports across packages', () => {
+  const code = tree.filter((path) => /\.(tsx?|[cm]?js)$/.test(path));
+  const commands = sources.filter(
     (path) => /^packages\/(server|cli)\/src\//.test(path) && !/\.(test|fixture)\.ts$/.test(path),
   );
-  const member = text('packages/server/src/host/host.ts');
-  const protocols = text('packages/core/src/driver/protocols.ts');
 
-  test('what serves imports no simulation: only the commands of the laboratory do', () => {
-    const importing = serving.filter((path) => /from '@polder\/core\/(simulation|explore)'/.test(text(path)));
+  test('no file imports from the src or dist of another package by relative path', () => {
+    // The lab takes the types of the live view's messages from the command, which depends on the lab.
+    const isAllowed = ({ path, target }: { path: string; target: string }) =>
+      path.startsWith('bench/') ||
+      (path.startsWith('packages/lab/') && target === 'packages/cli/src/lab/live/state.ts');
+    const crossing = code
+      .flatMap((path) => relativeImportsOf(path).map((target) => ({ path, target })))
+      .filter(({ path, target }) => {
+        const [, owner] = /^(packages\/[^/]+\/|test\/support\/)(?:src|dist)\//.exec(target) ?? [];
+        return owner !== undefined && !path.startsWith(owner);
+      });
+    expect(crossing.filter((each) => !isAllowed(each)).map(({ path, target }) => `${path} imports ${target}`)).toEqual(
+      [],
+    );
+  });
+
+  // loaded-modules.test.ts observes what a running member loads. These two rules cover all other commands.
+  test('only simulate, plan and chaos import the simulator', () => {
+    const importing = commands.filter((path) => /from '@polder\/core\/(simulation|explore)'/.test(text(path)));
     expect(importing.filter((path) => !/^packages\/cli\/src\/(simulate|plan|chaos(?!\/member))\//.test(path))).toEqual(
       [],
     );
-    const root = text('packages/core/src/index.ts');
-    expect(root).not.toMatch(/simulation|sabotage|zoo/);
   });
 
-  test('only polder chaos starts members whose disks and clocks can be broken', () => {
-    const using = serving.filter((path) => /chaos\/member/.test(text(path)) || /from '\.\/member\//.test(text(path)));
-    expect(using.filter((path) => !path.startsWith('packages/cli/src/chaos/'))).toEqual([]);
-  });
-
-  test('a member that serves is built with the rules of the paper, and no others', () => {
-    expect(member).toMatch(/protocolOf\(\w+\)\.newDriver\(/);
-    expect(protocols).toMatch(/newDriver/);
-    expect(`${member}${protocols}`).not.toMatch(/\brules:|logRules|_RULES/);
+  test('only chaos imports the member whose disk and clock can be broken', () => {
+    const importing = commands.filter((path) =>
+      relativeImportsOf(path).some((target) => target.includes('/chaos/member/')),
+    );
+    expect(importing.filter((path) => !path.startsWith('packages/cli/src/chaos/'))).toEqual([]);
   });
 });

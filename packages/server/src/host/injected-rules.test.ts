@@ -1,0 +1,32 @@
+/** The zoo injects bugs by replacing the rules of a replica or its driver. No such rules may reach a real member. */
+import { PROTOCOLS, RAFT_RULES } from '@polder/core';
+import { afterEach, expect, test, vi } from 'vitest';
+import { LocalNetwork, startMember, startReplicated } from '../index.ts';
+
+afterEach(() => {
+  vi.restoreAllMocks();
+});
+
+test.each(['rules', 'logRules', 'snapshotRules', 'checkpointRules'])('a member rejects the option %s', async (name) => {
+  const options = { name: 'm1', [name]: { ...RAFT_RULES, mayGrantVote: () => true } };
+  const rejection = { code: 'InvalidOptions', message: expect.stringContaining(name) };
+  await expect(startMember(options)).rejects.toMatchObject(rejection);
+  const stateMachine = () => ({ apply: () => 0, snapshot: () => 0, restore() {}, view: () => 0 });
+  await expect(startReplicated({ ...options, stateMachine })).rejects.toMatchObject(rejection);
+});
+
+test('a member commits by the rules of the Raft paper, and not by a modified copy', async () => {
+  const mayCommit = vi.spyOn(RAFT_RULES, 'mayCommit');
+  await using member = await startMember({ name: 'm1' });
+  await member.put('key', 'value');
+  expect(mayCommit).toHaveBeenCalled();
+  for (const rules of mayCommit.mock.contexts) expect(rules).toBe(RAFT_RULES);
+});
+
+test.each(['raft', 'paxos', 'pbft'] as const)('a member gives its %s driver no rules', async (consensus) => {
+  const newDriver = vi.spyOn(PROTOCOLS[consensus], 'newDriver');
+  await using _member = await startMember({ name: 'm1', consensus, network: new LocalNetwork() });
+  const given = newDriver.mock.calls.flatMap(([common, replica]) => Object.keys({ ...common, ...replica }));
+  expect(given).toContain('stateMachine');
+  expect(given.filter((name) => /rules$/i.test(name))).toEqual([]);
+});

@@ -1,0 +1,13 @@
+/** For `node --import`: appends the URL of each module that the process loads to the file in MODULE_LOG. */
+import { appendFileSync } from 'node:fs';
+import { registerHooks } from 'node:module';
+
+const log = process.env['MODULE_LOG'] ?? '';
+
+registerHooks({
+  resolve(specifier, context, nextResolve) {
+    const resolved = nextResolve(specifier, context);
+    appendFileSync(log, `${resolved.url}\n`);
+    return resolved;
+  },
+});
