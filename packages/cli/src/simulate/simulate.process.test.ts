@@ -170,7 +170,7 @@ test('Ctrl-C ends a hunt with a summary', async () => {
   child.stderr.resume();
   const exit = once(child, 'exit');
   // The file appears after the first chunk of seeds.
-  while (!existsSync(join(directory, 'interrupted.json'))) await new Promise((resolve) => setTimeout(resolve, 20));
+  await expect.poll(() => existsSync(join(directory, 'interrupted.json'))).toBe(true);
   child.kill('SIGINT');
   expect(await exit).toEqual([0, null]);
   expect(out).toMatch(/^raft: \d+ seeds?, no violation \(interrupted\)$/m);

@@ -1,14 +1,16 @@
 /** Kills real processes at each step of a checkpoint, a compaction, and the installation of a peer's snapshot. */
-import { type ChildProcess, spawn } from 'node:child_process';
+
+import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
 import { PutRequest, RangeRequest, RangeResponse } from '@polder/client/generated/etcdserverpb/rpc';
 import { GrpcClient } from '@polder/client/grpc/client';
 import { utf8 } from '@polder/core';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { loopbackMembers } from '@polder/test-support/ports';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { MemberAddresses } from '../base/member-addresses.ts';
 
 const FIXTURE = fileURLToPath(new URL('../testing/crash.fixture.ts', import.meta.url));
@@ -41,8 +43,16 @@ const INSTALLING_TOO: readonly [string, number][] = [
   ['remove stores soon', 1],
 ];
 
+/** Children spend most of their time compiling the server's TypeScript, unless they find it in Node's compile cache. */
+const env = { ...process.env, NODE_COMPILE_CACHE: temporaryDirectory() };
+
 let directory = '';
 let processes: ChildProcess[] = [];
+
+// Node writes the cache at exit, which a killed child never reaches.
+beforeAll(async () => {
+  await promisify(execFile)(process.execPath, [fileURLToPath(new URL('../embed/member.ts', import.meta.url))], { env });
+});
 
 beforeEach(() => {
   directory = temporaryDirectory();
@@ -58,7 +68,7 @@ async function start(members: MemberAddresses[], name: string, point = NOWHERE, 
   const dataDirectory = join(directory, name);
   const config = { name, cluster: 'test', members, breakable: false, logLevel: 'silent', timing: QUICK, dataDirectory };
   const args = [FIXTURE, JSON.stringify(config), point, String(passes)];
-  const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'] });
+  const child = spawn(process.execPath, args, { env, stdio: ['ignore', 'pipe', 'inherit'] });
   processes.push(child);
   await new Promise<void>((resolve) => {
     child.stdout.once('data', () => resolve());

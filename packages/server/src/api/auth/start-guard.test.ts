@@ -1,9 +1,11 @@
 /** Members that start while the others know users that they do not know yet. */
+
 import { join } from 'node:path';
+import { performance } from 'node:perf_hooks';
 import { text, utf8 } from '@polder/core';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { loopbackMembers } from '@polder/test-support/ports';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import type { MemberAddresses } from '../../base/member-addresses.ts';
 import { type Member, type MemberOptions, startMember } from '../../embed/member.ts';
 import { Client, guard } from '../../testing/client.ts';
@@ -71,7 +73,7 @@ describe('a member that was away when authentication was enabled', () => {
     await running.get('m1')?.put('secret', 'hidden');
     await stop('m3');
     // More than the member can apply during a few requests.
-    for (let n = 0; n < 50; n++) await Promise.all(Array.from({ length: 40 }, (_, i) => first.put(`k${n * 40 + i}`)));
+    for (let n = 0; n < 10; n++) await Promise.all(Array.from({ length: 200 }, (_, i) => first.put(`k${n * 200 + i}`)));
     await guard(first);
     const late = await start('m3', 'lmdb');
     const answers = await Promise.all(Array.from({ length: 50 }, () => late.http('/v3/kv/range', SECRET)));
@@ -87,6 +89,12 @@ const catchUp = {
   state: 'underWay',
   look: () => new Promise((resolve) => setImmediate(resolve)),
 };
+
+/** Awaits a request that already waits at the guard, with the guard's clock moved past all of its time limits. */
+async function afterTimeLimits(waiting: Promise<void> | null): Promise<void> {
+  using _clock = vi.spyOn(performance, 'now').mockReturnValue(performance.now() + 60_000);
+  await waiting;
+}
 
 test('a member that catches up serves registers as soon as its leader says that authentication is off', async () => {
   const leader = 2;
@@ -110,7 +118,7 @@ test('a member that catches up serves registers as soon as its leader says that 
   await expect.poll(() => sent).toContainEqual([leader, '?']);
   deliver(leader, 1, utf8('off'));
   await waits;
-  await expect(guarded.wait('/etcdserverpb.KV/Range')).rejects.toThrow('no leader');
+  await expect(afterTimeLimits(guarded.wait('/etcdserverpb.KV/Range'))).rejects.toThrow('no leader');
 });
 
 test('the links of a member that hears its leader, but cannot send to it, can be repaired', async () => {
@@ -123,8 +131,8 @@ test('the links of a member that hears its leader, but cannot send to it, can be
     catchUp,
     openChannel: () => ({ send: () => undefined }),
   } as unknown as GuardedHost);
-  await guarded.wait('/polder/links');
-  await expect(guarded.wait('/etcdserverpb.KV/Range')).rejects.toThrow('no leader');
+  await afterTimeLimits(guarded.wait('/polder/links'));
+  await expect(afterTimeLimits(guarded.wait('/etcdserverpb.KV/Range'))).rejects.toThrow('no leader');
 });
 
 describe.each(['lmdb', 'memory'] as const)('a member with its storage in %s that starts alone', (storage) => {

@@ -5,6 +5,8 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { LocalNetwork, type Member, startMember } from '../../index.ts';
 
 const MEMBERS = ['m1', 'm2', 'm3'].map((name, index) => ({ name, id: index + 1, clientPort: 0 }));
+/** Shorter elections than by default, and requests that outlast a few of them on a busy machine. */
+const TIMING = { electionTimeoutUs: 300_000, heartbeatUs: 20_000, proposalTimeoutUs: 30_000_000 };
 
 let directory = '';
 let members: Member[] = [];
@@ -22,7 +24,14 @@ async function start(): Promise<void> {
   const network = new LocalNetwork();
   members = await Promise.all(
     MEMBERS.map(({ name }) =>
-      startMember({ name, members: MEMBERS, network, dataDirectory: join(directory, name), quotaBytes: 50_000 }),
+      startMember({
+        name,
+        members: MEMBERS,
+        network,
+        timing: TIMING,
+        dataDirectory: join(directory, name),
+        quotaBytes: 50_000,
+      }),
     ),
   );
   await members[0]?.get('any');
