@@ -1,0 +1,58 @@
+/** The zoo injects bugs by replacing rules. The drivers that real members get must use the originals. */
+import { expect, test, vi } from 'vitest';
+import { PAXOS_RULES } from '../consensus/paxos/index.ts';
+import { PBFT_RULES } from '../consensus/pbft/index.ts';
+import { RAFT_RULES } from '../consensus/raft/index.ts';
+import { KvStateMachine } from '../kv/index.ts';
+import type { DiskOperation, World } from '../world/world.ts';
+import { type ProtocolName, protocolOf } from './protocols.ts';
+
+const TURNS = 50;
+const TURN_US = 100_000;
+
+/** Runs a single member on an empty disk for longer than an election takes. */
+function runAlone(protocol: ProtocolName): void {
+  let nowUs = 0;
+  const pending: [token: number, operation: DiskOperation][] = [];
+  const random = { word: () => 1, below: () => 0 } as never;
+  const world: World = {
+    clock: { monotonicUs: () => nowUs, wallMs: () => 0, wakeAt() {} },
+    network: { send() {} },
+    disk: { submit: (...submitted) => void pending.push(submitted) },
+    random,
+  };
+  const clients = {
+    onStarted() {},
+    onStopped(error: Error) {
+      throw error;
+    },
+  } as never;
+  const identity = { member: 1, directory: 1 };
+  const driver = protocolOf(protocol).newDriver(
+    { ...identity, world, stateMachine: new KvStateMachine(), clients },
+    { ...identity, members: [1], random },
+    { digest: () => '', sign: () => new Uint8Array(), verify: () => true },
+  );
+  driver.start();
+  for (let turn = 0; turn < TURNS; turn++, nowUs += TURN_US) {
+    for (const [token, { type }] of pending.splice(0))
+      driver.onDisk(token, type === 'list' ? { type: 'names', names: [] } : { type: 'done' });
+    driver.onWake();
+    driver.turn();
+  }
+}
+
+test.each([
+  ['raft', RAFT_RULES, () => vi.spyOn(RAFT_RULES, 'majority')],
+  ['paxos', PAXOS_RULES, () => vi.spyOn(PAXOS_RULES, 'majority')],
+  ['pbft', PBFT_RULES, () => vi.spyOn(PBFT_RULES, 'faults')],
+] as const)('a %s driver consults the rules of the paper, and no modified copy', (protocol, original, spyOnRule) => {
+  const rule = spyOnRule();
+  try {
+    runAlone(protocol);
+    expect(rule).toHaveBeenCalled();
+    for (const rules of rule.mock.contexts) expect(rules).toBe(original);
+  } finally {
+    rule.mockRestore();
+  }
+});
