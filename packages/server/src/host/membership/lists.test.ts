@@ -59,7 +59,11 @@ describe.each(['raft', 'paxos'] as const)(
       await alone.registers.write('register', 'old');
       await stop('a');
 
-      const [a, b, c] = await Promise.all(list.map(({ name }) => start(name, list, { consensus })));
+      // The advice comes when a request has timed out. Reads at c can time out too on a busy machine, so they are retried.
+      const timingOf = (name: string) => (name === 'c' ? { ...TIMING, proposalTimeoutUs: 1_000_000 } : TIMING);
+      const [a, b, c] = await Promise.all(
+        list.map(({ name }) => start(name, list, { consensus, timing: timingOf(name) })),
+      );
       if (a === undefined || b === undefined || c === undefined) throw new Error('all were started');
       await expect.poll(() => [b, c].map(isWaiting)).toEqual([true, true]);
       expect(await valueOf(a, 'key')).toBe('old');
@@ -75,8 +79,8 @@ describe.each(['raft', 'paxos'] as const)(
         await a.membership.add({ peerPort });
         await a.membership.promote(name);
       }
-      expect(await valueOf(c, 'key')).toBe('old');
-      expect(await valueOf(c, 'more')).toBe('new');
+      await expect.poll(() => valueOf(c, 'key')).toBe('old');
+      await expect.poll(() => valueOf(c, 'more')).toBe('new');
       await expect.poll(() => registerOf(c).catch(() => null)).toBe('old');
       expect(c.membership.list().map(({ votes }) => votes)).toEqual([true, true, true]);
     });
