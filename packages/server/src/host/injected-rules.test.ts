@@ -11,7 +11,7 @@ test.each(['rules', 'logRules', 'snapshotRules', 'checkpointRules'])('a member r
   const options = { name: 'm1', [name]: { ...RAFT_RULES, mayGrantVote: () => true } };
   const rejection = { code: 'InvalidOptions', message: expect.stringContaining(name) };
   await expect(startMember(options)).rejects.toMatchObject(rejection);
-  const stateMachine = () => ({ apply: () => 0, snapshot: () => 0, restore() {}, view: () => 0 });
+  const stateMachine = () => ({ apply: (command: number) => command, snapshot: () => 0, restore() {}, view: () => 0 });
   await expect(startReplicated({ ...options, stateMachine })).rejects.toMatchObject(rejection);
 });
 
