@@ -1,9 +1,9 @@
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Member, startMember } from '@polder/server';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { freePort } from '@polder/test-support/ports';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { findFreePorts } from '../up/free-ports.ts';
 import { MemberListener } from './member-listener.ts';
 import { RevisionLog } from './revision-log.ts';
 
@@ -21,8 +21,8 @@ async function start(): Promise<void> {
 }
 
 beforeEach(async () => {
-  directory = mkdtempSync(join(tmpdir(), 'polder-listener-'));
-  [clientPort = 0] = await findFreePorts(1);
+  directory = temporaryDirectory();
+  clientPort = await freePort();
   await start();
   failures = [];
   log = new RevisionLog(join(directory, 'revisions.jsonl'), failures);
@@ -33,7 +33,6 @@ afterEach(async () => {
   ended.abort();
   await listening;
   await member.close();
-  rmSync(directory, { recursive: true, force: true });
 });
 
 test('hears every change, and that a member shows an older state after a restart', async () => {

@@ -1,21 +1,25 @@
 /** Runs the built command with real worker threads, and compares their results with runs in this process. */
+
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { fileURLToPath, pathToFileURL } from 'node:url';
 import { BUGS, type CampaignReport, formatTrace, generalRaft, parseTrace, Scenario } from '@polder/core/simulation';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { beforeAll, expect, test } from 'vitest';
 
 const COMMAND = fileURLToPath(new URL('../../bin/polder.js', import.meta.url));
 
 let directory: string;
 
+const quotedUrlOf = (name: string) => JSON.stringify(pathToFileURL(createRequire(import.meta.url).resolve(name)));
+
 /** A module of a user. Its absolute imports work in any directory. */
 const MODULE = `
-  import { RAFT_RULES } from ${JSON.stringify(new URL('../../../core/dist/index.js', import.meta.url).href)};
-  import { generalRaft, raftSteady, Scenario } from ${JSON.stringify(new URL('../../../core/dist/study/simulation/index.js', import.meta.url).href)};
+  import { RAFT_RULES } from ${quotedUrlOf('@polder/core')};
+  import { generalRaft, raftSteady, Scenario } from ${quotedUrlOf('@polder/core/simulation')};
   const during = (troubleUs, { spec }) => new Scenario({ ...spec, options: { ...spec.options, troubleUs } });
 `;
 
@@ -25,7 +29,7 @@ const { spec } = generalRaft();
 const quick = new Scenario({ ...spec, options: { ...spec.options, troubleUs: QUICK_US } });
 
 beforeAll(() => {
-  directory = mkdtempSync(join(tmpdir(), 'polder-hunt-'));
+  directory = temporaryDirectory();
   writeFileSync(
     join(directory, 'own.mjs'),
     `${MODULE}
@@ -61,8 +65,6 @@ export default scenario({
     `,
   );
 });
-
-afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 const QUICK = ['--scenario', 'own.mjs', '--export', 'quick'] as const;
 
@@ -168,7 +170,7 @@ test('Ctrl-C ends a hunt with a summary', async () => {
   child.stderr.resume();
   const exit = once(child, 'exit');
   // The file appears after the first chunk of seeds.
-  while (!existsSync(join(directory, 'interrupted.json'))) await new Promise((resolve) => setTimeout(resolve, 20));
+  await expect.poll(() => existsSync(join(directory, 'interrupted.json'))).toBe(true);
   child.kill('SIGINT');
   expect(await exit).toEqual([0, null]);
   expect(out).toMatch(/^raft: \d+ seeds?, no violation \(interrupted\)$/m);

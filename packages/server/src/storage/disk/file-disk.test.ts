@@ -4,7 +4,6 @@ import {
   chmodSync,
   existsSync,
   mkdirSync,
-  mkdtempSync,
   readdirSync,
   readFileSync,
   rmSync,
@@ -12,10 +11,10 @@ import {
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { type DiskOperation, type DiskResult, utf8 } from '@polder/core';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { FileDisk } from './file-disk.ts';
 import { type FileSystem, type OpenFile, realFileSystem } from './file-system.ts';
@@ -28,13 +27,12 @@ const disks: FileDisk[] = [];
 const children: ChildProcess[] = [];
 
 beforeEach(() => {
-  root = mkdtempSync(join(tmpdir(), 'polder-disk-'));
+  root = temporaryDirectory();
 });
 
 afterEach(async () => {
   for (const child of children.splice(0)) child.kill('SIGKILL');
   for (const disk of disks.splice(0)) await disk.close();
-  rmSync(root, { recursive: true, force: true });
 });
 
 async function opened(path = join(root, 'data'), fileSystem?: FileSystem): Promise<FileDisk> {
@@ -382,13 +380,9 @@ test('a file at the directory’s path is refused', async () => {
   await expect(FileDisk.open(join(root, 'file', 'below'), OWNER)).rejects.toMatchObject({ code: 'NotADirectory' });
 });
 
-/** Runs the fixture from its source, like the tests. */
+/** Starts a process that tries to lock the directory, and returns the first line that it prints. */
 async function holder(path: string): Promise<{ child: ChildProcess; line: string }> {
-  const core = new URL('../../../../core/src/index.ts', import.meta.url).href;
-  const hooks = `import { registerHooks } from 'node:module';
-    registerHooks({ resolve: (name, context, next) => next(name === '@polder/core' ? '${core}' : name, context) });`;
   const child = spawn(process.execPath, [
-    ...['--import', `data:text/javascript,${encodeURIComponent(hooks)}`],
     fileURLToPath(new URL('../../testing/lock-holder.fixture.ts', import.meta.url)),
     path,
   ]);

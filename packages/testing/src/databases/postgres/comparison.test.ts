@@ -2,12 +2,12 @@
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readdirSync } from 'node:fs';
-import { chmod, mkdtemp, rm } from 'node:fs/promises';
-import { type AddressInfo, createServer } from 'node:net';
-import { tmpdir } from 'node:os';
+import { chmod } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { freePort } from '@polder/test-support/ports';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { CONVERSATIONS, talking } from './conversations.test-support.ts';
 import { postgres } from './postgres.ts';
@@ -22,14 +22,6 @@ const run = promisify(execFile);
 /** PostgreSQL refuses to run as root. */
 const owner = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : {};
 
-async function freePort(): Promise<number> {
-  const probe = createServer().listen(0, '127.0.0.1');
-  await once(probe, 'listening');
-  const { port } = probe.address() as AddressInfo;
-  await once(probe.close(), 'close');
-  return port;
-}
-
 describe.skipIf(programs === undefined)('answers as the real server (apt-get install postgresql)', () => {
   let folder = '';
   let server: ChildProcess | undefined;
@@ -37,7 +29,7 @@ describe.skipIf(programs === undefined)('answers as the real server (apt-get ins
   let talk: Awaited<ReturnType<typeof talking>>;
 
   beforeAll(async () => {
-    folder = await mkdtemp(join(tmpdir(), 'polder-postgres-'));
+    folder = temporaryDirectory();
     await chmod(folder, 0o777);
     const [data, port, options] = [join(folder, 'data'), await freePort(), { ...owner, cwd: folder }];
     await run(
@@ -54,7 +46,6 @@ describe.skipIf(programs === undefined)('answers as the real server (apt-get ins
   });
   afterAll(async () => {
     if (server?.kill('SIGQUIT') === true) await once(server, 'exit');
-    await rm(folder, { recursive: true, force: true });
   });
 
   it.each(Object.keys(compared))('%s', async (title) => {
