@@ -1,6 +1,7 @@
 import { fileURLToPath } from 'node:url';
 import { defineConfig, type TestProjectInlineConfiguration as Project } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
+import { sourceOf } from './test/support/src/vitest/sources.ts';
 
 const setupFile = (name: string): string => fileURLToPath(new URL(`test/support/src/vitest/${name}`, import.meta.url));
 
@@ -28,6 +29,7 @@ const long = [
   'packages/testing/src/databases/postgres/*.test.ts',
   'packages/cli/src/maelstrom/maelstrom.process.test.ts',
   'packages/cli/src/simulate/{simulate,hunt/hunt}.process.test.ts',
+  'packages/cli/src/simulate/compare/comparison-page.test.ts',
   'packages/cli/src/snapshot/snapshot.process.test.ts',
   'packages/client/src/exit.test.ts',
   'packages/lab/src/rooms/zoo/every-mistake.test.ts',
@@ -45,7 +47,7 @@ const long = [
   'examples/shop/*.test.ts',
   'examples/sqlite/*.test.ts',
   'examples/simulation/{chain-replication,examples,orders,print-service,quorum-register}.test.ts',
-  'test/{comparison-page,deploy,etcd-alerts,simulation-guide,stories,year}.test.ts',
+  'test/{deploy,etcd-alerts,simulation-guide,stories,year}.test.ts',
   'test/{installed,readme}.test.ts',
   'test/node-parallel/*.test.ts',
   'test/page/client.test.ts',
@@ -67,15 +69,29 @@ class SlowestFirst extends BaseSequencer {
 
 const everywhere = ['**/node_modules/**', '**/dist/**'];
 
-/** Node's own loader runs the tests. Vite's turns every use of an import into a getter call, which slows simulations down. */
+/**
+ * Node's own loader runs the tests, because Vite's turns every use of an import into a getter call, which slows simulations down.
+ * Node 22 lacks `using`, so there Vite has to compile them.
+ */
+const usesVite = Number.parseInt(process.versions.node, 10) < 24;
+const sourcesForVite = {
+  name: 'polder-sources',
+  enforce: 'pre',
+  resolveId(specifier: string) {
+    const source = sourceOf(specifier);
+    return source && fileURLToPath(source);
+  },
+} as const;
+
 function project(name: string, include: string[], options: Project['test']): Project {
   return {
+    plugins: [sourcesForVite],
     test: {
       name,
       include,
       exclude: [...everywhere, ...long],
-      experimental: { viteModuleRunner: false, nodeLoader: false },
-      setupFiles: [setupFile('loader.ts'), setupFile('setup.ts')],
+      experimental: { viteModuleRunner: usesVite, nodeLoader: false },
+      setupFiles: (usesVite ? ['setup.ts'] : ['loader.ts', 'setup.ts']).map(setupFile),
       // Bounds for what hangs. A sound test takes longer the less it gets of a busy machine.
       testTimeout: 240_000,
       hookTimeout: 240_000,

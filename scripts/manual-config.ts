@@ -1,5 +1,5 @@
 /** The configuration of VitePress. `scripts/manual.ts` writes a file that calls `configOf`, and VitePress runs that file. */
-import { anchorOf } from '../test/markdown.ts';
+import { anchorOf } from '@polder/test-support/markdown';
 
 export interface Site {
   /** The public address of the lab. The manual is in `manual/` below it. */

@@ -2,9 +2,9 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
+import { root } from '@polder/test-support/tree';
 import { expect, type TestContext, test } from 'vitest';
 import { NO_REGISTRY } from './install.mjs';
-import { root } from './tree.ts';
 
 /** npm has other versions of Node for Linux only: elsewhere the packages are tried with this one. */
 const nodes =

@@ -3,9 +3,9 @@ import { execFileSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, statSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
+import { root, text } from '@polder/test-support/tree';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { canIsolateNetwork, Terminal } from './terminal.test-support.ts';
-import { root, text } from './tree.ts';
 
 const TIMEOUT_MS = 1_200_000;
 

@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 
 export const root = fileURLToPath(new URL('../../..', import.meta.url));
 
-const skipped = new Set(['node_modules', 'dist', 'generated', '.git', 'coverage', 'polder-data']);
+const skipped = new Set(['node_modules', 'dist', 'generated', '.git', '.cache', 'coverage', 'polder-data']);
 
 /** Every file and folder of the tree, relative to its root, with `/` between names; folders end with one. */
 export function walk(folder: string = root): string[] {

@@ -5,7 +5,7 @@ let visits = 0;
 
 /** Returns the module as a newly opened page has it. */
 function visit(): Promise<typeof import('./finished.ts')> {
-  return import(`./finished.ts?visit=${++visits}`);
+  return import(new URL(`finished.ts?visit=${++visits}`, import.meta.url).href);
 }
 
 afterEach(() => vi.unstubAllGlobals());

@@ -1,1 +1,0 @@
-export { anchorOf } from '@polder/test-support/markdown';
