@@ -1,11 +1,12 @@
 /** docs/MONITORING.md and the alert rules against a real member: what they name exists, and what exists they name. */
-import { mkdtemp, readFile, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { startMember } from '@polder/server';
+import { TestAuthority } from '@polder/test-support/certificates';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { freePort } from '@polder/test-support/ports';
 import { beforeAll, describe, expect, test } from 'vitest';
-import { TestAuthority } from '../packages/server/src/testing/certificates.test-support.ts';
 import { root, text } from './tree.ts';
 
 const NAME = /\b(?:etcd|polder|grpc|process|os|nodejs)_[a-z_]+[a-z]\b/g;
@@ -13,7 +14,7 @@ const NAME = /\b(?:etcd|polder|grpc|process|os|nodejs)_[a-z_]+[a-z]\b/g;
 let served: Set<string>;
 
 beforeAll(async () => {
-  const directory = await mkdtemp(join(tmpdir(), 'polder-operations-'));
+  const directory = temporaryDirectory();
   const authority = await TestAuthority.create(directory);
   const crlFile = join(directory, 'ca.crl');
   await authority.revoke(crlFile, []);
@@ -31,7 +32,6 @@ beforeAll(async () => {
   });
   const metrics = await (await fetch(`${member.clientUrl}/metrics`)).text();
   await member.close();
-  await rm(directory, { recursive: true });
   served = new Set([...metrics.matchAll(/^# TYPE (\S+)/gm)].map(([, name = '']) => name));
 });
 

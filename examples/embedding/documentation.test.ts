@@ -1,9 +1,9 @@
 import { execFile } from 'node:child_process';
-import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 
 const run = promisify(execFile);
@@ -11,12 +11,11 @@ const folder = fileURLToPath(new URL('dist/documented/', import.meta.url));
 let directory = '';
 
 beforeEach(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'polder-documented-'));
+  directory = temporaryDirectory();
   await mkdir(folder, { recursive: true });
 });
 
 afterEach(async () => {
-  await rm(directory, { recursive: true, force: true });
   await rm(folder, { recursive: true, force: true });
 });
 

@@ -1,33 +1,11 @@
-import { LocalNetwork, type Member, startMember } from '@polder/server';
+import { closeMembers, startCluster, startTrackedMember } from '@polder/test-support/in-process-cluster';
 import { afterEach, describe, expect, test } from 'vitest';
-import { trioOf } from '../../server/src/testing/trio.test-support.ts';
 import { inProcess } from './in-process.ts';
 import { get, key, put } from './operations.ts';
 import type { Change, Store } from './store.ts';
 import { failureOf } from './testing/failure.ts';
 
-const TIMING = { electionTimeoutUs: 150_000, heartbeatUs: 15_000 };
-
-let running: readonly Member[] = [];
-
-afterEach(async () => {
-  await Promise.all(running.map((member) => member.close({ handOver: false })));
-});
-
-async function alone(): Promise<Member> {
-  const member = await startMember();
-  running = [member];
-  return member;
-}
-
-async function three() {
-  const network = new LocalNetwork();
-  const members = ['a', 'b', 'c'].map((name, at) => ({ name, id: at + 1 }));
-  const all = await Promise.all(members.map(({ name }) => startMember({ name, members, network, timing: TIMING })));
-  running = all;
-  const { leader, followers } = await trioOf(all, (member) => member.put('ready', '', { timeoutMs: 60_000 }));
-  return { network, leader, follower: followers[0] };
-}
+afterEach(closeMembers);
 
 async function changes(store: Store, count: number, options: Parameters<Store['watch']>[1] = {}): Promise<Change[]> {
   const seen: Change[] = [];
@@ -37,7 +15,7 @@ async function changes(store: Store, count: number, options: Parameters<Store['w
 
 describe('the store of a member in this process', () => {
   test('adds its prefix to keys, and hides it', async () => {
-    const member = await alone();
+    const member = await startTrackedMember();
     const [shop, all] = [inProcess(member, { prefix: 'shop/' }), inProcess(member)];
     await all.put('shoo', 'before');
     await all.put('shop0', 'after');
@@ -62,7 +40,7 @@ describe('the store of a member in this process', () => {
   });
 
   test('refuses arguments that cannot be right', async () => {
-    const store = inProcess(await alone());
+    const store = inProcess(await startTrackedMember());
     await store.put('b', 'must stay');
     const notJson = 1n as unknown as string;
     for (const call of [
@@ -77,7 +55,7 @@ describe('the store of a member in this process', () => {
   });
 
   test('a watch begins when it is called, and marks the last change of a revision', async () => {
-    const store = inProcess(await alone());
+    const store = inProcess(await startTrackedMember());
     const watching = changes(store, 3);
     await store.txn([], [put('a', '1'), put('b', '1')]);
     await store.put('a', '2');
@@ -92,7 +70,7 @@ describe('the store of a member in this process', () => {
   });
 
   test('errors say what they mean for the call', async () => {
-    const member = await alone();
+    const member = await startTrackedMember();
     const store = inProcess(member);
     await store.put('a', '1');
     await member.compact((await store.put('a', '2')).revision);
@@ -125,7 +103,7 @@ describe('the store of a member in this process', () => {
   });
 
   test('closing it ends its loops and leases, and leaves the member alone', async () => {
-    const member = await alone();
+    const member = await startTrackedMember();
     const store = inProcess(member);
     const lease = await store.lease({ ttl: '1m' });
     const watching = failureOf(changes(store, 1));
@@ -137,7 +115,11 @@ describe('the store of a member in this process', () => {
   });
 
   test('a lock at a member that is cut off is lost before another process has it', async () => {
-    const { network, leader, follower } = await three();
+    const {
+      network,
+      leader,
+      followers: [follower],
+    } = await startCluster();
     const held = await inProcess(leader).lock('index', { ttl: '2s' });
     const next = inProcess(follower).lock('index');
     network.cut(leader.name);
@@ -151,7 +133,10 @@ describe('the store of a member in this process', () => {
   });
 
   test('calls, watches and locks outlive the leader', async () => {
-    const { leader, follower } = await three();
+    const {
+      leader,
+      followers: [follower],
+    } = await startCluster();
     const store = inProcess(follower);
     const held = await store.lock('index', { ttl: '30s' });
     const watching = changes(store, 2, { from: (await store.get('any')).revision + 1 });

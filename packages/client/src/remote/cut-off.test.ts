@@ -1,8 +1,7 @@
 /** A member that is cut off from the majority, or stops, sends its clients away. */
-import { LocalNetwork, type Member, startMember } from '@polder/server';
-import { loopbackMembers } from '@polder/test-support/ports';
+
+import { closeMembers, startCluster } from '@polder/test-support/in-process-cluster';
 import { afterEach, expect, test } from 'vitest';
-import { trioOf } from '../../../server/src/testing/trio.test-support.ts';
 import { connect } from '../connect.ts';
 import { PutRequest } from '../generated/etcdserverpb/rpc.ts';
 import { GrpcClient } from '../grpc/client.ts';
@@ -11,30 +10,24 @@ import { GrpcClient } from '../grpc/client.ts';
 const NEVER = '1h';
 const TIMING = { electionTimeoutUs: 300_000, heartbeatUs: 30_000, proposalTimeoutUs: 3_600_000_000 };
 
-let running: Member[] = [];
-afterEach(async () => {
-  await Promise.all(running.map((member) => member.close({ handOver: false })));
-});
+afterEach(closeMembers);
 
 async function three() {
-  const network = new LocalNetwork();
-  const members = (await loopbackMembers(3)).map(({ name, id, clientPort }) => ({ name, id, clientPort }));
-  running = await Promise.all(members.map(({ name }) => startMember({ name, members, network, timing: TIMING })));
-  const trio = await trioOf(running, (member) => member.put('ready', ''));
-  return { network, leader: trio.leader, follower: trio.followers[0] };
+  const cluster = await startCluster({ transport: 'mixed', timing: TIMING });
+  return { ...cluster, follower: cluster.followers[0] };
 }
 
 test.each(['leader', 'follower'] as const)(
   'a client of a %s that is cut off learns that its write is unknown, and goes on at another member',
   async (role) => {
-    const { network, [role]: member } = await three();
+    const { network, members, [role]: member } = await three();
     await using store = await connect([member.clientUrl ?? '']);
     const { name } = member;
     network.cut(name);
     await expect(store.put('key', 'lost', { timeout: NEVER })).rejects.toMatchObject({ outcome: 'unknown' });
     await store.put('key', 'kept', { timeout: NEVER });
     expect((await store.get('key', { timeout: NEVER })).entry?.text).toBe('kept');
-    expect(running.find((other) => other.name !== name)?.leader()?.name).not.toBe(name);
+    expect(members.find((other) => other.name !== name)?.leader()?.name).not.toBe(name);
   },
 );
 

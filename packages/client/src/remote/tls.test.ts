@@ -1,12 +1,12 @@
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type Member, startMember } from '@polder/server';
+import { type IssuedFiles, TestAuthority } from '@polder/test-support/certificates';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { loopbackMembers } from '@polder/test-support/ports';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { type IssuedFiles, TestAuthority } from '../../../server/src/testing/certificates.test-support.ts';
 import { connect } from '../connect.ts';
 import { failureOf } from '../testing/failure.ts';
 import type { Certificates } from './connect-options.ts';
@@ -19,7 +19,7 @@ let member: Member;
 let address: string;
 
 beforeAll(async () => {
-  directory = mkdtempSync(join(tmpdir(), 'polder-client-tls-'));
+  directory = temporaryDirectory();
   authority = await TestAuthority.create(directory);
   const { certFile, keyFile } = await authority.issue('server');
   const clientTls = { certFile, keyFile, trustedCaFile: authority.caFile };
@@ -30,7 +30,6 @@ beforeAll(async () => {
 });
 afterAll(async () => {
   await member.close();
-  rmSync(directory, { recursive: true });
 });
 
 const pem = (path: string): string => readFileSync(path, 'utf8');

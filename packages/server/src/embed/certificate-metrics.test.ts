@@ -1,15 +1,12 @@
-import { copyFileSync, mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { afterAll, expect, test } from 'vitest';
+import { copyFileSync } from 'node:fs';
+import { TestAuthority } from '@polder/test-support/certificates';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { expect, test } from 'vitest';
 import { formatMetrics } from '../metrics/exposition.ts';
-import { TestAuthority } from '../testing/certificates.test-support.ts';
 import { Certificates } from '../transport/tls/certificates.ts';
 import { writeCertificateMetrics } from './certificate-metrics.ts';
 
-const directory = mkdtempSync(join(tmpdir(), 'polder-tls-metrics-'));
-
-afterAll(() => rmSync(directory, { recursive: true }));
+const directory = temporaryDirectory();
 
 test('metrics show when the current certificate expires, even if nobody has connected since it was replaced', async () => {
   const authority = await TestAuthority.create(directory);

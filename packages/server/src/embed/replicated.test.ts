@@ -1,21 +1,25 @@
 /** A user's state machine, replicated by members in one process. */
+
 import { on } from 'node:events';
-import { mkdtemp, readdir, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { readdir } from 'node:fs/promises';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import {
+  type Cluster,
+  closeMembers,
+  FAST_TIMING,
+  startClusterOf,
+  track,
+  withElections,
+} from '@polder/test-support/in-process-cluster';
 import { afterEach, describe, expect, it } from 'vitest';
 import type { MemberEnvironment } from '../host/options.ts';
 import {
-  LocalNetwork,
   NotLeaderError,
   type Replicated,
   type ReplicatedOptions,
   type ReplicatedStateMachine,
   startReplicated,
 } from '../index.ts';
-import { type Trio, trioOf, undisturbed } from '../testing/trio.test-support.ts';
-
-const TIMING = { electionTimeoutUs: 150_000, heartbeatUs: 15_000, proposalTimeoutUs: 30_000_000 };
 
 interface Deposit {
   readonly account: string;
@@ -49,32 +53,25 @@ class BankMachine implements ReplicatedStateMachine<Deposit, number, Balances, R
   }
 }
 
-let running: { close(options: { handOver: boolean }): Promise<void> }[] = [];
+afterEach(closeMembers);
 
-afterEach(async () => {
-  await Promise.all(running.map((each) => each.close({ handOver: false })));
-  running = [];
-});
-
-async function start(options: Partial<BankOptions> = {}, sizes: MemberEnvironment['sizes'] = {}): Promise<Bank> {
-  const all = { stateMachine: () => new BankMachine(), timing: TIMING, ...options } as BankOptions;
-  const bank = await startReplicated(all, { sizes });
-  running.push(bank);
-  return bank;
+function start(options: Partial<BankOptions> = {}, sizes: MemberEnvironment['sizes'] = {}): Promise<Bank> {
+  const all = { stateMachine: () => new BankMachine(), timing: FAST_TIMING, ...options } as BankOptions;
+  return track(startReplicated(all, { sizes }));
 }
 
-async function trio(sizes: MemberEnvironment['sizes'] = {}): Promise<Trio<Bank> & { readonly network: LocalNetwork }> {
-  const network = new LocalNetwork();
-  const members = ['a', 'b', 'c'].map((name, i) => ({ name, id: i + 1 }));
-  const all = await Promise.all(members.map(({ name }) => start({ name, members, network }, sizes)));
-  return { network, ...(await trioOf(all, (bank) => bank.propose({ account: 'nobody', amount: 0 }))) };
+function startBanks(sizes: MemberEnvironment['sizes'] = {}): Promise<Cluster<Bank>> {
+  return startClusterOf(
+    (placement) => start(placement, sizes),
+    (bank) => bank.propose({ account: 'nobody', amount: 0 }),
+  );
 }
 
 const balanceOf = (account: string) => (view: ReadonlyMap<string, number>) => view.get(account) ?? 0;
 
 describe('a replicated state machine', () => {
   it('returns the result of each command, at whichever member it is proposed', async () => {
-    const { leader, followers } = await trio();
+    const { leader, followers } = await startBanks();
     expect(await leader.propose({ account: 'x', amount: 1 })).toBe(1);
     expect(await followers[0].propose({ account: 'x', amount: 2 })).toBe(3);
     expect(await followers[1].read(balanceOf('x'))).toBe(3);
@@ -102,7 +99,7 @@ describe('a replicated state machine', () => {
       }
     }
     const guests = await startReplicated({ stateMachine: () => new Guests() });
-    running.push(guests);
+    await track(guests);
     const [first, second] = await Promise.all([guests.propose('a'), guests.propose('b')]);
     expect([first, second]).toEqual([['a'], ['a', 'b']]);
     second.push('nobody has proposed this');
@@ -114,7 +111,7 @@ describe('a replicated state machine', () => {
     const apply = (place: number) => results[place] as number;
     const unused = { snapshot: () => null, restore: () => undefined, view: () => null };
     const machine = await startReplicated({ stateMachine: () => ({ apply, ...unused }) });
-    running.push(machine);
+    await track(machine);
     const returned = await Promise.all(results.map((_, place) => machine.propose(place)));
     const json = results.map((each): unknown => (each === undefined ? each : JSON.parse(JSON.stringify(each))));
     expect(returned).toStrictEqual(json);
@@ -129,13 +126,13 @@ describe('a replicated state machine', () => {
     const unused = { snapshot: () => null, restore: () => undefined, view: () => null };
     const stateMachine = () => ({ apply: (value: number) => value, ...unused });
     const machine = await startReplicated({ stateMachine, codecs: { command } });
-    running.push(machine);
+    await track(machine);
     const commands = Array.from({ length: 200 }, (_, i) => i);
     expect(await Promise.all(commands.map((each) => machine.propose(each)))).toEqual(commands);
   });
 
   it('reads its member’s own state immediately, or the cluster’s current state', async () => {
-    const { network, leader, followers } = await trio();
+    const { network, leader, followers } = await startBanks();
     const [one, two] = followers;
     network.cut(two.name);
     await leader.propose({ account: 'x', amount: 1 });
@@ -145,7 +142,7 @@ describe('a replicated state machine', () => {
   });
 
   it('returns the index and term of each result, which only grow when the leader changes', () =>
-    undisturbed(1, trio, async ({ leader, followers }) => {
+    withElections(1, startBanks, async ({ leader, followers }) => {
       const before = await leader.proposeAt({ account: 'x', amount: 1 });
       await leader.transferLeadership();
       const after = await followers[0].proposeAt({ account: 'x', amount: 1 });
@@ -154,7 +151,7 @@ describe('a replicated state machine', () => {
     }));
 
   it('refuses commands on a follower if forwarding is off', () =>
-    undisturbed(0, trio, async ({ leader, followers }) => {
+    withElections(0, startBanks, async ({ leader, followers }) => {
       const proposal = followers[0].propose({ account: 'x', amount: 1 }, { forward: false });
       const error = await proposal.catch((failure: unknown) => failure);
       expect(error).toBeInstanceOf(NotLeaderError);
@@ -162,7 +159,7 @@ describe('a replicated state machine', () => {
     }));
 
   it('keeps its state over a restart', async () => {
-    const dataDirectory = await mkdtemp(join(tmpdir(), 'polder-replicated-'));
+    const dataDirectory = temporaryDirectory();
     const first = await start({ dataDirectory }, { snapshotEntries: 20, trailingEntries: 5 });
     await first.propose({ account: 'x', amount: 5 });
     const session = await first.session();
@@ -176,11 +173,10 @@ describe('a replicated state machine', () => {
     expect(await (await again.session(token)).propose({ account: 'x', amount: 1 })).toBe(6);
     expect(await again.read(balanceOf('x'))).toBe(6);
     await again.close();
-    await rm(dataDirectory, { recursive: true });
   });
 
   it('sends a snapshot with the sessions to a member that was away', async () => {
-    const { network, leader, followers } = await trio({ snapshotEntries: 200, trailingEntries: 10 });
+    const { network, leader, followers } = await startBanks({ snapshotEntries: 200, trailingEntries: 10 });
     const [one, two] = followers;
     network.cut(two.name);
     const session = await one.session();
@@ -221,7 +217,7 @@ describe('a replicated state machine', () => {
   });
 
   it('stops its member if its snapshot fails, and has all data after the code is corrected', async () => {
-    const dataDirectory = await mkdtemp(join(tmpdir(), 'polder-replicated-'));
+    const dataDirectory = temporaryDirectory();
     const sizes = { snapshotEntries: 10, trailingEntries: 5 };
     const faults: (() => Balances)[] = [
       () => {
@@ -259,7 +255,6 @@ describe('a replicated state machine', () => {
       code: 'RestoreFailed',
       message: /entry \d+: what is this/,
     });
-    await rm(dataDirectory, { recursive: true });
   });
 
   it('treats a time-out that is too long for a timer as none', async () => {
@@ -291,7 +286,7 @@ describe('a session of a replicated state machine', () => {
   it.each([{}, { retry: true }])(
     'executes a repeated command once, even at another member with %j, and returns the first result (R21, R27)',
     async (options) => {
-      const { network, leader, followers } = await trio();
+      const { network, leader, followers } = await startBanks();
       const session = await leader.session();
       await session.propose({ account: 'x', amount: 1 });
       network.cut(leader.name);
@@ -309,7 +304,7 @@ describe('a session of a replicated state machine', () => {
   );
 
   it('refuses late commands after its end, and is never revived', async () => {
-    const { leader, followers } = await trio();
+    const { leader, followers } = await startBanks();
     const session = await leader.session();
     const { token } = session;
     await session.propose({ account: 'x', amount: 1 });
@@ -321,7 +316,7 @@ describe('a session of a replicated state machine', () => {
   });
 
   it('refuses to continue with another command than the previous one', async () => {
-    const { leader, followers } = await trio();
+    const { leader, followers } = await startBanks();
     const session = await leader.session();
     const { token } = session;
     await session.propose({ account: 'x', amount: 1 });
@@ -330,7 +325,7 @@ describe('a session of a replicated state machine', () => {
   });
 
   it('respects signal and time limit of a command that waits for earlier ones', async () => {
-    const { network, leader } = await trio();
+    const { network, leader } = await startBanks();
     const session = await leader.session();
     network.cut(leader.name);
     const first = session.propose({ account: 'x', amount: 1 }).catch((failure: unknown) => failure);
@@ -347,7 +342,7 @@ describe('a session of a replicated state machine', () => {
   });
 
   it('executes commands in their order', async () => {
-    const { leader } = await trio();
+    const { leader } = await startBanks();
     const session = await leader.session();
     const results = [1, 2, 3].map((amount) => session.propose({ account: 'x', amount }));
     expect(await Promise.all(results)).toEqual([1, 3, 6]);
@@ -385,7 +380,7 @@ describe('verifyDeterminism', () => {
 
   async function why(machine: new () => ReplicatedStateMachine<Seen, string, readonly string[], readonly string[]>) {
     const replicated = await startReplicated({ stateMachine: () => new machine(), verifyDeterminism: true });
-    running.push(replicated);
+    await track(replicated);
     await replicated.propose({ command: 'one' }).catch(() => null);
     const last = await replicated.propose({ command: 'two' }).catch((error: unknown) => error);
     return typeof last === 'string' ? last : ((await replicated.stopped)?.message ?? 'closed');

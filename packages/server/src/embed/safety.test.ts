@@ -1,8 +1,15 @@
 /** Common mistakes of `startReplicated`'s users must have no bad consequences. */
+
 import { once } from 'node:events';
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import {
+  type Cluster,
+  closeMembers,
+  FAST_TIMING,
+  startClusterOf,
+  track,
+} from '@polder/test-support/in-process-cluster';
 import { afterEach, describe, expect, it } from 'vitest';
 import {
   type ApplyContext,
@@ -12,23 +19,16 @@ import {
   type ReplicatedStateMachine,
   startReplicated,
 } from '../index.ts';
-import { type Trio, trioOf } from '../testing/trio.test-support.ts';
-
-const TIMING = { electionTimeoutUs: 150_000, heartbeatUs: 15_000, proposalTimeoutUs: 30_000_000 };
 
 interface Change {
   readonly add: number;
 }
 
-type Options = Partial<ReplicatedOptions<Change, number, number, { total: number }>>;
+type CounterOptions = ReplicatedOptions<Change, number, number, { total: number }>;
+type Options = Partial<CounterOptions>;
 type Counter = Replicated<Change, number, { total: number }>;
 
-let running: Counter[] = [];
-
-afterEach(async () => {
-  await Promise.all(running.map((each) => each.close({ handOver: false })));
-  running = [];
-});
+afterEach(closeMembers);
 
 /** `factor`: how another version of the code behaves differently. */
 function machine(factor = 1) {
@@ -49,24 +49,15 @@ function machine(factor = 1) {
   };
 }
 
-async function start(options: Options = {}): Promise<Counter> {
-  const counter = await startReplicated({ stateMachine: machine(), timing: TIMING, ...options } as ReplicatedOptions<
-    Change,
-    number,
-    number,
-    { total: number }
-  >);
-  running.push(counter);
-  return counter;
+function start(options: Options = {}): Promise<Counter> {
+  return track(startReplicated({ stateMachine: machine(), timing: FAST_TIMING, ...options } as CounterOptions));
 }
 
-async function trio(
-  optionsOf: (name: string) => Options = () => ({}),
-): Promise<Trio<Counter> & { network: LocalNetwork }> {
-  const network = new LocalNetwork();
-  const members = ['a', 'b', 'c'].map((name, i) => ({ name, id: i + 1 }));
-  const all = await Promise.all(members.map(({ name }) => start({ name, members, network, ...optionsOf(name) })));
-  return { network, ...(await trioOf(all, (counter) => counter.propose({ add: 0 }))) };
+function startCounters(optionsOf: (name: string) => Options = () => ({})): Promise<Cluster<Counter>> {
+  return startClusterOf(
+    (placement) => start({ ...placement, ...optionsOf(placement.name) }),
+    (counter) => counter.propose({ add: 0 }),
+  );
 }
 
 describe('a command', () => {
@@ -131,7 +122,7 @@ describe('a command', () => {
     const check = ({ add }: Change): void => {
       if (add < 0) throw new RangeError('only more');
     };
-    const { leader, followers } = await trio(() => ({ check }));
+    const { leader, followers } = await startCounters(() => ({ check }));
     const refused = { code: 'CommandRefused', outcome: 'notApplied', message: /only more/ };
     await expect(leader.propose({ add: -1 })).rejects.toMatchObject(refused);
     const session = await followers[0].session();
@@ -140,14 +131,13 @@ describe('a command', () => {
   });
 
   it('that makes the state machine throw is skipped only by members with that option', async () => {
-    const directory = await mkdtemp(join(tmpdir(), 'polder-safety-'));
+    const directory = temporaryDirectory();
     const at = (name: string) => ({ dataDirectory: join(directory, name), compareStatesMs: null });
-    const { leader } = await trio(at);
+    const { leader, members: first } = await startCounters(at);
     await leader.propose({ add: 1 });
     await leader.propose({ add: -1 }).catch(() => undefined);
-    const error = (await Promise.all(running.map((each) => each.stopped)))[0];
+    const error = (await Promise.all(first.map((each) => each.stopped)))[0];
     const index = Number(/skipEntries: \[(\d+)\]/.exec(error?.message ?? '')?.[1]);
-    running = [];
 
     const network = new LocalNetwork();
     const members = ['a', 'b', 'c'].map((name, i) => ({ name, id: i + 1 }));
@@ -158,8 +148,6 @@ describe('a command', () => {
     await expect(c.read(({ total }) => total, { timeoutMs: 500 })).rejects.toMatchObject({ outcome: 'notApplied' });
     await c.close();
     expect(await (await again('c', [index])).read(({ total }) => total)).toBe(2);
-    await Promise.all(running.map((each) => each.close()));
-    await rm(directory, { recursive: true });
   });
 });
 
@@ -179,7 +167,7 @@ describe('values that callers pass or receive', () => {
 
 describe('a session at the end of its block', () => {
   it('leaves the error of its last command to the caller, soon', async () => {
-    const { network, leader } = await trio();
+    const { network, leader } = await startCounters();
     const work = async (): Promise<void> => {
       await using session = await leader.session();
       network.cut(leader.name);
@@ -191,7 +179,7 @@ describe('a session at the end of its block', () => {
 
 describe('the previous holder of a session', () => {
   it('is refused, and never gets the result of another holder’s command', async () => {
-    const { network, leader, followers } = await trio();
+    const { network, leader, followers } = await startCounters();
     const first = await leader.session();
     await first.propose({ add: 1 });
     const second = await followers[0].session(first.token);
@@ -212,7 +200,7 @@ describe('the previous holder of a session', () => {
   });
 
   it('does not end it, by closing it, for the holder that continued it', async () => {
-    const { leader, followers } = await trio(() => ({ version: 1 }));
+    const { leader, followers } = await startCounters(() => ({ version: 1 }));
     // Until the members have agreed on version 1: before, a member of the first release might be among them.
     while (-(await leader.propose({ add: 0 })) + (await leader.propose({ add: 1 })) !== 2);
     const first = await leader.session();
@@ -226,9 +214,12 @@ describe('the previous holder of a session', () => {
 
 describe('members with different code', () => {
   it('detect it, and the one with a different state stops', async () => {
-    const { leader } = await trio((name) => ({ stateMachine: machine(name === 'c' ? 2 : 1), compareStatesMs: 20 }));
-    const odd = running.find(({ name }) => name === 'c') as Counter;
-    const other = running.find(({ name }) => name !== 'c') as Counter;
+    const { leader, members } = await startCounters((name) => ({
+      stateMachine: machine(name === 'c' ? 2 : 1),
+      compareStatesMs: 20,
+    }));
+    const odd = members.find(({ name }) => name === 'c') as Counter;
+    const other = members.find(({ name }) => name !== 'c') as Counter;
     const heard = once(other.events, 'diverged');
     await leader.propose({ add: 1 });
     expect(await odd.stopped).toMatchObject({ code: 'StateDiverged' });
@@ -237,9 +228,9 @@ describe('members with different code', () => {
   });
 
   /** Lets the members compare their states several times. Returns the error with which one has stopped, or null. */
-  async function afterComparisons({ leader }: Trio<Counter>): Promise<Error | null> {
+  async function afterComparisons({ leader, members }: Cluster<Counter>): Promise<Error | null> {
     let error: Error | null = null;
-    for (const member of running) void member.stopped.then((why) => (error = why));
+    for (const member of members) void member.stopped.then((why) => (error = why));
     // Each comparison adds an entry.
     const enough = (await leader.proposeAt({ add: 1 })).index + 60;
     for (let index = 0; index < enough && error === null; ) index = (await leader.proposeAt({ add: 1 })).index;
@@ -253,7 +244,7 @@ describe('members with different code', () => {
         ? { ...rest, snapshot: () => ({ total: snapshot(), calls: 0 }) as never }
         : { ...rest, snapshot };
     };
-    const all = await trio((name) => ({
+    const all = await startCounters((name) => ({
       stateMachine: storing(name),
       version: name === 'c' ? 1 : 0,
       compareStatesMs: 5,
@@ -267,12 +258,12 @@ describe('members with different code', () => {
       const padded = (): number => snapshot() + (name === 'c' ? 1_000 : 0);
       return { ...rest, view, snapshot: padded, digest: () => String(view().total) };
     };
-    const all = await trio((name) => ({ stateMachine: storing(name), compareStatesMs: 5 }));
+    const all = await startCounters((name) => ({ stateMachine: storing(name), compareStatesMs: 5 }));
     expect(await afterComparisons(all)).toBeNull();
   });
 
   it('change to a newer version together, once all of them support it', async () => {
-    const all = await trio(() => ({ version: 1 }));
+    const all = await startCounters(() => ({ version: 1 }));
     const steps = new Set<number>();
     for (let total = 0; !steps.has(2); ) {
       const next = await all.followers[0].propose({ add: 1 });
@@ -280,7 +271,7 @@ describe('members with different code', () => {
       total = next;
     }
     expect([...steps].filter((each) => each !== 1)).toEqual([2]);
-    const mixed = await trio((name) => ({ version: name === 'c' ? 0 : 1, compareStatesMs: 20 }));
+    const mixed = await startCounters((name) => ({ version: name === 'c' ? 0 : 1, compareStatesMs: 20 }));
     for (let total = 1; total <= 50; total++) expect(await mixed.leader.propose({ add: 1 })).toBe(total);
   });
 });
@@ -323,7 +314,7 @@ it('a command may have optional fields that are undefined', () => {
 });
 
 it('a member removes the leader when another one asks it to', async () => {
-  const { leader, followers } = await trio();
+  const { leader, followers } = await startCounters();
   await followers[0].membership.remove(leader.name);
   expect(followers[0].membership.list().map(({ name }) => name)).not.toContain(leader.name);
 });

@@ -1,31 +1,25 @@
 /** Adding and removing members in one process. */
+
 import { once } from 'node:events';
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { closeMembers, startTrackedMember, track } from '@polder/test-support/in-process-cluster';
+import { untilKnown } from '@polder/test-support/waiting';
 import { afterEach, describe, expect, test } from 'vitest';
-import { type Member, startMember } from '../embed/member.ts';
+import { type Member } from '../embed/member.ts';
 import { type Replicated, startReplicated } from '../embed/replicated.ts';
-import { untilKnown } from '../testing/until-known.test-support.ts';
 import { LocalNetwork } from './local-network.ts';
 
 const TIMING = { electionTimeoutUs: 200_000, heartbeatUs: 20_000 };
-const running: AsyncDisposable[] = [];
 
-async function end(): Promise<void> {
-  for (const member of running.splice(0)) await member[Symbol.asyncDispose]();
-}
-
-afterEach(end);
+afterEach(closeMembers);
 
 function it(title: string, body: () => Promise<void>): void {
-  test(title, () => untilKnown(body, end));
+  test(title, () => untilKnown(body, closeMembers));
 }
 
-async function started(network: LocalNetwork, id: number, joins: boolean, name = `m${id}`): Promise<Member> {
-  const member = await startMember({ name, members: [{ name, id }], network, join: joins, timing: TIMING });
-  running.push(member);
-  return member;
+function started(network: LocalNetwork, id: number, joins: boolean, name = `m${id}`): Promise<Member> {
+  return startTrackedMember({ name, members: [{ name, id }], network, join: joins, timing: TIMING });
 }
 
 /** A sum that only grows. Its state is a number. */
@@ -103,14 +97,14 @@ describe('an embedded member', () => {
 
   it('works with a user’s state machine: a new member gets a snapshot, and rejoins after a restart', async () => {
     const network = new LocalNetwork();
-    const directory = await mkdtemp(join(tmpdir(), 'polder-embedded-'));
+    const directory = temporaryDirectory();
     const start = async (id: number, joins: boolean): Promise<Replicated<number, number, number>> => {
       const name = `m${id}`;
       const place = { name, members: [{ name, id }], join: joins, dataDirectory: join(directory, name) };
       const sizes = { snapshotEntries: 5, trailingEntries: 1 };
       const options = { ...place, network, timing: TIMING, stateMachine: sum };
       const member = await startReplicated<number, number, number, number>(options, { sizes });
-      running.push(member);
+      await track(member);
       return member;
     };
     const one = await start(1, false);
@@ -125,6 +119,5 @@ describe('an embedded member', () => {
     expect(await again.propose(1)).toBe(211);
     await one.close();
     await again.close();
-    await rm(directory, { recursive: true, force: true });
   });
 });

@@ -1,7 +1,22 @@
+import { RangeRequest } from '@polder/client/generated/etcdserverpb/rpc';
+import { utf8 } from '@polder/core';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import {
+  type Cluster,
+  closeMembers,
+  STABLE_TIMING,
+  startCluster,
+  withCurrentRoles,
+  withElections,
+} from '@polder/test-support/in-process-cluster';
+import { waitFor } from '@polder/test-support/waiting';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import type { Member } from '../index.ts';
+import { Client } from '../testing/client.ts';
 import { DASHBOARD, LEGACY, type Series } from '../testing/etcd-series.ts';
-import { get, put, type RunningMember, RunningMembers, type StatusPage, statusOf } from '../testing/members.ts';
 import { type Metric, parsePrometheus, total } from '../testing/prometheus-text.ts';
+
+type StatusPage = Readonly<Record<string, number | string | null>>;
 
 const PUTS = 40;
 const STORED = [
@@ -10,39 +25,42 @@ const STORED = [
   'etcd_mvcc_db_total_size_in_use_in_bytes',
 ];
 
-let members: RunningMembers;
-let leader: RunningMember;
+let leader: Member;
 let before: ReadonlyMap<string, Metric>;
 let after: ReadonlyMap<string, Metric>;
 let status: StatusPage;
 
-async function scrape(member: RunningMember): Promise<ReadonlyMap<string, Metric>> {
-  const response = await fetch(`${member.url}/metrics`);
+async function scrape(member: Member): Promise<ReadonlyMap<string, Metric>> {
+  const response = await fetch(`${member.clientUrl}/metrics`);
   expect(response.headers.get('content-type')).toContain('version=0.0.4');
   return parsePrometheus(await response.text());
 }
 
 beforeAll(async () => {
-  members = await RunningMembers.start(3);
-  ({ leader, before, after, status } = await members.whileLed(load));
+  const options = { transport: 'tcp', directory: temporaryDirectory(), timing: STABLE_TIMING } as const;
+  const cluster = await startCluster(options, (member) => member.get('ready'));
+  ({ leader, before, after, status } = await withElections(0, () => withCurrentRoles(cluster), load));
 });
 
 let keys = 0;
 
-async function load(member: RunningMember) {
+async function load({ leader: member }: Cluster) {
+  const client = await Client.of(member);
   const first = await scrape(member);
-  for (let i = 0; i < PUTS; i++) await put(member.client, `key ${keys++}`, 'x'.repeat(2_000));
-  for (let i = 0; i < 20; i++) await get(member.client, 'key 1');
-  await fetch(`${member.url}/health`);
-  let last = await scrape(member);
+  for (let i = 0; i < PUTS; i++) await client.put(`key ${keys++}`, { value: utf8('x'.repeat(2_000)) });
+  for (let i = 0; i < 20; i++) await client.get('key 1');
+  await fetch(`${member.clientUrl}/health`);
   // The store is written from time to time, after the puts were answered.
-  const isStored = (): boolean =>
-    STORED.every((name) => total(metric(name, last), name) > total(metric(name, first), name));
-  while (!isStored()) last = await scrape(member);
-  return { leader: member, before: first, after: last, status: await statusOf(member) };
+  const last = await waitFor('the store to be written', async () => {
+    const now = await scrape(member);
+    return STORED.every((name) => total(metric(name, now), name) > total(metric(name, first), name)) && now;
+  });
+  const page = (await (await fetch(`${member.clientUrl}/polder/status`)).json()) as StatusPage;
+  await client.close();
+  return { leader: member, before: first, after: last, status: page };
 }
 
-afterAll(() => members.stop());
+afterAll(closeMembers);
 
 function metric(name: string, at = after): Metric {
   const found = at.get(name);
@@ -125,8 +143,10 @@ describe('a member’s metrics', () => {
   });
 
   it('never use names that clients have chosen', async () => {
-    await expect(leader.client.call('/made.Up/Name', new Uint8Array(0), { timeoutMs: 5_000 })).rejects.toThrow();
-    const text = await (await fetch(`${leader.url}/metrics`)).text();
+    const client = await Client.of(leader);
+    await expect(client.call('made.Up/Name', RangeRequest)).rejects.toThrow();
+    await client.close();
+    const text = await (await fetch(`${leader.clientUrl}/metrics`)).text();
     expect(text).not.toContain('made.Up');
     expect(text).toContain('\npolder_grpc_unknown_calls_total 1\n');
   });

@@ -2,21 +2,30 @@ import { context as contexts, propagation, SpanStatusCode, trace } from '@opente
 import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks';
 import { W3CTraceContextPropagator } from '@opentelemetry/core';
 import { InMemorySpanExporter, type ReadableSpan, SimpleSpanProcessor, TracerProvider } from '@opentelemetry/sdk-trace';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import {
+  type Cluster,
+  closeMembers,
+  STABLE_TIMING,
+  startCluster,
+  withCurrentRoles,
+  withElections,
+} from '@polder/test-support/in-process-cluster';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { startMember } from '../embed/member.ts';
-import { put, type RunningMember, RunningMembers } from '../testing/members.ts';
+import { type Member, startMember } from '../embed/member.ts';
+import { Client } from '../testing/client.ts';
 import { startProposalSpan } from './tracing.ts';
 
 const TRACE = '4bf92f3577b34da6a3ce929d0e0e4736';
 const PARENT = '00f067aa0ba902b7';
 
-let members: RunningMembers;
+let cluster: Cluster;
 
 beforeAll(async () => {
-  members = await RunningMembers.start(3);
+  cluster = await startCluster({ transport: 'tcp', directory: temporaryDirectory(), timing: STABLE_TIMING });
 });
 
-afterAll(() => members.stop());
+afterAll(closeMembers);
 
 afterEach(unregisterSdk);
 
@@ -47,15 +56,21 @@ async function spanOf(exporter: InMemorySpanExporter): Promise<ReadableSpan> {
 function spanOfPut(
   at: 'leader' | 'follower',
   metadata: Readonly<Record<string, string>> = {},
-): Promise<{ span: ReadableSpan; member: RunningMember }> {
-  return members.whileLed(async (leader, follower) => {
-    const exporter = registerSdk();
-    const member = at === 'leader' ? leader : follower;
-    await put(member.client, 'key', 'value', metadata);
-    const span = await spanOf(exporter);
-    unregisterSdk();
-    return { span, member };
-  });
+): Promise<{ span: ReadableSpan; member: Member }> {
+  return withElections(
+    0,
+    () => withCurrentRoles(cluster),
+    async ({ leader, followers }) => {
+      const exporter = registerSdk();
+      const member = at === 'leader' ? leader : followers[0];
+      const client = await Client.of(member);
+      await client.withMetadata(metadata).put('key');
+      await client.close();
+      const span = await spanOf(exporter);
+      unregisterSdk();
+      return { span, member };
+    },
+  );
 }
 
 const microseconds = ([seconds, nanoseconds]: readonly [number, number]): number => seconds * 1e6 + nanoseconds / 1_000;

@@ -1,13 +1,18 @@
 /** Tests the registers' gRPC service with a client that was made only from the documented proto file. */
+
 import { fileURLToPath } from 'node:url';
 import { credentials, loadPackageDefinition, type Metadata, status } from '@grpc/grpc-js';
 import { loadSync } from '@grpc/proto-loader';
 import { Failure, Failure_Outcome } from '@polder/client/generated/polder/registers/v1/registers';
 import { decodeDetails } from '@polder/client/grpc/details';
 import { GrpcCode, type GrpcError } from '@polder/client/grpc/status';
+import { closeMembers } from '@polder/test-support/in-process-cluster';
+import { setLinks } from '@polder/test-support/links';
+import { retryOn } from '@polder/test-support/waiting';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { failed } from '../api/registers/grpc-failure.ts';
-import { inTime, setLinks, TestMembers, type Trio } from '../testing/register-members.ts';
+import { type Member } from '../index.ts';
+import { startRegistersCluster } from '../testing/registers.ts';
 import { RegisterError } from './error.ts';
 
 interface Answer {
@@ -27,8 +32,7 @@ type Stub = Record<'Siblings' | 'Read' | 'Write' | 'Delete' | 'Range' | 'Status'
 
 const PROTO = fileURLToPath(new URL('../../proto/polder/registers/v1/registers.proto', import.meta.url));
 
-let members: TestMembers;
-let trio: Trio;
+let trio: readonly [Member, Member, Member];
 const stubs: Stub[] = [];
 
 function ask(
@@ -57,8 +61,7 @@ async function failureOf(asked: Promise<unknown>): Promise<{ status: number; fai
 }
 
 beforeAll(async () => {
-  members = await TestMembers.make();
-  trio = await members.trio({ registers: { buckets: [{ prefix: 'carts/', admits: 'siblings' }] } });
+  trio = await startRegistersCluster('tcp', { registers: { buckets: [{ prefix: 'carts/', admits: 'siblings' }] } });
   const definition = loadSync(PROTO, { keepCase: true, longs: String, enums: String, defaults: false });
   const loaded = loadPackageDefinition(definition) as unknown as {
     polder: { registers: { v1: { Registers: new (address: string, channel: object) => Stub } } };
@@ -70,7 +73,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   for (const stub of stubs) stub.close();
-  await members.stop();
+  await closeMembers();
 });
 
 test('writes, reads, lists and deletes at a level, and names the members that took part', async () => {
@@ -130,10 +133,10 @@ test('a failed call says in its status details what is known', async () => {
   expect(lonely).toMatchObject({ status: 14, failure: { code: 'NoMajority', outcome: 1 } });
   expect(lonely.failure?.tag).toBeUndefined();
   const hurry = () => ask(0, 'Read', { key: 'k', terms: { level: 'STRONG' } }, 400);
-  const hurried = await failureOf(inTime(hurry, ({ code }) => code === status.DEADLINE_EXCEEDED));
+  const hurried = await failureOf(retryOn(hurry, ({ code }) => code === status.DEADLINE_EXCEEDED));
   expect(hurried).toMatchObject({ status: 14, failure: { code: 'NoMajority' } });
   const accept = () => ask(0, 'Write', { key: 'k', value, terms: { ...terms, degrade_to: 'EVENTUAL' } });
-  const less = await inTime(accept, ({ code }) => code === status.UNAVAILABLE);
+  const less = await retryOn(accept, ({ code }) => code === status.UNAVAILABLE);
   expect(less.served).toMatchObject({ level: 'EVENTUAL', reached: ['1'] });
   await setLinks(trio[0], 'clear');
 });

@@ -1,21 +1,26 @@
 /** Members whose registers fail or grow too large, and their metrics. */
+
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join, sep } from 'node:path';
 import { text } from '@polder/core';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { closeMembers } from '@polder/test-support/in-process-cluster';
+import { setLinks } from '@polder/test-support/links';
 import { loopbackMembers } from '@polder/test-support/ports';
+import { retryOn } from '@polder/test-support/waiting';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Member } from '../embed/member.ts';
 import { type FileSystem, realFileSystem } from '../storage/disk/file-system.ts';
 import { type Metric, parsePrometheus } from '../testing/prometheus-text.ts';
-import { inTime, setLinks, TestMembers } from '../testing/register-members.ts';
+import { startRegistersCluster, startRegistersMember } from '../testing/registers.ts';
 
-let members: TestMembers;
+let directory: string;
 
-beforeEach(async () => {
-  members = await TestMembers.make();
+beforeEach(() => {
+  directory = temporaryDirectory();
 });
 
-afterEach(() => members.stop());
+afterEach(closeMembers);
 
 async function page(member: Member, path: string): Promise<{ status: number; body: string }> {
   const response = await fetch(`${member.clientUrl}${path}`);
@@ -69,9 +74,9 @@ async function expectStoreAlone(member: Member): Promise<void> {
 
 describe('a failure of the registers leaves the store beside them alone', () => {
   it('when their log cannot be opened', async () => {
-    await mkdir(join(members.directory, 'm1'));
-    await writeFile(join(members.directory, 'm1', 'registers'), 'not a directory');
-    const member = await members.start(await loopbackMembers(1), 'm1');
+    await mkdir(join(directory, 'm1'));
+    await writeFile(join(directory, 'm1', 'registers'), 'not a directory');
+    const member = await startRegistersMember(directory, await loopbackMembers(1), 'm1');
     await expectStoreAlone(member);
   });
 
@@ -80,7 +85,7 @@ describe('a failure of the registers leaves the store beside them alone', () => 
     const fileSystem = filesWith(async () => {
       if (isGone) throw Object.assign(new Error('the disk is gone'), { code: 'EIO' });
     });
-    const member = await members.start(await loopbackMembers(1), 'm1', {}, { fileSystem });
+    const member = await startRegistersMember(directory, await loopbackMembers(1), 'm1', {}, { fileSystem });
     await member.registers.write('k', 'kept');
     isGone = true;
     const written = member.registers.write('k', 'lost');
@@ -92,7 +97,13 @@ describe('a failure of the registers leaves the store beside them alone', () => 
 it('a member that stops returns the tags of writes in flight', async () => {
   let release = (): void => {};
   let room = Promise.resolve();
-  const member = await members.start(await loopbackMembers(1), 'm1', {}, { fileSystem: filesWith(() => room) });
+  const member = await startRegistersMember(
+    directory,
+    await loopbackMembers(1),
+    'm1',
+    {},
+    { fileSystem: filesWith(() => room) },
+  );
   await member.registers.write('k', 'kept');
   room = new Promise((resolve) => {
     release = resolve;
@@ -105,7 +116,7 @@ it('a member that stops returns the tags of writes in flight', async () => {
 });
 
 it('registers count towards the quota: when it is used up, writes fail, while reads and deletions work', async () => {
-  const member = await members.start(await loopbackMembers(1), 'm1', { quotaBytes: 20_000 });
+  const member = await startRegistersMember(directory, await loopbackMembers(1), 'm1', { quotaBytes: 20_000 });
   const value = 'x'.repeat(1_000);
   const fill = async (): Promise<void> => {
     for (let n = 0; n < 100; n++) await member.registers.write(`k${n}`, value);
@@ -121,14 +132,14 @@ it('registers count towards the quota: when it is used up, writes fail, while re
 });
 
 it('metrics count requests by level, operation and outcome, and show missing members', async () => {
-  const [one, two] = await members.trio();
+  const [one, two] = await startRegistersCluster('tcp');
   await one.registers.write('k', 'v', { level: 'strong' });
   for (let n = 0; n < 3; n++) await one.registers.write('k', `${n}`, { level: 'causal' });
   await two.registers.read('k', { level: 'strong' });
   await setLinks(one, 'block');
   const cut = { level: 'strong', timeoutMs: 100 } as const;
   await expect(one.registers.write('k', 'cut', cut)).rejects.toMatchObject({ code: 'NoMajority' });
-  await inTime(
+  await retryOn(
     () => one.registers.read('k', { ...cut, degradeTo: 'weak' }),
     ({ code }) => code === 'NoMajority',
   );

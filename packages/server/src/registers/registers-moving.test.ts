@@ -1,34 +1,38 @@
 /** Registers of real members that join, leave and replace each other, with sockets and files. */
+
 import { text, utf8 } from '@polder/core';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { closeMembers } from '@polder/test-support/in-process-cluster';
 import { freePort } from '@polder/test-support/ports';
+import { retryOn, waitFor } from '@polder/test-support/waiting';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { type Member, startMember } from '../embed/member.ts';
 import { LocalNetwork } from '../host/local-network.ts';
-import { inTime, TestMembers, until } from '../testing/register-members.ts';
+import { startRegistersCluster, startRegistersMember } from '../testing/registers.ts';
 
 const LEVELS = ['weak', 'eventual', 'causal', 'strong'] as const;
 const PATIENCE = { timeoutMs: 60_000 };
 const REGISTERS_CHANNEL = 1;
 
-let members: TestMembers;
+let directory: string;
 
-beforeEach(async () => {
-  members = await TestMembers.make();
+beforeEach(() => {
+  directory = temporaryDirectory();
 });
 
-afterEach(() => members.stop());
+afterEach(closeMembers);
 
 /** Starts a process that waits to be added. */
 async function joining(id: number): Promise<{ member: Member; peerPort: number; again: () => Promise<Member> }> {
   const [peerPort, clientPort] = [await freePort(), await freePort()];
   const self = { name: `m${id}`, id, peerHost: '127.0.0.1', peerPort, clientHost: '127.0.0.1', clientPort };
-  const again = (): Promise<Member> => members.start([self], self.name, { join: true });
+  const again = (): Promise<Member> => startRegistersMember(directory, [self], self.name, { join: true });
   return { member: await again(), peerPort, again };
 }
 
 async function strongly(member: Member, key: string): Promise<string | null> {
   const late = ['NoMajority', 'NotJoined', 'NotServed', 'Starting', 'TimedOut'];
-  const { value } = await inTime(
+  const { value } = await retryOn(
     () => member.registers.read(key, { level: 'strong', timeoutMs: 10_000 }),
     ({ code }) => late.includes(String(code)),
   );
@@ -37,7 +41,7 @@ async function strongly(member: Member, key: string): Promise<string | null> {
 
 async function hasMoved(member: Member, names: readonly string[]): Promise<void> {
   const others = names.filter((name) => name !== member.name).join();
-  await until(() => {
+  await waitFor(`the registers of ${member.name} to move`, () => {
     try {
       const { state, peers } = member.registers.status();
       return state === 'ready' && peers.map(({ name }) => name).join() === others;
@@ -48,7 +52,7 @@ async function hasMoved(member: Member, names: readonly string[]): Promise<void>
 }
 
 it('registers follow the members of the cluster, and keep what was written at every level (REG22)', async () => {
-  const [one, two, three] = await members.trio();
+  const [one, two, three] = await startRegistersCluster('tcp');
   for (const level of LEVELS) await one.registers.write(level, `by ${level}`, { level });
 
   const four = await joining(4);

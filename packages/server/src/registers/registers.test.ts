@@ -1,18 +1,23 @@
 /** Registers of three real members with real sockets and files. */
+
 import { text } from '@polder/core';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { closeMembers } from '@polder/test-support/in-process-cluster';
+import { setLinks } from '@polder/test-support/links';
 import { loopbackMembers } from '@polder/test-support/ports';
+import { retryOn, waitFor } from '@polder/test-support/waiting';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type Member, startMember } from '../index.ts';
-import { inTime, setLinks, TestMembers, until } from '../testing/register-members.ts';
+import { startRegistersCluster, startRegistersMember } from '../testing/registers.ts';
 import { RegistersClient, type RegisterWriteOptions } from './registers-client.ts';
 
-let members: TestMembers;
+let directory: string;
 
-beforeEach(async () => {
-  members = await TestMembers.make();
+beforeEach(() => {
+  directory = temporaryDirectory();
 });
 
-afterEach(() => members.stop());
+afterEach(closeMembers);
 
 async function valueOf(registers: RegistersClient, key: string): Promise<string | null> {
   const { value } = await registers.read(key);
@@ -21,7 +26,7 @@ async function valueOf(registers: RegistersClient, key: string): Promise<string 
 
 describe('registers', () => {
   it('serve every level, and name the members that took part', async () => {
-    const [one, two] = await members.trio();
+    const [one, two] = await startRegistersCluster('tcp');
     await one.registers.write('name', 'taken', { level: 'strong' });
     const read = await two.registers.read('name', { level: 'strong' });
     expect(read).toMatchObject({ level: 'strong', stalenessMs: 0 });
@@ -51,7 +56,7 @@ describe('registers', () => {
   });
 
   it('refuse strong requests without a majority, serve weaker ones, and agree again when the links are restored', async () => {
-    const [one, two, three] = await members.trio();
+    const [one, two, three] = await startRegistersCluster('tcp');
     await one.registers.write('x', 'old', { level: 'strong' });
     await setLinks(one, 'block');
 
@@ -60,7 +65,7 @@ describe('registers', () => {
     const read = one.registers.read('x', { level: 'strong', timeoutMs: 300 });
     await expect(read).rejects.toMatchObject({ code: 'NoMajority', outcome: 'notApplied' });
     const accept = { level: 'strong', degradeTo: 'eventual', timeoutMs: 300 } as const;
-    const less = await inTime(
+    const less = await retryOn(
       () => one.registers.write('y', 'less', accept),
       ({ code }) => code === 'NoMajority',
     );
@@ -76,26 +81,30 @@ describe('registers', () => {
         ['eventual', 'here'],
         ['causal', 'here'],
       ] as const) {
-        await until(async () => (await valueOf(registers, key)) === value);
+        await waitFor(`${key} to replicate`, async () => (await valueOf(registers, key)) === value);
       }
     }
-    await until(async () => [two, three].every((each) => each.registers.status().hintBacklog === 0));
+    await waitFor('the hints to be delivered', () =>
+      [two, three].every((each) => each.registers.status().hintBacklog === 0),
+    );
     expect(two.registers.status().vector).toEqual(one.registers.status().vector);
   });
 
   it('keep acknowledged writes over a restart, independently of the replicated store', async () => {
     const addresses = await loopbackMembers(3);
-    const first = await members.start(addresses, 'm1');
+    const first = await startRegistersMember(directory, addresses, 'm1');
     await first.registers.write('kept', 'here');
     await first.close();
-    const again = await members.start(addresses, 'm1');
+    const again = await startRegistersMember(directory, addresses, 'm1');
     expect(await valueOf(again.registers, 'kept')).toBe('here');
     await again.close();
     await expect(again.registers.read('kept')).rejects.toMatchObject({ code: 'Stopped', outcome: 'notApplied' });
   });
 
   it('speak JSON, and report keys of the replicated store', async () => {
-    const [one] = await members.trio({ registers: { buckets: [{ prefix: 'carts/', admits: 'siblings' }] } });
+    const [one] = await startRegistersCluster('tcp', {
+      registers: { buckets: [{ prefix: 'carts/', admits: 'siblings' }] },
+    });
     const ask = async (path: string, body: object) => {
       const headers = { 'content-type': 'application/json' };
       const answer = await fetch(`${one.clientUrl}/polder/registers/${path}`, {
@@ -147,7 +156,7 @@ describe('registers', () => {
 
   it('accept only strong writes in buckets with that rule, at every member', async () => {
     const registers = { buckets: [{ prefix: 'locks/', admits: 'strong' }] } as const;
-    const [one] = await members.inMemory({ registers });
+    const [one] = await startRegistersCluster('memory', { registers });
     await one.registers.write('locks/a', 'mine', { level: 'strong' });
     const weaker = one.registers.write('locks/a', 'yours', { level: 'eventual' });
     await expect(weaker).rejects.toMatchObject({ code: 'LevelRefused', outcome: 'notApplied' });
@@ -161,7 +170,7 @@ describe('registers', () => {
 
   it('start with initial values, and keep siblings in buckets with that rule', async () => {
     const registers = { buckets: [{ prefix: 'carts/', admits: 'siblings' }], initial: { motd: 'hello' } } as const;
-    const [one, two] = await members.inMemory({ registers });
+    const [one, two] = await startRegistersCluster('memory', { registers });
     expect(await valueOf(two.registers, 'motd')).toBe('hello');
     await one.registers.writeSibling('carts/a', 'milk');
     await one.registers.writeSibling('carts/a', 'bread', { level: 'causal' });
@@ -179,10 +188,10 @@ describe('registers', () => {
   });
 
   it('work without sockets and files', async () => {
-    const [one, two] = await members.inMemory();
+    const [one, two] = await startRegistersCluster('memory');
     await one.registers.write('k', 'v', { level: 'strong' });
     expect(text((await two.registers.read('k', { level: 'strong' })).value ?? new Uint8Array(0))).toBe('v');
-    expect(one.registers.status()).toMatchObject({ state: 'ready', peers: [{ name: 'm2' }, { name: 'm3' }] });
+    expect(one.registers.status()).toMatchObject({ state: 'ready', peers: [{ name: 'b' }, { name: 'c' }] });
     const aborted = one.registers.write('k', 'w', { signal: AbortSignal.abort() });
     await expect(aborted).rejects.toMatchObject({ code: 'Cancelled', outcome: 'notApplied' });
     const malformed = one.registers.write('k', 'w', { level: 'strong', tag: 'mine' });
@@ -190,7 +199,7 @@ describe('registers', () => {
   });
 
   it('leave the outcome unknown if a repeated write is refused', async () => {
-    const [one] = await members.inMemory();
+    const [one] = await startRegistersCluster('memory');
     const tag = '1.0@2.7.1';
     const repeat = (signal?: AbortSignal) =>
       one.registers.write('k', 'v', { level: 'strong', tag, ...(signal === undefined ? {} : { signal }) });

@@ -1,14 +1,19 @@
 /** The store in one process, whose members are connected in memory. */
+
 import { execFile } from 'node:child_process';
 import { on, once } from 'node:events';
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import {
+  closeMembers,
+  FAST_TIMING,
+  startCluster,
+  startTrackedMember,
+  withElections,
+} from '@polder/test-support/in-process-cluster';
 import { afterEach, describe, expect, it } from 'vitest';
 import {
-  LocalNetwork,
   type Member,
   type MemberOptions,
   NotLeaderError,
@@ -17,28 +22,11 @@ import {
   type TxnInput,
   text,
 } from '../index.ts';
-import { type Trio, trioOf, undisturbed } from '../testing/trio.test-support.ts';
 
-const TIMING = { electionTimeoutUs: 150_000, heartbeatUs: 15_000, proposalTimeoutUs: 30_000_000 };
+afterEach(closeMembers);
 
-let running: Member[] = [];
-
-afterEach(async () => {
-  await Promise.all(running.map((member) => member.close({ handOver: false })));
-  running = [];
-});
-
-async function started(options: MemberOptions): Promise<Member> {
-  const member = await startMember({ timing: TIMING, ...options });
-  running.push(member);
-  return member;
-}
-
-async function trio(): Promise<Trio<Member> & { readonly network: LocalNetwork }> {
-  const network = new LocalNetwork();
-  const members = ['a', 'b', 'c'].map((name, i) => ({ name, id: i + 1 }));
-  const all = await Promise.all(members.map(({ name }) => started({ name, members, network })));
-  return { network, ...(await trioOf(all, (member) => member.put('ready', ''))) };
+function started(options: MemberOptions): Promise<Member> {
+  return startTrackedMember({ timing: FAST_TIMING, ...options });
 }
 
 describe('a member that is alone', () => {
@@ -51,17 +39,13 @@ describe('a member that is alone', () => {
   });
 
   it('needs only a directory to keep its store on disk', async () => {
-    const dataDirectory = await mkdtemp(join(tmpdir(), 'polder-embedded-'));
-    try {
-      const first = await startMember({ dataDirectory, timing: TIMING });
-      await first.put('key', 'value');
-      await first.close();
-      const again = await startMember({ dataDirectory, timing: TIMING });
-      expect(text((await again.get('key'))?.value ?? new Uint8Array(0))).toBe('value');
-      await again.close();
-    } finally {
-      await rm(dataDirectory, { recursive: true, force: true });
-    }
+    const dataDirectory = temporaryDirectory();
+    const first = await startMember({ dataDirectory, timing: FAST_TIMING });
+    await first.put('key', 'value');
+    await first.close();
+    const again = await startMember({ dataDirectory, timing: FAST_TIMING });
+    expect(text((await again.get('key'))?.value ?? new Uint8Array(0))).toBe('value');
+    await again.close();
   });
 
   it('supports etcd’s ranges, deletions, transactions, old revisions and compaction', async () => {
@@ -127,23 +111,22 @@ describe('a member that is alone', () => {
   });
 
   it('leaves no timer, socket or file open when it is closed', async () => {
-    const dataDirectory = await mkdtemp(join(tmpdir(), 'polder-embedded-'));
+    const dataDirectory = temporaryDirectory();
     const fixture = fileURLToPath(new URL('../testing/exit.fixture.ts', import.meta.url));
     const { stdout } = await promisify(execFile)(process.execPath, [fixture, dataDirectory], { timeout: 120_000 });
     expect(JSON.parse(stdout)).toEqual({ outcome: 'unknown', held: [], files: [] });
-    await rm(dataDirectory, { recursive: true, force: true });
   });
 });
 
 describe('members of one process', () => {
   it('elect a leader, and a write through a follower can be read through another', async () => {
-    const { followers } = await trio();
+    const { followers } = await startCluster();
     await followers[0].put('key', 'value');
     expect(text((await followers[1].get('key'))?.value ?? new Uint8Array(0))).toBe('value');
   });
 
   it('refuse writes on a follower if forwarding is off, and name the leader', async () => {
-    const { leader, followers } = await trio();
+    const { leader, followers } = await startCluster();
     const error = await followers[0].put('key', 'value', { forward: false }).catch((failure: unknown) => failure);
     expect(error).toBeInstanceOf(NotLeaderError);
     expect(error).toMatchObject({ code: 'NotLeader', outcome: 'notApplied', leader: { name: leader.name } });
@@ -151,7 +134,7 @@ describe('members of one process', () => {
   });
 
   it('report the leader, and its changes', () =>
-    undisturbed(1, trio, async ({ leader, followers }) => {
+    withElections(1, startCluster, async ({ leader, followers }) => {
       const [one] = followers;
       const heard = once(leader.events, 'role');
       expect((await leader.transferLeadership(one.name)).name).toBe(one.name);
@@ -164,7 +147,7 @@ describe('members of one process', () => {
     }));
 
   it('report what they have applied, and that they have stopped', async () => {
-    const { leader, followers } = await trio();
+    const { leader, followers } = await startCluster();
     const heard = on(followers[0].events, 'applied');
     const { revision } = await leader.put('key', 'value');
     for await (const [applied] of heard) if (applied.revision === revision) break;
@@ -175,7 +158,7 @@ describe('members of one process', () => {
   });
 
   it('end a wait by signal or time as unknown, and one that was aborted before as not applied (R23)', async () => {
-    const { network, leader, followers } = await trio();
+    const { network, leader, followers } = await startCluster();
     for (const { name } of followers) network.cut(name);
     const controller = new AbortController();
     const write = leader.put('key', 'value', { signal: controller.signal });
@@ -194,7 +177,7 @@ describe('members of one process', () => {
   });
 
   it('never claim that nothing was changed if they stop while they hand leadership over (R23)', async () => {
-    const { network, leader, followers } = await trio();
+    const { network, leader, followers } = await startCluster();
     const transfer = leader.transferLeadership(followers[0].name);
     const outcome = expect(transfer).rejects.toMatchObject({ outcome: 'unknown' });
     network.cut(leader.name);
@@ -203,14 +186,14 @@ describe('members of one process', () => {
   });
 
   it('say that a read without an answer changed nothing', async () => {
-    const { network, leader } = await trio();
+    const { network, leader } = await startCluster();
     network.cut(leader.name);
     const read = leader.get('key', { timeoutMs: 5 });
     await expect(read).rejects.toMatchObject({ code: 'Timeout', outcome: 'notApplied', message: /Try again/ });
   });
 
   it('hand leadership over when they close, unless asked not to', () =>
-    undisturbed(1, trio, async ({ leader, followers }) => {
+    withElections(1, startCluster, async ({ leader, followers }) => {
       await leader.close();
       expect(leader.status().role).not.toBe('leader');
       await followers[0].put('key', 'value');
@@ -222,7 +205,7 @@ describe('members of one process', () => {
 
 describe('a session', () => {
   it('executes an operation once, even if it is repeated at another member, and returns its revision (R21)', async () => {
-    const { leader, followers } = await trio();
+    const { leader, followers } = await startCluster();
     const session = await leader.session();
     await session.put('before', '');
     const { token } = session;
@@ -237,7 +220,7 @@ describe('a session', () => {
   });
 
   it('repeats a write whose answer was lost until it has one (R21)', async () => {
-    const { network, leader, followers } = await trio();
+    const { network, leader, followers } = await startCluster();
     const [one, two] = followers;
     const session = await leader.session();
     await session.put('count', '1');
@@ -252,7 +235,7 @@ describe('a session', () => {
   });
 
   it('is refused everywhere after it was closed', async () => {
-    const { leader, followers } = await trio();
+    const { leader, followers } = await startCluster();
     const session = await leader.session();
     await session.put('key', '1');
     const { token } = session;
@@ -271,7 +254,7 @@ describe('a session', () => {
   });
 
   it('is not revived if its key is created again', async () => {
-    const { leader } = await trio();
+    const { leader } = await startCluster();
     const session = await leader.session();
     const key = `${SESSION_PREFIX}${session.token.id.split('@')[0]}`;
     const [mark] = (await leader.range({ prefix: key })).kvs;
@@ -282,7 +265,7 @@ describe('a session', () => {
   });
 
   it('refuses the slower one of two holders', async () => {
-    const { leader, followers } = await trio();
+    const { leader, followers } = await startCluster();
     const session = await leader.session();
     await session.put('key', '1');
     const { token } = session;
@@ -295,7 +278,7 @@ describe('a session', () => {
   });
 
   it('never mistakes another operation for the one without an answer (R21)', async () => {
-    const { leader, followers } = await trio();
+    const { leader, followers } = await startCluster();
     const session = await leader.session();
     const { token } = session;
     await session.put('key', '1');
@@ -305,7 +288,7 @@ describe('a session', () => {
   });
 
   it('says that an operation may have happened if it could not be repeated (R23)', async () => {
-    const { network, leader } = await trio();
+    const { network, leader } = await startCluster();
     const session = await leader.session();
     network.cut(leader.name);
     await expect(session.put('key', '1', { timeoutMs: 10 })).rejects.toMatchObject({ outcome: 'unknown' });

@@ -1,33 +1,27 @@
 /** Members that run Paxos in one process. */
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+
+import { temporaryDirectory } from '@polder/test-support/directories';
+import {
+  type Cluster,
+  closeMembers,
+  FAST_TIMING,
+  startCluster,
+  startTrackedMember,
+  withElections,
+} from '@polder/test-support/in-process-cluster';
 import { afterEach, expect, it } from 'vitest';
 import { type EmbeddedOptions, LocalNetwork, type Member, startMember, text } from '../index.ts';
-import { type Trio, trioOf, undisturbed } from '../testing/trio.test-support.ts';
 
-const TIMING = { electionTimeoutUs: 150_000, heartbeatUs: 15_000, proposalTimeoutUs: 30_000_000 };
-const PAXOS = { consensus: 'paxos', timing: TIMING } as const;
+const PAXOS = { consensus: 'paxos', timing: FAST_TIMING } as const;
 
-let running: Member[] = [];
+afterEach(closeMembers);
 
-afterEach(async () => {
-  await Promise.all(running.map((member) => member.close({ handOver: false })));
-  running = [];
-});
-
-async function trio(options: Pick<EmbeddedOptions, 'leaseReads'> = {}): Promise<Trio<Member>> {
-  const network = new LocalNetwork();
-  const members = ['a', 'b', 'c'].map((name, i) => ({ name, id: i + 1 }));
-  const all = await Promise.all(
-    members.map(({ name }) => startMember({ ...PAXOS, ...options, name, members, network })),
-  );
-  running.push(...all);
-  return trioOf(all, (member) => member.put('ready', ''));
+function startPaxos(options: Pick<EmbeddedOptions, 'leaseReads'> = {}): Promise<Cluster> {
+  return startCluster({ ...PAXOS, ...options });
 }
 
 it('three members keep a store under any leader (PI10)', () =>
-  undisturbed(1, trio, async ({ leader, followers }) => {
+  withElections(1, startPaxos, async ({ leader, followers }) => {
     const valueAt = async (member: Member) => text((await member.get('key'))?.value ?? new Uint8Array(0));
     await leader.put('key', 'value');
     for (const member of [leader, ...followers]) expect(await valueAt(member)).toBe('value');
@@ -37,26 +31,21 @@ it('three members keep a store under any leader (PI10)', () =>
   }));
 
 it('a data directory remembers which protocol wrote it, and refuses the other (R26)', async () => {
-  const dataDirectory = await mkdtemp(join(tmpdir(), 'polder-paxos-'));
-  try {
-    const first = await startMember({ ...PAXOS, dataDirectory });
-    await first.put('key', 'value');
-    await first.close();
-    await expect(startMember({ dataDirectory })).rejects.toMatchObject({ code: 'WrongConsensus' });
-    const again = await startMember({ ...PAXOS, dataDirectory });
-    running.push(again);
-    expect(text((await again.get('key'))?.value ?? new Uint8Array(0))).toBe('value');
-  } finally {
-    await rm(dataDirectory, { recursive: true, force: true });
-  }
+  const dataDirectory = temporaryDirectory();
+  const first = await startMember({ ...PAXOS, dataDirectory });
+  await first.put('key', 'value');
+  await first.close();
+  await expect(startMember({ dataDirectory })).rejects.toMatchObject({ code: 'WrongConsensus' });
+  const again = await startTrackedMember({ ...PAXOS, dataDirectory });
+  expect(text((await again.get('key'))?.value ?? new Uint8Array(0))).toBe('value');
 });
 
 it.each([{ leaseReads: false }, { leaseReads: true }])(
   'reads add nothing to the log ($leaseReads, PI11, PI17)',
   (options) =>
-    undisturbed(
+    withElections(
       0,
-      () => trio(options),
+      () => startPaxos(options),
       async ({ leader, followers }) => {
         await leader.put('key', 'value');
         const before = leader.status().commitIndex;
@@ -71,11 +60,8 @@ it.each([{ leaseReads: false }, { leaseReads: true }])(
 
 it('grows from one member to two, and replaces the first (PI18 PI20)', async () => {
   const network = new LocalNetwork();
-  const start = async (name: string, id: number) => {
-    const member = await startMember({ ...PAXOS, name, members: [{ name, id }], join: id > 1, network });
-    running.push(member);
-    return member;
-  };
+  const start = (name: string, id: number) =>
+    startTrackedMember({ ...PAXOS, name, members: [{ name, id }], join: id > 1, network });
   const [a, b, c] = [await start('a', 1), await start('b', 2), await start('c', 3)];
   await a.put('key', 'value');
   await a.membership.add({ name: 'b' }, { timeoutMs: 30_000 });

@@ -1,37 +1,29 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { freePort, loopbackMembers } from '@polder/test-support/ports';
+import { type IssuedFiles, TestAuthority } from '@polder/test-support/certificates';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { closeMembers, STABLE_TIMING, startCluster } from '@polder/test-support/in-process-cluster';
+import { freePort } from '@polder/test-support/ports';
 import { Etcd3 } from 'etcd3';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterEach, beforeAll, expect, test } from 'vitest';
 import { startMember } from '../embed/member.ts';
 import { startReplicated } from '../embed/replicated.ts';
-import { type IssuedFiles, TestAuthority } from '../testing/certificates.test-support.ts';
-import { trioOf } from '../testing/trio.test-support.ts';
-
-const TIMING = { electionTimeoutUs: 300_000, heartbeatUs: 20_000 };
 
 let directory: string;
 let authority: TestAuthority;
 let files: IssuedFiles;
 
 beforeAll(async () => {
-  directory = mkdtempSync(join(tmpdir(), 'polder-member-tls-'));
+  directory = temporaryDirectory();
   authority = await TestAuthority.create(directory);
   files = await authority.issue('member', { hosts: ['127.0.0.1', 'localhost'] });
 });
 
-afterAll(() => rmSync(directory, { recursive: true }));
+afterEach(closeMembers);
 
 test('three members serve an etcd client with a certificate: put, get, watch, lease', async () => {
   const tls = { ...files, trustedCaFile: authority.caFile };
-  const addresses = await loopbackMembers(3);
-  const members = await Promise.all(
-    addresses.map(({ name }) =>
-      startMember({ name, members: addresses, timing: TIMING, clientTls: tls, peerTls: tls }),
-    ),
-  );
-  const { followers } = await trioOf(members, (member) => member.get('key'));
+  const { followers } = await startCluster({ transport: 'tcp', timing: STABLE_TIMING, clientTls: tls, peerTls: tls });
   const credentials = {
     rootCertificate: readFileSync(authority.caFile),
     privateKey: readFileSync(files.keyFile),
@@ -48,7 +40,6 @@ test('three members serve an etcd client with a certificate: put, get, watch, le
   expect(await client.get('key').string()).toBeNull();
   await watcher.cancel();
   client.close();
-  await Promise.all(members.map((member) => member.close()));
 });
 
 test('a member with unusable certificates names the file and what to do, and opens no port', async () => {

@@ -16,10 +16,10 @@ export class Client {
   readonly #url: string;
   readonly #metadata: Readonly<Record<string, string>>;
 
-  constructor(client: GrpcClient, url: string, token = '') {
+  constructor(client: GrpcClient, url: string, token = '', metadata: Readonly<Record<string, string>> = {}) {
     this.#client = client;
     this.#url = url;
-    this.#metadata = token === '' ? {} : { token };
+    this.#metadata = token === '' ? metadata : { ...metadata, token };
   }
 
   static async of({ clientUrl }: Member, token?: string, credentials?: ClientCredentials): Promise<Client> {
@@ -46,6 +46,11 @@ export class Client {
   /** Returns a client with this name on the same connection. */
   async as(name: string, password = name): Promise<Client> {
     return new Client(this.#client, this.#url, await this.login(name, password));
+  }
+
+  /** Returns a client on the same connection that also sends `metadata`. */
+  withMetadata(metadata: Readonly<Record<string, string>>): Client {
+    return new Client(this.#client, this.#url, '', { ...this.#metadata, ...metadata });
   }
 
   put(key: string, more: object = {}): Promise<Uint8Array> {

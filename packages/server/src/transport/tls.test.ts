@@ -1,11 +1,11 @@
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { connect } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type ConnectionOptions, connect as connectTls } from 'node:tls';
 import { utf8 } from '@polder/core';
-import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
-import { type IssuedFiles, TestAuthority } from '../testing/certificates.test-support.ts';
+import { type IssuedFiles, TestAuthority } from '@polder/test-support/certificates';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { afterEach, beforeAll, expect, test } from 'vitest';
 import { encodeHello } from './handshake.ts';
 import { tlsSockets } from './peer-sockets.ts';
 import { type PeerAddress, PeerTransport } from './peer-transport.ts';
@@ -18,11 +18,9 @@ let warnings: string[] = [];
 let frames: string[] = [];
 
 beforeAll(async () => {
-  directory = mkdtempSync(join(tmpdir(), 'polder-peer-tls-'));
+  directory = temporaryDirectory();
   authority = await TestAuthority.create(directory);
 });
-
-afterAll(() => rmSync(directory, { recursive: true }));
 
 afterEach(async () => {
   await Promise.all(open.splice(0).map((transport) => transport.close()));

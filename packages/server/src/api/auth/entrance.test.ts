@@ -1,19 +1,19 @@
 /** How clients authenticate, and which requests are refused before they reach the log. */
+
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { type IncomingMessage, request } from 'node:http';
 import { request as requestTls } from 'node:https';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { connect } from 'node:tls';
 import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
 import { certificateProof, PROOF_HEADER } from '@polder/client/grpc/certificate-proof';
 import { GrpcClient } from '@polder/client/grpc/client';
 import { PolderMember } from '@polder/client/polder';
 import { utf8 } from '@polder/core';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import { TestAuthority } from '@polder/test-support/certificates';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { type Member, startMember } from '../../embed/member.ts';
-import { TestAuthority } from '../../testing/certificates.test-support.ts';
 import { Client, guard } from '../../testing/client.ts';
 
 const SELF = { name: 'm1', members: [{ name: 'm1', id: 1, clientPort: 0 }] };
@@ -184,11 +184,9 @@ describe('client certificates', () => {
   let authority: TestAuthority;
 
   beforeAll(async () => {
-    directory = mkdtempSync(join(tmpdir(), 'polder-users-'));
+    directory = temporaryDirectory();
     authority = await TestAuthority.create(directory);
   });
-
-  afterAll(() => rmSync(directory, { recursive: true }));
 
   const pem = (path: string): string => readFileSync(path, 'utf8');
 

@@ -1,16 +1,16 @@
 import { execFile, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { readdir, readFile } from 'node:fs/promises';
 import { delimiter, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { PutRequest, RangeRequest, RangeResponse } from '@polder/client/generated/etcdserverpb/rpc';
 import { utf8 } from '@polder/core';
+import { TestAuthority } from '@polder/test-support/certificates';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { Etcd3 } from 'etcd3';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { TestAuthority } from '../../testing/certificates.test-support.ts';
 import { CLUSTER_ID, MEMBER_ID, MemoryStore } from '../../testing/memory-store.ts';
 import { Certificates } from '../../transport/tls/certificates.ts';
 import { type ClientListener, startClientListener } from './listener.ts';
@@ -200,15 +200,11 @@ describe.skipIf(etcdctlVersion === null)('etcdctl', () => {
 
   test('saves a backup in Polder’s format, hashes and defragments', async () => {
     await etcdctl(['put', 'k', '1']);
-    const directory = await mkdtemp(join(tmpdir(), 'polder-etcdctl-'));
-    try {
-      const path = join(directory, 'backup');
-      expect(await etcdctl(['snapshot', 'save', path])).toContain('Snapshot saved');
-      const own = await fetch(`http://127.0.0.1:${listener.port}/polder/snapshot`);
-      expect((await readFile(path)).equals(Buffer.from(await own.arrayBuffer()))).toBe(true);
-    } finally {
-      await rm(directory, { recursive: true });
-    }
+    const directory = temporaryDirectory();
+    const path = join(directory, 'backup');
+    expect(await etcdctl(['snapshot', 'save', path])).toContain('Snapshot saved');
+    const own = await fetch(`http://127.0.0.1:${listener.port}/polder/snapshot`);
+    expect((await readFile(path)).equals(Buffer.from(await own.arrayBuffer()))).toBe(true);
     const [{ HashKV }] = JSON.parse(await etcdctl(['endpoint', 'hashkv', '-w', 'json']));
     expect(HashKV).toMatchObject({ hash: expect.any(Number), compact_revision: -1, header: { revision: 2 } });
     expect(await etcdctl(['defrag'])).toContain('Finished defragmenting');
@@ -238,21 +234,17 @@ describe.skipIf(!hasCurl)('curl, which is built on nghttp2', () => {
   });
 
   test('gets HTTP/2 with TLS, or HTTP/1.1 if it wants that', async () => {
-    const directory = await mkdtemp(join(tmpdir(), 'polder-curl-'));
+    const directory = temporaryDirectory();
     const logger = { debug: () => undefined, info: () => undefined, warn: () => undefined };
-    try {
-      const authority = await TestAuthority.create(directory);
-      const certificates = new Certificates(await authority.issue('server'), logger);
-      await listener.close();
-      listener = await startClientListener({ host: '127.0.0.1', port: 0, store, faults: null, certificates, onBug });
-      const ask = [...VERSION, '--cacert', authority.caFile, url('/readyz').replace('http:', 'https:')];
-      expect(await run('curl', ask)).toBe('ok\n2 200');
-      expect(await run('curl', ['--http1.1', ...ask])).toBe('ok\n1.1 200');
-      // This client does not speak TLS, and learns that it should.
-      expect(await run('curl', [...OVER_HTTP2, url('/readyz')])).toMatch(/use https:[^]*2 400$/);
-    } finally {
-      await rm(directory, { recursive: true });
-    }
+    const authority = await TestAuthority.create(directory);
+    const certificates = new Certificates(await authority.issue('server'), logger);
+    await listener.close();
+    listener = await startClientListener({ host: '127.0.0.1', port: 0, store, faults: null, certificates, onBug });
+    const ask = [...VERSION, '--cacert', authority.caFile, url('/readyz').replace('http:', 'https:')];
+    expect(await run('curl', ask)).toBe('ok\n2 200');
+    expect(await run('curl', ['--http1.1', ...ask])).toBe('ok\n1.1 200');
+    // This client does not speak TLS, and learns that it should.
+    expect(await run('curl', [...OVER_HTTP2, url('/readyz')])).toMatch(/use https:[^]*2 400$/);
   });
 });
 

@@ -1,13 +1,12 @@
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { request as requestHttp1 } from 'node:http';
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, type IncomingHttpHeaders } from 'node:http2';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { connect as connectTls } from 'node:tls';
 import { utf8 } from '@polder/core';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { TestAuthority } from '../../testing/certificates.test-support.ts';
+import { TestAuthority } from '@polder/test-support/certificates';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { MemoryStore } from '../../testing/memory-store.ts';
 import { Certificates } from '../../transport/tls/certificates.ts';
 import { type ClientListener, type ClientListenerOptions, startClientListener } from './listener.ts';
@@ -24,11 +23,9 @@ let bugs: unknown[];
 const sessions: ClientHttp2Session[] = [];
 
 beforeAll(async () => {
-  directory = mkdtempSync(join(tmpdir(), 'polder-http2-'));
+  directory = temporaryDirectory();
   authority = await TestAuthority.create(directory);
 });
-
-afterAll(() => rmSync(directory, { recursive: true }));
 
 beforeEach(async () => {
   bugs = [];

@@ -1,14 +1,14 @@
-import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { get } from 'node:https';
 import { connect } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type ConnectionOptions, connect as connectTls } from 'node:tls';
 import { type ClientCredentials, GrpcClient } from '@polder/client/grpc/client';
+import { type IssuedFiles, TestAuthority } from '@polder/test-support/certificates';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { freePort } from '@polder/test-support/ports';
 import { Etcd3 } from 'etcd3';
-import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
-import { type IssuedFiles, TestAuthority } from '../../testing/certificates.test-support.ts';
+import { afterEach, beforeAll, expect, test } from 'vitest';
 import { MemoryStore } from '../../testing/memory-store.ts';
 import { Certificates, type TlsFiles } from '../../transport/tls/certificates.ts';
 import { type ClientListener, startClientListener } from './listener.ts';
@@ -25,14 +25,12 @@ let warnings: string[] = [];
 const listeners: ClientListener[] = [];
 
 beforeAll(async () => {
-  directory = mkdtempSync(join(tmpdir(), 'polder-tls-'));
+  directory = temporaryDirectory();
   authority = await TestAuthority.create(directory);
   stranger = await TestAuthority.create(directory, 'stranger');
   server = await authority.issue('server', { hosts: ['127.0.0.1', 'localhost'] });
   mine = await authority.issue('mine');
 });
-
-afterAll(() => rmSync(directory, { recursive: true }));
 
 afterEach(async () => {
   await Promise.all(listeners.splice(0).map((listener) => listener.close()));

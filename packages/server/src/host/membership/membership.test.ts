@@ -1,6 +1,6 @@
 /** Complete members that join and leave in one process, with real sockets and files. */
-import { mkdtemp, readdir, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+
+import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import {
   MemberAddRequest,
@@ -17,33 +17,26 @@ import {
 } from '@polder/client/generated/etcdserverpb/rpc';
 import { GrpcClient } from '@polder/client/grpc/client';
 import { utf8 } from '@polder/core';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { closeMembers, STABLE_TIMING, startTrackedMember } from '@polder/test-support/in-process-cluster';
 import { freePort } from '@polder/test-support/ports';
+import { untilKnown } from '@polder/test-support/waiting';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { type Member, startMember } from '../../embed/member.ts';
-import { untilKnown } from '../../testing/until-known.test-support.ts';
+import { type Member } from '../../embed/member.ts';
 import type { NumberedMember } from './cluster-members.ts';
 import { MEMBERSHIP_PATH, type MembershipRequest } from './request.ts';
 
-/**
- * A new cluster elects a leader quickly, and another one soon after a connection breaks. There should be no other
- * elections.
- */
-const TIMING = { electionTimeoutUs: 2_000_000, heartbeatUs: 20_000, proposalTimeoutUs: 30_000_000 };
-
 let directory = '';
-let running = new Map<string, Member>();
 let clients: GrpcClient[] = [];
 
-async function begin(): Promise<void> {
-  directory = await mkdtemp(join(tmpdir(), 'polder-membership-'));
+function begin(): void {
+  directory = temporaryDirectory();
 }
 
 async function end(): Promise<void> {
   await Promise.all(clients.map((client) => client.close()));
-  await Promise.all([...running.values()].map((member) => member.close()));
-  running = new Map();
+  await closeMembers();
   clients = [];
-  await rm(directory, { recursive: true, force: true });
 }
 
 beforeEach(begin);
@@ -61,7 +54,7 @@ async function addresses(id: number, name = `m${id}`): Promise<NumberedMember> {
 /** The log is short, so a late member needs a snapshot. */
 const SIZES = { snapshotEntries: 8, trailingEntries: 1, checkpoints: { checkpointUs: 10_000 } };
 
-async function start(self: NumberedMember, members: NumberedMember[], joins: boolean): Promise<Member> {
+function start(self: NumberedMember, members: NumberedMember[], joins: boolean): Promise<Member> {
   const options = {
     name: self.name,
     cluster: 'test',
@@ -70,11 +63,9 @@ async function start(self: NumberedMember, members: NumberedMember[], joins: boo
     dataDirectory: join(directory, `${self.name}-${self.id}`),
     breakable: false,
     logLevel: 'silent',
-    timing: TIMING,
+    timing: STABLE_TIMING,
   };
-  const member = await startMember(options, { sizes: SIZES });
-  running.set(self.name, member);
-  return member;
+  return startTrackedMember(options, { sizes: SIZES });
 }
 
 /** Returns a member that serves requests. */
@@ -181,12 +172,10 @@ describe('a cluster that grows and shrinks', () => {
     await add(two.member, three.self, false);
     await remove(three.member, 'm1');
     expect(await one.stopped).toMatchObject({ code: 'Removed' });
-    running.delete('m1');
     await put(two.member, 'second', '2');
     expect([await get(three.member, 'first'), await get(three.member, 'second')]).toEqual(['1', '2']);
     await remove(two.member, 'm2');
     expect(await two.member.stopped).toMatchObject({ code: 'Removed' });
-    running.delete('m2');
     expect(await get(three.member, 'second')).toBe('2');
     expect((await list(three.member)).map(({ name }) => name)).toEqual(['m3']);
   });
@@ -199,7 +188,6 @@ describe('a cluster that grows and shrinks', () => {
     await remove(one, 'm1');
     await one.stopped;
     await Promise.all([two.member.close(), three.member.close()]);
-    running = new Map();
     const again = await Promise.all([two.self, three.self].map((self) => start(self, [self], true)));
     await put(again[0] as Member, 'later', '3');
     expect(await get(again[1] as Member, 'later')).toBe('3');
@@ -230,7 +218,6 @@ describe('a cluster that grows and shrinks', () => {
     await rm(join(directory, 'm2-2'), { recursive: true });
     const wiped = await start(two.self, [two.self], true);
     expect(await wiped.stopped).toMatchObject({ code: 'DirectoryReplaced' });
-    running.delete('m2');
   });
 
   it('reserves a place without a vote for a member that starts later, and gives it to one directory (R26)', async () => {
@@ -253,7 +240,6 @@ describe('a cluster that grows and shrinks', () => {
     await two.close();
     await rm(join(directory, 'm2-2'), { recursive: true });
     expect(await (await start(late, [late], true)).stopped).toMatchObject({ code: 'DirectoryReplaced' });
-    running.delete('m2');
   });
 
   it('adds a member that is down, which then starts without the option to join', async () => {
@@ -312,7 +298,6 @@ describe('a change of the membership', () => {
       message: expect.stringContaining('There are two clusters with this name'),
     });
     const namesake = await joined(3, 'm1');
-    running.set('namesake', namesake.member);
     await expect(add(one, namesake.self, true)).rejects.toMatchObject({
       message: expect.stringContaining('another name'),
     });
@@ -321,7 +306,6 @@ describe('a change of the membership', () => {
     ).toMatchObject({
       error: { code: 'MemberNotFound' },
     });
-    running.set('m1', one);
   });
 
   it('has etcd’s messages for unknown members, existing voters, known addresses and a lost majority', async () => {
@@ -343,7 +327,6 @@ describe('a change of the membership', () => {
     await add(one, two.self, false);
     await add(one, three.self, true);
     await three.member.close();
-    running.delete('m3');
     const moved = MemberUpdateRequest.encode({ ID, peerURLs: [peerUrl(two.self)] }).finish();
     await expect(call(one, 'Cluster/MemberUpdate', moved)).rejects.toThrow('etcdserver: Peer URLs already exists');
     const promoted = MemberPromoteRequest.encode({ ID: await idOf(one, 'm3') }).finish();
@@ -357,14 +340,12 @@ describe('a change of the membership', () => {
     for (const { self } of [two, three]) await add(one, self, false);
     expect(await get(three.member, 'first'), 'it knows by then that it is a member').toBe('1');
     await three.member.close();
-    running.delete('m3');
     await expect.poll(async () => (await status(one)).peersReachable).toEqual(['m2']);
     await expect(remove(one, 'm2')).rejects.toThrow('etcdserver: unhealthy cluster');
     await remove(one, 'm3');
     expect((await list(two.member)).map(({ name }) => name)).toEqual(['m1', 'm2']);
     const back = await start(three.self, [three.self], true);
     expect(await back.stopped, 'who was away is told so by whomever it asks').toMatchObject({ code: 'Removed' });
-    running.delete('m3');
   });
 
   it('transfers leadership to the requested member', async () => {

@@ -1,31 +1,18 @@
 /** Leases in one process, whose members are connected in memory. */
-import { once } from 'node:events';
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { afterEach, describe, expect, it } from 'vitest';
-import { type HeldLease, LocalNetwork, type Member, startMember, text } from '../../index.ts';
-import { type Trio, trioOf } from '../../testing/trio.test-support.ts';
 
-const TIMING = { electionTimeoutUs: 150_000, heartbeatUs: 15_000, proposalTimeoutUs: 5_000_000 };
+import { once } from 'node:events';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { closeMembers, startCluster, startTrackedMember } from '@polder/test-support/in-process-cluster';
+import { waitFor } from '@polder/test-support/waiting';
+import { afterEach, describe, expect, it } from 'vitest';
+import { type HeldLease, type Member, startMember, text } from '../../index.ts';
+
 const UNRENEWED = 2n ** 62n;
 
-let running: Member[] = [];
-
-afterEach(async () => {
-  await Promise.all(running.map((member) => member.close({ handOver: false })));
-  running = [];
-});
-
-async function trio(): Promise<Trio<Member> & { readonly network: LocalNetwork }> {
-  const network = new LocalNetwork();
-  const members = ['a', 'b', 'c'].map((name, i) => ({ name, id: i + 1 }));
-  running = await Promise.all(members.map(({ name }) => startMember({ name, members, network, timing: TIMING })));
-  return { network, ...(await trioOf(running, (member) => member.put('ready', ''))) };
-}
+afterEach(closeMembers);
 
 async function isGone(member: Member, key: string): Promise<void> {
-  while ((await member.get(key)) !== null);
+  await waitFor(`the deletion of ${key}`, async () => (await member.get(key)) === null);
 }
 
 async function isLost({ lost }: HeldLease): Promise<unknown> {
@@ -35,7 +22,7 @@ async function isLost({ lost }: HeldLease): Promise<unknown> {
 
 describe('a lease that is held', () => {
   it('keeps its keys while an unrenewed one expires, whichever member is asked', async () => {
-    const { leader, followers } = await trio();
+    const { leader, followers } = await startCluster();
     for (const [at, member] of [leader, ...followers].entries()) {
       const lease = await member.grantLease({ ttlSeconds: 1 });
       await member.put(`held/${at}`, '', { lease });
@@ -47,7 +34,7 @@ describe('a lease that is held', () => {
   });
 
   it('can also be renewed by its owner, at any member', async () => {
-    const { followers } = await trio();
+    const { followers } = await startCluster();
     await followers[0].propose({ type: 'leaseGrant', id: UNRENEWED, ttlSeconds: 5 }, {});
     expect(await followers[1].keepAlive(UNRENEWED)).toBe(5);
     await followers[0].propose({ type: 'leaseRevoke', id: UNRENEWED }, {});
@@ -56,7 +43,7 @@ describe('a lease that is held', () => {
   });
 
   it('deletes its keys at the end of its block', async () => {
-    const { leader } = await trio();
+    const { leader } = await startCluster();
     let held: HeldLease;
     {
       await using lease = await leader.grantLease({ ttlSeconds: 10 });
@@ -71,7 +58,7 @@ describe('a lease that is held', () => {
   });
 
   it('reports the deletion of all its keys to watches at one revision', async () => {
-    const { leader, followers } = await trio();
+    const { leader, followers } = await startCluster();
     const watched = followers[0].watch({ prefix: 'service/' });
     const lease = await leader.grantLease({ ttlSeconds: 10 });
     for (const key of ['service/a', 'service/b']) await leader.put(key, '', { lease });
@@ -86,14 +73,14 @@ describe('a lease that is held', () => {
   });
 
   it('reports its loss when somebody else revokes it', async () => {
-    const { leader, followers } = await trio();
+    const { leader, followers } = await startCluster();
     const lease = await followers[0].grantLease({ ttlSeconds: 1 });
     await leader.propose({ type: 'leaseRevoke', id: lease.id }, {});
     expect(await isLost(lease)).toMatchObject({ code: 'LeaseLost' });
   });
 
   it('is lost at a leader that is cut off before another member deletes its keys', async () => {
-    const { network, leader, followers } = await trio();
+    const { network, leader, followers } = await startCluster();
     const lease = await leader.grantLease({ ttlSeconds: 1 });
     await leader.put('mine', '', { lease });
     network.cut(leader.name);
@@ -103,7 +90,7 @@ describe('a lease that is held', () => {
   });
 
   it('survives its leader', async () => {
-    const { leader, followers } = await trio();
+    const { leader, followers } = await startCluster();
     const [one, two] = followers;
     const lease = await one.grantLease({ ttlSeconds: 2 });
     await one.put('held', '', { lease });
@@ -116,21 +103,16 @@ describe('a lease that is held', () => {
   });
 
   it('exists with its keys after a restart from disk', async () => {
-    const dataDirectory = await mkdtemp(join(tmpdir(), 'polder-leases-'));
-    try {
-      const first = await startMember({ dataDirectory });
-      await first.propose({ type: 'leaseGrant', id: UNRENEWED, ttlSeconds: 1_000 }, {});
-      for (const key of ['a', 'b']) await first.put(key, '', { lease: { id: UNRENEWED } });
-      await first.close();
-      const again = await startMember({ dataDirectory });
-      running.push(again);
-      expect((await again.get('a'))?.lease).toBe(UNRENEWED);
-      await again.propose({ type: 'leaseRevoke', id: UNRENEWED }, {});
-      expect((await again.range({ prefix: '' })).count).toBe(0);
-      await again.close();
-    } finally {
-      await rm(dataDirectory, { recursive: true, force: true });
-    }
+    const dataDirectory = temporaryDirectory();
+    const first = await startMember({ dataDirectory });
+    await first.propose({ type: 'leaseGrant', id: UNRENEWED, ttlSeconds: 1_000 }, {});
+    for (const key of ['a', 'b']) await first.put(key, '', { lease: { id: UNRENEWED } });
+    await first.close();
+    const again = await startTrackedMember({ dataDirectory });
+    expect((await again.get('a'))?.lease).toBe(UNRENEWED);
+    await again.propose({ type: 'leaseRevoke', id: UNRENEWED }, {});
+    expect((await again.range({ prefix: '' })).count).toBe(0);
+    await again.close();
   });
 
   it('is lost when its member closes', async () => {

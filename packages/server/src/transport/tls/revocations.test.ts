@@ -1,9 +1,9 @@
 import { X509Certificate } from 'node:crypto';
-import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { appendFileSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
-import { type IssuedFiles, TestAuthority } from '../../testing/certificates.test-support.ts';
+import { type IssuedFiles, TestAuthority } from '@polder/test-support/certificates';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { beforeAll, beforeEach, expect, test } from 'vitest';
 import { Certificates } from './certificates.ts';
 
 let directory: string;
@@ -20,7 +20,7 @@ const logger = {
 };
 
 beforeAll(async () => {
-  directory = mkdtempSync(join(tmpdir(), 'polder-revocations-'));
+  directory = temporaryDirectory();
   crlFile = join(directory, 'crl.pem');
   authority = await TestAuthority.create(directory);
   stranger = await TestAuthority.create(directory, 'stranger');
@@ -31,8 +31,6 @@ beforeAll(async () => {
 beforeEach(() => {
   warnings = [];
 });
-
-afterAll(() => rmSync(directory, { recursive: true }));
 
 function open(trustedCaFile = authority.caFile): Certificates {
   return new Certificates({ ...good, trustedCaFile, crlFile }, logger);

@@ -1,0 +1,42 @@
+/** Starts members for tests of the registers. */
+import { join } from 'node:path';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { type ClusterLayout, startCluster, startTrackedMember } from '@polder/test-support/in-process-cluster';
+import { waitFor } from '@polder/test-support/waiting';
+import type { Member, MemberAddresses, MemberEnvironment, MemberOptions } from '../index.ts';
+
+/** Elections may happen at any time, so proposals wait for them. */
+const TIMING = { proposalTimeoutUs: 30_000_000 };
+const NOT_JOINED_YET = ['NotJoined', 'NoMajority', 'TimedOut'];
+
+/** Starts one breakable member, whose data directory is `directory/name`. */
+export function startRegistersMember(
+  directory: string,
+  members: readonly MemberAddresses[],
+  name: string,
+  options: Partial<MemberOptions> = {},
+  environment: MemberEnvironment = {},
+): Promise<Member> {
+  const dataDirectory = join(directory, name);
+  return startTrackedMember({ dataDirectory, breakable: true, timing: TIMING, ...options, name, members }, environment);
+}
+
+/** Starts three members whose registers have joined: breakable ones with sockets and files, or ones in memory. */
+export async function startRegistersCluster(
+  transport: 'tcp' | 'memory',
+  options: Partial<MemberOptions> = {},
+): Promise<readonly [Member, Member, Member]> {
+  const layout: ClusterLayout & Partial<MemberOptions> =
+    transport === 'tcp' ? { transport, directory: temporaryDirectory(), breakable: true } : {};
+  return (await startCluster({ ...layout, timing: TIMING, ...options }, waitUntilJoined)).members;
+}
+
+/** Waits until the member knows the others' directories. A new store needs all members for that. */
+function waitUntilJoined({ name, registers }: Member): Promise<unknown> {
+  return waitFor(`the registers of ${name} to join`, () =>
+    registers.read('anything', { level: 'strong', timeoutMs: 2_000 }).catch((error: { code: string }) => {
+      if (NOT_JOINED_YET.includes(error.code)) return null;
+      throw error;
+    }),
+  );
+}

@@ -1,0 +1,150 @@
+/** Members that run in the test's own process. A test file that starts any calls `afterEach(closeMembers)`. */
+import { join } from 'node:path';
+import {
+  type EmbeddedOptions,
+  LocalNetwork,
+  type Member,
+  type MemberAddresses,
+  type MemberEnvironment,
+  type MemberOptions,
+  startMember,
+} from '@polder/server';
+import { waitForLeader } from './leader.ts';
+import { loopbackMembers } from './ports.ts';
+
+/** Fails over quickly. A busy machine may cause extra elections, which proposals outlast. */
+export const FAST_TIMING = { electionTimeoutUs: 150_000, heartbeatUs: 15_000, proposalTimeoutUs: 30_000_000 };
+/** Elects quickly in a new cluster and after a broken TCP connection, and rarely otherwise. */
+export const STABLE_TIMING = { electionTimeoutUs: 2_000_000, heartbeatUs: 20_000, proposalTimeoutUs: 30_000_000 };
+
+const MAX_EXPERIMENTS = 10;
+
+interface Closable {
+  close(options: { readonly handOver: boolean }): Promise<void>;
+}
+
+/** What a store member and a replicated state machine have in common. */
+export interface Replica extends Closable {
+  readonly name: string;
+  status(): { readonly term: number };
+  leader(): { readonly name: string } | null;
+}
+
+/** Three members. `leader` and `followers` are the roles at the time when this object was made. */
+export interface Cluster<Each extends Replica = Member> {
+  readonly members: readonly [Each, Each, Each];
+  readonly leader: Each;
+  readonly followers: readonly [Each, Each];
+  /** Connects the members, unless their transport is `tcp`. */
+  readonly network: LocalNetwork;
+}
+
+export interface ClusterLayout {
+  /**
+   * `memory` (default): members `a` to `c` on a `LocalNetwork`, without sockets. `tcp`: `m1` to `m3` with peer and client
+   * ports on loopback. `mixed`: `m1` to `m3` on a `LocalNetwork`, with client ports.
+   */
+  readonly transport?: 'memory' | 'tcp' | 'mixed';
+  /** Each member stores its data in the subdirectory with its name. Default: in memory. */
+  readonly directory?: string;
+}
+
+/** The options that place one member in its cluster. */
+export type MemberPlacement = Pick<EmbeddedOptions, 'network' | 'dataDirectory' | 'timing'> & {
+  readonly name: string;
+  readonly members: readonly MemberAddresses[];
+};
+
+const running = new Set<Closable>();
+
+/** Registers a member for `closeMembers`. */
+export async function track<Each extends Closable>(starting: Each | Promise<Each>): Promise<Each> {
+  const member = await starting;
+  running.add(member);
+  return member;
+}
+
+/** Closes all tracked members. It skips the leadership transfer, which would wait for peers that are closing too. */
+export async function closeMembers(): Promise<void> {
+  const members = [...running];
+  running.clear();
+  await Promise.all(members.map((member) => member.close({ handOver: false })));
+}
+
+/** `startMember`, tracked. */
+export function startTrackedMember(options?: MemberOptions, environment?: MemberEnvironment): Promise<Member> {
+  return track(startMember(options, environment));
+}
+
+/** Starts three store members. `ready` defaults to writing an empty value to the key `ready`. */
+export function startCluster(
+  { transport, directory, ...options }: ClusterLayout & Partial<MemberOptions> = {},
+  ready: (member: Member) => Promise<unknown> = (member) => member.put('ready', '', { timeoutMs: 60_000 }),
+): Promise<Cluster> {
+  const layout = { ...(transport && { transport }), ...(directory && { directory }) };
+  return startClusterOf((placement) => startMember({ ...placement, ...options } as MemberOptions), ready, layout);
+}
+
+/**
+ * Starts three members of any kind, by default with `FAST_TIMING`, and waits for their leader. `ready` must complete a
+ * request through its member: a new cluster tolerates no failure until every member has taken part.
+ */
+export async function startClusterOf<Each extends Replica>(
+  start: (placement: MemberPlacement) => Promise<Each>,
+  ready: (member: Each) => Promise<unknown>,
+  { transport = 'memory', directory }: ClusterLayout = {},
+): Promise<Cluster<Each>> {
+  const network = new LocalNetwork();
+  const addresses = await addressesFor(transport);
+  const shared = { members: addresses, timing: FAST_TIMING, ...(transport !== 'tcp' && { network }) };
+  const starting = addresses.map(({ name }) =>
+    track(start({ ...shared, name, ...(directory !== undefined && { dataDirectory: join(directory, name) }) })),
+  );
+  // If one fails to start, the others must be tracked before the test's cleanup runs.
+  await Promise.allSettled(starting);
+  const members = (await Promise.all(starting)) as Each[] as [Each, Each, Each];
+  await Promise.all(members.map(ready));
+  return withCurrentRoles({ members, network });
+}
+
+/** Waits for a leader that all members follow, and returns the cluster with the roles that they have now. */
+export async function withCurrentRoles<Each extends Replica>({
+  members,
+  network,
+}: Pick<Cluster<Each>, 'members' | 'network'>): Promise<Cluster<Each>> {
+  const leader = await waitForLeader(members, (member) => ({
+    self: member.name,
+    leader: member.leader()?.name ?? null,
+    term: member.status().term,
+  }));
+  const followers = members.filter((member) => member !== leader) as [Each, Each];
+  return { members, network, leader, followers };
+}
+
+/**
+ * Runs an experiment that relies on the roles in its cluster and causes `elections` elections itself. A busy machine may
+ * cause more. Such a run proves nothing, so it is retried on the next cluster from `prepare`; the tenth run always counts.
+ */
+export async function withElections<Each extends Replica, Result>(
+  elections: number,
+  prepare: () => Promise<Cluster<Each>>,
+  experiment: (cluster: Cluster<Each>) => Promise<Result>,
+): Promise<Result> {
+  for (let attempt = 1; ; attempt++) {
+    const cluster = await prepare();
+    const before = latestTerm(cluster);
+    const outcome = experiment(cluster);
+    await Promise.allSettled([outcome]);
+    if (latestTerm(cluster) - before <= elections || attempt === MAX_EXPERIMENTS) return outcome;
+  }
+}
+
+function latestTerm({ members }: Cluster<Replica>): number {
+  return Math.max(...members.map((member) => member.status().term));
+}
+
+async function addressesFor(transport: NonNullable<ClusterLayout['transport']>): Promise<MemberAddresses[]> {
+  if (transport === 'memory') return ['a', 'b', 'c'].map((name, index) => ({ name, id: index + 1 }));
+  const members = await loopbackMembers(3);
+  return transport === 'tcp' ? members : members.map(({ name, id, clientPort }) => ({ name, id, clientPort }));
+}

@@ -1,0 +1,25 @@
+/** Finds the leader of a cluster, wherever its members run. */
+import { type WaitOptions, waitFor } from './waiting.ts';
+
+/** What one member reports about itself. `leader` is null while it knows none. */
+export interface LeaderView {
+  readonly self: string;
+  readonly leader: string | null;
+  readonly term: number;
+}
+
+/** Resolves once all members follow the same one of them in the same term. `viewOf` returns null for a member that is down. */
+export function waitForLeader<Member>(
+  members: readonly Member[],
+  viewOf: (member: Member) => LeaderView | null | Promise<LeaderView | null>,
+  options?: WaitOptions,
+): Promise<Member> {
+  const findLeader = async (): Promise<Member | null> => {
+    const views = await Promise.all(members.map(async (member) => viewOf(member)));
+    const index = views.findIndex((view) => view !== null && view.leader === view.self);
+    const own = views[index];
+    if (own === undefined || own === null) return null;
+    return views.every((view) => view?.leader === own.self && view.term === own.term) ? (members[index] ?? null) : null;
+  };
+  return waitFor('a leader that all members follow', findLeader, options);
+}

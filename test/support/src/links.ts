@@ -1,0 +1,23 @@
+/** Faults on the links of a Polder member that was started as `breakable`. */
+import type { LinkRule } from '@polder/server';
+
+const TIMEOUT_MS = 60_000;
+
+/** Applies a rule in both directions. `peer` defaults to all peers; links that the rule does not name stay as they are. */
+export async function setLinks(
+  { clientUrl }: { readonly clientUrl: string | null },
+  mode: LinkRule['mode'],
+  rule: { readonly peer?: string; readonly delayMs?: number } = {},
+): Promise<void> {
+  const response = await fetch(`${clientUrl}/polder/links`, {
+    method: 'POST',
+    headers: { 'content-type': 'application/json' },
+    body: JSON.stringify([{ peer: '*', direction: 'both', mode, ...rule }]),
+    signal: AbortSignal.timeout(TIMEOUT_MS),
+  });
+  const body = await response.text();
+  if (!response.ok) {
+    const message = `${clientUrl} rejected the link rule with status ${response.status}: ${body}`;
+    throw Object.assign(new Error(message), { code: 'LinkRuleRejected' });
+  }
+}

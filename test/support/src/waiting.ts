@@ -1,0 +1,54 @@
+/** Bounded polling and retries for tests that run in real time. */
+import { setTimeout as sleep } from 'node:timers/promises';
+
+const TIMEOUT_MS = 60_000;
+const POLL_MS = 5;
+const MAX_ATTEMPTS = 10;
+/** etcd's message for a request with an unknown outcome. */
+const TIMED_OUT = 'etcdserver: request timed out';
+
+export interface WaitOptions {
+  /** Default: one minute. */
+  readonly timeoutMs?: number;
+  readonly pollMs?: number;
+  readonly signal?: AbortSignal;
+}
+
+/** Polls until `probe` returns neither null nor false, and resolves with that value. `what` completes "waiting for". */
+export async function waitFor<Value>(
+  what: string,
+  probe: () => Value | null | false | Promise<Value | null | false>,
+  { timeoutMs = TIMEOUT_MS, pollMs = POLL_MS, signal }: WaitOptions = {},
+): Promise<Value> {
+  const deadlineMs = performance.now() + timeoutMs;
+  for (;;) {
+    const value = await probe();
+    if (value !== null && value !== false) return value;
+    if (performance.now() > deadlineMs) {
+      throw Object.assign(new Error(`Timed out after ${timeoutMs} ms waiting for ${what}.`), { code: 'WaitTimeout' });
+    }
+    await sleep(pollMs, undefined, { signal });
+  }
+}
+
+/** Retries `attempt` while it fails with an error that a busy machine can cause. The tenth failure is thrown. */
+export async function retryOn<Value>(
+  attempt: () => Promise<Value>,
+  isRetryable: (error: Error & { readonly code?: string | number }) => boolean,
+  reset?: () => Promise<void>,
+): Promise<Value> {
+  for (let count = 1; count < MAX_ATTEMPTS; count++) {
+    try {
+      return await attempt();
+    } catch (error) {
+      if (!isRetryable(error as Error)) throw error;
+    }
+    await reset?.();
+  }
+  return attempt();
+}
+
+/** Reruns a test in which a request had an unknown outcome: on a busy machine a leader may be deposed at any time. */
+export function untilKnown(test: () => Promise<void>, reset: () => Promise<void>): Promise<void> {
+  return retryOn(test, ({ code, message }) => code === 'Unknown' || message === TIMED_OUT, reset);
+}
