@@ -1,11 +1,11 @@
 import { inspect } from 'node:util';
+import { failureOf } from '@polder/test-support/failure';
 import { expect, it } from 'vitest';
 import { balancer } from './balancer/index.ts';
 import { connect as connectPage } from './browser/connect.ts';
 import { connect } from './connect.ts';
 import { EtcdClient } from './etcd.ts';
 import { PolderMember } from './polder.ts';
-import { failureOf } from './testing/failure.ts';
 
 const SECRET = 'pass/word#1';
 

@@ -1,8 +1,8 @@
 import { startMember } from '@polder/server';
+import { failureOf } from '@polder/test-support/failure';
 import { loopbackMembers } from '@polder/test-support/ports';
 import { expect, it } from 'vitest';
 import { EtcdClient } from './etcd.ts';
-import { failureOf } from './testing/failure.ts';
 import { ScriptedServer } from './testing/scripted-server.ts';
 
 const PATIENT = { timeout: '60s' };

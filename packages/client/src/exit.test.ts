@@ -1,13 +1,13 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
+import { type ProxiedServer, startPolder } from '@polder/test-support/proxied-server';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { connect } from './connect.ts';
-import { startPolder, type TestServer } from './testing/server.ts';
 
 const PROGRAM = fileURLToPath(new URL('./testing/exit.fixture.ts', import.meta.url));
 
-let server: TestServer;
+let server: ProxiedServer;
 
 beforeAll(async () => {
   server = await startPolder();

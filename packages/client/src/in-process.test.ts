@@ -1,9 +1,9 @@
+import { failureOf } from '@polder/test-support/failure';
 import { closeMembers, startCluster, startTrackedMember } from '@polder/test-support/in-process-cluster';
 import { afterEach, describe, expect, test } from 'vitest';
 import { inProcess } from './in-process.ts';
 import { get, key, put } from './operations.ts';
 import type { Change, Store } from './store.ts';
-import { failureOf } from './testing/failure.ts';
 
 afterEach(closeMembers);
 

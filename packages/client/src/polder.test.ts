@@ -1,9 +1,9 @@
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { type Member, startMember } from '@polder/server';
+import { failureOf } from '@polder/test-support/failure';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { PolderMember } from './polder.ts';
-import { failureOf } from './testing/failure.ts';
 
 const TIMEOUT_MS = 30_000;
 

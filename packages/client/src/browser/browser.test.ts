@@ -1,16 +1,16 @@
 /** What a page can do, in Node. `test/chromium` tries it in a browser. */
 import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
+import { failureOf } from '@polder/test-support/failure';
 import { freePort } from '@polder/test-support/ports';
+import { type ProxiedServer, startPolder } from '@polder/test-support/proxied-server';
+import { FaultyProxy } from '@polder/test-support/proxy';
 import { rolldown } from 'rolldown';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { del, get, key, put } from '../operations.ts';
-import { failureOf } from '../testing/failure.ts';
-import { Proxy } from '../testing/proxy.ts';
-import { startPolder, type TestServer } from '../testing/server.ts';
 import { connect, type WebStore } from './connect.ts';
 
-let server: TestServer;
+let server: ProxiedServer;
 let store: WebStore;
 let url: string;
 
@@ -77,7 +77,7 @@ it('uses another member if one does not answer, and says why none does', async (
 it('moves on when its member is gone: a write may be lost with it, and watches miss nothing', async () => {
   const { targetPort } = server.proxy;
   const deadPort = await freePort();
-  const [first, second] = [await Proxy.start(targetPort), await Proxy.start(deadPort)];
+  const [first, second] = [await FaultyProxy.start(targetPort), await FaultyProxy.start(deadPort)];
   const moving = await connect([first, second].map(({ address }) => `http://${address}`));
   const changes = moving.watch({ prefix: 'moved' })[Symbol.asyncIterator]();
   const one = changes.next();

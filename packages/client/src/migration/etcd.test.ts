@@ -1,12 +1,12 @@
-import { spawnSync } from 'node:child_process';
+import { copyContract } from '@polder/test-support/contracts/copy-contract';
+import { etcdVersion } from '@polder/test-support/etcd-process';
+import { startEtcd, startPolder } from '@polder/test-support/proxied-server';
 import { beforeAll } from 'vitest';
-import { startEtcd, startPolder } from '../testing/server.ts';
-import { copyPromises } from './copy-promises.test-support.ts';
 
 beforeAll(() => {
-  if (spawnSync('etcd', ['--version']).status === 0) return;
+  if (etcdVersion() !== null) return;
   throw new Error('etcd is not installed. These tests need it: apt-get install etcd-server');
 });
 
-copyPromises('from etcd to Polder', [startEtcd, startPolder], 100_000);
-copyPromises('from Polder to etcd', [startPolder, startEtcd], 100_000);
+copyContract('from etcd to Polder', [startEtcd, startPolder], 100_000);
+copyContract('from Polder to etcd', [startPolder, startEtcd], 100_000);

@@ -1,4 +1,4 @@
-import { startPolder } from '../testing/server.ts';
-import { copyPromises } from './copy-promises.test-support.ts';
+import { copyContract } from '@polder/test-support/contracts/copy-contract';
+import { startPolder } from '@polder/test-support/proxied-server';
 
-copyPromises('from Polder to Polder', [startPolder, startPolder], 2_000);
+copyContract('from Polder to Polder', [startPolder, startPolder], 2_000);

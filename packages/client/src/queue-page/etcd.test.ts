@@ -1,9 +1,10 @@
-/** The same promises as on Polder. Needs etcd (Debian: etcd-server). */
-import { spawnSync } from 'node:child_process';
-import { pagePromises } from '../testing/page-promises.test-support.ts';
-import { startEtcd, startPolder } from '../testing/server.ts';
+/** The same contract as on Polder. Needs etcd (Debian: etcd-server). */
+
+import { pageContract } from '@polder/test-support/contracts/page-contract';
+import { hasEtcd } from '@polder/test-support/etcd-process';
+import { startEtcd, startPolder } from '@polder/test-support/proxied-server';
+import { describe } from 'vitest';
 import { remoteWorld } from '../testing/worlds.ts';
 
-pagePromises('Polder, over a connection', () => remoteWorld(startPolder));
-if (spawnSync('etcd', ['--version']).status === 0) pagePromises('etcd', () => remoteWorld(startEtcd));
-else console.warn('skipped: etcd is not installed (Debian: etcd-server), so the queue page is not tested on it');
+pageContract('Polder, over a connection', () => remoteWorld(startPolder));
+describe.runIf(await hasEtcd())('with etcd installed', () => pageContract('etcd', () => remoteWorld(startEtcd)));

@@ -1,15 +1,15 @@
+import { FROM_PAGE, pageContract, press, servers, textOf } from '@polder/test-support/contracts/page-contract';
+import { Scene } from '@polder/test-support/contracts/world';
 import express from 'express';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { ClientError } from '../error.ts';
 import { put } from '../operations.ts';
 import type { Store } from '../store.ts';
-import { FROM_PAGE, pagePromises, press, servers, textOf } from '../testing/page-promises.test-support.ts';
-import { Scene } from '../testing/world.ts';
 import { memberWorld } from '../testing/worlds.ts';
 import { MAX_FOUND } from './catalogue.ts';
 import { type QueuePageOptions, queueMetrics, queuePage } from './index.ts';
 
-pagePromises('a member in this process', memberWorld);
+pageContract('a member in this process', memberWorld);
 
 const serve = servers();
 const allow = (): boolean => true;

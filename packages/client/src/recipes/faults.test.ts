@@ -2,11 +2,12 @@
  * Processes that are slow, paused, cut off and lose answers share one store, in virtual time. Afterwards the history of what
  * they saw is judged.
  */
+
+import { isEmpty } from '@polder/test-support/contracts/queue-contract';
 import { describe, expect, test } from 'vitest';
 import { embeddedStore } from '../in-process.ts';
 import { put } from '../operations.ts';
 import type { Held, Store } from '../store.ts';
-import { isEmpty } from '../testing/queue-promises.test-support.ts';
 import { VirtualClock } from '../testing/virtual-clock.ts';
 import { type Fault, type VirtualProcess, VirtualServer } from '../testing/virtual-server.ts';
 import { withRecipes } from './index.ts';

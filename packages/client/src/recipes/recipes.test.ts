@@ -1,5 +1,5 @@
-import { recipePromises } from '../testing/recipe-promises.test-support.ts';
+import { recipeContract } from '@polder/test-support/contracts/recipe-contract';
 import { memberWorld, virtualWorld } from '../testing/worlds.ts';
 
-recipePromises('a member in this process', memberWorld);
-recipePromises('a server in virtual time', virtualWorld);
+recipeContract('a member in this process', memberWorld);
+recipeContract('a server in virtual time', virtualWorld);

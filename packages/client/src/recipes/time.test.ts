@@ -1,8 +1,9 @@
 /** Promises about time: hours pass in milliseconds. */
+
+import { isEmpty as hasNoJob } from '@polder/test-support/contracts/queue-contract';
 import { afterEach, expect, test } from 'vitest';
 import { embeddedStore } from '../in-process.ts';
 import type { Store } from '../store.ts';
-import { isEmpty as hasNoJob } from '../testing/queue-promises.test-support.ts';
 import { VirtualClock } from '../testing/virtual-clock.ts';
 import { VirtualServer } from '../testing/virtual-server.ts';
 import { withRecipes } from './index.ts';

@@ -1,8 +1,8 @@
-/** Faults of members, in clusters of three processes. Those of etcd need Debian's etcd-server. */
-import { spawnSync } from 'node:child_process';
-import { etcdCluster, polderCluster } from '../testing/cluster.ts';
-import { clusterPromises } from '../testing/cluster-promises.test-support.ts';
+/** Faults of members, in clusters of three processes. */
+import { clusterContract } from '@polder/test-support/contracts/cluster-contract';
+import { hasEtcd, startBreakableEtcd } from '@polder/test-support/etcd-process';
+import { startBreakablePolder } from '@polder/test-support/polder-process';
+import { describe } from 'vitest';
 
-clusterPromises('Polder', polderCluster);
-if (spawnSync('etcd', ['--version']).status === 0) clusterPromises('etcd', etcdCluster);
-else console.warn('skipped: etcd is not installed (Debian: etcd-server), so its clusters are not tested');
+clusterContract('Polder', startBreakablePolder);
+describe.runIf(await hasEtcd())('with etcd installed', () => clusterContract('etcd', startBreakableEtcd));

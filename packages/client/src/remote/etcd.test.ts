@@ -1,23 +1,22 @@
-/** The same promises as on Polder, so that a program can move from one to the other. Needs etcd (Debian: etcd-server). */
+/** The same contract as on Polder, so that a program can move from one to the other. Needs etcd (Debian: etcd-server). */
 
-import { spawnSync } from 'node:child_process';
-import { batchPromises } from '../testing/batch-promises.test-support.ts';
-import { connectionPromises } from '../testing/connection-promises.test-support.ts';
-import { etcdctlPromises } from '../testing/etcdctl-promises.test-support.ts';
-import { loginPromises } from '../testing/login-promises.test-support.ts';
-import { recipePromises } from '../testing/recipe-promises.test-support.ts';
-import { startEtcd, startPolder } from '../testing/server.ts';
-import { watchPromises } from '../testing/watch-promises.test-support.ts';
+import { batchContract } from '@polder/test-support/contracts/batch-contract';
+import { connectionContract } from '@polder/test-support/contracts/connection-contract';
+import { etcdctlContract } from '@polder/test-support/contracts/etcdctl-contract';
+import { loginContract } from '@polder/test-support/contracts/login-contract';
+import { recipeContract } from '@polder/test-support/contracts/recipe-contract';
+import { watchContract } from '@polder/test-support/contracts/watch-contract';
+import { hasEtcd } from '@polder/test-support/etcd-process';
+import { startEtcd, startPolder } from '@polder/test-support/proxied-server';
+import { describe } from 'vitest';
 import { remoteWorld } from '../testing/worlds.ts';
 
-etcdctlPromises('Polder', startPolder);
-if (spawnSync('etcd', ['--version']).status === 0) {
-  connectionPromises('etcd', startEtcd);
-  watchPromises('etcd', startEtcd);
-  recipePromises('etcd', () => remoteWorld(startEtcd));
-  loginPromises('etcd', startEtcd);
-  batchPromises('etcd', startEtcd);
-  etcdctlPromises('etcd', startEtcd);
-} else {
-  console.warn('skipped: etcd is not installed (Debian: etcd-server), so the client is not tested on it');
-}
+etcdctlContract('Polder', startPolder);
+describe.runIf(await hasEtcd())('with etcd installed', () => {
+  connectionContract('etcd', startEtcd);
+  watchContract('etcd', startEtcd);
+  recipeContract('etcd', () => remoteWorld(startEtcd));
+  loginContract('etcd', startEtcd);
+  batchContract('etcd', startEtcd);
+  etcdctlContract('etcd', startEtcd);
+});

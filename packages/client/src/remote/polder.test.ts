@@ -1,10 +1,10 @@
-import { batchPromises } from '../testing/batch-promises.test-support.ts';
-import { connectionPromises } from '../testing/connection-promises.test-support.ts';
-import { loginPromises } from '../testing/login-promises.test-support.ts';
-import { startPolder } from '../testing/server.ts';
-import { watchPromises } from '../testing/watch-promises.test-support.ts';
+import { batchContract } from '@polder/test-support/contracts/batch-contract';
+import { connectionContract } from '@polder/test-support/contracts/connection-contract';
+import { loginContract } from '@polder/test-support/contracts/login-contract';
+import { watchContract } from '@polder/test-support/contracts/watch-contract';
+import { startPolder } from '@polder/test-support/proxied-server';
 
-connectionPromises('Polder', startPolder);
-watchPromises('Polder', startPolder);
-loginPromises('Polder', startPolder);
-batchPromises('Polder', startPolder);
+connectionContract('Polder', startPolder);
+watchContract('Polder', startPolder);
+loginContract('Polder', startPolder);
+batchContract('Polder', startPolder);

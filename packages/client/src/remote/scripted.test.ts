@@ -1,3 +1,4 @@
+import { FaultyProxy } from '@polder/test-support/proxy';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { type Clock, systemClock } from '../clock.ts';
 import { openCalls } from '../connect.ts';
@@ -5,7 +6,6 @@ import { Event_EventType as EventType } from '../generated/mvccpb/kv.ts';
 import { GrpcClient } from '../grpc/client.ts';
 import { GrpcCode, GrpcError } from '../grpc/status.ts';
 import type { BasicStore, Change } from '../store.ts';
-import { Proxy } from '../testing/proxy.ts';
 import { type OpenWatch, ScriptedServer } from '../testing/scripted-server.ts';
 import type { ConnectionEvent } from './connect-options.ts';
 
@@ -125,7 +125,7 @@ it('sends no password to an address in the member list where another cluster ans
 });
 
 it('replaces an idle connection that a router has forgotten, before a write is lost there', async () => {
-  const proxy = await Proxy.start(Number(server.address.split(':')[1]));
+  const proxy = await FaultyProxy.start(Number(server.address.split(':')[1]));
   const events: string[] = [];
   const onConnection = ({ type }: ConnectionEvent): void => void events.push(type);
   const idle = await openCalls([proxy.address], { ...PATIENT, onConnection }, fast);

@@ -5,10 +5,10 @@ import { join } from 'node:path';
 import { type Member, startMember } from '@polder/server';
 import { type IssuedFiles, TestAuthority } from '@polder/test-support/certificates';
 import { temporaryDirectory } from '@polder/test-support/directories';
+import { failureOf } from '@polder/test-support/failure';
 import { loopbackMembers } from '@polder/test-support/ports';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { connect } from '../connect.ts';
-import { failureOf } from '../testing/failure.ts';
 import type { Certificates } from './connect-options.ts';
 
 const PATIENT = { timeout: '60s' };

@@ -1,7 +1,7 @@
+import { askEtcd, hasEtcd } from '@polder/test-support/etcd-process';
 import { expect, test } from 'vitest';
 import { startMember } from '../../embed/member.ts';
 import { authFacts } from '../../testing/auth-facts.ts';
-import { askEtcd, hasEtcd } from '../../testing/etcd-process.ts';
 
 /** The answers of etcd 3.4.23. */
 const ETCD_FACTS = `

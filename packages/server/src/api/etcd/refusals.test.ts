@@ -1,10 +1,10 @@
 import { AlarmRequest, StatusRequest } from '@polder/client/generated/etcdserverpb/rpc';
 import { GrpcClient } from '@polder/client/grpc/client';
+import { askEtcd, hasEtcd } from '@polder/test-support/etcd-process';
 import { freePort } from '@polder/test-support/ports';
 import { expect, test } from 'vitest';
 import { startMember } from '../../embed/member.ts';
 import { Client, guard } from '../../testing/client.ts';
-import { askEtcd, hasEtcd } from '../../testing/etcd-process.ts';
 import { operationFacts } from '../../testing/operation-facts.ts';
 
 /** The answers of etcd 3.4.23. */

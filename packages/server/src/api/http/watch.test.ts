@@ -1,9 +1,9 @@
 import { connect, constants } from 'node:http2';
 import { frameMessage } from '@polder/client/grpc/frame';
 import { utf8 } from '@polder/core';
+import { askEtcd, hasEtcd } from '@polder/test-support/etcd-process';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { ETCD_FACTS } from '../../testing/etcd-facts.ts';
-import { askEtcd, hasEtcd } from '../../testing/etcd-process.ts';
 import { MemoryStore } from '../../testing/memory-store.ts';
 import { type WatchClient, watchClient } from '../../testing/watch-client.ts';
 import { watchFacts } from '../../testing/watch-facts.ts';

@@ -1,15 +1,15 @@
 /** Programs in other languages wait in the same queues. `etcdctl` stands for all that use Go's `concurrency`. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { connect } from '@polder/client';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { connect } from '../connect.ts';
-import type { TestServer } from './server.ts';
+import type { ProxiedServer } from '../proxied-server.ts';
 
 const PATIENT = { timeout: '60s' };
 
-export function etcdctlPromises(name: string, start: () => Promise<TestServer>): void {
+export function etcdctlContract(name: string, start: () => Promise<ProxiedServer>): void {
   describe(`beside etcdctl on ${name}`, () => {
-    let server: TestServer;
+    let server: ProxiedServer;
     beforeAll(async () => {
       server = await start();
     });

@@ -1,4 +1,4 @@
-import { ClientError } from '../error.ts';
+import { ClientError } from '@polder/client';
 
 /** Returns the error of a call that must fail. */
 export async function failureOf(call: Promise<unknown>): Promise<ClientError> {

@@ -1,16 +1,15 @@
-/** What a client promises while members of its cluster fail. */
+/** Contract tests of a client whose cluster loses members. */
+
+import { type Change, type ConnectionEvent, type ConnectOptions, connect } from '@polder/client';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { connect } from '../connect.ts';
-import type { ConnectionEvent, ConnectOptions } from '../remote/connect-options.ts';
-import type { Change } from '../store.ts';
-import type { MemberPorts, TestCluster } from './cluster.ts';
-import { failureOf } from './failure.ts';
+import { failureOf } from '../failure.ts';
+import type { ProcessCluster, ProcessMember } from '../process-cluster.ts';
 
 const PATIENT = { timeout: '60s' };
 
 type Store = Awaited<ReturnType<typeof connect>>;
 
-type Fault = readonly [string, (cluster: TestCluster, member: MemberPorts) => unknown];
+type Fault = readonly [string, (cluster: ProcessCluster, member: ProcessMember) => unknown];
 
 const FAULTS: readonly Fault[] = [
   ['is killed', (cluster, member) => cluster.kill(member)],
@@ -18,9 +17,9 @@ const FAULTS: readonly Fault[] = [
   ['is cut off from the others', (cluster, member) => cluster.isolate(member)],
 ];
 
-export function clusterPromises(name: string, start: () => Promise<TestCluster>): void {
+export function clusterContract(name: string, start: () => Promise<ProcessCluster>): void {
   describe(`three members of ${name}`, () => {
-    let cluster: TestCluster;
+    let cluster: ProcessCluster;
 
     beforeAll(async () => {
       cluster = await start();
@@ -38,7 +37,8 @@ export function clusterPromises(name: string, start: () => Promise<TestCluster>)
       await store.put('faults', 'watched', PATIENT);
       await first;
       await expect.poll(() => events[0]?.endpoint).toBeTruthy();
-      const used = cluster.memberAt(events[0]?.endpoint ?? '');
+      const used = cluster.members.find(({ address }) => address === events[0]?.endpoint);
+      if (used === undefined) throw new Error(`No member has the address ${events[0]?.endpoint}.`);
       await cause(cluster, used);
       expect((await store.get('faults', PATIENT)).entry?.text).toBe('watched');
       await store.put('faults', 'after', PATIENT);
@@ -49,7 +49,7 @@ export function clusterPromises(name: string, start: () => Promise<TestCluster>)
 
     it('a member without a majority refuses a write at once, so nobody has to wonder whether it happened', async () => {
       const member = await cluster.leader();
-      await using store = await connect([`127.0.0.1:${member.client}`], PATIENT);
+      await using store = await connect([member.address], PATIENT);
       await store.put('alone', '1', PATIENT);
       const others = cluster.members.filter((each) => each !== member);
       for (const other of others) cluster.pause(other);
@@ -57,7 +57,7 @@ export function clusterPromises(name: string, start: () => Promise<TestCluster>)
       while ((await failureOf(store.put('alone', '2'))).outcome === 'unknown');
       const error = await failureOf(store.put('alone', '3', { timeout: '1s' }));
       expect(error).toMatchObject({ outcome: 'notApplied' });
-      const refused = await failureOf(connect([`127.0.0.1:${member.client}`], { timeout: '1s' }));
+      const refused = await failureOf(connect([member.address], { timeout: '1s' }));
       expect(refused).toMatchObject({ code: 'NoLeader' });
       await cluster.repair();
       await store.put('alone', '4', PATIENT);
@@ -67,7 +67,7 @@ export function clusterPromises(name: string, start: () => Promise<TestCluster>)
       const [first] = cluster.members;
       if (first === undefined) throw new Error('the cluster has members');
       await cluster.leader();
-      await using store = await connect([`127.0.0.1:${first.client}`], PATIENT);
+      await using store = await connect([first.address], PATIENT);
       await store.put('learned', '1', PATIENT);
       await cluster.kill(first);
       expect((await store.get('learned', PATIENT)).entry?.text).toBe('1');
@@ -130,7 +130,7 @@ export function clusterPromises(name: string, start: () => Promise<TestCluster>)
   });
 }
 
-function connected(cluster: TestCluster, options: ConnectOptions = {}): Promise<Store> {
+function connected(cluster: ProcessCluster, options: ConnectOptions = {}): Promise<Store> {
   return connect(cluster.addresses, { ...PATIENT, ...options });
 }
 

@@ -1,6 +1,5 @@
+import { type Job, put, type Store, type Transaction } from '@polder/client';
 import { expect } from 'vitest';
-import { put } from '../operations.ts';
-import type { Job, Store, Transaction } from '../store.ts';
 import { losingAnswers, type Scene, SkippingClock, type StartWorld, testsOn } from './world.ts';
 
 /** Works until `isDone`, and returns the ids of the jobs in the order in which they began. */
@@ -32,7 +31,7 @@ export async function isEmpty(store: Pick<Store, 'range'>): Promise<boolean> {
   return !entries.some(({ key }) => /^queues\/mail\/(due|next|high|low|lines|taken|jobs)\//.test(key));
 }
 
-export function queuePromises(start: StartWorld): void {
+export function queueContract(start: StartWorld): void {
   const it = testsOn(start);
 
   it('each job is done by one of the workers', async (scene) => {

@@ -1,10 +1,11 @@
-/** Promises about many processes that share something: permits, scheduled work, the state of a breaker. */
+/** Contract tests of what many processes share: permits, scheduled work, the state of a breaker. */
+
+import type { Held } from '@polder/client';
 import { sharedBreaker } from '@polder/resilience';
 import { expect } from 'vitest';
-import type { Held } from '../store.ts';
 import { type StartWorld, testsOn } from './world.ts';
 
-export function fleetPromises(start: StartWorld): void {
+export function fleetContract(start: StartWorld): void {
   const it = testsOn(start);
 
   it('`holders` processes have a lock at a time', async (scene) => {

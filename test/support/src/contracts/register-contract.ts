@@ -1,5 +1,5 @@
+import type { Entry, Store } from '@polder/client';
 import { expect } from 'vitest';
-import type { Entry, Store } from '../store.ts';
 import { losingAnswers, type Scene, SkippingClock, type StartWorld, testsOn } from './world.ts';
 
 async function entryOf(store: Store): Promise<Entry | null> {
@@ -20,7 +20,7 @@ async function see(scene: Scene, store: Store, expected: object): Promise<void> 
   await following;
 }
 
-export function registerPromises(start: StartWorld): void {
+export function registerContract(start: StartWorld): void {
   const it = testsOn(start);
   it('an entry exists until its registration is closed', async (scene) => {
     const [a, b] = [await scene.open(), await scene.open()];

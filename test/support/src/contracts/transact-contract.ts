@@ -1,7 +1,5 @@
+import { type BasicStore, ClientError, del, get, key, put, type Store, type Transaction } from '@polder/client';
 import { expect } from 'vitest';
-import { ClientError } from '../error.ts';
-import { del, get, key, put, type Step } from '../operations.ts';
-import type { BasicStore, Store, Transaction } from '../store.ts';
 import { type Scene, type StartWorld, testsOn } from './world.ts';
 
 const PATIENT = { timeout: '60s' };
@@ -43,7 +41,7 @@ function bound(store: BasicStore): BasicStore {
   };
 }
 
-export function transactPromises(start: StartWorld): void {
+export function transactContract(start: StartWorld): void {
   const it = testsOn(start);
   it('runs again until nothing that it read has changed', async (scene) => {
     const stores = await Promise.all([1, 2, 3, 4].map(() => scene.open()));
@@ -121,7 +119,7 @@ export function transactPromises(start: StartWorld): void {
     const names = [0xfe, 0xff].map((byte) => Uint8Array.of(0x78, 0x2f, byte));
     await store.txn(
       [],
-      names.map((key): Step => ({ operation: true, type: 'put', key, value: key, lease: 0n })),
+      names.map((key) => put(key, key)),
     );
     const count = store.transact(async (t) => {
       t.put('x/count', '');

@@ -1,18 +1,18 @@
-/** What watches promise, on any server. */
+/** Contract tests of watches, on any server. */
+
+import { type BasicStore, type Change, connect, type RemoteStore } from '@polder/client';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { connect } from '../connect.ts';
-import type { BasicStore, Change, RemoteStore } from '../store.ts';
-import { failureOf } from './failure.ts';
-import type { TestServer } from './server.ts';
+import { failureOf } from '../failure.ts';
+import type { ProxiedServer } from '../proxied-server.ts';
 
 const PATIENT = { timeout: '60s' };
 
 type Open = (addresses: readonly string[], options: typeof PATIENT) => Promise<BasicStore & AsyncDisposable>;
 
 /** `open`: how the client connects. Default: over gRPC. */
-export function watchPromises(name: string, start: () => Promise<TestServer>, open: Open = connect): void {
+export function watchContract(name: string, start: () => Promise<ProxiedServer>, open: Open = connect): void {
   describe(`a watch on ${name}`, () => {
-    let server: TestServer;
+    let server: ProxiedServer;
     let store: BasicStore;
 
     beforeAll(async () => {

@@ -1,13 +1,12 @@
+import { type Entry, put } from '@polder/client';
 import { expect } from 'vitest';
-import type { Step } from '../operations.ts';
-import type { Entry } from '../store.ts';
 import { type StartWorld, testsOn } from './world.ts';
 
 function shown(state: ReadonlyMap<string, Entry> | undefined): string {
   return [...(state ?? [])].map(([key, { text }]) => `${key}=${text}`).join(' ');
 }
 
-export function followPromises(start: StartWorld): void {
+export function followContract(start: StartWorld): void {
   const it = testsOn(start);
   it('yields everything first, and again after each change', async (scene) => {
     const store = await scene.open();
@@ -48,7 +47,7 @@ export function followPromises(start: StartWorld): void {
       const names = Array.from({ length: 100 }, (_, at) => Uint8Array.of(0x61, 0x2f, 0x80, part, at));
       await store.txn(
         [],
-        names.map((key): Step => ({ operation: true, type: 'put', key, value: key, lease: 0n })),
+        names.map((key) => put(key, key)),
       );
     }
     await store.put('a/é', '');

@@ -1,12 +1,10 @@
-/** What the queue page and the queues' metrics promise on every kind of store. */
+/** Contract tests of the queue page and the queue metrics, on any store. */
 import { once } from 'node:events';
 import { createServer, type IncomingHttpHeaders, type RequestListener, request, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { type BasicStore, put, type Store } from '@polder/client';
+import { queueMetrics, queuePage } from '@polder/client/queue-page';
 import { afterAll, describe, expect } from 'vitest';
-import { put } from '../operations.ts';
-import { queueMetrics, queuePage } from '../queue-page/index.ts';
-import { QueueKeys } from '../recipes/stored-jobs.ts';
-import type { BasicStore, Store } from '../store.ts';
 import { type Scene, SkippingClock, type StartWorld, testsOn } from './world.ts';
 
 interface Reply {
@@ -80,7 +78,8 @@ async function fail(scene: Scene, store: Store, name: string, id: string, error:
 
 /** Stores failed jobs, and no other key of their queue. */
 async function storeFailed(store: Store, name: string, ids: readonly string[]): Promise<void> {
-  const { failed } = new QueueKeys(name);
+  // Released versions store failed jobs under the same keys, so this layout is fixed.
+  const failed = `queues/${name}/failed/`;
   await store.txn(
     [],
     ids.map((id) => put(failed + encodeURIComponent(id), '{"value":1,"error":"no"}')),
@@ -101,19 +100,19 @@ function metered(store: BasicStore): { store: BasicStore; read: number; counted:
 
 const everybody = { allow: () => true };
 
-export function pagePromises(name: string, start: StartWorld): void {
+export function pageContract(name: string, start: StartWorld): void {
   describe.concurrent(`the queue page on ${name}`, () => {
     const serve = servers();
-    buttonPromises(start, serve);
-    listPromises(start, serve);
-    sizePromises(start, serve);
-    metricsPromises(start);
+    buttonContract(start, serve);
+    listContract(start, serve);
+    sizeContract(start, serve);
+    metricsContract(start);
   });
 }
 
 type Serve = ReturnType<typeof servers>;
 
-function buttonPromises(start: StartWorld, serve: Serve): void {
+function buttonContract(start: StartWorld, serve: Serve): void {
   const test = testsOn(start);
 
   test('shows the whole error of a failed job, and repeats or discards the job', async (scene) => {
@@ -151,7 +150,7 @@ function buttonPromises(start: StartWorld, serve: Serve): void {
   });
 }
 
-function listPromises(start: StartWorld, serve: Serve): void {
+function listContract(start: StartWorld, serve: Serve): void {
   const test = testsOn(start);
 
   test('shows running jobs with their progress', async (scene) => {
@@ -199,7 +198,7 @@ function listPromises(start: StartWorld, serve: Serve): void {
   });
 }
 
-function sizePromises(start: StartWorld, serve: Serve): void {
+function sizeContract(start: StartWorld, serve: Serve): void {
   const test = testsOn(start);
   const JOBS = 2_000;
 
@@ -235,9 +234,9 @@ function sizePromises(start: StartWorld, serve: Serve): void {
   });
 }
 
-function metricsPromises(start: StartWorld): void {
+function metricsContract(start: StartWorld): void {
   testsOn(start)('gives the counts as Prometheus text, in which only ready jobs have an age', async (scene) => {
-    const clock = new SkippingClock();
+    const clock = new SkippingClock(scene.world.clock);
     clock.skip(-3_600_000);
     const anHourAgo = await scene.open({ clock });
     await anHourAgo.queue('mail').add(1, { priority: 'low' });

@@ -1,10 +1,11 @@
-/** Promises about what a program can ask for its jobs: priorities, limits, waiting times, progress, and many at once. */
+/** Contract tests of job options: priorities, limits, delays, progress and batches. */
+
+import type { Job, JobEnd } from '@polder/client';
 import { expect } from 'vitest';
-import type { Job, JobEnd } from '../store.ts';
-import { isEmpty, work } from './queue-promises.test-support.ts';
+import { isEmpty, work } from './queue-contract.ts';
 import { SkippingClock, type StartWorld, testsOn } from './world.ts';
 
-export function jobPromises(start: StartWorld): void {
+export function jobContract(start: StartWorld): void {
   const it = testsOn(start);
 
   it('jobs begin by priority, and then the oldest first', async (scene) => {

@@ -1,17 +1,16 @@
-/** What a copy keeps between two real servers, whichever they are. */
-import { expect, test } from 'vitest';
-import { connect } from '../connect.ts';
-import type { Step } from '../operations.ts';
-import type { BasicStore, Entry, Lease } from '../store.ts';
-import type { TestServer } from '../testing/server.ts';
-import { VirtualClock } from '../testing/virtual-clock.ts';
-import { copy } from './copy.ts';
+/** Contract tests of `copy` between any two real servers. */
 
-type Start = () => Promise<TestServer>;
+import { type BasicStore, connect, del, type Entry, type Lease, type Operation, put } from '@polder/client';
+import { copy } from '@polder/client/migration';
+import { draw } from '@polder/core';
+import { expect, test } from 'vitest';
+import type { ProxiedServer } from '../proxied-server.ts';
+
+type Start = () => Promise<ProxiedServer>;
 
 const BATCH = 100;
 
-export function copyPromises(title: string, [startSource, startTarget]: readonly [Start, Start], keys: number): void {
+export function copyContract(title: string, [startSource, startTarget]: readonly [Start, Start], keys: number): void {
   test(`${title}: ${keys} keys, interrupted half-way, then with writes, deletions and compactions until the switch`, async () => {
     const seed = Number(process.env['SEED'] ?? Math.floor(Math.random() * 2 ** 31));
     const servers = await Promise.all([startSource(), startTarget()]);
@@ -28,11 +27,11 @@ export function copyPromises(title: string, [startSource, startTarget]: readonly
   });
 }
 
-const open = ({ proxy }: TestServer): Promise<BasicStore> => connect([proxy.address], { timeout: '60s' });
+const open = ({ proxy }: ProxiedServer): Promise<BasicStore> => connect([proxy.address], { timeout: '60s' });
 
 async function migrate(
   random: Random,
-  [server]: readonly TestServer[],
+  [server]: readonly ProxiedServer[],
   [source, target]: readonly [BasicStore, BasicStore],
   keys: number,
 ): Promise<void> {
@@ -83,23 +82,24 @@ function contents(entries: readonly Entry[]): Buffer {
 
 /** Keys and values with all bytes. */
 class Random {
-  readonly #clock: VirtualClock;
+  readonly #seed: number;
+  #draws = 0;
 
   constructor(seed: number) {
-    this.#clock = new VirtualClock(seed);
+    this.#seed = seed;
   }
 
   below(limit: number): number {
-    return Math.floor(this.#clock.random() * limit);
+    return draw(this.#seed, 0, 0, this.#draws++) % limit;
   }
 
-  put(index: number, lease: Lease | null): Step {
+  put(index: number, lease: Lease | null): Operation {
     const value = Uint8Array.from({ length: this.below(200) }, () => this.below(256));
-    return { operation: true, type: 'put', key: keyOf(index), value, lease: lease?.id ?? 0n };
+    return put(keyOf(index), value, { lease: lease ?? undefined });
   }
 
-  delete(index: number): Step {
-    return { operation: true, type: 'delete', span: { from: keyOf(index), to: null } };
+  delete(index: number): Operation {
+    return del(keyOf(index));
   }
 }
 

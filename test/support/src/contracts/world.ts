@@ -1,14 +1,16 @@
-/** A store with clients, and somebody outside who interferes. The promises are tested on several kinds of it. */
-import { test } from 'vitest';
-import { type Clock, systemClock } from '../clock.ts';
-import { ClientError } from '../error.ts';
-import { withRecipes } from '../recipes/index.ts';
-import type { BasicStore, Store } from '../store.ts';
+/** The environment of the recipes' contract tests: a store, its clients, and ways to interfere with them. */
 
+import { type BasicStore, ClientError, type Store } from '@polder/client';
+import type { KeepLeaseOptions } from '@polder/client/lease';
+import { test } from 'vitest';
+
+type Clock = NonNullable<KeepLeaseOptions['clock']>;
+
+/** Implemented in the client's package, because a store with an injected clock is not public API. */
 export interface World {
   readonly clock: Clock;
-  /** Opens a client as if in its own process. `clock`: what that process believes. */
-  open(clock: Clock): Promise<BasicStore>;
+  /** Opens a client as if in its own process. `clock` is that process's clock; its recipes use the store that `wrap` returns. */
+  open(clock: Clock, wrap: (store: BasicStore) => BasicStore): Promise<Store>;
   revoke(lease: bigint): Promise<void>;
   /** Compacts up to the current revision. */
   compact(): Promise<void>;
@@ -28,7 +30,7 @@ export class Scene {
 
   /** Opens a client. `change` may wrap its store, to lose answers for example. */
   async open({ clock = this.world.clock, change = (store) => store }: ClientOptions = {}): Promise<Store> {
-    const store = withRecipes(change(await this.world.open(clock)), clock);
+    const store = await this.world.open(clock, change);
     this.#stores.push(store);
     return store;
   }
@@ -72,7 +74,7 @@ export class SkippingClock implements Clock {
   readonly #clock: Clock;
   #skippedMs = 0;
 
-  constructor(clock: Clock = systemClock) {
+  constructor(clock: Clock) {
     this.#clock = clock;
   }
 

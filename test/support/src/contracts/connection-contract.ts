@@ -1,21 +1,18 @@
-/** What `connect` and single calls promise, on any server. */
+/** Contract tests of `connect` and single requests, on any server. */
 
-import { freePort } from '@polder/test-support/ports';
+import { type ConnectionEvent, connect, get, key, put, type RemoteStore } from '@polder/client';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { connect } from '../connect.ts';
-import { get, key, put } from '../operations.ts';
-import type { ConnectionEvent } from '../remote/connect-options.ts';
-import type { RemoteStore } from '../store.ts';
-import { failureOf } from './failure.ts';
-import { Proxy } from './proxy.ts';
-import type { TestServer } from './server.ts';
+import { failureOf } from '../failure.ts';
+import { freePort } from '../ports.ts';
+import type { ProxiedServer } from '../proxied-server.ts';
+import { FaultyProxy } from '../proxy.ts';
 
 /** A busy machine may need much longer than the product promises. */
 const PATIENT = { timeout: '60s' };
 
-export function connectionPromises(name: string, start: () => Promise<TestServer>): void {
+export function connectionContract(name: string, start: () => Promise<ProxiedServer>): void {
   describe(`a connection to ${name}`, () => {
-    let server: TestServer;
+    let server: ProxiedServer;
     const connected = (options = {}): Promise<RemoteStore> => {
       return connect([server.proxy.address], { ...PATIENT, ...options });
     };
@@ -170,7 +167,7 @@ export function connectionPromises(name: string, start: () => Promise<TestServer
   it('connect says what each address answered', async () => {
     const deadPort = await freePort();
     const dead = `127.0.0.1:${deadPort}`;
-    const proxy = await Proxy.start(deadPort);
+    const proxy = await FaultyProxy.start(deadPort);
     proxy.refuses = () => true;
     const error = await failureOf(connect([proxy.address, dead], { timeout: 500 }));
     expect(error).toMatchObject({ code: 'NoAnswer', outcome: 'notApplied' });

@@ -12,7 +12,7 @@ interface Link {
 
 const MAX_CONTROL_BYTES = 30;
 
-export class Proxy {
+export class FaultyProxy {
   /** Where new connections lead. */
   targetPort: number;
   /** Whether a connection is closed when it opens with this text. */
@@ -28,11 +28,11 @@ export class Proxy {
     server.on('connection', (client: Socket) => this.#accept(client));
   }
 
-  static async start(targetPort: number): Promise<Proxy> {
+  static async start(targetPort: number): Promise<FaultyProxy> {
     // Otherwise the proxy would close a connection whose client still reads.
     const server = createServer({ allowHalfOpen: true });
     await once(server.listen(0, '127.0.0.1'), 'listening');
-    return new Proxy(server, targetPort);
+    return new FaultyProxy(server, targetPort);
   }
 
   get address(): string {

@@ -1,18 +1,16 @@
-/** What logins promise, on any server. */
+/** Contract tests of logins, on any server. */
+
+import { type ConnectOptions, connect } from '@polder/client';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { connect } from '../connect.ts';
-import type { ConnectOptions } from '../remote/connect-options.ts';
-import { Endpoints } from '../remote/endpoints.ts';
-import { MemberConnection } from '../remote/member-connection.ts';
-import { failureOf } from './failure.ts';
-import type { TestServer } from './server.ts';
+import { failureOf } from '../failure.ts';
+import type { ProxiedServer } from '../proxied-server.ts';
 
 const PATIENT = { timeout: '60s' };
 const ANN = { name: 'ann', password: 'ann' };
 
-export function loginPromises(name: string, start: () => Promise<TestServer>): void {
+export function loginContract(name: string, start: () => Promise<ProxiedServer>): void {
   describe(`a login to ${name}`, () => {
-    let server: TestServer;
+    let server: ProxiedServer;
     let early: Awaited<ReturnType<typeof connect>>;
     const connected = (options: ConnectOptions) => connect([server.proxy.address], { ...PATIENT, ...options });
 
@@ -72,16 +70,6 @@ export function loginPromises(name: string, start: () => Promise<TestServer>): v
       } finally {
         server.proxy.refuses = () => false;
       }
-    });
-
-    it('is repeated when the server has forgotten it while the client connects', async () => {
-      const [endpoint] = new Endpoints([server.proxy.address], false, () => 0).all;
-      if (endpoint === undefined) throw new Error('there is no endpoint');
-      const dialed = { endpoint, tls: undefined, user: ANN, onTrouble: () => undefined };
-      const connection = await MemberConnection.open(dialed);
-      await server.forgetLogins();
-      await connection.refresh(60_000);
-      connection.close();
     });
   });
 }

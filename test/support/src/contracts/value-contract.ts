@@ -6,7 +6,7 @@ function parseLimit(json: unknown): number {
   return json;
 }
 
-export function valuePromises(start: StartWorld): void {
+export function valueContract(start: StartWorld): void {
   const it = testsOn(start);
 
   it('begins with `initial`, and follows what others write', async (scene) => {

@@ -1,6 +1,5 @@
+import { type Held, put, type Store } from '@polder/client';
 import { expect } from 'vitest';
-import { put } from '../operations.ts';
-import type { Held, Store } from '../store.ts';
 import { losingAnswers, type Scene, SkippingClock, type StartWorld, testsOn } from './world.ts';
 
 /** The lease of the only key below `name/`. */
@@ -25,7 +24,7 @@ async function queued(scene: Scene, store: Store, ...input: Parameters<Store['lo
   return { lock, state };
 }
 
-export function lockPromises(start: StartWorld): void {
+export function lockContract(start: StartWorld): void {
   const it = testsOn(start);
   it('first come, first served, with growing tokens', async (scene) => {
     const [a, b, c] = [await scene.open(), await scene.open(), await scene.open()];

@@ -1,13 +1,14 @@
-/** What batching promises, on any server. */
+/** Contract tests of request batching, on any server. */
+
+import { connect } from '@polder/client';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { connect } from '../connect.ts';
-import type { TestServer } from './server.ts';
+import type { ProxiedServer } from '../proxied-server.ts';
 
 const PATIENT = { timeout: '60s' };
 
-export function batchPromises(name: string, start: () => Promise<TestServer>): void {
+export function batchContract(name: string, start: () => Promise<ProxiedServer>): void {
   describe(`batches on ${name}`, () => {
-    let server: TestServer;
+    let server: ProxiedServer;
     let store: Awaited<ReturnType<typeof connect>>;
 
     beforeAll(async () => {

@@ -1,5 +1,5 @@
+import type { Held } from '@polder/client';
 import { expect } from 'vitest';
-import type { Held } from '../store.ts';
 import { SkippingClock, type StartWorld, testsOn } from './world.ts';
 
 const ended = (signal: AbortSignal): Promise<void> =>
@@ -8,7 +8,7 @@ const ended = (signal: AbortSignal): Promise<void> =>
     signal.addEventListener('abort', () => resolve(), { once: true });
   });
 
-export function leadPromises(start: StartWorld): void {
+export function leadContract(start: StartWorld): void {
   const it = testsOn(start);
   it('one leads at a time; `leader` shows who', async (scene) => {
     const [a, b, c] = [await scene.open(), await scene.open(), await scene.open()];

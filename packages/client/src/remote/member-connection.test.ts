@@ -1,0 +1,24 @@
+import { hasEtcd } from '@polder/test-support/etcd-process';
+import { startEtcd, startPolder } from '@polder/test-support/proxied-server';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { Endpoints } from './endpoints.ts';
+import { MemberConnection } from './member-connection.ts';
+
+const ANN = { name: 'ann', password: 'ann' };
+
+describe.for([
+  { name: 'Polder', start: startPolder, isInstalled: true },
+  { name: 'etcd', start: startEtcd, isInstalled: await hasEtcd() },
+])('a login to $name', ({ start, isInstalled }) => {
+  it.runIf(isInstalled)('is repeated when the server has forgotten it while the client connects', async () => {
+    const server = await start();
+    onTestFinished(() => server.close());
+    await server.guard();
+    const [endpoint] = new Endpoints([server.proxy.address], false, () => 0).all;
+    if (endpoint === undefined) throw new Error('there is no endpoint');
+    const connection = await MemberConnection.open({ endpoint, tls: undefined, user: ANN, onTrouble: () => undefined });
+    await server.forgetLogins();
+    await expect(connection.refresh(60_000)).resolves.toBeUndefined();
+    connection.close();
+  });
+});

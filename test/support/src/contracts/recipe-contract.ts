@@ -1,0 +1,26 @@
+/** Contract tests of all recipes, which need only the requests of a `BasicStore`. */
+import { describe } from 'vitest';
+import { fleetContract } from './fleet-contract.ts';
+import { followContract } from './follow-contract.ts';
+import { jobContract } from './job-contract.ts';
+import { leadContract } from './lead-contract.ts';
+import { lockContract } from './lock-contract.ts';
+import { queueContract } from './queue-contract.ts';
+import { registerContract } from './register-contract.ts';
+import { transactContract } from './transact-contract.ts';
+import { valueContract } from './value-contract.ts';
+import type { StartWorld } from './world.ts';
+
+export function recipeContract(name: string, start: StartWorld): void {
+  describe(`on ${name}`, () => {
+    describe.concurrent('a lock', () => lockContract(start));
+    describe.concurrent('an election', () => leadContract(start));
+    describe.concurrent('`follow`', () => followContract(start));
+    describe.concurrent('a registration', () => registerContract(start));
+    describe.concurrent('a value', () => valueContract(start));
+    describe.concurrent('processes together', () => fleetContract(start));
+    describe.concurrent('a queue', () => queueContract(start));
+    describe.concurrent('a job', () => jobContract(start));
+    describe.concurrent('a transaction', () => transactContract(start));
+  });
+}

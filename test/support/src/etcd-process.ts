@@ -1,0 +1,82 @@
+/** Runs the `etcd` on PATH (Debian: etcd-server) as the members of a `ProcessCluster`. */
+import { spawnSync } from 'node:child_process';
+import { loopbackMembers } from './ports.ts';
+import { fetchLeaderView, ProcessCluster, type ProcessMember, type ServerProgram } from './process-cluster.ts';
+import { FaultyProxy } from './proxy.ts';
+import { waitFor } from './waiting.ts';
+
+interface EtcdProgramOptions {
+  /** Determines the cluster id, together with the peer URLs. */
+  readonly token?: string;
+  /** The `host:port` at which peers reach a member. Default: where it listens. */
+  readonly advertisedPeer?: (member: ProcessMember) => string;
+}
+
+/** Returns null if etcd is not installed. */
+export function etcdVersion(): string | null {
+  const { status, stdout } = spawnSync('etcd', ['--version'], { encoding: 'utf8' });
+  return status === 0 ? (/etcd Version: (\S+)/.exec(stdout)?.[1] ?? 'unknown') : null;
+}
+
+/** For `skipIf`. Prints a warning if etcd is not installed. */
+export async function hasEtcd(): Promise<boolean> {
+  if (etcdVersion() !== null) return true;
+  console.warn('etcd is not on PATH, so the tests that need it are skipped. Install it (Debian: etcd-server).');
+  return false;
+}
+
+export function etcdProgram({
+  token = 'etcd-cluster',
+  advertisedPeer = peerAddress,
+}: EtcdProgramOptions = {}): ServerProgram {
+  return {
+    name: 'etcd',
+    command: (member, { members }) => [
+      'etcd',
+      `--name=${member.name}`,
+      `--data-dir=${member.directory}`,
+      `--listen-client-urls=${member.clientUrl}`,
+      `--advertise-client-urls=${member.clientUrl}`,
+      `--listen-peer-urls=http://${peerAddress(member)}`,
+      `--initial-advertise-peer-urls=http://${advertisedPeer(member)}`,
+      `--initial-cluster=${members.map((each) => `${each.name}=http://${advertisedPeer(each)}`).join(',')}`,
+      `--initial-cluster-token=${token}`,
+      '--logger=zap',
+      '--log-level=warn',
+    ],
+  };
+}
+
+/** Starts an empty etcd of one member, and removes it when `ask` is done. */
+export async function askEtcd<Answer>(ask: (address: string) => Promise<Answer>): Promise<Answer> {
+  const cluster = await ProcessCluster.launch(etcdProgram(), 1);
+  try {
+    return await ask((await cluster.leader()).address);
+  } finally {
+    await cluster.close();
+  }
+}
+
+/** Starts three members that support `isolate`. Peers connect through proxies, which recognize the sender by a header. */
+export async function startBreakableEtcd(): Promise<ProcessCluster> {
+  const addresses = await loopbackMembers(3);
+  const proxies = new Map<string, FaultyProxy>();
+  for (const { name, peerPort } of addresses) proxies.set(name, await FaultyProxy.start(peerPort));
+  const program: ServerProgram = {
+    ...etcdProgram({ advertisedPeer: ({ name }) => proxies.get(name)?.address ?? '' }),
+    setIsolated: async (member, isIsolated) => {
+      const { self } = await waitFor(`the id of ${member.name}`, () => fetchLeaderView(member));
+      const fromMember = new RegExp(`^X-Server-From: ${self}\\r$`, 'im');
+      for (const [name, proxy] of proxies) {
+        proxy.refuses = (opening) => isIsolated && (name === member.name || fromMember.test(opening));
+        proxy.disconnect(true);
+      }
+    },
+    close: async () => void (await Promise.all([...proxies.values()].map((proxy) => proxy.close()))),
+  };
+  return new ProcessCluster(program, addresses).launch();
+}
+
+function peerAddress({ host, peerPort }: ProcessMember): string {
+  return `${host}:${peerPort}`;
+}

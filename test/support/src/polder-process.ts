@@ -1,0 +1,42 @@
+/** Runs `polder serve` from the build as the members of a `ProcessCluster`. */
+import { resolve } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { setLinks } from './links.ts';
+import { ProcessCluster, type ServerProgram } from './process-cluster.ts';
+
+const CHECKOUT = fileURLToPath(new URL('../../..', import.meta.url));
+const BIN = 'packages/cli/bin/polder.js';
+
+/** The path of this checkout's `polder` command. */
+export const POLDER = resolve(CHECKOUT, BIN);
+
+export interface PolderProgramOptions {
+  /** Another built checkout, whose Polder is started. Default: this one. */
+  readonly checkout?: string | undefined;
+  readonly nodeFlags?: readonly string[];
+  /** More flags for each member. `root` is a directory for files of the whole cluster. */
+  readonly flagsOf?: (member: string, root: string) => readonly string[];
+}
+
+export function polderProgram({ checkout = CHECKOUT, nodeFlags = [], flagsOf }: PolderProgramOptions): ServerProgram {
+  return {
+    name: 'polder',
+    command: ({ name, directory }, cluster) => {
+      const members = cluster.members.map(
+        (each) => `${each.name}=${each.id}@${each.host}:${each.peerPort}/${each.address}`,
+      );
+      const flags = ['--name', name, '--members', members.join(','), '--data', directory, '--log-level', 'warn'];
+      const more = flagsOf?.(name, cluster.directory) ?? [];
+      return [process.execPath, ...nodeFlags, resolve(checkout, BIN), 'serve', ...flags, ...more];
+    },
+  };
+}
+
+/** Starts three members that support `isolate` and `setLinks`. */
+export function startBreakablePolder(): Promise<ProcessCluster> {
+  const program: ServerProgram = {
+    ...polderProgram({ flagsOf: () => ['--breakable'] }),
+    setIsolated: (member, isIsolated) => setLinks(member, isIsolated ? 'block' : 'clear'),
+  };
+  return ProcessCluster.launch(program, 3);
+}

@@ -1,0 +1,180 @@
+/** Members on loopback that each run as a process with its own data directory. */
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { StatusRequest, StatusResponse } from '@polder/client/generated/etcdserverpb/rpc';
+import { GrpcClient } from '@polder/client/grpc/client';
+import type { MemberAddresses } from '@polder/server';
+import { tiedToParent } from './child-processes.ts';
+import { temporaryDirectory } from './directories.ts';
+import { type LeaderView, waitForLeader } from './leader.ts';
+import { loopbackMembers } from './ports.ts';
+
+const STATUS_TIMEOUT_MS = 5_000;
+const LEADER_POLL_MS = 25;
+/** Time for a graceful shutdown, after which the process is killed. */
+const STOP_TIMEOUT_MS = 5_000;
+const MAX_OUTPUT_CHARS = 2_000;
+
+export interface ProcessMember {
+  readonly name: string;
+  readonly id: number;
+  readonly host: string;
+  readonly peerPort: number;
+  readonly clientPort: number;
+  /** `host:clientPort`. */
+  readonly address: string;
+  readonly clientUrl: string;
+  readonly directory: string;
+  /** The latest incarnation; null before the first start. */
+  child: ChildProcess | null;
+}
+
+/** How to run one kind of server. */
+export interface ServerProgram {
+  readonly name: string;
+  /** Returns the executable and its arguments. */
+  command(member: ProcessMember, cluster: ProcessCluster): readonly [string, ...string[]];
+  /** Partitions a member from the others, or heals that. Only breakable programs have it. */
+  setIsolated?(member: ProcessMember, isIsolated: boolean): Promise<void>;
+  /** Releases what the program needs beside its processes. */
+  close?(): Promise<void>;
+}
+
+export class ProcessCluster {
+  readonly members: readonly ProcessMember[];
+  /** Contains the members' data directories, and is the place for files that they share. */
+  readonly directory = temporaryDirectory();
+  readonly #program: ServerProgram;
+  readonly #isolated = new Set<ProcessMember>();
+  readonly #killAll = (): void => this.signal('SIGKILL');
+  #output = '';
+
+  /** Starts no process yet. */
+  constructor(program: ServerProgram, addresses: readonly Required<MemberAddresses>[]) {
+    this.#program = program;
+    this.members = addresses.map(({ name, id, clientHost: host, peerPort, clientPort }) => {
+      const address = `${host}:${clientPort}`;
+      const directory = join(this.directory, name);
+      return { name, id, host, peerPort, clientPort, address, clientUrl: `http://${address}`, directory, child: null };
+    });
+    // Prepended, so that no member still writes while temporary directories are removed.
+    process.prependListener('exit', this.#killAll);
+  }
+
+  /** Starts `size` members and waits for their leader. */
+  static async launch(program: ServerProgram, size: number): Promise<ProcessCluster> {
+    return new ProcessCluster(program, await loopbackMembers(size)).launch();
+  }
+
+  /** Starts all members and waits for their leader. Closes the cluster if that fails. */
+  async launch(): Promise<this> {
+    try {
+      await this.repair();
+      return this;
+    } catch (error) {
+      await this.close();
+      throw error;
+    }
+  }
+
+  get addresses(): string[] {
+    return this.members.map(({ address }) => address);
+  }
+
+  /** The end of what all members have printed, for error messages. */
+  get output(): string {
+    return this.#output;
+  }
+
+  /** Spawns the member's process, without waiting until it serves. */
+  startMember(member: ProcessMember): void {
+    const [command, ...args] = this.#program.command(member, this);
+    const child = spawn(...tiedToParent(command, args), { stdio: ['ignore', 'pipe', 'pipe'] });
+    const record = (text: Buffer | Error): void => {
+      this.#output = (this.#output + text.toString()).slice(-MAX_OUTPUT_CHARS);
+    };
+    child.stdout.on('data', record);
+    child.stderr.on('data', record);
+    child.on('error', record);
+    member.child = child;
+  }
+
+  /** Resolves when the process has exited. Its data stays. */
+  async kill(member: ProcessMember, signal: 'SIGKILL' | 'SIGTERM' = 'SIGKILL'): Promise<void> {
+    const { child } = member;
+    if (child === null || !isAlive(member)) return;
+    const exited = once(child, 'exit');
+    const escalation = setTimeout(() => child.kill('SIGKILL'), STOP_TIMEOUT_MS);
+    child.kill(signal);
+    await exited.finally(() => clearTimeout(escalation));
+  }
+
+  /** Freezes the process until `repair`. Its connections stay open. */
+  pause(member: ProcessMember): void {
+    member.child?.kill('SIGSTOP');
+  }
+
+  /** Partitions a member from the others until `repair`. Clients still reach it. */
+  async isolate(member: ProcessMember): Promise<void> {
+    if (this.#program.setIsolated === undefined) {
+      const message = `This cluster of ${this.#program.name} cannot be partitioned. Start a breakable one.`;
+      throw Object.assign(new Error(message), { code: 'NotBreakable' });
+    }
+    this.#isolated.add(member);
+    await this.#program.setIsolated(member, true);
+  }
+
+  signal(signal: NodeJS.Signals): void {
+    for (const { child } of this.members) child?.kill(signal);
+  }
+
+  /** Resumes paused members, heals partitions, starts members that are down, and waits for a leader. */
+  async repair(): Promise<void> {
+    this.signal('SIGCONT');
+    for (const member of this.#isolated) await this.#program.setIsolated?.(member, false);
+    this.#isolated.clear();
+    for (const member of this.members) if (!isAlive(member)) this.startMember(member);
+    await this.leader();
+  }
+
+  /** Waits until all members follow the same leader. Rejects immediately if a member has exited. */
+  leader(): Promise<ProcessMember> {
+    const viewOf = (member: ProcessMember): Promise<LeaderView | null> => {
+      if (isAlive(member)) return fetchLeaderView(member);
+      const message = `Member ${member.name} of ${this.#program.name} is not running. Last output:\n${this.#output}`;
+      throw Object.assign(new Error(message), { code: 'MemberExited' });
+    };
+    return waitForLeader(this.members, viewOf, { pollMs: LEADER_POLL_MS });
+  }
+
+  /** Ends all processes and deletes their data, which for a benchmark may be gigabytes. */
+  async close(signal: 'SIGKILL' | 'SIGTERM' = 'SIGKILL'): Promise<void> {
+    await Promise.all(this.members.map((member) => this.kill(member, signal)));
+    process.off('exit', this.#killAll);
+    await this.#program.close?.();
+    await rm(this.directory, { recursive: true, force: true });
+  }
+}
+
+export function isAlive({ child }: ProcessMember): boolean {
+  return child?.pid !== undefined && child.exitCode === null && child.signalCode === null;
+}
+
+/** Calls etcd's `Maintenance/Status`. Ids are hexadecimal, as etcd prints them. Returns null if the member does not respond. */
+export async function fetchLeaderView({ host, clientPort }: ProcessMember): Promise<LeaderView | null> {
+  let client: GrpcClient | undefined;
+  try {
+    client = await GrpcClient.connect(host, clientPort, STATUS_TIMEOUT_MS);
+    const request = StatusRequest.encode({}).finish();
+    const response = await client.call('/etcdserverpb.Maintenance/Status', request, { timeoutMs: STATUS_TIMEOUT_MS });
+    const { header, leader, raftTerm } = StatusResponse.decode(response);
+    const self = (header?.memberId ?? 0n).toString(16);
+    return { self, leader: leader === 0n ? null : leader.toString(16), term: Number(raftTerm) };
+  } catch {
+    return null;
+  } finally {
+    await client?.close();
+  }
+}
