@@ -1,19 +1,27 @@
 /** Contract tests of a client whose cluster loses members. */
 
+import { setTimeout as sleep } from 'node:timers/promises';
 import { type Change, type ConnectionEvent, type ConnectOptions, connect } from '@polder/client';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { failureOf } from '../failure.ts';
 import type { ProcessCluster, ProcessMember } from '../process-cluster.ts';
 
 const PATIENT = { timeout: '60s' };
+/**
+ * A client renews after a third of the TTL and gives up at nine tenths, which leaves it 6.8 s to fail over. That covers a
+ * split vote (up to 2 s per round) and a connection attempt to the silent member (2 s).
+ */
+const LEASE_TTL_MS = 12_000;
 
 type Store = Awaited<ReturnType<typeof connect>>;
 
 type Fault = readonly [string, (cluster: ProcessCluster, member: ProcessMember) => unknown];
 
+const pause: Fault[1] = (cluster, member) => cluster.pause(member);
+
 const FAULTS: readonly Fault[] = [
   ['is killed', (cluster, member) => cluster.kill(member)],
-  ['is paused', (cluster, member) => cluster.pause(member)],
+  ['is paused', pause],
   ['is cut off from the others', (cluster, member) => cluster.isolate(member)],
 ];
 
@@ -75,15 +83,21 @@ export function clusterContract(name: string, start: () => Promise<ProcessCluste
 
     it('a lease outlives its members, and ends with its program', async () => {
       await using store = await connected(cluster);
-      const lease = await store.lease({ ttl: '6s' });
+      const lease = await store.lease({ ttl: LEASE_TTL_MS });
       await store.put('leased', '', { ...PATIENT, lease });
       for (const [, cause] of FAULTS) {
-        await cause(cluster, await cluster.leader());
+        const leader = await cluster.leader();
+        await cause(cluster, leader);
+        // Longer than the TTL, so the lease survives only if the other members renew it.
         const startedMs = performance.now();
-        while (performance.now() - startedMs < 8_000) {
+        while (performance.now() - startedMs < LEASE_TTL_MS + 1_000) {
           expect((await store.get('leased', PATIENT)).entry?.lease).toBe(lease.id);
           expect(lease.lost.aborted).toBe(false);
+          await sleep(50);
         }
+        // A resumed etcd 3.4.23 still acts as the leader for a moment, and revokes leases that it believes have expired
+        // (https://github.com/etcd-io/etcd/issues/15247). A restarted one does not.
+        if (cause === pause) await cluster.kill(leader);
         await cluster.repair();
       }
       await lease.close();
@@ -111,7 +125,7 @@ export function clusterContract(name: string, start: () => Promise<ProcessCluste
       for (const [, cause] of [...FAULTS, ...FAULTS]) {
         const member = await cluster.leader();
         await cause(cluster, member);
-        await new Promise((resolve) => setTimeout(resolve, 3_000));
+        await sleep(3_000);
         await cluster.repair();
       }
       isOver = true;
