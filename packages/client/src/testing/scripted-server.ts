@@ -1,14 +1,7 @@
 /** A server whose answers a test writes, for what real servers do rarely. */
 import { once } from 'node:events';
-import { type AddressInfo, createServer, type Server } from 'node:net';
-import { ServerConnection } from '../../../server/src/api/grpc/http2/connection.ts';
-import type { ServerStream } from '../../../server/src/api/grpc/http2/stream.ts';
-import {
-  type DuplexClient,
-  type GrpcMethod,
-  type GrpcMethods,
-  serveGrpcCall,
-} from '../../../server/src/api/grpc/server.ts';
+import { createServer, type Http2Server, type ServerHttp2Session, type ServerHttp2Stream } from 'node:http2';
+import type { AddressInfo } from 'node:net';
 import {
   AuthenticateRequest,
   AuthenticateResponse,
@@ -19,16 +12,16 @@ import {
   WatchResponse,
 } from '../generated/etcdserverpb/rpc.ts';
 import type { KeyValue } from '../generated/mvccpb/kv.ts';
+import { encodeGrpcMessage, GrpcCode, GrpcError } from '../grpc/status.ts';
 
-const METER = {
-  of: () => ({ started: 0, onReceived: () => undefined, onSent: () => undefined, onEnded: () => undefined }),
-};
+/** A compression flag and a 32-bit length precede each gRPC message. */
+const PREFIX_BYTES = 5;
 
 /** A watch that a client has created. */
 export interface OpenWatch {
   readonly startRevision: bigint;
   send(answer: Partial<WatchResponse>): void;
-  fail(error: unknown): void;
+  fail(error: GrpcError): void;
 }
 
 export class ScriptedServer {
@@ -39,36 +32,30 @@ export class ScriptedServer {
   readonly watches: OpenWatch[] = [];
   /** Passwords that clients have sent. */
   readonly passwords: string[] = [];
-  readonly #server: Server;
-  readonly #connections = new Set<ServerConnection>();
+  readonly #server: Http2Server;
+  readonly #sessions = new Set<ServerHttp2Session>();
   connections = 0;
   /** What every read finds. */
   kvs: KeyValue[] = [];
   /** How often the current member list was sent. */
   listed = 0;
 
-  private constructor(server: Server, maxStreams: number) {
+  private constructor(server: Http2Server) {
     this.#server = server;
-    const methods: GrpcMethods = new Map<string, GrpcMethod>([
-      ['/etcdserverpb.Auth/Authenticate', { type: 'unary', handle: (message) => this.#logIn(message) }],
-      ['/etcdserverpb.Cluster/MemberList', { type: 'unary', handle: () => this.#members() }],
-      ['/etcdserverpb.KV/Range', { type: 'unary', handle: () => this.#range() }],
-      ['/etcdserverpb.Watch/Watch', { type: 'duplex', open: (client) => this.#watch(client) }],
-    ]);
-    const serve = (stream: ServerStream): void =>
-      serveGrpcCall(stream, methods, METER, (error) => {
-        throw error;
-      });
-    server.on('connection', (socket) => {
+    server.on('session', (session) => {
       this.connections++;
-      this.#connections.add(new ServerConnection(socket, { serve, maxStreams }));
+      this.#sessions.add(session);
+    });
+    server.on('stream', (stream: ServerHttp2Stream, headers) => {
+      const call = new ServerCall(stream);
+      void call.request.then((request) => this.#serve(headers[':path'], request, call));
     });
   }
 
   static async start(maxConcurrentStreams = 100): Promise<ScriptedServer> {
-    const server = createServer();
+    const server = createServer({ settings: { maxConcurrentStreams } });
     await once(server.listen(0, '127.0.0.1'), 'listening');
-    return new ScriptedServer(server, maxConcurrentStreams);
+    return new ScriptedServer(server);
   }
 
   get address(): string {
@@ -78,12 +65,27 @@ export class ScriptedServer {
   async close(): Promise<void> {
     const closed = once(this.#server, 'close');
     this.#server.close();
-    for (const connection of this.#connections) {
+    for (const session of this.#sessions) {
       // Clients learn that the server is closing before their connection breaks.
-      connection.close();
-      setImmediate(() => connection.destroy());
+      session.close();
+      setImmediate(() => session.destroy());
     }
     await closed;
+  }
+
+  #serve(path: string | undefined, request: Uint8Array, call: ServerCall): void {
+    switch (path) {
+      case '/etcdserverpb.Auth/Authenticate':
+        return call.reply(this.#logIn(request));
+      case '/etcdserverpb.Cluster/MemberList':
+        return call.reply(this.#members());
+      case '/etcdserverpb.KV/Range':
+        return call.reply(this.#range());
+      case '/etcdserverpb.Watch/Watch':
+        return this.#watch(request, call);
+      default:
+        return call.end(new GrpcError(GrpcCode.unimplemented, `The script has no method ${path}.`));
+    }
   }
 
   #header(revision = this.revision): ResponseHeader {
@@ -105,18 +107,55 @@ export class ScriptedServer {
     return RangeResponse.encode({ header: this.#header(), kvs: this.kvs, more: false, count: 0n }).finish();
   }
 
-  #watch(client: DuplexClient) {
+  #watch(message: Uint8Array, call: ServerCall): void {
     const send = (answer: Partial<WatchResponse>): void => {
       const whole = { ...WatchResponse.decode(new Uint8Array(0)), header: this.#header(), ...answer };
-      client.send(WatchResponse.encode(whole).finish());
+      call.send(WatchResponse.encode(whole).finish());
     };
-    return {
-      onMessage: (message: Uint8Array) => {
-        const { requestUnion: request } = WatchRequest.decode(message);
-        if (request?.$case !== 'createRequest') return;
-        send({ created: true });
-        this.watches.push({ startRevision: request.value.startRevision, send, fail: (error) => client.fail(error) });
-      },
-    };
+    const { requestUnion: request } = WatchRequest.decode(message);
+    if (request?.$case !== 'createRequest') return;
+    send({ created: true });
+    this.watches.push({ startRevision: request.value.startRevision, send, fail: (error) => call.end(error) });
+  }
+}
+
+/** The server's side of one gRPC call. It reads only the first message, because the client opens a stream per watch. */
+class ServerCall {
+  readonly request: Promise<Uint8Array>;
+  readonly #stream: ServerHttp2Stream;
+  #trailers = { 'grpc-status': '0', 'grpc-message': '' };
+
+  constructor(stream: ServerHttp2Stream) {
+    this.#stream = stream;
+    // Clients cancel calls by resetting their streams.
+    stream.on('error', () => undefined);
+    stream.on('wantTrailers', () => stream.sendTrailers(this.#trailers));
+    if (!stream.closed) stream.respond({ 'content-type': 'application/grpc' }, { waitForTrailers: true });
+    this.request = new Promise((resolve) => {
+      let received = Buffer.alloc(0);
+      stream.on('data', (chunk: Buffer) => {
+        received = Buffer.concat([received, chunk]);
+        if (received.length < PREFIX_BYTES) return;
+        const end = PREFIX_BYTES + received.readUInt32BE(1);
+        if (received.length >= end) resolve(received.subarray(PREFIX_BYTES, end));
+      });
+    });
+  }
+
+  send(message: Uint8Array): void {
+    const prefix = Buffer.alloc(PREFIX_BYTES);
+    prefix.writeUInt32BE(message.length, 1);
+    this.#stream.write(Buffer.concat([prefix, message]));
+  }
+
+  reply(message: Uint8Array): void {
+    this.send(message);
+    this.end();
+  }
+
+  end(error?: GrpcError): void {
+    if (error !== undefined)
+      this.#trailers = { 'grpc-status': String(error.code), 'grpc-message': encodeGrpcMessage(error.message) };
+    this.#stream.end();
   }
 }

@@ -2,37 +2,16 @@
  * The remote store of the production code, whose one connection leads to a virtual server. Requests and answers are
  * encoded as for a real one.
  */
-import { KV_ERRORS, type KvErrorCode, type KvResponse, type RequestOp } from '@polder/core/kv';
-import {
-  deleteRangeFromWire,
-  putFromWire,
-  rangeFromWire,
-  txnFromWire,
-} from '../../../../server/src/api/etcd/from-wire.ts';
-import {
-  deleteRangeToWire,
-  keyValue,
-  putToWire,
-  rangeToWire,
-  txnToWire,
-} from '../../../../server/src/api/etcd/to-wire.ts';
+import { KV_ERRORS, type KvErrorCode, type KvResponse, type RequestOp, type ResponseOp } from '@polder/core/kv';
+import { decodeRequest, encodeResponse, headerAt, keyValueToWire } from '../../../../../examples/shop/store/wire.ts';
 import type { MemberEvent, MemberRequest, MemberResult } from '../../embedded-member.ts';
 import {
-  DeleteRangeRequest,
-  DeleteRangeResponse,
   LeaseGrantRequest,
   LeaseGrantResponse,
   LeaseKeepAliveRequest,
   LeaseKeepAliveResponse,
   LeaseRevokeRequest,
   LeaseRevokeResponse,
-  PutRequest,
-  PutResponse,
-  RangeRequest,
-  RangeResponse,
-  type ResponseHeader,
-  TxnRequest,
-  TxnResponse,
   WatchRequest,
   WatchResponse,
 } from '../../generated/etcdserverpb/rpc.ts';
@@ -46,7 +25,6 @@ import type { BasicStore } from '../../store.ts';
 import { StoreCalls } from '../../store-calls.ts';
 import type { VirtualProcess } from '../virtual-server.ts';
 
-const CLUSTER_ID = 1n;
 /** Time after which the client asks another member what a silent one does not answer. */
 const SILENT_MS = 2_000;
 
@@ -67,7 +45,7 @@ export class VirtualConnection implements Pick<MemberConnection, 'call' | 'strea
     const connection = this as unknown as MemberConnection;
     const members = {
       ready: connection,
-      clusterId: CLUSTER_ID,
+      clusterId: headerAt(0).clusterId,
       problem: null,
       connection: async () => connection,
       leave: () => undefined,
@@ -90,7 +68,8 @@ export class VirtualConnection implements Pick<MemberConnection, 'call' | 'strea
   forgetLogin(): void {}
 
   async call(method: string, message: Uint8Array, limits: CallLimits, isRead: boolean): Promise<Uint8Array> {
-    const refusal = this.refusalOf(method.slice(method.lastIndexOf('/') + 1));
+    const name = method.slice(method.lastIndexOf('/') + 1);
+    const refusal = this.refusalOf(name);
     if (refusal !== null) throw refusal;
     const timeoutMs = isRead ? Math.min(SILENT_MS, limits.timeoutMs) : limits.timeoutMs;
     const given = { timeoutMs, ...(limits.signal === undefined ? {} : { signal: limits.signal }) };
@@ -99,34 +78,22 @@ export class VirtualConnection implements Pick<MemberConnection, 'call' | 'strea
     const read = async <Type extends KvResponse['type']>(request: RequestOp): Promise<Response<Type>> =>
       responseOf(await this.#process.read(request as never, given));
     try {
-      switch (method.slice(method.lastIndexOf('/') + 1)) {
-        case 'Range': {
-          const answer = await read<'range'>(rangeFromWire(RangeRequest.decode(message)));
-          return RangeResponse.encode(rangeToWire(answer, headerOf(answer))).finish();
-        }
-        case 'Put': {
-          const answer = await propose<'put'>(putFromWire(PutRequest.decode(message)));
-          return PutResponse.encode(putToWire(answer, headerOf(answer))).finish();
-        }
-        case 'DeleteRange': {
-          const answer = await propose<'deleteRange'>(deleteRangeFromWire(DeleteRangeRequest.decode(message)));
-          return DeleteRangeResponse.encode(deleteRangeToWire(answer, headerOf(answer))).finish();
-        }
-        case 'Txn': {
-          const request = txnFromWire(TxnRequest.decode(message));
-          const answer = await (isRead ? read<'txn'>(request) : propose<'txn'>(request));
-          return TxnResponse.encode(txnToWire(answer, headerOf(answer))).finish();
-        }
+      const request = decodeRequest(name, message);
+      if (request !== null)
+        return encodeResponse(
+          await (isRead ? read<ResponseOp['type']>(request) : propose<ResponseOp['type']>(request)),
+        );
+      switch (name) {
         case 'LeaseGrant': {
           const { TTL } = LeaseGrantRequest.decode(message);
           const ID = BigInt(1 + Math.floor(this.#process.clock.random() * 2 ** 48));
           const answer = await propose<'leaseGrant'>({ type: 'leaseGrant', id: ID, ttlSeconds: Number(TTL) });
-          return LeaseGrantResponse.encode({ header: headerOf(answer), ID, TTL, error: '' }).finish();
+          return LeaseGrantResponse.encode({ header: headerAt(answer.header.revision), ID, TTL, error: '' }).finish();
         }
         case 'LeaseRevoke': {
           const { ID: id } = LeaseRevokeRequest.decode(message);
           const answer = await propose<'leaseRevoke'>({ type: 'leaseRevoke', id });
-          return LeaseRevokeResponse.encode({ header: headerOf(answer) }).finish();
+          return LeaseRevokeResponse.encode({ header: headerAt(answer.header.revision) }).finish();
         }
         case 'LeaseKeepAlive': {
           const { ID } = LeaseKeepAliveRequest.decode(message);
@@ -155,14 +122,14 @@ export class VirtualConnection implements Pick<MemberConnection, 'call' | 'strea
       for await (const event of this.#process.watch(which, options)) {
         events.push(eventOf(event));
         if (!event.isLast) continue;
-        yield watchAnswer({ header: headerOf({ header: event }), events });
+        yield watchAnswer({ header: headerAt(event.revision), events });
         events = [];
       }
     } catch (error) {
       const { code, fromRevision = 0 } = error as { readonly code?: string; readonly fromRevision?: number };
       if (code !== 'Compacted') throw error;
       yield watchAnswer({
-        header: headerOf({ header: { revision: fromRevision } }),
+        header: headerAt(fromRevision),
         canceled: true,
         compactRevision: BigInt(fromRevision),
       });
@@ -197,18 +164,14 @@ function grpcErrorOf(error: unknown, isSilent: boolean): unknown {
   }
 }
 
-function headerOf({ header }: { readonly header: { readonly revision: number } }): ResponseHeader {
-  return { clusterId: CLUSTER_ID, memberId: 1n, revision: BigInt(header.revision), raftTerm: 1n };
-}
-
 function watchAnswer(fields: Partial<WatchResponse>): Uint8Array {
   const none = { header: undefined, watchId: 0n, created: false, canceled: false, compactRevision: 0n };
   return WatchResponse.encode({ ...none, cancelReason: '', fragment: false, events: [], ...fields }).finish();
 }
 
 function eventOf(event: MemberEvent): Event {
-  if (event.type === 'put') return { type: EventType.PUT, kv: keyValue(event.kv), prevKv: undefined };
+  if (event.type === 'put') return { type: EventType.PUT, kv: keyValueToWire(event.kv), prevKv: undefined };
   const none = { createRevision: 0, version: 0, value: new Uint8Array(0), lease: 0n };
-  const kv = keyValue({ key: event.key, modRevision: event.revision, ...none });
+  const kv = keyValueToWire({ key: event.key, modRevision: event.revision, ...none });
   return { type: EventType.DELETE, kv, prevKv: undefined };
 }
