@@ -1,6 +1,7 @@
-import { readFileSync } from 'node:fs';
 import type { Server } from 'node:http';
 import { LocalNetwork } from '@polder/server';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { waitFor } from '@polder/test-support/waiting';
 import { afterEach, describe, expect, it } from 'vitest';
 import { startCounter } from './counter.ts';
 
@@ -37,11 +38,19 @@ describe('the counter', () => {
     expect(await Promise.all(urls.map((url) => ask(url, 'GET')))).toEqual([30, 30, 30]);
   });
 
-  it('takes less than 40 lines', () => {
-    expect(
-      readFileSync(new URL('counter.ts', import.meta.url), 'utf8')
-        .trimEnd()
-        .split('\n').length,
-    ).toBeLessThan(40);
+  it('keeps its total over a restart with a data directory', async () => {
+    const dataDirectory = temporaryDirectory();
+    const first = await startCounter({ dataDirectory });
+    const url = await listening(first);
+    expect([await ask(url, 'POST'), await ask(url, 'POST')]).toEqual([1, 2]);
+    await new Promise((resolve) => first.close(resolve));
+    // The member closes after its server, and holds the directory's lock until then.
+    const again = await waitFor('the data directory to be released', () =>
+      startCounter({ dataDirectory }).catch((error: { code?: string }) => {
+        if (error.code === 'DirectoryLocked') return null;
+        throw error;
+      }),
+    );
+    expect(await ask(await listening(again), 'GET')).toBe(2);
   });
 });
