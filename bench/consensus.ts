@@ -1,6 +1,8 @@
 /** Writes with Raft, Multi-Paxos, PBFT and the strong registers: the same load, in alternation, on real members. */
+
+import { generateKeyPairSync } from 'node:crypto';
+import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { makeSigningKeys } from '../packages/cli/src/up/signing-keys.ts';
 import { Cluster } from './kv/cluster.ts';
 import { heat, inTurns, type Measured, summarize, surroundings } from './kv/kv.ts';
 import { Load } from './kv/load.ts';
@@ -68,9 +70,16 @@ export async function benchConsensus(progress: (line: string) => void, quick: bo
 /** Returns the flags that give a member its keys, if the protocol needs any. */
 export function keysOf(protocol: string, members: number, member: string, root: string): string[] {
   if (protocol !== 'pbft') return [];
-  const names = Array.from({ length: members }, (_, i) => `m${i + 1}`);
-  const { signingKeyFile, publicKeysFile } = makeSigningKeys(join(root, 'keys'), names).fieldsOf(member);
-  return ['--signing-key-file', signingKeyFile, '--public-keys-file', publicKeysFile];
+  const publicKeysFile = join(root, 'public-keys');
+  if (!existsSync(publicKeysFile)) {
+    const lines = Array.from({ length: members }, (_, i) => {
+      const { privateKey, publicKey } = generateKeyPairSync('ed25519');
+      writeFileSync(join(root, `m${i + 1}.key`), privateKey.export({ format: 'pem', type: 'pkcs8' }), { mode: 0o600 });
+      return `m${i + 1} ${publicKey.export({ format: 'der', type: 'spki' }).toString('base64')}\n`;
+    });
+    writeFileSync(publicKeysFile, lines.join(''));
+  }
+  return ['--signing-key-file', join(root, `${member}.key`), '--public-keys-file', publicKeysFile];
 }
 
 /** As docs/BENCHMARKS.md shows it. */

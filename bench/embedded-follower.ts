@@ -1,4 +1,4 @@
-/** A member that does not want to lead: argv holds its options. Ends with its standard input. */
+/** A member that does not want to lead: argv holds its options. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type EmbeddedKind, startEmbedded } from './embedded-member.ts';
 
@@ -6,8 +6,6 @@ const RETRY_MS = 100;
 const [kind = 'store', options = '{}', leader = ''] = process.argv.slice(2);
 const member = await startEmbedded(kind as EmbeddedKind, JSON.parse(options));
 member.events.on('role', () => void transfer());
-process.stdin.once('end', () => void member.close({ handOver: false }));
-process.stdin.resume();
 
 /** Tries again, because the other member may not be reachable yet. */
 async function transfer(): Promise<void> {

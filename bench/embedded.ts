@@ -2,9 +2,11 @@
  * Proposals without a socket: proposer and leader in this process, two followers in processes of their own, every
  * acknowledgement after fdatasync on a majority. Beside it etcd's best rate of puts over its own API, with our loader.
  */
+
+import { etcdVersion } from '@polder/test-support/etcd-process';
 import type { EmbeddedKind } from './embedded-member.ts';
 import { startTrio, type Trio } from './embedded-trio.ts';
-import { Cluster, etcdVersion } from './kv/cluster.ts';
+import { Cluster } from './kv/cluster.ts';
 import { median, surroundings } from './kv/kv.ts';
 import { Load } from './kv/load.ts';
 import { requestsOf } from './kv/requests.ts';

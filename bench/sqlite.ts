@@ -2,15 +2,14 @@
  * A replicated SQLite beside one that only this process uses. Callers and leader are one process, and two followers have
  * processes of their own. Every answer comes after the data are on disk, at a majority or at the only place.
  */
-import { mkdtempSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import type { ReplicatedSqlite } from '@polder/server/sqlite';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { slice } from './embedded.ts';
 import { startTrio } from './embedded-trio.ts';
 import { median, surroundings } from './kv/kv.ts';
-import { removeNow } from './kv/running.ts';
 import { markdownTable, short, whole } from './markdown.ts';
 
 const CALLERS = [1, 16, 64] as const;
@@ -87,7 +86,7 @@ async function readsPerSecond(
 
 /** `node:sqlite` alone, which syncs each transaction. */
 class Plain {
-  readonly #directory = mkdtempSync(join(tmpdir(), 'polder-bench-sqlite-'));
+  readonly #directory = temporaryDirectory();
   readonly #database = new DatabaseSync(join(this.#directory, 'plain.sqlite'));
 
   constructor() {
@@ -114,7 +113,6 @@ class Plain {
 
   close(): void {
     this.#database.close();
-    removeNow(this.#directory);
   }
 }
 

@@ -4,7 +4,8 @@
  */
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { Cluster, type Member } from './kv/cluster.ts';
+import type { ProcessMember } from '@polder/test-support/process-cluster';
+import { Cluster } from './kv/cluster.ts';
 import { Http2Connection } from './kv/http2-connection.ts';
 import { requestsOf } from './kv/requests.ts';
 
@@ -91,7 +92,7 @@ export function formatStorage(report: StorageReport): string {
   ].join('\n');
 }
 
-async function fill(member: Member, keys: number, progress: (line: string) => void): Promise<void> {
+async function fill(member: ProcessMember, keys: number, progress: (line: string) => void): Promise<void> {
   const connection = await Http2Connection.connect(member.host, member.clientPort, () => undefined);
   const { path, at } = requestsOf('put', Buffer.alloc(VALUE_BYTES, 'x'));
   let next = 0;
@@ -109,7 +110,7 @@ async function fill(member: Member, keys: number, progress: (line: string) => vo
   if (failed > 0) throw new Error(`${failed} puts failed`);
 }
 
-async function reads(member: Member, keys: number): Promise<number> {
+async function reads(member: ProcessMember, keys: number): Promise<number> {
   const connection = await Http2Connection.connect(member.host, member.clientPort, () => undefined);
   const { path, at } = requestsOf('read', new Uint8Array(0));
   const beganMs = performance.now();
@@ -124,7 +125,7 @@ async function reads(member: Member, keys: number): Promise<number> {
   return ((performance.now() - beganMs) * 1_000) / READS;
 }
 
-async function sampled(member: Member, work: () => Promise<void>): Promise<Memory> {
+async function sampled(member: ProcessMember, work: () => Promise<void>): Promise<Memory> {
   let highest: Memory = { anonymousBytes: 0, fileBytes: 0 };
   const timer = setInterval(() => {
     const now = memoryOf(member);
@@ -138,20 +139,20 @@ async function sampled(member: Member, work: () => Promise<void>): Promise<Memor
   return highest;
 }
 
-function memoryOf({ child }: Member): Memory {
+function memoryOf({ child }: ProcessMember): Memory {
   const status = readFileSync(`/proc/${child?.pid}/status`, 'utf8');
   const bytesOf = (field: string): number =>
     Number(new RegExp(`^${field}:\\s+(\\d+) kB$`, 'm').exec(status)?.[1] ?? 0) * 1_024;
   return { anonymousBytes: bytesOf('RssAnon'), fileBytes: bytesOf('RssFile') };
 }
 
-async function killed({ child }: Member): Promise<void> {
+async function killed({ child }: ProcessMember): Promise<void> {
   const exit = new Promise((resolve) => child?.once('exit', resolve));
   child?.kill('SIGKILL');
   await exit;
 }
 
-function sizeOf({ directory }: Member, name: RegExp): number {
+function sizeOf({ directory }: ProcessMember, name: RegExp): number {
   return readdirSync(directory)
     .filter((file) => name.test(file))
     .reduce((sum, file) => sum + statSync(join(directory, file)).size, 0);

@@ -1,10 +1,12 @@
 /** How long a lock is free between two holders in different processes, when the next one already waits. */
+
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect, type RemoteStore } from '@polder/client';
+import { tiedToParent } from '@polder/test-support/child-processes';
 import { median } from '../kv/kv.ts';
-import { bound, track, untrack } from '../kv/running.ts';
+import { track, untrack } from '../kv/running.ts';
 import { SubjectProcess } from './subject.ts';
 
 const ROUNDS = 20;
@@ -81,7 +83,7 @@ async function untilQueued(store: RemoteStore, name: string): Promise<void> {
 
 /** It prints the key when it has the lock, and releases it when it is interrupted. */
 function etcdctl(endpoint: string, name: string): Contender {
-  const [command, args] = bound('etcdctl', ['--endpoints', endpoint, 'lock', name]);
+  const [command, args] = tiedToParent('etcdctl', ['--endpoints', endpoint, 'lock', name]);
   const child: ChildProcess = spawn(command, args, { stdio: ['ignore', 'pipe', 'inherit'] });
   const started = { stop: async () => started.kill(), kill: () => void child.kill('SIGKILL') };
   track(started);

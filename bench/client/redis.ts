@@ -1,11 +1,12 @@
 /** One Redis on loopback that syncs each write before it answers. */
+
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
-import { mkdtempSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { tiedToParent } from '@polder/test-support/child-processes';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { freePort } from '@polder/test-support/ports';
 import { cpuMsOf, diskBytesOf, residentBytesOf } from '../kv/cluster.ts';
-import { freePorts, HOST } from '../kv/ports.ts';
-import { bound, removeNow, track, untrack } from '../kv/running.ts';
+import { HOST } from '../kv/ports.ts';
+import { track, untrack } from '../kv/running.ts';
 
 const REDIS = 'redis-server';
 const START_MS = 30_000;
@@ -20,19 +21,19 @@ export function redisVersion(): string | null {
 
 export class Redis {
   readonly endpoint: string;
-  readonly #directory = mkdtempSync(join(tmpdir(), 'polder-bench-redis-'));
+  readonly #directory = temporaryDirectory();
   readonly #child: ChildProcess;
 
   private constructor(port: number) {
     this.endpoint = `${HOST}:${port}`;
     const settings = Object.entries({ ...SETTINGS, bind: HOST, port: String(port), dir: this.#directory });
     const flags = settings.flatMap(([name, value]) => [`--${name}`, value]);
-    this.#child = spawn(...bound(REDIS, flags), { stdio: ['ignore', 'pipe', 'inherit'] });
+    this.#child = spawn(...tiedToParent(REDIS, flags), { stdio: ['ignore', 'pipe', 'inherit'] });
     track(this);
   }
 
   static async start(): Promise<Redis> {
-    const redis = new Redis(await freePorts(1));
+    const redis = new Redis(await freePort());
     await new Promise<void>((resolve, reject) => {
       let output = '';
       const fail = (): void => reject(new Error(`Redis does not serve\n${output}`));
@@ -64,7 +65,6 @@ export class Redis {
 
   kill(): void {
     this.#child.kill('SIGKILL');
-    removeNow(this.#directory);
     untrack(this);
   }
 }

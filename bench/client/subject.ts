@@ -1,8 +1,9 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
+import { tiedToParent } from '@polder/test-support/child-processes';
 import { residentBytesOf } from '../kv/cluster.ts';
-import { bound, track, untrack } from '../kv/running.ts';
+import { track, untrack } from '../kv/running.ts';
 import type { Answer, Given, Orders, QueueOrders, QueueSubject, Subject } from './orders.ts';
 
 /** A client in a process of its own. */
@@ -12,7 +13,7 @@ export class SubjectProcess<Known = Orders> {
 
   private constructor(program: string, subject: string, endpoint: string) {
     const file = fileURLToPath(new URL(program, import.meta.url));
-    const [command, args] = bound(process.execPath, [file, subject, endpoint]);
+    const [command, args] = tiedToParent(process.execPath, [file, subject, endpoint]);
     this.#child = spawn(command, args, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'], serialization: 'advanced' });
     this.#failed = once(this.#child, 'exit').then(() => {
       throw new Error(`the process of the client "${subject}" has ended`);

@@ -1,24 +1,22 @@
-/** The stores under load: members on loopback, each a process with a data directory of its own. */
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
-import { mkdtempSync, readdirSync, readFileSync, statSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join, resolve as resolvePath } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
+/** The stores under load: a `ProcessCluster` that is ready when it acknowledges puts, and whose resource use is measured. */
+import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { etcdProgram, etcdVersion } from '@polder/test-support/etcd-process';
+import { type PolderProgramOptions, polderProgram } from '@polder/test-support/polder-process';
+import { loopbackMembers } from '@polder/test-support/ports';
+import { isAlive, ProcessCluster, type ProcessMember, type ServerProgram } from '@polder/test-support/process-cluster';
+import { waitFor } from '@polder/test-support/waiting';
 import { Http2Connection } from './http2-connection.ts';
-import { freePorts, HOST } from './ports.ts';
 import { requestsOf } from './requests.ts';
-import { bound, removeNow, track, untrack } from './running.ts';
+import { track, untrack } from './running.ts';
 
-/** Found on PATH; no part of the project, so a machine without it has no peer to compare with. */
-const ETCD = 'etcd';
-const START_MS = 30_000;
-const STOP_MS = 5_000;
+const PUT_TIMEOUT_MS = 1_000;
+const POLL_MS = 20;
 /** In which stat counts. */
 const BLOCK_BYTES = 512;
 /** Linux's USER_HZ, in which /proc counts. */
 const TICK_MS = 10;
-export const POLDER = fileURLToPath(new URL('../../packages/cli/bin/polder.js', import.meta.url));
 
 /** The server of a package that is installed with the benchmarks. */
 const ANTIETCD = fileURLToPath(new URL('antietcd-app.js', import.meta.resolve('antietcd')));
@@ -27,49 +25,25 @@ const ANTIETCD = fileURLToPath(new URL('antietcd-app.js', import.meta.resolve('a
 export type ComparedStore = 'polder' | 'etcd';
 export type StoreName = ComparedStore | 'antietcd';
 
-export interface Member {
-  readonly name: string;
-  readonly host: string;
-  readonly peerPort: number;
-  readonly clientPort: number;
-  readonly directory: string;
-  child: ChildProcess | null;
-}
-
-export interface ClusterOptions {
+/** `flagsOf` also applies to antietcd. */
+export interface ClusterOptions extends PolderProgramOptions {
   readonly name: StoreName;
   readonly members: number;
-  /** Another built checkout, whose Polder is started. Default: this one. */
-  readonly checkout?: string | undefined;
-  /** Flags for the Node of Polder's members. */
-  readonly nodeFlags?: readonly string[];
-  /** More flags for each member of Polder and antietcd. `root` is a directory for files of the whole cluster. */
-  readonly flagsOf?: (member: string, root: string) => readonly string[];
   /** Returns whether the member has acknowledged a put. Default: over gRPC. */
   readonly put?: typeof put;
 }
 
-export class Cluster {
-  readonly name: StoreName;
-  readonly members: readonly Member[];
-  /** What Node gets before Polder's own arguments. */
-  readonly #program: readonly string[];
-  readonly #flagsOf: NonNullable<ClusterOptions['flagsOf']>;
-  readonly #put: typeof put;
-  readonly #root: string;
-  #output = '';
+const PROGRAMS = { polder: polderProgram, etcd: () => etcdProgram(), antietcd: antietcdProgram };
 
-  private constructor(options: ClusterOptions, root: string, members: readonly Member[]) {
+export class Cluster extends ProcessCluster {
+  readonly name: StoreName;
+  readonly #put: typeof put;
+  readonly #tracked = { stop: () => this.stop() };
+
+  private constructor(options: ClusterOptions, addresses: Awaited<ReturnType<typeof loopbackMembers>>) {
+    super(PROGRAMS[options.name](options), addresses);
     this.name = options.name;
-    const { nodeFlags = [], checkout } = options;
-    this.#program = [
-      ...nodeFlags,
-      checkout === undefined ? POLDER : resolvePath(checkout, 'packages/cli/bin/polder.js'),
-    ];
-    this.#flagsOf = options.flagsOf ?? (() => []);
     this.#put = options.put ?? put;
-    this.#root = root;
-    this.members = members;
   }
 
   /** Returns once every member has acknowledged a put. */
@@ -81,38 +55,19 @@ export class Cluster {
 
   /** Returns when the processes are started, long before they serve. */
   static async spawn(options: ClusterOptions): Promise<Cluster> {
-    const first = await freePorts(options.members * 2);
-    const root = mkdtempSync(join(tmpdir(), `polder-bench-${options.name}-`));
-    const members = Array.from({ length: options.members }, (_, i): Member => {
-      const [name, clientPort] = [`m${i + 1}`, first + 2 * i];
-      return { name, host: HOST, peerPort: clientPort + 1, clientPort, directory: join(root, name), child: null };
-    });
-    const cluster = new Cluster(options, root, members);
-    track(cluster);
-    for (const member of members) cluster.startMember(member);
+    const cluster = new Cluster(options, await loopbackMembers(options.members));
+    track(cluster.#tracked);
+    for (const member of cluster.members) cluster.startMember(member);
     return cluster;
   }
 
-  startMember(member: Member): void {
-    const [command, args] = bound(...this.#commandOf(member));
-    const child = spawn(command, args, { stdio: ['ignore', 'pipe', 'pipe'] });
-    const keep = (chunk: Buffer): void => {
-      this.#output = (this.#output + chunk.toString()).slice(-2_000);
+  /** Waits until the member acknowledges a put. */
+  async untilServing(member: ProcessMember): Promise<void> {
+    const isServing = (): Promise<boolean> => {
+      if (!isAlive(member)) throw new Error(`${member.name} of ${this.name} has exited. Last output:\n${this.output}`);
+      return this.#put(member, PUT_TIMEOUT_MS);
     };
-    child.stdout.on('data', keep);
-    child.stderr.on('data', keep);
-    child.on('error', (error) => keep(Buffer.from(error.message)));
-    member.child = child;
-  }
-
-  /** Until the member acknowledges a put. */
-  async untilServing(member: Member): Promise<void> {
-    const endMs = performance.now() + START_MS;
-    while (!(await this.#put(member, 1_000))) {
-      if (!isAlive(member) || performance.now() > endMs)
-        throw new Error(`${this.name} does not serve\n${this.#output}`);
-      await sleep(20);
-    }
+    await waitFor(`${member.name} of ${this.name} to acknowledge a put`, isServing, { pollMs: POLL_MS });
   }
 
   /** User and system time of all members since they were started. */
@@ -121,78 +76,45 @@ export class Cluster {
   }
 
   cpuMsByMember(): number[] {
-    return this.#pids().map(cpuMsOf);
+    return pidsOf(this).map(cpuMsOf);
   }
 
   /** Resident memory of each member. */
   residentBytes(): number[] {
-    return this.#pids().map(residentBytesOf);
+    return pidsOf(this).map(residentBytesOf);
   }
 
   /** What the data of all members takes on the disk now: files have holes. */
   diskBytes(): number {
-    return diskBytesOf(this.#root);
+    return diskBytesOf(this.directory);
   }
 
-  signal(signal: NodeJS.Signals): void {
-    for (const { child } of this.members) child?.kill(signal);
-  }
-
-  #pids(): number[] {
-    return this.members.flatMap(({ child }) => (child?.pid === undefined ? [] : [child.pid]));
-  }
-
-  /** Waits until they have ended by themselves, and so written what they write at their end. */
+  /** Shuts down gracefully, so that the members write what they write at their end. */
   async stop(): Promise<void> {
-    const ended = this.members.filter(isAlive).map(async ({ child }) => {
-      const exit = new Promise((resolve) => child?.once('exit', resolve));
-      child?.kill('SIGTERM');
-      await Promise.race([exit, sleep(STOP_MS, undefined, { ref: false })]);
-    });
-    await Promise.all(ended);
-    this.kill();
-  }
-
-  /** At once, for an interrupted run. */
-  kill(): void {
-    for (const member of this.members) if (isAlive(member)) member.child?.kill('SIGKILL');
-    removeNow(this.#root);
-    untrack(this);
-  }
-
-  #commandOf(member: Member): [string, string[]] {
-    const { members } = this;
-    const moreFlags = this.#flagsOf(member.name, this.#root);
-    switch (this.name) {
-      case 'polder': {
-        const list = members.map(
-          (each, i) => `${each.name}=${i + 1}@${HOST}:${each.peerPort}/${HOST}:${each.clientPort}`,
-        );
-        const flags = ['--name', member.name, '--members', list.join(','), '--data', member.directory];
-        const command = [...this.#program, 'serve'];
-        return [process.execPath, [...command, ...flags, '--log-level', 'warn', ...moreFlags]];
-      }
-      case 'etcd': {
-        const [peerUrl, clientUrl] = [`http://${HOST}:${member.peerPort}`, `http://${HOST}:${member.clientPort}`];
-        const list = members.map((each) => `${each.name}=http://${HOST}:${each.peerPort}`);
-        const peers = ['--listen-peer-urls', peerUrl, '--initial-advertise-peer-urls', peerUrl];
-        const clients = ['--listen-client-urls', clientUrl, '--advertise-client-urls', clientUrl];
-        const flags = ['--name', member.name, '--data-dir', member.directory, '--initial-cluster', list.join(',')];
-        return [ETCD, [...flags, ...peers, ...clients, '--logger', 'zap', '--log-level', 'warn']];
-      }
-      case 'antietcd': {
-        // One port serves clients and peers.
-        const list = members.map((each) => `${each.name}=http://${HOST}:${each.clientPort}`);
-        const place = ['--ip', HOST, '--port', String(member.clientPort), '--data', member.directory];
-        const flags = ['--node_id', member.name, '--cluster_key', 'bench', '--cluster', list.join(',')];
-        return [process.execPath, [ANTIETCD, ...place, ...flags, ...moreFlags]];
-      }
-    }
+    await this.close('SIGTERM');
+    untrack(this.#tracked);
   }
 }
 
+/** One port serves clients and peers. */
+function antietcdProgram({ flagsOf }: ClusterOptions): ServerProgram {
+  return {
+    name: 'antietcd',
+    command: ({ name, host, clientPort, directory }, cluster) => {
+      const members = cluster.members.map((each) => `${each.name}=${each.clientUrl}`);
+      const local = ['--ip', host, '--port', String(clientPort), '--data', directory];
+      const flags = ['--node_id', name, '--cluster_key', 'bench', '--cluster', members.join(',')];
+      return [process.execPath, ANTIETCD, ...local, ...flags, ...(flagsOf?.(name, cluster.directory) ?? [])];
+    },
+  };
+}
+
+export function pidsOf({ members }: ProcessCluster): number[] {
+  return members.flatMap(({ child }) => (child?.pid === undefined ? [] : [child.pid]));
+}
+
 /** One put over a connection of its own; false when it is not acknowledged in time. */
-export async function put(member: Pick<Member, 'host' | 'clientPort'>, timeoutMs: number): Promise<boolean> {
+export async function put(member: Pick<ProcessMember, 'host' | 'clientPort'>, timeoutMs: number): Promise<boolean> {
   let connection: Http2Connection;
   try {
     connection = await Http2Connection.connect(member.host, member.clientPort, () => undefined);
@@ -210,16 +132,6 @@ export async function put(member: Pick<Member, 'host' | 'clientPort'>, timeoutMs
   const acknowledged = await answered;
   connection.close();
   return acknowledged;
-}
-
-export function isAlive({ child }: Member): boolean {
-  return child?.pid !== undefined && child.exitCode === null && child.signalCode === null;
-}
-
-/** etcd's version, or null when there is none on PATH. */
-export function etcdVersion(): string | null {
-  const { status, stdout } = spawnSync(ETCD, ['--version'], { encoding: 'utf8' });
-  return status === 0 ? (/etcd Version: (\S+)/.exec(stdout)?.[1] ?? 'unknown') : null;
 }
 
 export function storesHere(): ComparedStore[] {

@@ -1,8 +1,10 @@
 /** From the loss of the leader to the next acknowledged write, at the stores' default settings. */
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { etcdVersion } from '@polder/test-support/etcd-process';
+import { isAlive, type ProcessMember } from '@polder/test-support/process-cluster';
 import { keysOf } from '../consensus.ts';
-import { Cluster, etcdVersion, isAlive, type Member, put, type StoreName } from './cluster.ts';
+import { Cluster, put, type StoreName } from './cluster.ts';
 import { median, tableOfTimes } from './kv.ts';
 
 const PROTOCOLS = [
@@ -67,7 +69,7 @@ async function startClusters(): Promise<Map<string, Cluster>> {
 }
 
 async function loseLeader(cluster: Cluster, loss: Loss): Promise<number> {
-  const leader = await leaderOf(cluster);
+  const leader = await cluster.leader();
   const { child } = leader;
   if (child === null) throw new Error(`${leader.name} has no process`);
   const survivors = cluster.members.filter((member) => member !== leader);
@@ -87,7 +89,7 @@ async function loseLeader(cluster: Cluster, loss: Loss): Promise<number> {
 }
 
 /** Earlier attempts stay open, because on a busy machine each write may take longer than the time between attempts. */
-async function untilAcknowledged(member: Member, startMs: number): Promise<number> {
+async function untilAcknowledged(member: ProcessMember, startMs: number): Promise<number> {
   const timesMs: number[] = [];
   const done = new AbortController();
   const acknowledged = once(done.signal, 'abort');
@@ -101,18 +103,6 @@ async function untilAcknowledged(member: Member, startMs: number): Promise<numbe
     if (timesMs[0] !== undefined) return timesMs[0];
   }
   throw new Error(`${member.name} has ended, or has not served for a minute`);
-}
-
-/** By etcd's own metric, which both have. */
-async function leaderOf(cluster: Cluster): Promise<Member> {
-  for (let attempt = 0; attempt < 200; attempt++) {
-    for (const member of cluster.members) {
-      const answer = await fetch(`http://${member.host}:${member.clientPort}/metrics`).catch(() => null);
-      if (answer?.ok === true && /^etcd_server_is_leader 1$/m.test(await answer.text())) return member;
-    }
-    await sleep(50);
-  }
-  throw new Error(`${cluster.name} has no leader`);
 }
 
 export function formatFailover(reports: readonly Failover[]): string {

@@ -1,10 +1,12 @@
 /** What a cluster costs when nobody asks anything of it, and whether it keeps its leader. */
+
 import { spawn } from 'node:child_process';
 import { loadavg } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { tiedToParent } from '@polder/test-support/child-processes';
 import { markdownTable } from '../markdown.ts';
 import { Cluster, type StoreName, storesHere } from './cluster.ts';
-import { bound, track, untrack } from './running.ts';
+import { track, untrack } from './running.ts';
 
 const MEMBERS = 3;
 const MINUTES = 10;
@@ -59,7 +61,7 @@ export async function benchIdle(
 /** They end by themselves, whatever becomes of this process. */
 function spin(count: number, mostMs: number): () => void {
   const spinning = `for (const end = Date.now() + ${mostMs}; Date.now() < end; );`;
-  const [command, args] = bound(process.execPath, ['-e', spinning]);
+  const [command, args] = tiedToParent(process.execPath, ['-e', spinning]);
   const children = Array.from({ length: count }, () => spawn(command, args, { stdio: 'ignore' }));
   const kill = (): void => {
     for (const child of children) child.kill('SIGKILL');

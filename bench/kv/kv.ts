@@ -1,8 +1,9 @@
 /** Puts and reads against Polder and etcd: the same load, in alternation, on clusters of the same size. */
 import { statfsSync } from 'node:fs';
 import { loadavg, tmpdir } from 'node:os';
+import { etcdVersion } from '@polder/test-support/etcd-process';
 import { markdownTable, whole } from '../markdown.ts';
-import { Cluster, etcdVersion, storesHere } from './cluster.ts';
+import { Cluster, storesHere } from './cluster.ts';
 import { Load, type Slice } from './load.ts';
 import { type Operation, requestsOf } from './requests.ts';
 

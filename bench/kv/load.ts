@@ -1,5 +1,7 @@
 /** One load for every store: so many callers over so many connections, each with one request under way. */
-import type { Cluster, Member } from './cluster.ts';
+
+import type { ProcessMember } from '@polder/test-support/process-cluster';
+import type { Cluster } from './cluster.ts';
 import type { Connection } from './connection.ts';
 import { Http2Connection } from './http2-connection.ts';
 import type { Requests } from './template.ts';
@@ -27,7 +29,7 @@ export interface LoadOptions<Operation extends string> {
   readonly keys: number;
   readonly valueBytes: number;
   /** Default: gRPC. */
-  readonly connect?: (member: Member) => Connection | Promise<Connection>;
+  readonly connect?: (member: ProcessMember) => Connection | Promise<Connection>;
   /** Default: 16. */
   readonly connections?: number;
 }
@@ -131,6 +133,6 @@ export class Load<Operation extends string> {
   }
 }
 
-function connectGrpc({ host, clientPort }: Member): Promise<Connection> {
+function connectGrpc({ host, clientPort }: ProcessMember): Promise<Connection> {
   return Http2Connection.connect(host, clientPort, () => undefined);
 }

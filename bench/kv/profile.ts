@@ -1,8 +1,9 @@
 /** Where Polder's processes spend their CPU: for each row a flame graph of them together, and a table of own times. */
-import { mkdirSync, mkdtempSync, readdirSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+
+import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { slice } from '../embedded.ts';
 import { startTrio } from '../embedded-trio.ts';
 import { chosen } from '../options.ts';
@@ -12,7 +13,6 @@ import { type Frame, flameGraphWithin, readProfiles, selfTimes } from './flame-g
 import { Load } from './load.ts';
 import { startRecording } from './recording.ts';
 import type { Operation } from './requests.ts';
-import { removeNow, track, untrack } from './running.ts';
 import { polderUp } from './up.ts';
 
 const ROWS = [
@@ -66,17 +66,9 @@ export async function benchProfiles(
 }
 
 async function profile(row: Row, plan: Plan, folder: string): Promise<ProfileReport> {
-  const directory = mkdtempSync(join(tmpdir(), 'polder-bench-profile-'));
-  const remove = (): void => removeNow(directory);
-  const tracked = { stop: async () => remove(), kill: remove };
-  track(tracked);
-  try {
-    const title = await record(row, plan, directory);
-    return write(row, folder, `${title}: CPU without idle time`, readProfiles(directory));
-  } finally {
-    remove();
-    untrack(tracked);
-  }
+  const directory = temporaryDirectory();
+  const title = await record(row, plan, directory);
+  return write(row, folder, `${title}: CPU without idle time`, readProfiles(directory));
 }
 
 /** Leaves profiles in `directory`; says of what. */

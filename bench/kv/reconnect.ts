@@ -2,15 +2,18 @@
  * From the end of a network fault to the next write that the affected member acknowledges. Each member has a network of its own, whose cable is
  * pulled. So this needs Linux, root, and iproute2.
  */
+
 import { execFileSync, spawn } from 'node:child_process';
-import { mkdirSync, mkdtempSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { type ComparedStore, POLDER, storesHere } from './cluster.ts';
+import { tiedToParent } from '@polder/test-support/child-processes';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { POLDER } from '@polder/test-support/polder-process';
+import { type ComparedStore, storesHere } from './cluster.ts';
 import { median, tableOfTimes } from './kv.ts';
-import { bound, removeNow, track, untrack } from './running.ts';
+import { track, untrack } from './running.ts';
 
 const MEMBERS = [1, 2, 3];
 /** TCP repeats lost data ever later, and members replace silent connections after 5 s: so a short and a long fault differ. */
@@ -39,7 +42,9 @@ export async function benchReconnect(progress: (line: string) => void, quick: bo
 /** Runs this file as a program that sees no other network. */
 async function inOwnNetwork(store: ComparedStore, rounds: number): Promise<Reconnect[]> {
   const self = [process.execPath, fileURLToPath(import.meta.url), store, String(rounds)];
-  const child = spawn(...bound('unshare', ['--net', '--mount', ...self]), { stdio: ['ignore', 'pipe', 'inherit'] });
+  const child = spawn(...tiedToParent('unshare', ['--net', '--mount', ...self]), {
+    stdio: ['ignore', 'pipe', 'inherit'],
+  });
   const started = { stop: async () => started.kill(), kill: () => void child.kill('SIGKILL') };
   track(started);
   let output = '';
@@ -142,10 +147,10 @@ async function outageMs(id: number): Promise<number> {
 }
 
 async function main(store: ComparedStore, rounds: number): Promise<void> {
-  const root = mkdtempSync(join(tmpdir(), 'polder-bench-reconnect-'));
+  const root = temporaryDirectory();
   connectMembers();
   const children = MEMBERS.map((id) => {
-    const [command, args] = bound('ip', ['netns', 'exec', `m${id}`, ...commandOf(store, id, root)]);
+    const [command, args] = tiedToParent('ip', ['netns', 'exec', `m${id}`, ...commandOf(store, id, root)]);
     return spawn(command, args, { stdio: 'ignore' });
   });
   try {
@@ -168,7 +173,6 @@ async function main(store: ComparedStore, rounds: number): Promise<void> {
     process.stdout.write(JSON.stringify(reports));
   } finally {
     for (const child of children) child.kill('SIGKILL');
-    removeNow(root);
   }
 }
 

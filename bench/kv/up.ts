@@ -1,13 +1,15 @@
 /** How long somebody waits who starts a cluster: from the start of the processes on an empty directory to the first acknowledged write. */
+
 import { spawn } from 'node:child_process';
-import { mkdtempSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Cluster, POLDER, put, type StoreName, storesHere } from './cluster.ts';
+import { tiedToParent } from '@polder/test-support/child-processes';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { POLDER } from '@polder/test-support/polder-process';
+import { Cluster, put, type StoreName, storesHere } from './cluster.ts';
 import { median, tableOfTimes } from './kv.ts';
 import { freePorts, HOST } from './ports.ts';
-import { bound, removeNow, track, untrack } from './running.ts';
+import { track, untrack } from './running.ts';
 
 const MEMBERS = 3;
 const ROUNDS = 10;
@@ -45,10 +47,10 @@ export async function benchUp(progress: (line: string) => void, quick: boolean):
 /** The command that a person types; it starts the members and watches over them. */
 export async function polderUp(nodeFlags: readonly string[] = []): Promise<number> {
   const first = await freePorts(2 * MEMBERS);
-  const root = mkdtempSync(join(tmpdir(), 'polder-bench-up-'));
+  const root = temporaryDirectory();
   const endpoints = Array.from({ length: MEMBERS }, (_, i) => ({ host: HOST, clientPort: first + 2 * i }));
   const flags = ['--members', String(MEMBERS), '--data', join(root, 'data'), '--base-port', String(first)];
-  const [command, args] = bound(process.execPath, [POLDER, 'up', ...flags]);
+  const [command, args] = tiedToParent(process.execPath, [POLDER, 'up', ...flags]);
   const startMs = performance.now();
   // It notes where its last cluster is: not this one, for the person whose machine this is.
   const env = { ...process.env, XDG_STATE_HOME: root, NODE_OPTIONS: nodeFlags.join(' ') };
@@ -66,7 +68,6 @@ export async function polderUp(nodeFlags: readonly string[] = []): Promise<numbe
     /** Its members end with it. */
     kill: (): void => {
       child.kill('SIGKILL');
-      removeNow(root);
       untrack(started);
     },
   };

@@ -1,13 +1,12 @@
 /** The page that `polder lab` serves, in a browser without a window. */
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import type { Browser, Page } from 'playwright-core';
 import { chromiumPath, launch } from '../../test/chromium/chromium.ts';
-import { removeNow, track, untrack } from '../kv/running.ts';
+import { track, untrack } from '../kv/running.ts';
 
 const COMMAND = fileURLToPath(new URL('../../packages/cli/bin/polder.js', import.meta.url));
 const VIEWPORT = { width: 1440, height: 900 };
@@ -18,13 +17,11 @@ export class ServedLab {
   readonly url: string;
   readonly #browser: Browser;
   readonly #server: ChildProcess;
-  readonly #directory: string;
 
-  private constructor(url: string, browser: Browser, server: ChildProcess, directory: string) {
+  private constructor(url: string, browser: Browser, server: ChildProcess) {
     this.url = url;
     this.#browser = browser;
     this.#server = server;
-    this.#directory = directory;
     track(this);
   }
 
@@ -33,7 +30,7 @@ export class ServedLab {
     if (path === null)
       throw new Error('Chromium is missing. Install it (apt-get install chromium) or set CHROMIUM_PATH.');
     // Without the state of earlier clusters, the page watches none.
-    const directory = mkdtempSync(join(tmpdir(), 'polder-bench-lab-'));
+    const directory = temporaryDirectory();
     const env = { ...process.env, XDG_STATE_HOME: directory };
     const server = spawn(process.execPath, [COMMAND, 'lab'], { env, stdio: ['ignore', 'pipe', 'ignore'] });
     try {
@@ -43,10 +40,9 @@ export class ServedLab {
           throw new Error('"polder lab" has stopped. Run "npm run build" before.');
         }),
       ])) as [Buffer];
-      return new ServedLab(line.toString().trim(), await launch(path), server, directory);
+      return new ServedLab(line.toString().trim(), await launch(path), server);
     } catch (error) {
       server.kill();
-      removeNow(directory);
       throw error;
     }
   }
@@ -67,15 +63,10 @@ export class ServedLab {
   async stop(): Promise<void> {
     untrack(this);
     await this.#browser.close();
-    this.#end();
+    this.kill();
   }
 
   kill(): void {
-    this.#end();
-  }
-
-  #end(): void {
     this.#server.kill();
-    removeNow(this.#directory);
   }
 }

@@ -1,12 +1,13 @@
 /** How much a page pays: bundles as a user's bundler would make them, minified and gzipped. */
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { build } from 'rolldown';
 
-const PACKAGE = fileURLToPath(new URL('../../packages/resilience/dist/index.js', import.meta.url));
+const PACKAGE = fileURLToPath(import.meta.resolve('@polder/resilience'));
 
 export const IMPORTS = {
   service: ['service'],
@@ -21,18 +22,14 @@ export interface Size {
 }
 
 export async function bundleSizes(): Promise<Size[]> {
-  const directory = mkdtempSync(join(tmpdir(), 'polder-size-'));
-  try {
-    const sizes: Size[] = [];
-    for (const [what, names] of Object.entries(IMPORTS)) {
-      const entry = join(directory, `entry-${sizes.length}.js`);
-      const exported = names[0] === '*' ? '*' : `{ ${names.join(', ')} }`;
-      writeFileSync(entry, `export ${exported} from ${JSON.stringify(PACKAGE)};\n`);
-      const { output } = await build({ input: entry, write: false, output: { minify: true }, logLevel: 'silent' });
-      sizes.push({ what, gzipBytes: gzipSync(output[0].code, { level: 9 }).length });
-    }
-    return sizes;
-  } finally {
-    rmSync(directory, { recursive: true, force: true });
+  const directory = temporaryDirectory();
+  const sizes: Size[] = [];
+  for (const [what, names] of Object.entries(IMPORTS)) {
+    const entry = join(directory, `entry-${sizes.length}.js`);
+    const exported = names[0] === '*' ? '*' : `{ ${names.join(', ')} }`;
+    writeFileSync(entry, `export ${exported} from ${JSON.stringify(PACKAGE)};\n`);
+    const { output } = await build({ input: entry, write: false, output: { minify: true }, logLevel: 'silent' });
+    sizes.push({ what, gzipBytes: gzipSync(output[0].code, { level: 9 }).length });
   }
+  return sizes;
 }

@@ -1,6 +1,7 @@
 /** Puts and linearizable reads as JSON over HTTP/1.1, against Polder, etcd and antietcd, which has no other API. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Cluster, type ClusterOptions, type Member, storesHere } from '../kv/cluster.ts';
+import type { ProcessMember } from '@polder/test-support/process-cluster';
+import { Cluster, type ClusterOptions, storesHere } from '../kv/cluster.ts';
 import { heat, inTurns, type KvReport, type Measured, summarize, surroundings } from '../kv/kv.ts';
 import { Load } from '../kv/load.ts';
 import { Http1Connection } from './http1-connection.ts';
@@ -95,7 +96,7 @@ async function start(progress: (line: string) => void): Promise<Subject[]> {
 /** Members of antietcd can crash if there is a put while one joins the others. */
 async function untilAllFollow({ members }: Cluster): Promise<void> {
   const endMs = performance.now() + START_MS;
-  const followers = async ({ host, clientPort }: Member): Promise<number> => {
+  const followers = async ({ host, clientPort }: ProcessMember): Promise<number> => {
     try {
       const answer = await fetch(`http://${host}:${clientPort}/v3/maintenance/status`, {
         method: 'POST',
@@ -134,13 +135,13 @@ async function fill({ name, members }: Cluster, keys: number): Promise<void> {
   }
 }
 
-async function putJson(member: Pick<Member, 'host' | 'clientPort'>, timeoutMs: number): Promise<boolean> {
+async function putJson(member: Pick<ProcessMember, 'host' | 'clientPort'>, timeoutMs: number): Promise<boolean> {
   const { path, at } = jsonRequestsOf('put', new Uint8Array(VALUE_BYTES));
   return post(member, path, String(at(0)), timeoutMs);
 }
 
 async function post(
-  { host, clientPort }: Pick<Member, 'host' | 'clientPort'>,
+  { host, clientPort }: Pick<ProcessMember, 'host' | 'clientPort'>,
   path: string,
   body: string,
   timeoutMs: number,

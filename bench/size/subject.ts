@@ -1,7 +1,8 @@
 /** A store of one member with many keys, and the requests that the benchmark sends to it. */
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Cluster, type ComparedStore, isAlive, type Member } from '../kv/cluster.ts';
+import { isAlive, type ProcessMember } from '@polder/test-support/process-cluster';
+import { Cluster, type ComparedStore } from '../kv/cluster.ts';
 import { Http2Connection } from '../kv/http2-connection.ts';
 import { bytesField, varintField } from '../kv/protobuf.ts';
 import { Watches } from './watches.ts';
@@ -55,8 +56,8 @@ export class Subject {
     return new Subject(name, cluster, await connected(cluster), await connected(cluster));
   }
 
-  get #member(): Member {
-    return this.#cluster.members[0] as Member;
+  get #member(): ProcessMember {
+    return this.#cluster.members[0] as ProcessMember;
   }
 
   // ── requests ──────────────────────────────────────────────────────────────────────────────────────────────
@@ -233,6 +234,6 @@ function keys(from: number, to?: number): Uint8Array[] {
 }
 
 async function connected({ members }: Cluster): Promise<Http2Connection> {
-  const { host, clientPort } = members[0] as Member;
+  const { host, clientPort } = members[0] as ProcessMember;
   return Http2Connection.connect(host, clientPort, () => undefined);
 }
