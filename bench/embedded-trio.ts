@@ -31,7 +31,11 @@ export async function startTrio(kind: EmbeddedKind): Promise<Trio> {
   const started = {
     stop: async (): Promise<void> => {
       untrack(started);
-      await starting.then((member) => member.close({ handOver: false })).finally(() => cluster.close());
+      try {
+        await (await starting).close({ handOver: false });
+      } finally {
+        await cluster.close();
+      }
     },
   };
   track(started);
