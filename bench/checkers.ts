@@ -6,7 +6,7 @@ import {
   LinearizabilityChecker,
   type Model,
 } from '@polder/core/checkers';
-import { textLog } from '../packages/core/src/study/checkers/many-clients.test-support.ts';
+import { textLog } from '@polder/test-support/text-log';
 import { picker, type RegisterHistoryOptions, registerHistory, withStaleRead } from './histories.ts';
 import { wingGong } from './wing-gong.ts';
 

@@ -1,7 +1,7 @@
+import { textLog } from '@polder/test-support/text-log';
 import { expect, test } from 'vitest';
 import { picker } from './clients.test-support.ts';
 import { type Call, checkLinearizable, type HistoryEvent, IMPOSSIBLE, type Model } from './index.ts';
-import { textLog } from './many-clients.test-support.ts';
 
 /** As somebody writes it who only wants it to be right: without hints. */
 const TEXT: Model<string> = {

@@ -1,4 +1,4 @@
-import type { HistoryEvent } from './index.ts';
+import type { HistoryEvent } from '@polder/core/checkers';
 
 interface Request {
   readonly process: number;
