@@ -1,10 +1,11 @@
 /** Contract tests of `copy` between any two real servers. */
 
-import { type BasicStore, connect, del, type Entry, type Lease, type Operation, put } from '@polder/client';
+import { type BasicStore, connect, type Entry, type Lease, type Operation, put } from '@polder/client';
 import { copy } from '@polder/client/migration';
 import { draw } from '@polder/core';
 import { expect, test } from 'vitest';
 import type { ProxiedServer } from '../proxied-server.ts';
+import { deleteBinary, putBinary } from './binary-keys.ts';
 
 type Start = () => Promise<ProxiedServer>;
 
@@ -95,11 +96,11 @@ class Random {
 
   put(index: number, lease: Lease | null): Operation {
     const value = Uint8Array.from({ length: this.below(200) }, () => this.below(256));
-    return put(keyOf(index), value, { lease: lease ?? undefined });
+    return putBinary(keyOf(index), value, lease ?? undefined);
   }
 
   delete(index: number): Operation {
-    return del(keyOf(index));
+    return deleteBinary(keyOf(index));
   }
 }
 

@@ -1,5 +1,6 @@
-import { type Entry, put } from '@polder/client';
+import type { Entry } from '@polder/client';
 import { expect } from 'vitest';
+import { putBinary } from './binary-keys.ts';
 import { type StartWorld, testsOn } from './world.ts';
 
 function shown(state: ReadonlyMap<string, Entry> | undefined): string {
@@ -47,7 +48,7 @@ export function followContract(start: StartWorld): void {
       const names = Array.from({ length: 100 }, (_, at) => Uint8Array.of(0x61, 0x2f, 0x80, part, at));
       await store.txn(
         [],
-        names.map((key) => put(key, key)),
+        names.map((key) => putBinary(key, key)),
       );
     }
     await store.put('a/é', '');

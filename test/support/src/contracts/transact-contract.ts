@@ -1,5 +1,6 @@
 import { type BasicStore, ClientError, del, get, key, put, type Store, type Transaction } from '@polder/client';
 import { expect } from 'vitest';
+import { putBinary } from './binary-keys.ts';
 import { type Scene, type StartWorld, testsOn } from './world.ts';
 
 const PATIENT = { timeout: '60s' };
@@ -119,7 +120,7 @@ export function transactContract(start: StartWorld): void {
     const names = [0xfe, 0xff].map((byte) => Uint8Array.of(0x78, 0x2f, byte));
     await store.txn(
       [],
-      names.map((key) => put(key, key)),
+      names.map((key) => putBinary(key, key)),
     );
     const count = store.transact(async (t) => {
       t.put('x/count', '');
