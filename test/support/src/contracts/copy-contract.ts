@@ -1,6 +1,6 @@
 /** Contract tests of `copy` between any two real servers. */
 
-import { type BasicStore, connect, type Entry, type Lease, type Operation, put } from '@polder/client';
+import { type BasicStore, connect, type Entry, type Lease, type Operation } from '@polder/client';
 import { copy } from '@polder/client/migration';
 import { draw } from '@polder/core';
 import { expect, test } from 'vitest';
