@@ -1,0 +1,100 @@
+/** Contract tests of what many processes share: permits, scheduled work, the state of a breaker. */
+
+import type { Held } from '@polder/client';
+import { sharedBreaker } from '@polder/resilience';
+import { expect } from 'vitest';
+import { type StartWorld, testsOn } from './world.ts';
+
+export function fleetContract(start: StartWorld): void {
+  const it = testsOn(start);
+
+  it('`holders` processes have a lock at a time', async (scene) => {
+    const stores = [await scene.open(), await scene.open(), await scene.open(), await scene.open()];
+    let [now, most, done] = [0, 0, 0];
+    const use = async (held: Held): Promise<void> => {
+      most = Math.max(most, ++now);
+      // The first three wait for each other.
+      await scene.until(() => most === 3);
+      now--;
+      done++;
+      await held.release();
+    };
+    const all = [...stores, ...stores].map((store) => store.lock('imports', { holders: 3 }).then(use));
+    await Promise.all(all);
+    expect([most, done]).toEqual([3, 8]);
+  });
+
+  it('a rate limit counts the calls of all processes', async (scene) => {
+    const stores = [await scene.open(), await scene.open(), await scene.open()];
+    const taken: number[] = [];
+    const { clock } = scene.world;
+    const takes = stores.flatMap((store) => {
+      const limit = store.rateLimit('mail-api', { limit: 4, per: '1s' });
+      return [1, 2, 3].map(() => limit.take().then(() => void taken.push(clock.monotonicMs())));
+    });
+    await Promise.all(takes);
+    expect(taken).toHaveLength(9);
+    for (const begin of taken) {
+      expect(taken.filter((at) => at >= begin && at < begin + 1_000).length).toBeLessThanOrEqual(4);
+    }
+    const limit = stores[0]?.rateLimit('mail-api', { limit: 1, per: '1m' });
+    await expect(limit?.take({ timeout: 50 })).rejects.toMatchObject({ code: 'Timeout', outcome: 'notApplied' });
+  });
+
+  it('scheduled work runs in one process at a time, and moves on when that ends', async (scene) => {
+    const stores = [await scene.open(), await scene.open()];
+    const runs: { readonly store: number; readonly token: number }[] = [];
+    const stops = stores.map(() => new AbortController());
+    const schedules = stores.map((store, at) =>
+      store.schedule('report', ({ token }) => void runs.push({ store: at, token }), {
+        every: '200ms',
+        signal: stops[at]?.signal,
+      }),
+    );
+    await scene.until(() => runs.length === 2);
+    const first = runs[0]?.store ?? 0;
+    expect(runs[1]).toEqual(runs[0]);
+    stops[first]?.abort();
+    await schedules[first];
+    await scene.until(() => runs.at(-1)?.store === 1 - first);
+    expect(runs.at(-1)?.token).toBeGreaterThan(runs[0]?.token ?? 0);
+    stops[1 - first]?.abort();
+    await schedules[1 - first];
+  });
+
+  it('a schedule goes on after errors, and beside one whose name begins with its own', async (scene) => {
+    const store = await scene.open();
+    const stop = new AbortController();
+    const errors: unknown[] = [];
+    const runs = { 'report/weekly': 0, report: 0 };
+    const schedule = (name: keyof typeof runs) => {
+      const work = (): void => {
+        if (++runs[name] < 3) throw new Error('the database is away');
+      };
+      const options = { every: '50ms', signal: stop.signal, onError: (error: unknown) => void errors.push(error) };
+      return store.schedule(name, work, options);
+    };
+    const weekly = schedule('report/weekly');
+    await scene.until(() => runs['report/weekly'] === 5);
+    const report = schedule('report');
+    await scene.until(() => runs.report === 5);
+    stop.abort();
+    await Promise.all([weekly, report]);
+    expect(errors.map(String)).toEqual(Array(4).fill('Error: the database is away'));
+  });
+
+  it('a breaker opens when others see its target fail', async (scene) => {
+    const stores = [await scene.open(), await scene.open(), await scene.open()];
+    const target = 'https://pay.example/v1';
+    const breakers = stores.map((store, at) =>
+      sharedBreaker({ votes: store.breakerVotes(), target, observer: `p${at}`, quorum: 2, consecutiveFailures: 1 }),
+    );
+    const fail = (): Promise<never> => Promise.reject(Object.assign(new Error('down'), { code: 'ECONNREFUSED' }));
+    await breakers[0]?.tryRun(fail);
+    await scene.until(async () => (await stores[2]?.range({ prefix: 'breakers/' }))?.entries.length === 1);
+    expect(breakers[2]?.state.state).toBe('closed');
+    await breakers[1]?.tryRun(fail);
+    await scene.until(() => breakers[2]?.state.state === 'open');
+    for (const breaker of breakers) breaker[Symbol.dispose]();
+  });
+}

@@ -1,0 +1,480 @@
+import { type Job, put, type Store, type Transaction } from '@polder/client';
+import { expect } from 'vitest';
+import { losingAnswers, type Scene, SkippingClock, type StartWorld, testsOn } from './world.ts';
+
+/** Works until `isDone`, and returns the ids of the jobs in the order in which they began. */
+export async function work(
+  scene: Scene,
+  store: Store,
+  perform: (job: Job<unknown>) => unknown,
+  isDone: () => boolean | Promise<boolean>,
+  options: object = {},
+): Promise<readonly string[]> {
+  const stop = new AbortController();
+  const begun: string[] = [];
+  const working = store.queue('mail').work(
+    (job) => {
+      begun.push(job.id);
+      return perform(job);
+    },
+    { signal: stop.signal, ...options },
+  );
+  await Promise.race([scene.until(isDone), working]);
+  stop.abort();
+  await working;
+  return begun;
+}
+
+/** Whether no job waits or runs. */
+export async function isEmpty(store: Pick<Store, 'range'>): Promise<boolean> {
+  const { entries } = await store.range({ prefix: 'queues/mail/' });
+  return !entries.some(({ key }) => /^queues\/mail\/(due|next|high|low|lines|taken|jobs)\//.test(key));
+}
+
+export function queueContract(start: StartWorld): void {
+  const it = testsOn(start);
+
+  it('each job is done by one of the workers', async (scene) => {
+    const stores = [await scene.open(), await scene.open(), await scene.open()];
+    const queue = stores[0]?.queue<number>('mail');
+    for (let i = 0; i < 20; i++) await queue?.add(i);
+    const done: unknown[] = [];
+    const perform = (job: Job<unknown>) => void done.push(job.value);
+    await Promise.all(stores.map((store) => work(scene, store, perform, () => isEmpty(store), { atOnce: 2 })));
+    expect(done.toSorted((x, y) => Number(x) - Number(y))).toEqual(Array.from({ length: 20 }, (_, i) => i));
+  });
+
+  it('an id is added once, even after its job is finished', async (scene) => {
+    const store = await scene.open();
+    const queue = store.queue<string>('mail');
+    expect(await queue.add('x', { id: 'A/17' })).toEqual({ id: 'A/17', isNew: true });
+    expect(await queue.add('x', { id: 'A/17' })).toEqual({ id: 'A/17', isNew: false });
+    expect(
+      await work(
+        scene,
+        store,
+        () => undefined,
+        () => isEmpty(store),
+      ),
+    ).toEqual(['A/17']);
+    expect(await queue.add('x', { id: 'A/17' })).toEqual({ id: 'A/17', isNew: false });
+    expect(await isEmpty(store)).toBe(true);
+  });
+
+  it('a job that fails begins again, and is listed with its error after the last attempt', async (scene) => {
+    const store = await scene.open();
+    const queue = store.queue<string>('mail');
+    await queue.add('x', { id: 'bad' });
+    const attempts: number[] = [];
+    const tokens: number[] = [];
+    const perform = ({ attempt, token }: Job<unknown>) => {
+      attempts.push(attempt);
+      tokens.push(token);
+      throw new Error(`no. ${attempt}`);
+    };
+    await work(scene, store, perform, async () => (await queue.failed()).length > 0, { attempts: 2 });
+    expect(attempts).toEqual([1, 2]);
+    expect(tokens[1]).toBeGreaterThan(tokens[0] ?? 0);
+    expect(await queue.failed()).toEqual([
+      { id: 'bad', value: 'x', error: 'no. 2', details: expect.any(String), attempts: 2 },
+    ]);
+    expect([await queue.retry('bad'), await queue.retry('bad')]).toEqual([true, false]);
+    expect(
+      await work(
+        scene,
+        store,
+        () => undefined,
+        () => isEmpty(store),
+      ),
+    ).toEqual(['bad']);
+    expect(await queue.failed()).toEqual([]);
+  });
+
+  it('the signal of a worker that loses its lease is aborted, and what the worker returns is ignored', async (scene) => {
+    const clock = new SkippingClock(scene.world.clock);
+    const [blocked, other] = [await scene.open({ clock }), await scene.open()];
+    await other.queue('mail').add('x', { id: '1' });
+    const seen: string[] = [];
+    let isTakenOver = false;
+    const first = work(
+      scene,
+      blocked,
+      async ({ signal }) => {
+        const workers = (await other.range({ prefix: 'queues/mail/workers/' })).entries;
+        clock.skip(60_000);
+        seen.push(`lost ${signal.aborted}`);
+        // The worker may have been faster.
+        await scene.world.revoke(workers[0]?.lease ?? 0n).catch(() => undefined);
+        await scene.until(() => isTakenOver);
+        throw new Error('ignored');
+      },
+      () => isTakenOver,
+    );
+    await scene.until(() => seen.length > 0);
+    const second = work(
+      scene,
+      other,
+      ({ attempt }) => {
+        seen.push(`attempt ${attempt}`);
+        isTakenOver = true;
+      },
+      () => isEmpty(other),
+    );
+    await Promise.all([first, second]);
+    expect(seen).toEqual(['lost true', 'attempt 2']);
+    expect(await other.queue('mail').failed()).toEqual([]);
+  });
+
+  it('`held` and `done` complete a job together with the writes of the program', async (scene) => {
+    const store = await scene.open();
+    await store.queue('mail').add('x');
+    const perform = async ({ held, done, signal }: Job<unknown>) => {
+      expect(await store.txn([held], [put('sent', 'x'), done])).toMatchObject({ succeeded: true });
+      expect(await store.txn([held], [put('sent', 'twice')])).toMatchObject({ succeeded: false });
+      await scene.world.clock.sleep(20);
+      expect(signal.aborted).toBe(false);
+    };
+    expect(await work(scene, store, perform, () => isEmpty(store))).toHaveLength(1);
+    expect((await store.get('sent')).entry?.text).toBe('x');
+    expect(await store.queue('mail').failed()).toEqual([]);
+  });
+
+  it('a job is added and completed together with the writes of a transaction', async (scene) => {
+    const store = await scene.open();
+    const queue = store.queue<string>('mail');
+    const order = (id: string, isPaid: boolean) =>
+      store.transact(async (t) => {
+        t.put(`orders/${id}`, 'taken');
+        const added = await queue.add(id, { transaction: t });
+        if (!isPaid) throw new Error('not paid');
+        return added;
+      });
+    expect(await order('1', true)).toMatchObject({ isNew: true });
+    await expect(order('2', false)).rejects.toThrow('not paid');
+    const wrong = queue.add('3', { id: '3', transaction: store as unknown as Transaction });
+    await expect(wrong).rejects.toMatchObject({ code: 'Misused' });
+    const perform = ({ value, held, done }: Job<unknown>) =>
+      store.transact(async (t) => {
+        t.include(held, done);
+        t.put(`orders/${value}`, `${(await t.get(`orders/${value}`))?.text}, sent`);
+      });
+    expect(await work(scene, store, perform, () => isEmpty(store))).toHaveLength(1);
+    const { entries } = await store.range({ prefix: 'orders/' });
+    expect(entries.map(({ key, text }) => [key, text])).toEqual([['orders/1', 'taken, sent']]);
+    expect(await queue.failed()).toEqual([]);
+  });
+
+  it('a transaction adds an id once, also when others add it meanwhile', async (scene) => {
+    const store = await scene.open();
+    const queue = store.queue<string>('mail');
+    const addAll = (...ids: readonly string[]) =>
+      store.transact(async (t) => {
+        const added: boolean[] = [];
+        for (const id of ids) added.push((await queue.add('x', { id, transaction: t })).isNew);
+        if (ids.includes('C')) await queue.add('x', { id: 'C' });
+        return added;
+      });
+    expect(await addAll('A', 'A')).toEqual([true, false]);
+    expect(await addAll('A', 'B', 'C')).toEqual([false, true, false]);
+    expect(await queue.add('x', { id: 'B' })).toEqual({ id: 'B', isNew: false });
+    const begun = await work(
+      scene,
+      store,
+      () => undefined,
+      () => isEmpty(store),
+    );
+    expect(begun.toSorted()).toEqual(['A', 'B', 'C']);
+  });
+
+  for (const once of [false, true]) {
+    it(`a transaction${once ? ' with `once`' : ''} can add ids after somebody has revoked the lease of earlier ones`, async (scene) => {
+      const store = await scene.open();
+      const queue = store.queue<string>('mail');
+      const add = (id: string) => store.transact((t) => queue.add('x', { id, transaction: t }), { once });
+      await add('A');
+      const [known] = (await store.range({ prefix: 'queues/mail/ids/' })).entries;
+      await scene.world.revoke(known?.lease ?? 0n);
+      expect(await add('B')).toEqual({ id: 'B', isNew: true });
+    });
+  }
+
+  it('a single worker begins jobs in their order, but for those that run at the same time', async (scene) => {
+    const store = await scene.open();
+    const queue = store.queue<number>('mail');
+    for (let at = 0; at < 100; at++) await queue.add(at);
+    const begun: number[] = [];
+    const perform = async ({ value }: Job<unknown>): Promise<void> => {
+      begun.push(value as number);
+      await scene.world.clock.sleep(5);
+    };
+    await work(scene, store, perform, () => isEmpty(store), { atOnce: 8 });
+    const overtaken = begun.map((value, at) => begun.slice(0, at).filter((other) => other > value).length);
+    expect(begun).toHaveLength(100);
+    expect(Math.max(...overtaken)).toBeLessThan(8);
+  });
+
+  it('jobs with the same key run one after the other, in the order in which they were added', async (scene) => {
+    const [a, b] = [await scene.open(), await scene.open()];
+    const queue = a.queue<number>('mail');
+    const keys = ['ann', 'ben/1', 'cat'];
+    for (let at = 0; at < 12; at++) await queue.add(at, { key: keys[at % 3] });
+    await Promise.all([12, 13].map((at) => queue.add(at)));
+    expect(await queue.status()).toMatchObject({ waiting: 14 });
+    const running = new Set<number>();
+    const ended: number[] = [];
+    let most = 0;
+    const perform = async ({ value, attempt, held, done }: Job<unknown>): Promise<void> => {
+      const at = value as number;
+      if (at < 12) expect([...running].filter((other) => other < 12 && other % 3 === at % 3)).toEqual([]);
+      running.add(at);
+      most = Math.max(most, running.size);
+      await scene.until(() => most > 2);
+      await scene.world.clock.sleep(20);
+      running.delete(at);
+      if (at === 1 && attempt === 1) throw new Error('again');
+      if (at === 5) await a.txn([held], [done]);
+      ended.push(at);
+    };
+    const options = { atOnce: 8 };
+    await Promise.all([a, b].map((store) => work(scene, store, perform, () => isEmpty(a), options)));
+    const inLine = (line: number) => ended.filter((at) => at < 12 && at % 3 === line);
+    expect([0, 1, 2].map(inLine)).toEqual([0, 1, 2].map((line) => [line, line + 3, line + 6, line + 9]));
+    expect(ended).toHaveLength(14);
+    expect(most).toBeGreaterThan(2);
+  });
+
+  it('jobs that wait for others of their key can be listed, cancelled and rescheduled, and failed ones wait again', async (scene) => {
+    const store = await scene.open();
+    const queue = store.queue<string>('mail');
+    for (const id of ['1', '2', '3', '4', '5']) await queue.add('x', { id, key: 'ann' });
+    await queue.add('x', { id: 'later', key: 'ann', after: '1h' });
+    const end = Promise.withResolvers<void>();
+    const begun: string[] = [];
+    const perform = async ({ id }: Job<unknown>): Promise<void> => {
+      begun.push(id);
+      if (id === '1') await end.promise;
+      if (id === '2' && begun.filter((other) => other === '2').length === 1) throw new Error('no');
+    };
+    const working = work(scene, store, perform, () => isEmpty(store), { atOnce: 2, attempts: 1 });
+    await scene.until(() => begun.length > 0);
+    expect((await queue.waiting()).map(({ id, key }) => [id, key])).toContainEqual(['5', 'ann']);
+    expect([await queue.cancel('3'), await queue.cancel('3')]).toEqual([true, false]);
+    expect(await queue.reschedule('4', { after: 0 })).toBe(true);
+    expect(await queue.reschedule('later', { after: '50ms' })).toBe(true);
+    end.resolve();
+    await working;
+    expect(begun).toEqual(['1', '2', '5', '4', 'later']);
+    expect(await queue.failed()).toMatchObject([{ id: '2', key: 'ann' }]);
+    await queue.add('x', { id: 'last', key: 'ann' });
+    await queue.retry('2');
+    await work(scene, store, perform, () => isEmpty(store));
+    expect(begun.slice(5)).toEqual(['last', '2']);
+  });
+
+  it('a job may fail with every error, and its worker goes on', async (scene) => {
+    const store = await scene.open();
+    const errors: Readonly<Record<string, unknown>> = {
+      long: new Error('x'.repeat(2_000_000)),
+      none: Object.create(null),
+      text: 'no',
+    };
+    for (const id of Object.keys(errors)) await store.queue('mail').add('', { id });
+    const fail = ({ id }: Job<unknown>): never => {
+      throw errors[id];
+    };
+    await work(scene, store, fail, async () => (await store.queue('mail').failed()).length === 3, { attempts: 1 });
+    const failed = await store.queue('mail').failed();
+    expect(failed.map(({ id, error }) => [id, error.slice(0, 9)])).toEqual([
+      ['long', 'xxxxxxxxx'],
+      ['none', 'an error '],
+      ['text', 'no'],
+    ]);
+    expect(await store.queue('mail').failed({ fromId: 'none', limit: 1 })).toMatchObject([{ id: 'none' }]);
+  });
+
+  it('a job is not lost when its id is added again later than ids are remembered', async (scene) => {
+    const store = await scene.open();
+    const queue = store.queue<string>('mail');
+    const forgetIds = async (): Promise<void> => {
+      const { entries } = await store.range({ prefix: 'queues/mail/ids/' });
+      for (const lease of new Set(entries.map((entry) => entry.lease))) await scene.world.revoke(lease);
+    };
+    const done: unknown[] = [];
+    await queue.add('waits', { id: 'A' });
+    await forgetIds();
+    expect(await queue.add('waits too', { id: 'A' })).toEqual({ id: 'A', isNew: true });
+    const perform = async ({ value }: Job<unknown>): Promise<void> => {
+      if (value === 'waits') {
+        await forgetIds();
+        expect(await queue.add('added meanwhile', { id: 'A' })).toEqual({ id: 'A', isNew: true });
+      }
+      done.push(value);
+    };
+    await work(scene, store, perform, () => done.length === 3);
+    expect(done).toEqual(['waits', 'waits too', 'added meanwhile']);
+  });
+
+  it('waiting jobs can be listed, counted, cancelled and rescheduled', async (scene) => {
+    const store = await scene.open();
+    const queue = store.queue<string>('mail');
+    await store.queue('mail/due').add('of another queue');
+    const nowMs = scene.world.clock.wallMs();
+    const { id } = await queue.add('first');
+    await queue.add('second', { id: 'A' });
+    await queue.add('later', { id: 'B', after: '1h' });
+    await queue.add('last', { id: 'C', after: '2h' });
+    const values = async () => (await queue.waiting()).map(({ value }) => value);
+    expect(await values()).toEqual(['first', 'second', 'later', 'last']);
+    expect(await queue.status()).toEqual({ waiting: 4, running: 0, isPaused: false });
+    const [first] = await queue.waiting({ limit: 1 });
+    expect(first).toMatchObject({ id, value: 'first', attempt: 0 });
+    expect((await queue.waiting())[2]?.dueMs).toBeGreaterThanOrEqual(nowMs + 3_600_000);
+    expect([await queue.cancel(id), await queue.cancel(id), await queue.cancel('B')]).toEqual([true, false, true]);
+    expect(await queue.reschedule('A', { after: '3h' })).toBe(true);
+    expect(await values()).toEqual(['last', 'second']);
+    expect(await queue.reschedule('C', { after: 0 })).toBe(true);
+    expect(await queue.reschedule('B', { after: 0 })).toBe(false);
+    const begun: string[] = [];
+    await work(
+      scene,
+      store,
+      (job) => void begun.push(job.id),
+      () => begun.length > 0,
+    );
+    expect([begun, await values()]).toEqual([['C'], ['second']]);
+    expect(await queue.cancel('A')).toBe(true);
+    expect(await queue.status()).toEqual({ waiting: 0, running: 0, isPaused: false });
+  });
+
+  it('a job is found by its id among many, also after a failure', async (scene) => {
+    const store = await scene.open();
+    const queue = store.queue<string>('mail');
+    await queue.add('x', { id: 'A' });
+    const fail = (): never => {
+      throw new Error('no');
+    };
+    await work(scene, store, fail, async () => (await queue.waiting())[0]?.attempt === 1);
+    expect(await queue.waiting()).toMatchObject([{ id: 'A', attempt: 1, error: 'no' }]);
+    await Promise.all(Array.from({ length: 300 }, () => queue.add('many')));
+    await queue.reschedule('A', { after: '1h' });
+    expect((await queue.waiting({ limit: 301 })).at(-1)).toMatchObject({ id: 'A', value: 'x' });
+    expect(await queue.waiting()).toHaveLength(100);
+    expect([await queue.cancel('A'), (await queue.status()).waiting]).toEqual([true, 300]);
+  });
+
+  it('running jobs are listed until they end', async (scene) => {
+    const store = await scene.open();
+    const queue = store.queue<string>('mail');
+    for (const id of ['short', 'long']) await queue.add('x', { id });
+    const end = Promise.withResolvers<void>();
+    const perform = ({ id }: Job<unknown>) => (id === 'long' ? end.promise : undefined);
+    const isAlone = async () => (await queue.running()).length === 1 && (await queue.status()).waiting === 0;
+    const working = work(scene, store, perform, () => isEmpty(store), { atOnce: 2 });
+    await scene.until(isAlone);
+    expect(await queue.running()).toEqual([{ id: 'long', value: 'x', attempt: 1 }]);
+    expect(await queue.cancel('long')).toBe(false);
+    end.resolve();
+    await working;
+    expect(await queue.running()).toEqual([]);
+  });
+
+  it('while a queue is paused, no job begins in any process, and running ones end', async (scene) => {
+    const [a, b] = [await scene.open(), await scene.open()];
+    const queue = a.queue<string>('mail');
+    const begun: string[] = [];
+    const end = Promise.withResolvers<void>();
+    const perform = async ({ id }: Job<unknown>): Promise<void> => {
+      begun.push(id);
+      if (id === 'first') await end.promise;
+    };
+    await queue.add('x', { id: 'first' });
+    const early = work(scene, a, perform, () => isEmpty(a));
+    await scene.until(() => begun.length === 1);
+    await queue.pause();
+    for (const id of ['2', '3', '4']) await queue.add('x', { id });
+    const late = work(scene, b, perform, () => isEmpty(b));
+    end.resolve();
+    await scene.until(async () => (await queue.running()).length === 0);
+    await scene.world.clock.sleep(100);
+    expect(begun).toEqual(['first']);
+    expect(await queue.status()).toEqual({ waiting: 3, running: 0, isPaused: true });
+    await queue.resume();
+    await Promise.all([early, late]);
+    expect(begun.toSorted()).toEqual(['2', '3', '4', 'first']);
+    expect(await queue.status()).toEqual({ waiting: 0, running: 0, isPaused: false });
+  });
+
+  it('many jobs that are added at once are all there, each once', async (scene) => {
+    const store = await scene.open();
+    const queue = store.queue<number>('mail');
+    const [first] = [await queue.add(0, { id: '0' })];
+    const added = await Promise.all(
+      Array.from({ length: 200 }, (_, at) => queue.add(at, at % 3 === 0 ? { id: String(at % 60) } : {})),
+    );
+    expect(first.isNew).toBe(true);
+    // Of the 67 ids, 20 differ, and one of these is known.
+    expect(added.filter(({ isNew }) => isNew)).toHaveLength(133 + 19);
+    const done: unknown[] = [];
+    await work(
+      scene,
+      store,
+      ({ value }) => void done.push(value),
+      () => isEmpty(store),
+      { atOnce: 64 },
+    );
+    expect(done).toHaveLength(133 + 20);
+    expect(new Set(done).size).toBe(133 + 20);
+  });
+
+  it('a delayed job begins after its time', async (scene) => {
+    const store = await scene.open();
+    const begunMs = scene.world.clock.monotonicMs();
+    await store.queue('mail').add('later', { after: '1s' });
+    await store.queue('mail').add('now', { id: 'now' });
+    const begun = await work(
+      scene,
+      store,
+      () => undefined,
+      () => isEmpty(store),
+    );
+    expect(begun[0]).toBe('now');
+    expect(begun).toHaveLength(2);
+    expect(scene.world.clock.monotonicMs() - begunMs).toBeGreaterThanOrEqual(1_000);
+  });
+
+  it('lost answers change nothing', async (scene) => {
+    let calls = 0;
+    const store = await scene.open({ change: (store) => losingAnswers(store, () => calls++ % 2 === 0) });
+    const added: boolean[] = [];
+    for (const id of ['1', '2', '3', '4']) added.push((await store.queue('mail').add(id, { id })).isNew);
+    expect(added).toEqual([true, true, true, true]);
+    const begun = await work(
+      scene,
+      store,
+      () => undefined,
+      () => isEmpty(store),
+    );
+    expect(begun.toSorted()).toEqual(['1', '2', '3', '4']);
+  });
+
+  it('closing the store interrupts jobs without counting the attempt', async (scene) => {
+    const [a, b] = [await scene.open(), await scene.open()];
+    await a.queue('mail').add('x');
+    const begun = Promise.withResolvers<void>();
+    const working = a.queue('mail').work(async ({ signal }) => {
+      begun.resolve();
+      await new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason as Error)));
+    });
+    await begun.promise;
+    await a.close();
+    await working;
+    const attempts: number[] = [];
+    await work(
+      scene,
+      b,
+      ({ attempt }) => void attempts.push(attempt),
+      () => isEmpty(b),
+    );
+    expect(attempts).toEqual([1]);
+  });
+}
