@@ -6,11 +6,13 @@
 import { createHash } from 'node:crypto';
 import { closeSync, createReadStream, openSync, readSync, rmSync, writeSync } from 'node:fs';
 import { appendFile } from 'node:fs/promises';
+import { dirname } from 'node:path';
 import { BinaryWriter } from '@bufbuild/protobuf/wire';
 import { KeyValue } from '@polder/client/generated/mvccpb/kv';
 import { SnapshotOpener } from '@polder/core';
 import { KvSnapshotInspector, type KvSnapshotSummary, type Lease, type Version } from '@polder/core/kv';
 import { accept, TEXT } from '../../base/accepted.ts';
+import { syncPath } from '../restore/first-log.ts';
 import { readBackup } from './backup.ts';
 import { BoltFile, type BoltItem } from './bolt-file.ts';
 
@@ -52,7 +54,9 @@ export async function writeEtcdFile(backup: string, to: string): Promise<KvSnaps
     // etcdctl checks that the file is complete by this hash.
     const hash = createHash('sha256');
     for await (const piece of createReadStream(to)) hash.update(piece as Uint8Array);
-    await appendFile(to, hash.digest());
+    await appendFile(to, hash.digest(), { flush: true });
+    // Windows cannot sync a directory that is opened like this.
+    if (process.platform !== 'win32') await syncPath(dirname(to));
     return summary;
   } finally {
     closeSync(versions);
