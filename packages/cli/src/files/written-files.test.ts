@@ -1,0 +1,64 @@
+/** The files that commands write: backups and progress survive a power loss, and secrets are private to the owner. */
+import { mkdirSync, readdirSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { startMember } from '@polder/server';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { exposedFiles, unsyncedAfter } from '@polder/test-support/written-files';
+import { expect, test } from 'vitest';
+import { writeWhole } from '../cluster/cluster-file.ts';
+import { type Saved, writeResumeFile } from '../simulate/hunt/resume-file.ts';
+import { saveSnapshot } from '../snapshot/save.ts';
+import type { Terminal } from '../terminal.ts';
+import { makeCertificates } from '../up/certificates.ts';
+import { makeSigningKeys } from '../up/signing-keys.ts';
+import { makeDirectory } from './make-directory.ts';
+
+const SILENT: Terminal = { data: () => {}, bytes: () => {}, progress: () => {}, style: (_, text) => text };
+const modeOf = (path: string): number => statSync(path).mode & 0o777;
+
+test('a saved snapshot survives a power loss, and is private', async () => {
+  const directory = temporaryDirectory();
+  const member = await startMember({ name: 'm1', members: [{ name: 'm1', id: 1, clientPort: 0 }] });
+  try {
+    await member.put('key', 'value');
+    const located = { local: null, members: [{ name: 'm1', url: member.clientUrl ?? '', pid: null }] };
+    const save = () => saveSnapshot(located, join(directory, 'backup'), 'm1', SILENT);
+    expect(await unsyncedAfter(directory, save)).toEqual([]);
+    expect(readdirSync(directory)).toEqual(['backup']);
+    expect(exposedFiles(directory)).toEqual([]);
+  } finally {
+    await member.close();
+  }
+});
+
+test('a new directory and its new parents survive a power loss, and have the given mode', async () => {
+  const directory = temporaryDirectory();
+  expect(await unsyncedAfter(directory, () => makeDirectory(join(directory, 'a', 'b'), 0o700))).toEqual([]);
+  expect([modeOf(join(directory, 'a')), modeOf(join(directory, 'a', 'b'))]).toEqual([0o700, 0o700]);
+});
+
+test('a power loss leaves the old or the new progress of a campaign, never half a file', async () => {
+  const directory = temporaryDirectory();
+  const identity = { scenario: 'raft', hash: '0', hashOfSeed: 1 };
+  const progress = { done: [], report: {} as Saved['report'], realMs: 0 };
+  const unsynced = await unsyncedAfter(directory, () => writeResumeFile(join(directory, 'resume'), identity, progress));
+  expect(unsynced).not.toContainEqual(expect.stringContaining('content'));
+});
+
+test.each<[string, (directory: string) => unknown]>([
+  ['certificates', makeCertificates],
+  ['signing keys', (directory) => makeSigningKeys(directory, ['m1', 'm2'])],
+])('the %s of a local cluster are private', async (_, write) => {
+  const directory = join(temporaryDirectory(), 'secrets');
+  await write(directory);
+  expect(readdirSync(directory)).not.toEqual([]);
+  expect([modeOf(directory), exposedFiles(directory)]).toEqual([0o700, []]);
+});
+
+test('the file with the control token is private, and a failed write leaves no draft', () => {
+  const directory = temporaryDirectory();
+  writeWhole(join(directory, 'cluster.json'), 'token');
+  mkdirSync(join(directory, 'taken'));
+  expect(() => writeWhole(join(directory, 'taken'), 'token')).toThrow('taken');
+  expect([readdirSync(directory), exposedFiles(directory)]).toEqual([['cluster.json', 'taken'], []]);
+});

@@ -1,0 +1,140 @@
+/** Every operation that writes files outside the log: they are durable when it returns, and private to the owner. */
+import { chmodSync, renameSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { utf8 } from '@polder/core';
+import { encodeKvRequest, KvStateMachine } from '@polder/core/kv';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { exposedFiles, unsyncedAfter } from '@polder/test-support/written-files';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { AuthNote } from '../api/auth/auth-note.ts';
+import { restoreReplicated } from '../embed/backup.ts';
+import { startMember } from '../embed/member.ts';
+import { type Replicated, startReplicated } from '../embed/replicated.ts';
+import { type ReplicatedSqlite, replicatedSqlite, restoreSqlite } from '../sqlite/index.ts';
+import { SqliteMachine } from '../sqlite/machine.ts';
+import { writeEtcdFile } from './backup/etcd-file.ts';
+import { FileDisk } from './disk/file-disk.ts';
+import { restoreMember } from './restore/restore-member.ts';
+
+const OWNER = { cluster: 'polder', member: 'm1', state: 'store' } as const;
+/** Files that are recreated at every start. */
+const TRANSIENT = /lock|-shm$/;
+
+const backups = { store: '', counter: '', sqlite: '' };
+let counter: Replicated<number, number, number>;
+let db: ReplicatedSqlite;
+
+beforeAll(async () => {
+  const directory = temporaryDirectory();
+  for (const name of ['store', 'counter', 'sqlite'] as const) backups[name] = join(directory, name);
+  const stateMachine = () => ({ apply: () => 1, snapshot: () => 1, restore: () => undefined, view: () => 1 });
+  counter = await startReplicated<number, number, number, number>({ stateMachine });
+  await counter.propose(1);
+  await counter.backup(backups.counter);
+
+  db = await replicatedSqlite({ dataDirectory: join(directory, 'db') });
+  await db.migrate('create table seats (id integer primary key)');
+  await db.backup(backups.sqlite);
+  // A restored database inherits the mode of its backup.
+  chmodSync(backups.sqlite, 0o600);
+
+  const member = await startMember({ name: 'm1', members: [{ name: 'm1', id: 1, clientPort: 0 }] });
+  await member.put('key', 'value');
+  const response = await fetch(new URL('/polder/snapshot', member.clientUrl ?? ''));
+  writeFileSync(backups.store, await response.bytes());
+  await member.close();
+});
+
+afterAll(() => Promise.all([counter.close(), db.close()]));
+
+function enabledAuth(): KvStateMachine['auth'] {
+  const machine = new KvStateMachine();
+  for (const command of [
+    { do: 'addUser', user: 'root', password: utf8('#') },
+    { do: 'grantRole', user: 'root', role: 'root' },
+    { do: 'enable' },
+  ] as const) {
+    const index = machine.appliedIndex() + 1;
+    const origin = { member: 1, boot: 1, sequence: index, acknowledgedThrough: 0 };
+    machine.apply({ term: 1, index, origin, command: encodeKvRequest({ type: 'auth', command }) });
+  }
+  return machine.auth;
+}
+
+async function withSqliteMachine(directory: string, use: (machine: SqliteMachine) => Promise<void>): Promise<void> {
+  const machine = new SqliteMachine(() => undefined);
+  try {
+    machine.open(directory);
+    machine.database.exec('create table seats (id integer primary key)');
+    machine.commit(Uint8Array.of(1));
+    await use(machine);
+  } finally {
+    machine.close();
+  }
+}
+
+async function* copiesOf(pieces: Iterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  for (const piece of pieces) yield piece.slice();
+}
+
+const WRITES: Record<string, (directory: string) => unknown> = {
+  'a new data directory with new parents': async (directory) =>
+    (await FileDisk.open(join(directory, 'new', 'data'), OWNER)).close(),
+  'the stored users': (directory) => new AuthNote(directory).keep(enabledAuth()),
+  'a backup of a state machine': (directory) => counter.backup(join(directory, 'backup')),
+  'a restored state machine': (directory) =>
+    restoreReplicated({ file: backups.counter, dataDirectory: join(directory, 'data') }),
+  'a restored store': (directory) =>
+    restoreMember({ file: backups.store, dataDirectory: join(directory, 'data'), cluster: 'polder', member: 'm1' }),
+  'a restored SQLite database': (directory) =>
+    restoreSqlite({ file: backups.sqlite, dataDirectory: join(directory, 'data') }),
+  'a SQLite database received from the leader': (directory) =>
+    withSqliteMachine(temporaryDirectory(), (leader) =>
+      new SqliteMachine(() => undefined).restore(directory, copiesOf(leader.copy())),
+    ),
+  'a backup converted for etcd': (directory) => writeEtcdFile(backups.store, join(directory, 'snapshot.db')),
+};
+
+/** LMDB syncs the content of its file in native code, where the oracle cannot see it. */
+const LMDB_CONTENT = /store-\d+-\d+: its content/;
+
+describe.each(Object.entries(WRITES))('%s', (_, write) => {
+  test('survives a power loss', async () => {
+    const directory = temporaryDirectory();
+    const unsynced = await unsyncedAfter(directory, () => write(directory), TRANSIENT);
+    expect(unsynced.filter((each) => !LMDB_CONTENT.test(each))).toEqual([]);
+  });
+
+  test('is not accessible to other users', async () => {
+    const directory = temporaryDirectory();
+    await write(directory);
+    expect(exposedFiles(directory)).toEqual([]);
+  });
+});
+
+test('a new data directory and its new parents are private', async () => {
+  const parent = join(temporaryDirectory(), 'new');
+  await (await FileDisk.open(join(parent, 'data'), OWNER)).close();
+  expect([parent, join(parent, 'data')].map((path) => statSync(path).mode & 0o777)).toEqual([0o700, 0o700]);
+});
+
+test('a commit to SQLite is durable after sync()', async () => {
+  const directory = temporaryDirectory();
+  await withSqliteMachine(directory, async (machine) => {
+    const unsynced = await unsyncedAfter(directory, () => machine.sync(), /(?<!-wal)$/);
+    expect(unsynced).not.toContainEqual(expect.stringContaining('content'));
+  });
+});
+
+test('the oracle reports a file that is written and renamed without any fsync', async () => {
+  const directory = temporaryDirectory();
+  const write = (): void => {
+    writeFileSync(join(directory, 'draft'), 'content');
+    renameSync(join(directory, 'draft'), join(directory, 'file'));
+  };
+  expect(await unsyncedAfter(directory, write)).toEqual([
+    'draft: renamed before its content was synced',
+    'file: its directory was not synced',
+    'file: its content was not synced',
+  ]);
+});

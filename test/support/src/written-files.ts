@@ -1,0 +1,112 @@
+/** Oracles for code that writes real files: what a power loss could still undo, and what other users could read. */
+import fs, { type BigIntStats } from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
+import { dirname, join, relative } from 'node:path';
+
+type Call = (this: { readonly fd: number }, ...args: never[]) => unknown;
+
+const statOf = (path: string): BigIntStats | undefined => fs.lstatSync(path, { bigint: true, throwIfNoEntry: false });
+const versionOf = ({ size, mtimeNs }: BigIntStats): string => `${size} ${mtimeNs}`;
+
+/**
+ * Follows POSIX: the content of a file is durable after an fsync of the file, and its name after an fsync of its
+ * directory. It sees the calls of this thread only, and none from native code such as LMDB and SQLite.
+ */
+class DurabilityRecorder {
+  readonly #root: string;
+  /** By inode: the version of each file at its last fsync. */
+  readonly #syncedContent = new Map<bigint, string>();
+  /** By path: the inode that the name referred to at the last fsync of its directory. */
+  readonly #syncedNames = new Map<string, bigint>();
+  readonly #earlyRenames: string[] = [];
+  readonly #undo: (() => void)[] = [];
+
+  constructor(root: string, fileHandlePrototype: object) {
+    this.#root = root;
+    for (const name of ['fsync', 'fdatasync', 'fsyncSync', 'fdatasyncSync']) {
+      this.#intercept(fs, name, (_, fd) => this.#onSync(fd as number));
+    }
+    for (const name of ['sync', 'datasync']) this.#intercept(fileHandlePrototype, name, ({ fd }) => this.#onSync(fd));
+    this.#intercept(fs, 'renameSync', (_, from) => this.#onRename(String(from)));
+    this.#intercept(fs.promises, 'rename', (_, from) => this.#onRename(String(from)));
+    syncBuiltinESMExports();
+  }
+
+  violations(ignored: RegExp | undefined): string[] {
+    const found = [...this.#earlyRenames];
+    for (const [path, stats] of this.#entries()) {
+      const name = relative(this.#root, path);
+      if (name === '' || ignored?.test(name) === true) continue;
+      if (this.#syncedNames.get(path) !== stats.ino) found.push(`${name}: its directory was not synced`);
+      if (!this.#isContentSynced(stats)) found.push(`${name}: its content was not synced`);
+    }
+    return found;
+  }
+
+  stop(): void {
+    for (const undo of this.#undo.splice(0)) undo();
+    syncBuiltinESMExports();
+  }
+
+  #intercept(owner: object, name: string, before: (self: { readonly fd: number }, first: unknown) => void): void {
+    const original = Reflect.get(owner, name) as Call;
+    const intercepted: Call = function (...args) {
+      before(this, args[0]);
+      return original.apply(this, args);
+    };
+    Reflect.set(owner, name, intercepted);
+    this.#undo.push(() => void Reflect.set(owner, name, original));
+  }
+
+  #onSync(fd: number): void {
+    const synced = fs.fstatSync(fd, { bigint: true });
+    if (!synced.isDirectory()) return void this.#syncedContent.set(synced.ino, versionOf(synced));
+    const entries = this.#entries();
+    for (const [path, { ino }] of entries) {
+      if (entries.get(dirname(path))?.ino === synced.ino) this.#syncedNames.set(path, ino);
+    }
+  }
+
+  /** After a power loss, a file that was renamed before its fsync may have the new name and half of the content. */
+  #onRename(from: string): void {
+    const stats = statOf(from);
+    if (stats === undefined || !from.startsWith(this.#root) || this.#isContentSynced(stats)) return;
+    this.#earlyRenames.push(`${relative(this.#root, from)}: renamed before its content was synced`);
+  }
+
+  #isContentSynced(stats: BigIntStats): boolean {
+    return !stats.isFile() || stats.size === 0n || this.#syncedContent.get(stats.ino) === versionOf(stats);
+  }
+
+  #entries(): Map<string, BigIntStats> {
+    const names = ['', ...fs.readdirSync(this.#root, { recursive: true, encoding: 'utf8' })];
+    return new Map(
+      names.flatMap((name) => {
+        const path = join(this.#root, name);
+        const stats = statOf(path);
+        return stats === undefined ? [] : [[path, stats] as const];
+      }),
+    );
+  }
+}
+
+/** Runs `write`, and lists what is not durable below `root` when it has finished. Paths are relative to `root`. */
+export async function unsyncedAfter(root: string, write: () => unknown, ignored?: RegExp): Promise<string[]> {
+  const handle = await fs.promises.open(root);
+  await handle.close();
+  const recorder = new DurabilityRecorder(root, Object.getPrototypeOf(handle) as object);
+  try {
+    await write();
+    return recorder.violations(ignored);
+  } finally {
+    recorder.stop();
+  }
+}
+
+/** Lists the files below `root` whose mode grants anything to the group or to others. */
+export function exposedFiles(root: string): string[] {
+  return fs.readdirSync(root, { recursive: true, encoding: 'utf8' }).filter((name) => {
+    const stats = fs.statSync(join(root, name));
+    return !stats.isDirectory() && (stats.mode & 0o077) !== 0;
+  });
+}
