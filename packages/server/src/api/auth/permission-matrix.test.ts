@@ -1,0 +1,215 @@
+/** Every RPC and HTTP route, called without a name and without the permission. A new one needs an entry here. */
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
+import * as registers from '@polder/client/generated/polder/registers/v1/registers';
+import * as election from '@polder/client/generated/v3electionpb/v3election';
+import { LockRequest, UnlockRequest } from '@polder/client/generated/v3lockpb/v3lock';
+import { GrpcClient } from '@polder/client/grpc/client';
+import { utf8 } from '@polder/core';
+import { loopbackMembers } from '@polder/test-support/ports';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { type Member, startMember } from '../../embed/member.ts';
+import { Client, guard } from '../../testing/client.ts';
+
+const PROTO_DIRECTORY = join(import.meta.dirname, '../../../proto');
+const EMPTY = new Uint8Array(0);
+/** The user `ann` may access the keys from `a` to `b`, and nothing else. */
+const key = utf8('secret');
+/** The lease of `secret`. */
+const ID = 7n;
+const leader = { name: key, key, rev: 2n, lease: ID };
+
+function encode<Message>(type: Pick<rpc.MessageFns<Message>, 'encode' | 'decode'>, fields: Partial<Message>) {
+  return type.encode({ ...type.decode(EMPTY), ...fields }).finish();
+}
+
+const rangeOp = { request: { $case: 'requestRange', value: { ...rpc.RangeRequest.decode(EMPTY), key } } } as const;
+const permission = { permType: 2, key, rangeEnd: EMPTY };
+
+/** For each RPC, a valid request that only root may make. */
+const DENIED_RPCS: Record<string, Uint8Array> = {
+  '/etcdserverpb.KV/Range': encode(rpc.RangeRequest, { key }),
+  '/etcdserverpb.KV/Put': encode(rpc.PutRequest, { key }),
+  '/etcdserverpb.KV/DeleteRange': encode(rpc.DeleteRangeRequest, { key }),
+  '/etcdserverpb.KV/Txn': encode(rpc.TxnRequest, { failure: [rangeOp] }),
+  '/etcdserverpb.KV/Compact': encode(rpc.CompactionRequest, { revision: 1n }),
+  '/etcdserverpb.Lease/LeaseRevoke': encode(rpc.LeaseRevokeRequest, { ID }),
+  '/etcdserverpb.Lease/LeaseKeepAlive': encode(rpc.LeaseKeepAliveRequest, { ID }),
+  '/etcdserverpb.Lease/LeaseTimeToLive': encode(rpc.LeaseTimeToLiveRequest, { ID, keys: true }),
+  '/etcdserverpb.Lease/LeaseLeases': EMPTY,
+  '/etcdserverpb.Cluster/MemberAdd': encode(rpc.MemberAddRequest, { peerURLs: ['invalid'] }),
+  '/etcdserverpb.Cluster/MemberRemove': EMPTY,
+  '/etcdserverpb.Cluster/MemberUpdate': EMPTY,
+  '/etcdserverpb.Cluster/MemberPromote': EMPTY,
+  '/etcdserverpb.Maintenance/Alarm': encode(rpc.AlarmRequest, { action: 2, alarm: 1 }),
+  '/etcdserverpb.Maintenance/Defragment': EMPTY,
+  '/etcdserverpb.Maintenance/Hash': EMPTY,
+  '/etcdserverpb.Maintenance/HashKV': EMPTY,
+  '/etcdserverpb.Maintenance/Snapshot': EMPTY,
+  '/etcdserverpb.Maintenance/MoveLeader': EMPTY,
+  '/etcdserverpb.Maintenance/Downgrade': EMPTY,
+  '/etcdserverpb.Auth/AuthEnable': EMPTY,
+  '/etcdserverpb.Auth/AuthDisable': EMPTY,
+  '/etcdserverpb.Auth/AuthStatus': EMPTY,
+  '/etcdserverpb.Auth/UserAdd': encode(rpc.AuthUserAddRequest, { name: 'bob', password: 'bob' }),
+  '/etcdserverpb.Auth/UserGet': encode(rpc.AuthUserGetRequest, { name: 'root' }),
+  '/etcdserverpb.Auth/UserList': EMPTY,
+  '/etcdserverpb.Auth/UserDelete': encode(rpc.AuthUserDeleteRequest, { name: 'ann' }),
+  '/etcdserverpb.Auth/UserChangePassword': encode(rpc.AuthUserChangePasswordRequest, { name: 'root', password: 'x' }),
+  '/etcdserverpb.Auth/UserGrantRole': encode(rpc.AuthUserGrantRoleRequest, { user: 'ann', role: 'root' }),
+  '/etcdserverpb.Auth/UserRevokeRole': encode(rpc.AuthUserRevokeRoleRequest, { name: 'ann', role: 'some' }),
+  '/etcdserverpb.Auth/RoleAdd': encode(rpc.AuthRoleAddRequest, { name: 'other' }),
+  '/etcdserverpb.Auth/RoleGet': encode(rpc.AuthRoleGetRequest, { role: 'root' }),
+  '/etcdserverpb.Auth/RoleList': EMPTY,
+  '/etcdserverpb.Auth/RoleDelete': encode(rpc.AuthRoleDeleteRequest, { role: 'some' }),
+  '/etcdserverpb.Auth/RoleGrantPermission': encode(rpc.AuthRoleGrantPermissionRequest, {
+    name: 'some',
+    perm: permission,
+  }),
+  '/etcdserverpb.Auth/RoleRevokePermission': encode(rpc.AuthRoleRevokePermissionRequest, { role: 'some', key }),
+  '/v3lockpb.Lock/Lock': encode(LockRequest, { name: key }),
+  '/v3lockpb.Lock/Unlock': encode(UnlockRequest, { key }),
+  '/v3electionpb.Election/Campaign': encode(election.CampaignRequest, { name: key }),
+  '/v3electionpb.Election/Proclaim': encode(election.ProclaimRequest, { leader }),
+  '/v3electionpb.Election/Leader': encode(election.LeaderRequest, { name: key }),
+  '/v3electionpb.Election/Observe': encode(election.LeaderRequest, { name: key }),
+  '/v3electionpb.Election/Resign': encode(election.ResignRequest, { leader }),
+  '/polder.registers.v1.Registers/Read': encode(registers.ReadRequest, { key: 'secret' }),
+  '/polder.registers.v1.Registers/Write': encode(registers.WriteRequest, { key: 'secret' }),
+  '/polder.registers.v1.Registers/Delete': encode(registers.DeleteRequest, { key: 'secret' }),
+  '/polder.registers.v1.Registers/Siblings': encode(registers.ReadRequest, { key: 'secret' }),
+  '/polder.registers.v1.Registers/Range': encode(registers.RangeRequest, { prefix: 's' }),
+};
+
+/** Requests that every user may make, but no anonymous client. */
+const USER_RPCS: Record<string, Uint8Array> = {
+  '/etcdserverpb.Lease/LeaseGrant': encode(rpc.LeaseGrantRequest, { TTL: 600n }),
+  '/etcdserverpb.Lease/LeaseTimeToLive': encode(rpc.LeaseTimeToLiveRequest, { ID }),
+  '/etcdserverpb.Cluster/MemberList': EMPTY,
+  '/etcdserverpb.Maintenance/Alarm': EMPTY,
+  '/etcdserverpb.Auth/UserGet': encode(rpc.AuthUserGetRequest, { name: 'ann' }),
+  '/etcdserverpb.Auth/RoleGet': encode(rpc.AuthRoleGetRequest, { role: 'some' }),
+};
+
+const OPEN_RPCS = [
+  '/etcdserverpb.Auth/Authenticate',
+  '/etcdserverpb.Maintenance/Status',
+  '/polder.registers.v1.Registers/Status',
+];
+/** A watch is rejected by a message in its stream, not by a status. */
+const WATCH_RPC = '/etcdserverpb.Watch/Watch';
+
+/** For each route, the body of a request that only root may make. */
+const DENIED_ROUTES: Record<string, object | undefined> = {
+  '/polder/snapshot': undefined,
+  '/polder/links': [],
+  '/polder/members': { request: { type: 'transfer', to: 1 }, timeoutMs: 1_000 },
+  '/polder/registers/read': { key: 'secret' },
+  '/polder/registers/write': { key: 'secret', value: 'x' },
+  '/polder/registers/delete': { key: 'secret' },
+  '/polder/registers/range': { prefix: 's' },
+  '/polder/registers/siblings': { key: 'secret' },
+};
+const OPEN_ROUTES = /^\/(health|livez|readyz|metrics|version|polder\/status|polder\/registers\/status)\b/;
+
+let member: Member;
+let connection: GrpcClient;
+let anonymous: Client;
+let ann: Client;
+let annToken = '';
+
+beforeAll(async () => {
+  member = await startMember({ name: 'm1', members: await loopbackMembers(1), breakable: true });
+  const { hostname, port, href } = new URL(member.clientUrl ?? '');
+  connection = await GrpcClient.connect(hostname, Number(port), 30_000);
+  anonymous = new Client(connection, href);
+  await anonymous.call('Lease/LeaseGrant', rpc.LeaseGrantRequest, { ID, TTL: 3_600n });
+  await anonymous.put('secret', { lease: ID });
+  await guard(anonymous);
+  annToken = await anonymous.login('ann', 'ann');
+  ann = new Client(connection, href, annToken);
+});
+
+afterAll(async () => {
+  await connection.close();
+  await member.close();
+});
+
+/** Resolves with `allowed` at the first response, or with the message of the error. */
+async function outcomeOf(path: string, request: Uint8Array, token?: string): Promise<string> {
+  const options = { timeoutMs: 30_000, metadata: token === undefined ? {} : { token } };
+  try {
+    if (!/Observe|Snapshot|KeepAlive/.test(path)) await connection.call(path, request, options);
+    else for await (const _ of connection.stream(path, request, options)) break;
+    return 'allowed';
+  } catch (error) {
+    return (error as Error).message;
+  }
+}
+
+function declaredRpcs(): string[] {
+  const files = readdirSync(PROTO_DIRECTORY, { recursive: true, encoding: 'utf8' });
+  return files
+    .filter((file) => file.endsWith('.proto') && !file.startsWith('grpc'))
+    .flatMap((file) => {
+      const names = { package: '', service: '' };
+      const declarations = readFileSync(join(PROTO_DIRECTORY, file), 'utf8').matchAll(
+        /^\s*(package|service|rpc) ([\w.]+)/gm,
+      );
+      return [...declarations].flatMap(([, keyword, name = '']) => {
+        if (keyword === 'rpc') return [`/${names.package}.${names.service}/${name}`];
+        names[keyword as keyof typeof names] = name;
+        return [];
+      });
+    });
+}
+
+describe('gRPC', () => {
+  test('every declared RPC has an entry', () => {
+    const listed = new Set([...Object.keys({ ...DENIED_RPCS, ...USER_RPCS }), ...OPEN_RPCS, WATCH_RPC]);
+    expect([...listed].toSorted()).toEqual(declaredRpcs().toSorted());
+  });
+
+  test.each(Object.entries(DENIED_RPCS))('%s rejects a caller without the permission', async (path, request) => {
+    expect(await outcomeOf(path, request, annToken)).toContain('permission denied');
+    expect(await outcomeOf(path, request)).toContain('user name is empty');
+    expect(await outcomeOf(path, request, 'unknown')).toContain('invalid auth token');
+  });
+
+  test.each(Object.entries(USER_RPCS))('%s serves a user, but no anonymous client', async (path, request) => {
+    expect(await outcomeOf(path, request, annToken)).toBe('allowed');
+    expect(await outcomeOf(path, request)).toContain('user name is empty');
+  });
+
+  test('a watch is cancelled at its creation without the permission', async () => {
+    for (const client of [anonymous, ann]) {
+      const watch = client.watch('secret', { startRevision: 1n });
+      expect((await watch.next()).value).toMatchObject({ created: true, canceled: true, events: [] });
+      await watch.return();
+    }
+  });
+});
+
+describe('HTTP', () => {
+  test('every served route has an entry', async () => {
+    const [, listing] = await anonymous.http('/unknown');
+    const routes = listing.trim().split('\n');
+    expect(routes.filter((route) => !OPEN_ROUTES.test(route)).toSorted()).toEqual(
+      Object.keys(DENIED_ROUTES).toSorted(),
+    );
+  });
+
+  test.each(Object.entries(DENIED_ROUTES))('%s rejects a caller without the permission', async (path, body) => {
+    expect(await ann.http(path, body)).toEqual([403, expect.stringContaining('permission denied')]);
+    expect((await anonymous.http(path, body))[0]).toBe(401);
+  });
+
+  test.each([...Object.keys(DENIED_ROUTES), '/polder/status', '/metrics', '/v3/kv/range'])(
+    '%s rejects a request from a web page',
+    async (path) => {
+      const response = await ann.http(path, DENIED_ROUTES[path], { origin: 'https://example.com' });
+      expect(response).toEqual([403, expect.stringContaining('web pages')]);
+    },
+  );
+});
