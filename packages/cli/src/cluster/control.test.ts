@@ -1,0 +1,35 @@
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { ControlServer } from './control.ts';
+
+const performed: string[] = [];
+const server = new ControlServer('secret', async ({ type }, member) => void performed.push(`${type} ${member}`));
+let url = '';
+
+beforeAll(async () => {
+  url = await server.listen();
+});
+
+afterAll(() => server.close());
+
+/** Returns the status and the actions that the request caused. */
+async function send(authorization: string | undefined, method = 'POST'): Promise<[number, string[]]> {
+  const headers = authorization === undefined ? {} : { authorization };
+  const response = await fetch(`${url}/members/m1/fail`, { method, headers });
+  await response.text();
+  return [response.status, performed.splice(0)];
+}
+
+test('performs an action for the holder of the token', async () => {
+  expect(await send('Bearer secret')).toEqual([200, ['fail m1']]);
+});
+
+test.each([undefined, '', 'secret', 'Bearer', 'Bearer secre', 'Bearer secrets', 'Bearer secreT', 'Bearer public'])(
+  'rejects the authorization %j',
+  async (authorization) => {
+    expect(await send(authorization)).toEqual([403, []]);
+  },
+);
+
+test('performs nothing for a GET request', async () => {
+  expect(await send('Bearer secret', 'GET')).toEqual([404, []]);
+});

@@ -1,0 +1,36 @@
+import { once } from 'node:events';
+import { get, type IncomingMessage } from 'node:http';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { type PageServer, servePage } from './page-server.ts';
+
+let page: PageServer;
+
+beforeAll(async () => {
+  page = await servePage(0);
+});
+
+afterAll(() => page.close());
+
+/** Uses `node:http`, because `fetch` does not send a Host header of the caller's choice. */
+async function request(path: string, headers: Record<string, string> = {}): Promise<IncomingMessage> {
+  const [response] = (await once(get(page.url + path, { headers }), 'response')) as [IncomingMessage];
+  return response.resume();
+}
+
+test.each(['localhost.example.com', 'notlocalhost', '127.0.0.1.example.com', '127a0b0c1'])(
+  'rejects the host name %s, which only resembles its own',
+  async (host) => {
+    expect((await request('', { host })).statusCode).toBe(403);
+  },
+);
+
+test.each(['', 'missing', 'open/unknown'])('the response for /%s has the security headers', async (path) => {
+  const { headers } = await request(path);
+  expect(headers).toMatchObject({
+    'x-content-type-options': 'nosniff',
+    'referrer-policy': 'no-referrer',
+    'cross-origin-resource-policy': 'same-origin',
+  });
+  const required = ["frame-ancestors 'none'", "base-uri 'none'", "form-action 'none'", "connect-src 'self'"];
+  expect(String(headers['content-security-policy']).split('; ')).toEqual(expect.arrayContaining(required));
+});

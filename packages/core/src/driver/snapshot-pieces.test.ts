@@ -1,0 +1,19 @@
+import { expect, test } from 'vitest';
+import { crc32c } from '../base/crc32c.ts';
+import { checkPiece } from './snapshot-file.ts';
+
+const BYTES = Uint8Array.from({ length: 10 }, (_, at) => at);
+const checksums = [0, 4, 8].map((at) => crc32c(BYTES.subarray(at, at + 4)));
+const SNAPSHOT = { index: 1, term: 1, sizeBytes: BYTES.length, pieceBytes: 4, checksums };
+const CORRUPT = expect.objectContaining({ code: 'CorruptSnapshot' });
+
+test.each([0, 4, 8])('a read at offset %i passes intact, and fails if any byte has changed', (offset) => {
+  expect(() => checkPiece(SNAPSHOT, offset, BYTES.subarray(offset))).not.toThrow();
+  for (let at = offset; at < BYTES.length; at++) {
+    expect(() => checkPiece(SNAPSHOT, offset, BYTES.with(at, 0xff).subarray(offset)), `byte ${at}`).toThrow(CORRUPT);
+  }
+});
+
+test('a file that ends early is corrupt', () => {
+  expect(() => checkPiece(SNAPSHOT, 4, new Uint8Array(0))).toThrow(CORRUPT);
+});

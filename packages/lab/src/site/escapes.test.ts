@@ -1,0 +1,26 @@
+import { expect, onTestFinished, test } from 'vitest';
+import { LESSONS } from '../rooms/lessons/catalog.ts';
+import { pagesOf } from './pages.ts';
+
+const TEMPLATES = { lab: '<!-- about -->', lesson: '<title></title><!-- about --><!-- text -->' };
+const MARKUP = '"><script>&';
+
+/** Replaces fields of the catalogue until the test ends. */
+function override(target: object, fields: Readonly<Record<string, unknown>>): void {
+  const before = Object.fromEntries(Object.keys(fields).map((name) => [name, Reflect.get(target, name)]));
+  Object.assign(target, fields);
+  onTestFinished(() => void Object.assign(target, before));
+}
+
+test('markup in the words of a lesson stays text on every page', () => {
+  const [lesson] = LESSONS;
+  const step = lesson?.steps[0];
+  if (lesson === undefined || step === undefined) throw new Error('The catalogue has no lesson with a step.');
+  override(lesson, { name: MARKUP, about: MARKUP, learned: [MARKUP] });
+  override(lesson.source, { paper: MARKUP, section: MARKUP, file: MARKUP });
+  override(step, { name: MARKUP, says: [MARKUP], because: [MARKUP] });
+  override(step.question, { asks: MARKUP });
+  const pages = pagesOf(TEMPLATES, null);
+  expect(pages.get(`lessons/${lesson.id}.html`)).toContain('content="&#34;&#62;&#60;script&#62;&#38;');
+  for (const [path, html] of pages) expect(html, path).not.toContain('<script');
+});

@@ -1,0 +1,20 @@
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { expect, test } from 'vitest';
+import { OwnFiles } from './own-files.ts';
+
+test('a simulated program sees the real files of its package, and none beside it', () => {
+  const parent = temporaryDirectory();
+  for (const name of ['app', 'app-secrets', 'other']) {
+    mkdirSync(join(parent, name));
+    writeFileSync(join(parent, name, 'file'), name);
+  }
+  const root = join(parent, 'app');
+  const files = new OwnFiles(root, [root]);
+  expect(files.find(join(root, 'file'))).toMatchObject({ isDirectory: false, size: 3 });
+  expect(new Set(files.list(parent))).toEqual(new Set(['app']));
+  for (const name of ['app-secrets', 'other']) {
+    expect([files.find(join(parent, name, 'file')), files.list(join(parent, name))]).toEqual([null, []]);
+  }
+});
