@@ -1,8 +1,9 @@
 import { expect, test } from 'vitest';
 import { pipeline } from '../pipeline/pipeline.ts';
+import { retry } from '../retry/retry.ts';
 import { prometheusText } from './prometheus.ts';
 
 test('the name of a pipeline cannot end its label or its line', () => {
-  const text = prometheusText({ inspect: () => [{ ...pipeline('users').inspect(), name: '\\"\n\\"\n' }] });
+  const text = prometheusText({ inspect: () => [{ ...pipeline('users', retry()).inspect(), name: '\\"\n\\"\n' }] });
   expect(text.split('\n')).toContain(String.raw`resilience_retries_total{pipeline="\\\"\n\\\"\n"} 0`);
 });

@@ -1,0 +1,25 @@
+import { expect, test } from 'vitest';
+import { type RegisterRequest, refusalOf } from './request.ts';
+
+const TERMS = { level: 'eventual', degradeTo: null, timeoutUs: 1_000, token: null } as const;
+const EMPTY = new Uint8Array(0);
+const READ = { ...TERMS, type: 'read', key: 'key' } as const;
+const WRITE = { ...TERMS, type: 'write', key: 'key', value: EMPTY, tag: null } as const;
+const SIBLING = { ...TERMS, type: 'writeSibling', key: 'key', value: EMPTY, context: EMPTY } as const;
+const RANGE = { ...TERMS, type: 'range', prefix: '', limit: 1 } as const;
+
+const isInvalid = (request: RegisterRequest): boolean =>
+  refusalOf(request, { admits: () => 'siblings', hasSiblings: () => false }) === 'InvalidRequest';
+
+test.each<[name: string, max: number, requestOf: (size: number) => RegisterRequest]>([
+  ['bytes of a key', 4_096, (bytes) => ({ ...READ, key: 'k'.repeat(bytes) })],
+  ['three-byte characters of a key', 1_365, (count) => ({ ...READ, key: '€'.repeat(count) })],
+  ['bytes of a prefix', 4_096, (bytes) => ({ ...RANGE, prefix: 'k'.repeat(bytes) })],
+  ['bytes of a value', 1_048_576, (bytes) => ({ ...WRITE, value: new Uint8Array(bytes) })],
+  ['bytes of a sibling', 1_048_576, (bytes) => ({ ...SIBLING, value: new Uint8Array(bytes) })],
+  ['bytes of a context', 65_536, (bytes) => ({ ...SIBLING, context: new Uint8Array(bytes) })],
+  ['entries of a range', 10_000, (limit) => ({ ...RANGE, limit })],
+  ['microseconds of a timeout', 86_400_000_000, (timeoutUs) => ({ ...READ, timeoutUs })],
+])('%s: %i is accepted, and one more is rejected', (_, max, requestOf) => {
+  expect([max, max + 1].map((size) => isInvalid(requestOf(size)))).toEqual([false, true]);
+});

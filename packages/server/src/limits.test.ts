@@ -1,0 +1,110 @@
+/** The limits that bound a member's memory, each at its boundary. */
+import { utf8 } from '@polder/core';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { parseLinkRules } from './api/http/faults.ts';
+import { JsonSplitter } from './api/http/gateway/json-objects.ts';
+import { ArrivingCopy, CopySource } from './embed/disk-copy.ts';
+import { SessionRecords } from './embed/session-records.ts';
+import { Calls } from './sqlite/calls.ts';
+import { FaultyLink } from './transport/link-faults.ts';
+
+const MIB = 1024 * 1024;
+const RULE = { peer: '*', direction: 'in', mode: 'block' };
+const parseRules = (rules: readonly object[]) => parseLinkRules(JSON.stringify(rules), []);
+const split = (json: string, maxBytes: number) => [...new JsonSplitter(maxBytes).push(utf8(json))];
+
+function announcePiece(bytes: number): void {
+  const length = Buffer.alloc(4);
+  length.writeUInt32LE(bytes);
+  new ArrivingCopy().write(new Uint8Array(length));
+}
+
+test.each<[name: string, max: number, attempt: (size: number) => unknown, error: RegExp]>([
+  ['link rules in a request', 256, (count) => parseRules(Array(count).fill(RULE)), /at most 256/],
+  ['the delay of a link', 60_000, (delayMs) => parseRules([{ ...RULE, mode: 'delay', delayMs }]), /delayMs/],
+  ['the drop rate of a link', 1, (dropRate) => parseRules([{ ...RULE, mode: 'drop', dropRate }]), /dropRate/],
+  ['bytes of a JSON request', 100, (bytes) => split(`{${' '.repeat(bytes - 2)}}`, 100), /100 bytes/],
+  ['values in a JSON request', 50_000, (count) => split(`{"a":[${'0,'.repeat(count - 2)}0]}`, MIB), /50000 values/],
+  ['bytes of a piece to send', 64 * MIB, (bytes) => new CopySource(1, [new Uint8Array(bytes)]), /no copy/],
+  ['bytes of a piece to receive', 64 * MIB, announcePiece, /too long/],
+])('%s: %i is accepted, and one more is rejected', (_, max, attempt, error) => {
+  expect(() => attempt(max)).not.toThrow();
+  expect(() => attempt(max + 1)).toThrow(error);
+});
+
+test('a copy of a state is rejected if any byte has changed', () => {
+  const bytes = new CopySource(1, [utf8('state')]).read(MIB);
+  const isAccepted = (received: Uint8Array): boolean => {
+    const copy = new ArrivingCopy();
+    try {
+      copy.write(received);
+      return copy.whole;
+    } catch {
+      return false;
+    }
+  };
+  expect(isAccepted(bytes)).toBe(true);
+  expect([...bytes.keys()].filter((at) => isAccepted(bytes.map((byte, i) => (i === at ? byte ^ 1 : byte))))).toEqual(
+    [],
+  );
+});
+
+test('a delayed link holds 16 MiB, and drops what exceeds that', () => {
+  const link = new FaultyLink(() => 0);
+  onTestFinished(() => link.close());
+  link.set({ type: 'delay', delayMs: 60_000 });
+  expect([16 * MIB - 1, 1, 1].map((bytes) => link.pass(bytes, () => undefined))).toEqual([true, true, false]);
+});
+
+describe('sessions', () => {
+  const DONE = { sequence: 1, checksum: 7, by: null, isByState: false };
+
+  test('the oldest one ends when more than 4096 are open', () => {
+    const records = new SessionRecords();
+    for (let id = 1; id <= 4097; id++) records.open(id);
+    expect([1, 2].map((id) => records.judge(id, 1, 0).type)).toEqual(['ended', 'new']);
+  });
+
+  test('keep results of up to 64 KiB each and 32 MiB in total', () => {
+    const records = new SessionRecords();
+    const keepsResult = (id: number): boolean => {
+      const verdict = records.judge(id, 1, 7);
+      return verdict.type === 'repeat' && verdict.result !== null;
+    };
+    records.keep(0, DONE, new Uint8Array(64 * 1024 + 1));
+    expect(keepsResult(0)).toBe(false);
+    const result = new Uint8Array(64 * 1024);
+    for (let id = 1; id <= 513; id++) records.keep(id, DONE, result);
+    expect([1, 2, 513].map(keepsResult)).toEqual([false, true, true]);
+  });
+
+  test('a retry must have the latest sequence number and the same command', () => {
+    const records = new SessionRecords();
+    records.keep(1, { ...DONE, sequence: 2 }, utf8('result'));
+    const verdicts = [records.judge(1, 2, 7), records.judge(1, 2, 8), records.judge(1, 1, 7)];
+    expect(verdicts.map(({ type }) => type)).toEqual(['repeat', 'misused', 'overtaken']);
+  });
+});
+
+describe('SQLite transactions that wait for a leader', () => {
+  /** Starts calls that no leader answers, aborts them, and returns the code that each one failed with. */
+  async function codesOf(argumentBytes: readonly number[]): Promise<unknown[]> {
+    const calls = new Calls({ member: 1, boot: async () => 1, send: () => undefined, contains: () => false });
+    const abort = new AbortController();
+    const codes = argumentBytes.map((bytes) =>
+      calls
+        .call('book', [new Uint8Array(bytes)], { signal: AbortSignal.any([abort.signal]) })
+        .catch(({ code }) => code),
+    );
+    abort.abort();
+    return Promise.all(codes);
+  }
+
+  test('have at most 1 MiB of arguments each', async () => {
+    expect(await codesOf([MIB - 100, MIB + 1])).toEqual(['Aborted', 'CommandTooLarge']);
+  });
+
+  test('have at most 64 MiB of arguments together', async () => {
+    expect((await codesOf(Array(65).fill(MIB - 100))).slice(63)).toEqual(['Aborted', 'TooManyRequests']);
+  });
+});
