@@ -1,0 +1,155 @@
+/** Writes that are based on an outdated read, or come from a process that lost its claim, have no effect. */
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { embeddedStore } from '../in-process.ts';
+import { type Condition, put } from '../operations.ts';
+import type { Store } from '../store.ts';
+import { isEmpty } from '../testing/queue-promises.test-support.ts';
+import { VirtualClock } from '../testing/virtual-clock.ts';
+import { type VirtualProcess, VirtualServer } from '../testing/virtual-server.ts';
+import { withRecipes } from './index.ts';
+
+type Request = Parameters<VirtualProcess['propose']>[0];
+
+let clock: VirtualClock;
+let server: VirtualServer;
+let stop: AbortController;
+let staleProcess: VirtualProcess;
+let stale: Store;
+let healthy: Store;
+let delayed: Request[];
+let running: Promise<unknown>[];
+
+const storeOf = (process: VirtualProcess): Store =>
+  withRecipes(embeddedStore(process, { clock: process.clock }), process.clock);
+
+beforeEach(() => {
+  clock = new VirtualClock(1);
+  server = new VirtualServer(clock);
+  stop = new AbortController();
+  staleProcess = server.connect();
+  [stale, healthy] = [storeOf(staleProcess), storeOf(server.connect())];
+  [delayed, running] = [[], []];
+});
+
+afterEach(async () => {
+  stop.abort();
+  staleProcess.faultOf = () => 'none';
+  staleProcess.heal();
+  await Promise.all(running);
+  clock.stop();
+});
+
+/** Holds back the next transaction of the stale process, and cuts the process off. */
+function delayNextWrite(): void {
+  staleProcess.faultOf = (request) => {
+    if (request.type !== 'txn') return 'none';
+    if (delayed.length === 0) delayed.push(request);
+    staleProcess.cut();
+    return 'refused';
+  };
+}
+
+/** Delivers the delayed transaction, and tells whether it changed the store. */
+async function hasDelayedWriteEffect(): Promise<boolean> {
+  expect(delayed).toHaveLength(1);
+  const before = server.revision;
+  await server.connect().propose(delayed[0] as Request);
+  return server.revision !== before;
+}
+
+async function until(isDone: () => boolean | Promise<boolean>): Promise<void> {
+  while (!(await isDone())) await clock.sleep(100);
+}
+
+function work(store: Store, perform: Parameters<ReturnType<Store['queue']>['work']>[0], options = {}): void {
+  running.push(store.queue('mail').work(perform, { signal: stop.signal, ...options }));
+}
+
+function fail(): never {
+  throw new Error('The attempt fails.');
+}
+
+describe('after another worker has rescued and completed a job', () => {
+  const fences: Condition[] = [];
+
+  beforeEach(async () => {
+    await healthy.queue('mail').add('letter');
+    work(stale, ({ held }) => {
+      fences.splice(0, 1, held);
+      delayNextWrite();
+      fail();
+    });
+    await until(() => delayed.length > 0);
+    work(healthy, () => undefined);
+    await until(() => isEmpty(healthy));
+  });
+
+  test('the late write of the failed attempt does not requeue it', async () => {
+    expect(await hasDelayedWriteEffect()).toBe(false);
+  });
+
+  test('the condition `held` of the first attempt no longer holds', async () => {
+    expect(await healthy.txn(fences, [put('result', 'stale')])).toMatchObject({ succeeded: false });
+  });
+});
+
+test('a job that has committed `done` is not retried, even if its handler then throws', async () => {
+  let attempts = 0;
+  await healthy.queue('mail').add('letter');
+  work(healthy, async ({ held, done }) => {
+    attempts++;
+    await healthy.txn([held], [done]);
+    fail();
+  });
+  await until(() => isEmpty(healthy));
+  expect(attempts).toBe(1);
+});
+
+test('a job that completes while a rescue is in flight is not requeued', async () => {
+  const deadProcess = server.connect();
+  const completions: (() => Promise<unknown>)[] = [];
+  const hanging = Promise.withResolvers<void>();
+  await healthy.queue('mail').add('letter');
+  work(storeOf(deadProcess), ({ held, done }) => {
+    completions.push(() => healthy.txn([held], [done]));
+    return hanging.promise;
+  });
+  await until(() => completions.length > 0);
+  work(stale, () => undefined);
+  await clock.sleep(1_000);
+  delayNextWrite();
+  deadProcess.cut();
+  await until(() => delayed.length > 0);
+  const completion = await completions[0]?.();
+  const hasEffect = await hasDelayedWriteEffect();
+  hanging.resolve();
+  deadProcess.heal();
+  expect([completion, hasEffect]).toEqual([expect.objectContaining({ succeeded: true }), false]);
+});
+
+test('a process that has lost a schedule cannot record a run', async () => {
+  let runs = 0;
+  const options = { every: '1h', signal: stop.signal } as const;
+  running.push(stale.schedule('report', delayNextWrite, options));
+  await until(() => delayed.length > 0);
+  running.push(healthy.schedule('report', () => void runs++, options));
+  await until(() => runs > 0);
+  expect(await hasDelayedWriteEffect()).toBe(false);
+});
+
+test('of two concurrent cancellations of a waiting job, one succeeds', async () => {
+  await healthy.queue('mail').add('letter', { id: 'job' });
+  const results = await Promise.all([stale, healthy].map((store) => store.queue('mail').cancel('job')));
+  expect(results.filter(Boolean)).toHaveLength(1);
+});
+
+test('of two concurrent retries of a failed job, one succeeds', async () => {
+  await healthy.queue('mail').add('letter', { id: 'job' });
+  const failed = new AbortController();
+  work(healthy, fail, { attempts: 1, signal: failed.signal });
+  await until(() => isEmpty(healthy));
+  failed.abort();
+  await Promise.all(running);
+  const results = await Promise.all([stale, healthy].map((store) => store.queue('mail').retry('job')));
+  expect(results.filter(Boolean)).toHaveLength(1);
+});
