@@ -1,0 +1,29 @@
+import { expect, test } from 'vitest';
+import { BlockReader, encodeBlock } from './snapshot-blocks.ts';
+
+const first = encodeBlock(Uint8Array.of(1, 2, 3), 0);
+const second = encodeBlock(Uint8Array.of(4, 5, 6), first.crc);
+
+function read(...blocks: readonly Uint8Array[]): number[] {
+  const reader = new BlockReader();
+  const contents: number[] = [];
+  for (const block of blocks) reader.write(block, (content) => contents.push(...content));
+  return contents;
+}
+
+test('blocks are read in their order, and rejected if one is missing or repeated', () => {
+  expect(read(first.block, second.block)).toEqual([1, 2, 3, 4, 5, 6]);
+  expect(() => read(second.block)).toThrow('checksum');
+  expect(() => read(first.block, first.block)).toThrow('checksum');
+});
+
+test('a block is rejected if any byte of its checksum or content has changed', () => {
+  for (let at = 4; at < first.block.length; at++) {
+    expect(() => read(first.block.map((byte, i) => (i === at ? byte ^ 1 : byte))), `byte ${at}`).toThrow('checksum');
+  }
+});
+
+test('a block may announce 64 MiB, and is rejected at one byte more before anything is buffered', () => {
+  expect(read(Uint8Array.of(0, 0, 0, 4, 0, 0, 0, 0))).toEqual([]);
+  expect(() => read(Uint8Array.of(1, 0, 0, 4, 0, 0, 0, 0))).toThrow('impossible size');
+});
