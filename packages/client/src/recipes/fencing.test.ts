@@ -3,7 +3,6 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { embeddedStore } from '../in-process.ts';
 import { type Condition, put } from '../operations.ts';
 import type { Store } from '../store.ts';
-import { isEmpty } from '../testing/queue-promises.test-support.ts';
 import { VirtualClock } from '../testing/virtual-clock.ts';
 import { type VirtualProcess, VirtualServer } from '../testing/virtual-server.ts';
 import { withRecipes } from './index.ts';
@@ -61,6 +60,12 @@ async function until(isDone: () => boolean | Promise<boolean>): Promise<void> {
   while (!(await isDone())) await clock.sleep(100);
 }
 
+/** Whether no job is waiting, delayed or claimed. */
+async function isDrained(): Promise<boolean> {
+  const { entries } = await healthy.range({ prefix: 'queues/mail/' });
+  return !entries.some(({ key }) => /^queues\/mail\/(due|next|taken)\//.test(key));
+}
+
 function work(store: Store, perform: Parameters<ReturnType<Store['queue']>['work']>[0], options = {}): void {
   running.push(store.queue('mail').work(perform, { signal: stop.signal, ...options }));
 }
@@ -81,7 +86,7 @@ describe('after another worker has rescued and completed a job', () => {
     });
     await until(() => delayed.length > 0);
     work(healthy, () => undefined);
-    await until(() => isEmpty(healthy));
+    await until(isDrained);
   });
 
   test('the late write of the failed attempt does not requeue it', async () => {
@@ -101,7 +106,7 @@ test('a job that has committed `done` is not retried, even if its handler then t
     await healthy.txn([held], [done]);
     fail();
   });
-  await until(() => isEmpty(healthy));
+  await until(isDrained);
   expect(attempts).toBe(1);
 });
 
@@ -147,7 +152,7 @@ test('of two concurrent retries of a failed job, one succeeds', async () => {
   await healthy.queue('mail').add('letter', { id: 'job' });
   const failed = new AbortController();
   work(healthy, fail, { attempts: 1, signal: failed.signal });
-  await until(() => isEmpty(healthy));
+  await until(isDrained);
   failed.abort();
   await Promise.all(running);
   const results = await Promise.all([stale, healthy].map((store) => store.queue('mail').retry('job')));

@@ -14,6 +14,7 @@ import { type ReplicatedSqlite, replicatedSqlite, restoreSqlite } from '../sqlit
 import { SqliteMachine } from '../sqlite/machine.ts';
 import { writeEtcdFile } from './backup/etcd-file.ts';
 import { FileDisk } from './disk/file-disk.ts';
+import { LmdbEngine } from './lmdb-engine.ts';
 import { restoreMember } from './restore/restore-member.ts';
 
 const OWNER = { cluster: 'polder', member: 'm1', state: 'store' } as const;
@@ -116,6 +117,14 @@ test('a new data directory and its new parents are private', async () => {
   const parent = join(temporaryDirectory(), 'new');
   await (await FileDisk.open(join(parent, 'data'), OWNER)).close();
   expect([parent, join(parent, 'data')].map((path) => statSync(path).mode & 0o777)).toEqual([0o700, 0o700]);
+});
+
+test('opening a store syncs what an earlier process may have left unsynced', async () => {
+  const directory = temporaryDirectory();
+  const options = { path: join(directory, 'store'), owner: 'm1', trees: ['tree'], deliver: () => undefined };
+  const openAndClose = async () => (await LmdbEngine.open(options)).close();
+  await openAndClose();
+  expect(await unsyncedAfter(directory, openAndClose, TRANSIENT)).toEqual([]);
 });
 
 test('a commit to SQLite is durable after sync()', async () => {

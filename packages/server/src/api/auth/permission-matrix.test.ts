@@ -25,7 +25,7 @@ function encode<Message>(type: Pick<rpc.MessageFns<Message>, 'encode' | 'decode'
 }
 
 const rangeOp = { request: { $case: 'requestRange', value: { ...rpc.RangeRequest.decode(EMPTY), key } } } as const;
-const permission = { permType: 2, key, rangeEnd: EMPTY };
+const permission = { permType: 2, key, rangeEnd: EMPTY } as const;
 
 /** For each RPC, a valid request that only root may make. */
 const DENIED_RPCS: Record<string, Uint8Array> = {
@@ -186,7 +186,7 @@ describe('gRPC', () => {
     for (const client of [anonymous, ann]) {
       const watch = client.watch('secret', { startRevision: 1n });
       expect((await watch.next()).value).toMatchObject({ created: true, canceled: true, events: [] });
-      await watch.return();
+      await watch.return(undefined);
     }
   });
 });
