@@ -44,8 +44,12 @@ export class PartitionedLease implements Lease {
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    const leases = await Promise.all(this.#leases.values());
-    await Promise.all(leases.map((lease) => lease.close()));
+    const revoke = async (granted: Promise<Lease>): Promise<void> => {
+      // A failed grant is reported by the write that needed it, and must not keep the other leases alive.
+      const lease = await granted.catch(() => null);
+      await lease?.close();
+    };
+    await Promise.all([...this.#leases.values()].map(revoke));
     this.#onClose();
   }
 
