@@ -11,6 +11,7 @@ export class PendingChanges {
   readonly #changes = new Map<string, KeyChange>();
   readonly #news = new Notice();
   readonly #room = new Notice();
+  /** The newest revision whose changes have all been read. */
   #revision = 0;
   #isOver = false;
 
@@ -50,7 +51,7 @@ export class PendingChanges {
     const value = change.type === 'put' && change.entry.lease === NO_LEASE ? change.entry.bytes : null;
     // One character for each byte, so that different keys have different names.
     this.#changes.set(Buffer.from(key).toString('latin1'), { key, value });
-    this.#revision = revision;
+    this.#revision = change.isLast ? revision : revision - 1;
     this.#news.give();
   }
 }

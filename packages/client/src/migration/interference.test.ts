@@ -1,0 +1,91 @@
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { embeddedStore } from '../in-process.ts';
+import { put } from '../operations.ts';
+import type { BasicStore } from '../store.ts';
+import { failureOf } from '../testing/failure.ts';
+import { VirtualClock } from '../testing/virtual-clock.ts';
+import { VirtualServer } from '../testing/virtual-server.ts';
+import { type CopyProgress, copy } from './copy.ts';
+import { MARK, Target } from './target.ts';
+import { Writer } from './writer.ts';
+
+let clock: VirtualClock;
+let sourceServer: VirtualServer;
+let targetServer: VirtualServer;
+let source: BasicStore;
+let target: BasicStore;
+
+beforeEach(() => {
+  clock = new VirtualClock();
+  [sourceServer, targetServer] = [new VirtualServer(clock), new VirtualServer(clock)];
+  source = embeddedStore(sourceServer.connect(), { clock });
+  target = embeddedStore(targetServer.connect(), { clock });
+});
+afterEach(() => clock.stop());
+
+async function claimed(): Promise<Target> {
+  const claim = new Target({ clock, signal: new AbortController().signal }, target);
+  await claim.claim(source, true);
+  return claim;
+}
+
+/** Reads synchronously, so that it can be called from `onProgress`. */
+function countInTarget(from: string, to: string): number {
+  const result = targetServer.query({ type: 'range', key: Buffer.from(from), rangeEnd: Buffer.from(to) });
+  return result.type === 'ok' && result.response.type === 'range' ? result.response.count : -1;
+}
+
+test('a second copy fences off all writes of the first', async () => {
+  const first = await claimed();
+  await (await claimed()).endEarlierWrites();
+  const { revision } = await target.get(MARK);
+  const conflict = { code: 'Conflict' };
+  expect(await failureOf(first.write([], [put('a', '')]))).toMatchObject(conflict);
+  expect(await failureOf(first.raiseRevision(revision + 5, () => undefined))).toMatchObject(conflict);
+  expect(await failureOf(first.endEarlierWrites())).toMatchObject(conflict);
+  expect(await target.get('a')).toEqual({ entry: null, revision });
+});
+
+test('a key that got a lease in the target is not deleted, and the rest of its batch is written', async () => {
+  const writer = new Writer(await claimed());
+  await target.put('leased', '', { lease: await target.lease({ ttl: '60s' }) });
+  await target.put('obsolete', '');
+  for (const key of ['leased', 'obsolete']) await writer.add({ key: Buffer.from(key), value: null });
+  await writer.add({ key: Buffer.from('new'), value: Buffer.from('') });
+  await writer.flush();
+  expect((await target.range({ from: 'a', to: 'p' })).entries.map(({ key }) => key)).toEqual(['leased', 'new']);
+});
+
+test('a copy fails with Conflict if the source never stops changing', async () => {
+  let writes = 0;
+  const onProgress = (): void =>
+    void sourceServer.execute({ type: 'put', key: Buffer.from('a'), value: Buffer.from(`${++writes}`), lease: 0n });
+  onProgress();
+  const error = await failureOf(copy(source, target, { onProgress }, clock));
+  expect(error).toMatchObject({ code: 'Conflict', message: expect.stringContaining('The source changed') });
+});
+
+test('without raiseRevision the target keeps its own revisions', async () => {
+  for (let index = 0; index < 50; index++) await source.put('a', `${index}`);
+  const { sourceRevision, targetRevision } = await copy(source, target, { raiseRevision: false }, clock);
+  expect(targetRevision).toBeLessThan(sourceRevision);
+  expect((await target.get('a')).entry?.text).toBe('49');
+});
+
+test('progress names a revision only when the target has all of its changes', async () => {
+  const until = new AbortController();
+  const following = Promise.withResolvers<void>();
+  const reports: { revision: number; keys: number }[] = [];
+  const onProgress = ({ phase, revision }: CopyProgress): void => {
+    if (phase !== 'following') return;
+    following.resolve();
+    reports.push({ revision, keys: countInTarget('k', 'l') });
+    if (reports.at(-1)?.keys === 100) until.abort();
+  };
+  const copied = copy(source, target, { until: until.signal, onProgress }, clock);
+  await following.promise;
+  const puts = Array.from({ length: 100 }, (_, index) => put(`k${index}`, ''));
+  const { revision } = await source.txn([], puts);
+  await copied;
+  expect(reports.filter((report) => report.revision >= revision)).toEqual([{ revision, keys: 100 }]);
+});
