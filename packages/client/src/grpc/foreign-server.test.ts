@@ -1,0 +1,74 @@
+/** The client against HTTP/2 servers that violate gRPC, as a misconfigured proxy does. */
+import { once } from 'node:events';
+import { createServer, type Http2Server, type ServerHttp2Stream } from 'node:http2';
+import type { AddressInfo } from 'node:net';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { GrpcClient } from './client.ts';
+import { frameMessage } from './frame.ts';
+import { GrpcCode } from './status.ts';
+
+const NONE = new Uint8Array(0);
+const LIMITS = { timeoutMs: 60_000 };
+
+let server: Http2Server;
+let client: GrpcClient;
+let respond: (stream: ServerHttp2Stream) => void;
+
+beforeEach(async () => {
+  server = createServer().on('stream', (stream) => respond(stream.on('error', () => undefined).resume()));
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  client = await GrpcClient.connect('127.0.0.1', (server.address() as AddressInfo).port, 60_000);
+});
+afterEach(async () => {
+  await client.close();
+  await new Promise((resolve) => server.close(resolve));
+});
+
+function respondWith(body: Uint8Array, trailers: Record<string, string>): void {
+  respond = (stream) => {
+    stream.respond({ ':status': 200 }, { waitForTrailers: true });
+    stream.once('wantTrailers', () => stream.sendTrailers(trailers)).end(body);
+  };
+}
+
+test('an HTTP error is reported with its status, and may have had an effect', async () => {
+  respond = (stream) => stream.respond({ ':status': 502 }, { endStream: true });
+  await expect(client.call('/a/b', NONE, LIMITS)).rejects.toMatchObject({
+    code: GrpcCode.unavailable,
+    message: expect.stringContaining('502'),
+    neverSent: false,
+  });
+});
+
+test.each([
+  ['is compressed', Uint8Array.of(1, 0, 0, 0, 1, 7)],
+  ['has an unknown flag', Uint8Array.of(2, 0, 0, 0, 1, 7)],
+  ['announces 4 GiB', Uint8Array.of(0, 255, 255, 255, 255)],
+  ['is cut short', Uint8Array.of(0, 0, 0, 0, 2, 7)],
+  ['is missing', NONE],
+])('a response that %s fails as internal, so that the call does not look rejected', async (_, body) => {
+  respondWith(body, { 'grpc-status': '0' });
+  await expect(client.call('/a/b', NONE, LIMITS)).rejects.toMatchObject({ code: GrpcCode.internal, neverSent: false });
+});
+
+test('a response whose trailers have no status is no success', async () => {
+  respondWith(frameMessage(NONE), { other: 'trailer' });
+  await expect(client.call('/a/b', NONE, LIMITS)).rejects.toMatchObject({ code: GrpcCode.unknown });
+});
+
+test('malformed details and escapes do not hide the status', async () => {
+  respondWith(NONE, { 'grpc-status': '5', 'grpc-message': '100%', 'grpc-status-details-bin': '/////w' });
+  await expect(client.call('/a/b', NONE, LIMITS)).rejects.toMatchObject({ code: 5, message: '100%', details: [] });
+});
+
+test('a stream reports a status that arrives in the headers', async () => {
+  const headers = { ':status': 200, 'grpc-status': '7', 'grpc-message': 'not%20yours' };
+  respond = (stream) => stream.respond(headers, { endStream: true });
+  await expect(client.stream('/a/b', NONE).next()).rejects.toMatchObject({ code: 7, message: 'not yours' });
+});
+
+test('calls that are aborted beforehand are never sent', async () => {
+  const signal = AbortSignal.abort();
+  await expect(client.call('/a/b', NONE, { ...LIMITS, signal })).rejects.toMatchObject({ neverSent: true });
+  expect(await client.stream('/a/b', NONE, { signal }).next()).toMatchObject({ done: true });
+});

@@ -1,0 +1,245 @@
+/** What recipes do when a call fails in a way that a retry cannot repair, or when they are closed at a bad moment. */
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { ClientError } from '../error.ts';
+import { embeddedStore } from '../in-process.ts';
+import { key } from '../operations.ts';
+import type { BasicStore, BreakerVote, Store } from '../store.ts';
+import { failureOf } from '../testing/failure.ts';
+import { VirtualClock } from '../testing/virtual-clock.ts';
+import { type VirtualProcess, VirtualServer } from '../testing/virtual-server.ts';
+import { withRecipes } from './index.ts';
+
+let clock: VirtualClock;
+let server: VirtualServer;
+let connection: VirtualProcess;
+let calls: BasicStore;
+let store: Store;
+
+beforeEach(() => {
+  clock = new VirtualClock();
+  server = new VirtualServer(clock);
+  connection = server.connect();
+  calls = embeddedStore(connection, { clock });
+  store = withRecipes(calls, clock);
+});
+afterEach(() => clock.stop());
+
+const DENIED = new ClientError('PermissionDenied', 'notApplied', 'The user may not use this key.');
+const NO_LEADER = new ClientError('NoLeader', 'notApplied', 'The member has no leader.');
+const otherProcess = (): Store => withRecipes(embeddedStore(server.connect(), { clock }), clock);
+const keysOf = async (prefix: string) => (await otherProcess().range({ prefix })).entries.map((entry) => entry.key);
+
+function failWatches(error: ClientError, times = Number.POSITIVE_INFINITY): void {
+  const watch = calls.watch.bind(calls);
+  let failures = 0;
+  const failing = { [Symbol.asyncIterator]: () => ({ next: () => Promise.reject(error) }) };
+  calls.watch = (...input) => (failures++ < times ? failing : watch(...input));
+}
+
+describe('a waiter for a lock', () => {
+  test('gets the lock although its first watches fail without a leader', async () => {
+    const held = await otherProcess().lock('a');
+    failWatches(NO_LEADER, 2);
+    const waiting = store.lock('a');
+    await clock.sleep(2_000);
+    await held[Symbol.asyncDispose]();
+    expect((await waiting).token).toBeGreaterThan(held.token);
+  });
+
+  test('reports a denied watch and leaves the queue', async () => {
+    await otherProcess().lock('a');
+    const holder = await keysOf('a/');
+    failWatches(DENIED);
+    await expect(store.lock('a')).rejects.toBe(DENIED);
+    await clock.sleep(100);
+    expect(await keysOf('a/')).toEqual(holder);
+  });
+});
+
+test('the candidates of a nested election do not lead the outer one', async () => {
+  await otherProcess().lock('a/b');
+  const outer = await otherProcess().lock('a');
+  const { value } = await store.leader('a')[Symbol.asyncIterator]().next();
+  expect(value).toMatchObject({ token: outer.token });
+});
+
+describe('a transaction', () => {
+  test('runs again if it swallowed the error of a read whose revision was compacted', async () => {
+    await store.put('b', 'old');
+    let attempts = 0;
+    const seen = await store.transact(async (t) => {
+      await t.get('a');
+      if (++attempts === 1) server.execute({ type: 'compact', revision: (await store.put('b', 'new')).revision });
+      return (await t.get('b').catch(() => null))?.text;
+    });
+    expect([seen, attempts]).toEqual(['new', 2]);
+  });
+
+  test('runs again after a conflict if its included condition still holds', async () => {
+    await store.put('owner', 'me');
+    await store.put('count', '1');
+    await store.transact(async (t) => {
+      t.include(key('owner').is('me'));
+      const count = Number((await t.get('count'))?.text);
+      if (count === 1) await store.put('count', '10');
+      t.put('count', `${count + 1}`);
+    });
+    expect((await store.get('count')).entry?.text).toBe('11');
+  });
+
+  test('with once reports a rejected commit, and the next one reuses its marker', async () => {
+    await store.transact(async (t) => t.put('a', '1'), { once: true });
+    connection.faultOf = ({ type }) => (type === 'txn' ? 'refused' : 'none');
+    const error = await failureOf(store.transact(async (t) => t.put('a', '2'), { once: true }));
+    expect(error).toMatchObject({ code: 'NoLeader', outcome: 'notApplied' });
+    connection.faultOf = () => 'none';
+    await store.transact(async (t) => t.put('a', '3'), { once: true });
+    expect(await keysOf('polder/once/')).toHaveLength(1);
+  });
+
+  test('with once does not reuse a marker that an earlier commit may still change', async () => {
+    const txn = calls.txn.bind(calls);
+    const failures = [new ClientError('Unknown', 'unknown', 'The response was lost.'), NO_LEADER, NO_LEADER];
+    const delayed: Parameters<BasicStore['txn']>[] = [];
+    calls.txn = async (...input) => {
+      const failure = failures.shift();
+      if (failure === undefined) return txn(...input);
+      delayed.push(input);
+      throw failure;
+    };
+    const write = (name: string) => store.transact(async (t) => t.put(name, ''), { once: true });
+    expect(await failureOf(write('first'))).toMatchObject({ outcome: 'unknown' });
+    await write('second');
+    for (const input of delayed.slice(0, 1)) expect((await txn(...input)).succeeded).toBe(true);
+    expect(await keysOf('polder/once/')).toHaveLength(2);
+  });
+});
+
+describe('a registration', () => {
+  test('fails with Taken while another process keeps the id, and leaves that entry alone', async () => {
+    await otherProcess().register('api', '1', 'first');
+    expect(await failureOf(store.register('api', '1', 'second'))).toMatchObject({ code: 'Taken' });
+    expect((await store.get('services/api/1')).entry?.json()).toBe('first');
+  });
+
+  test('fails with Timeout if no member responds', async () => {
+    connection.cut();
+    expect(await failureOf(store.register('api', '1', ''))).toMatchObject({ code: 'Timeout', outcome: 'notApplied' });
+  });
+
+  test('reports a denied write', async () => {
+    calls.txn = () => Promise.reject(DENIED);
+    await expect(store.register('api', '1', '')).rejects.toBe(DENIED);
+  });
+
+  test('cannot be updated after close', async () => {
+    const registration = await store.register('api', '1', 'first');
+    await registration.close();
+    expect(await failureOf(registration.update('second'))).toMatchObject({ code: 'Misused' });
+    expect(await keysOf('services/')).toEqual([]);
+  });
+});
+
+describe('a rate limit', () => {
+  test('rejects all waiting calls if the permit may not be written', async () => {
+    calls.txn = () => Promise.reject(DENIED);
+    const limit = store.rateLimit('a', { limit: 1, per: '1s' });
+    expect(await Promise.all([failureOf(limit.take()), failureOf(limit.take())])).toEqual([DENIED, DENIED]);
+  });
+
+  test('serves a call that begins just after the only other one timed out', async () => {
+    const limit = store.rateLimit('a', { limit: 1, per: '10s' });
+    await limit.take();
+    connection.maxLatencyMs = 100;
+    expect(await failureOf(limit.take({ timeout: 1 }))).toMatchObject({ code: 'Timeout' });
+    await limit.take({ timeout: '60s' });
+    expect(clock.monotonicMs()).toBeGreaterThanOrEqual(10_000);
+  });
+});
+
+describe('a value', () => {
+  const options = { parse: Number, initial: 0 };
+
+  test('ends its readers with the error of a denied watch, also those that begin later', async () => {
+    failWatches(DENIED);
+    const value = await store.value('a', options);
+    for (const _ of ['early', 'late']) await expect(value[Symbol.asyncIterator]().next()).rejects.toBe(DENIED);
+    expect(value.isCurrent).toBe(false);
+  });
+
+  test('gives a reader that begins after close the last change, and then ends', async () => {
+    const value = await store.value('a', options);
+    await value.update(() => 7);
+    await value.close();
+    await value.close();
+    const seen: number[] = [];
+    for await (const each of value) seen.push(each);
+    expect(seen).toEqual([7]);
+  });
+});
+
+describe('breaker votes', () => {
+  const vote = { observer: 'web/1', sequence: 1, forMs: 60_000 };
+
+  test('disappear when they are withdrawn', async () => {
+    const votes = store.breakerVotes();
+    let current: readonly BreakerVote[] = [];
+    votes.watch('payments', (seen) => {
+      current = seen;
+    });
+    await votes.cast('payments', vote);
+    await votes.cast('payments', { ...vote, observer: 'web/2' });
+    await votes.withdraw('payments', 'web/1');
+    await clock.sleep(100);
+    expect(current.map(({ observer }) => observer)).toEqual(['web/2']);
+  });
+
+  test('are reported as none when their watch is denied', async () => {
+    const votes = store.breakerVotes();
+    await votes.cast('payments', vote);
+    failWatches(DENIED);
+    const counts: number[] = [];
+    votes.watch('payments', (seen) => void counts.push(seen.length));
+    await clock.sleep(100);
+    expect(counts).toEqual([1, 0]);
+  });
+
+  test('have an unknown outcome if no member responds', async () => {
+    connection.cut();
+    const error = await failureOf(store.breakerVotes().cast('payments', vote));
+    expect(error).toMatchObject({ code: 'Timeout', outcome: 'unknown' });
+  });
+});
+
+describe('a schedule', () => {
+  test('does not run on a term whose key was deleted while it waited', async () => {
+    const stop = new AbortController();
+    const tokens: number[] = [];
+    const txn = calls.txn.bind(calls);
+    const work = ({ token }: { token: number }): void => {
+      if (tokens.push(token) === 2) stop.abort();
+    };
+    const running = store.schedule('a', work, { every: '10s', signal: stop.signal });
+    await clock.sleep(1_000);
+    calls.txn = async (...input) => {
+      calls.txn = txn;
+      await calls.delete({ prefix: 'schedules/a/' });
+      return txn(...input);
+    };
+    await running;
+    expect(new Set(tokens).size).toBe(2);
+  });
+
+  test('without onError emits a warning, and retries a failed cron run before the next time', async () => {
+    const stop = new AbortController();
+    const warning = new Promise<Error>((resolve) => process.once('warning', resolve));
+    const hours: number[] = [];
+    const work = (): void => {
+      if (hours.push(Math.floor(clock.monotonicMs() / 3_600_000)) === 1) throw new Error('disk full');
+      stop.abort();
+    };
+    await store.schedule('report', work, { cron: '0 * * * *', ttl: '10m', signal: stop.signal });
+    expect(hours).toEqual([1, 1]);
+    expect((await warning).message).toMatch(/report.*disk full/);
+  });
+});
