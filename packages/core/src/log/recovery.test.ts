@@ -1,0 +1,107 @@
+/** Recovery from segments whose checksums are valid and whose contents are not, as after files were mixed up. */
+import { describe, expect, test } from 'vitest';
+import { crc32c } from '../base/crc32c.ts';
+import type { Entry } from '../consensus/replica.ts';
+import { encodeRaise } from '../consensus/rules-version.ts';
+import { encodeBatch, encodeSegmentHeader, LOG_RULES, type Position } from './format.ts';
+import { HardState, type StoredRecord, writeRecord } from './records.ts';
+import { firstCommand, Recovery } from './recovery.ts';
+
+class SegmentBuilder {
+  bytes: Uint8Array;
+  ordinal: number;
+  readonly #number: number;
+
+  /** `previous` is the segment whose end the first batch declares durable. */
+  constructor(previous?: SegmentBuilder, state = new HardState()) {
+    this.#number = previous === undefined ? 1 : previous.#number + 1;
+    this.ordinal = previous?.ordinal ?? 0;
+    this.bytes = encodeSegmentHeader(this.#number);
+    this.#append((writer) => state.save(writer), previous === undefined ? this.#end : previous.#end);
+  }
+
+  add(...records: readonly (StoredRecord | 'garbage')[]): this {
+    this.#append((writer) => {
+      for (const record of records) {
+        if (record === 'garbage') writer.u8(0xff);
+        else writeRecord(writer, record);
+      }
+    }, this.#end);
+    return this;
+  }
+
+  get #end(): Position {
+    return { segment: this.#number, offset: this.bytes.length };
+  }
+
+  #append(writePayload: Parameters<typeof encodeBatch>[1], synced: Position): void {
+    const batch = encodeBatch({ ...this.#end, ordinal: ++this.ordinal, mark: 0, synced }, writePayload);
+    this.bytes = Uint8Array.from([...this.bytes, ...batch]);
+  }
+}
+
+function entryAt(index: number, command: Uint8Array = Uint8Array.of(index)): Entry {
+  return { term: 1, index, origin: { member: 1, boot: 1, sequence: index, acknowledgedThrough: 0 }, command };
+}
+
+const entry = (index: number): StoredRecord => ({ type: 'entry', entry: entryAt(index) });
+
+function recover(...segments: readonly Uint8Array[]): number[] {
+  const recovery = new Recovery(LOG_RULES);
+  for (const [at, bytes] of segments.entries()) recovery.addSegment(at + 1, bytes, at === segments.length - 1);
+  return recovery.finish(1).entries.map(({ index }) => index);
+}
+
+const corrupt = (text: string) =>
+  expect.objectContaining({ code: 'CorruptLog', message: expect.stringContaining(text) });
+
+describe('recovery rejects', () => {
+  test('a segment that lost whole batches before the next one', () => {
+    const first = new SegmentBuilder().add(entry(1));
+    const shortened = first.bytes;
+    const second = new SegmentBuilder(first.add(entry(2))).add(entry(3));
+    expect(recover(first.bytes, second.bytes)).toEqual([1, 2, 3]);
+    expect(() => recover(shortened, second.bytes)).toThrow(corrupt(`held ${first.bytes.length} durable bytes`));
+  });
+
+  test('a segment that forgets the vote of the one before it', () => {
+    const first = new SegmentBuilder().add({ type: 'vote', term: 2, votedFor: 3 });
+    expect(() => recover(first.bytes, new SegmentBuilder(first).bytes)).toThrow(corrupt('another state'));
+  });
+
+  test('a gap between batches', () => {
+    const segment = new SegmentBuilder().add(entry(1));
+    segment.ordinal++;
+    expect(() => recover(segment.add(entry(2)).bytes)).toThrow(corrupt('batch 4 where 3 belongs'));
+  });
+
+  test('a gap between entries', () => {
+    expect(() => recover(new SegmentBuilder().add(entry(1), entry(3)).bytes)).toThrow(corrupt('holds entry 3'));
+  });
+
+  test('an unknown record in the last batch, instead of truncating it as a torn write', () => {
+    expect(() => recover(new SegmentBuilder().add(entry(1), 'garbage').bytes)).toThrow(corrupt('cannot be understood'));
+  });
+
+  test('a segment of a later format, instead of dropping it as a torn write', () => {
+    const { bytes } = new SegmentBuilder().add(entry(1));
+    const header = new DataView(bytes.buffer);
+    header.setUint32(4, 2, true);
+    header.setUint32(12, crc32c(bytes, 0, 12), true);
+    expect(() => recover(bytes)).toThrow(expect.objectContaining({ code: 'UnknownFormat' }));
+  });
+});
+
+describe('the first command of a segment', () => {
+  test('is found behind votes, entries without an origin and upgrades of the rules', () => {
+    const { bytes } = new SegmentBuilder()
+      .add({ type: 'vote', term: 1, votedFor: 1 }, { type: 'entry', entry: { ...entryAt(1), origin: null } })
+      .add({ type: 'entry', entry: entryAt(2, encodeRaise(2)) }, entry(3), entry(4));
+    expect(firstCommand(bytes, 1)).toEqual(Uint8Array.of(3));
+  });
+
+  test('is null if the segment is unreadable or has another number', () => {
+    expect(firstCommand(new SegmentBuilder().add('garbage', entry(1)).bytes, 1)).toBeNull();
+    expect(firstCommand(new SegmentBuilder().add(entry(1)).bytes, 2)).toBeNull();
+  });
+});
