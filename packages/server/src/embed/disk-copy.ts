@@ -41,7 +41,8 @@ export class CopySource implements SnapshotSource {
       }
       const part = first.subarray(0, left);
       if (part.length < first.length) this.#unread.unshift(first.subarray(part.length));
-      parts.push(part);
+      // Copied, because the state machine may reuse this memory for its next piece.
+      parts.push(new Uint8Array(part));
       left -= part.length;
     }
     return joined(parts);
