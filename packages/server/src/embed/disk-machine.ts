@@ -229,7 +229,8 @@ export class DiskMachine<Command, Result, View> implements DurableStateMachine<A
   flushStage(token: number): void {
     const { copy, restored } = this.#arriving;
     this.#do(token, async () => {
-      await Promise.race([copy.taken(), restored]);
+      // `restored` comes first: after its failure both have settled, and the first one wins the race.
+      await Promise.race([restored, copy.taken()]);
       return () => undefined;
     });
   }
