@@ -256,8 +256,10 @@ export class Replicated<Command, Result, View> extends HostedMember {
   ): Promise<Value> {
     try {
       if (options !== undefined) accept(PROPOSE_OPTIONS, options, 'options');
-      if (options?.waitForRoom === true) return this.#proposeWithRoom(command, options, convert);
-      return this.#host.propose(this.#translation.encode(command), options, convert);
+      // Encoded once and immediately, because the caller may change the command while it waits for room.
+      const bytes = this.#translation.encode(command);
+      if (options?.waitForRoom === true) return this.#proposeWithRoom(bytes, options, convert);
+      return this.#host.propose(bytes, options, convert);
     } catch (error) {
       return Promise.reject(asError(error));
     }
@@ -265,12 +267,12 @@ export class Replicated<Command, Result, View> extends HostedMember {
 
   /** Tries again until there is room, or the time is over. */
   #proposeWithRoom<Value>(
-    command: Command,
+    bytes: Uint8Array,
     { timeoutMs = ROOM_TIMEOUT_MS, ...options }: CommandOptions,
     convert: (placed: Placed<Applied>) => Value,
   ): Promise<Value> {
     return whileRefused({ code: 'TooManyRequests', timeoutMs, everyMs: ROOM_MS }, (leftMs) =>
-      this.#propose(command, { ...options, waitForRoom: false, timeoutMs: leftMs }, convert),
+      this.#host.propose(bytes, { ...options, timeoutMs: leftMs }, convert),
     );
   }
 
