@@ -98,10 +98,6 @@ export class Snapshots extends Archived {
     this.#reads = new SnapshotReads(submit);
   }
 
-  get newest(): SnapshotName | null {
-    return this.#newest;
-  }
-
   get newestBytes(): number {
     return this.#newest?.sizeBytes ?? 0;
   }

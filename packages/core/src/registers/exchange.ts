@@ -133,10 +133,6 @@ export class Exchange extends Archived {
     return this.#context.peers.filter((id) => this.#peer(id).heardUs + timing.awayUs <= now.monotonicUs);
   }
 
-  seenBy(peer: number): VectorClock | null {
-    return this.#peer(peer).seen;
-  }
-
   /** Returns the age above which this member has every write; null: unknown. */
   stalenessMs(): number | null {
     let oldestUs = this.#context.now.monotonicUs;
