@@ -1,0 +1,82 @@
+/** How a store on disk is joined with its log, and what a failed write of the store leads to. */
+import { describe, expect, test } from 'vitest';
+import { utf8 } from '../base/bytes.ts';
+import type { Entry, Recovered } from '../consensus/replica.ts';
+import { DurableKvStateMachine, encodeKvRequest } from '../kv/index.ts';
+import { MemoryStorage } from '../kv/memory-storage.test-support.ts';
+import type { DiskResult } from '../world/world.ts';
+import { Checkpoints } from './checkpoints.ts';
+
+const DONE: DiskResult = { type: 'done' };
+const SECOND_US = 1_000_000;
+const failure = (code: string): DiskResult => ({ type: 'error', code, message: 'the write failed' });
+const withCode = (code: string) => expect.objectContaining({ code });
+
+function entryAt(index: number, term = 2): Entry {
+  const origin = { member: 1, boot: 1, sequence: index, acknowledgedThrough: index - 1 };
+  return { index, term, origin, command: encodeKvRequest({ type: 'put', key: utf8(`k${index}`) }) };
+}
+
+/** A store that has applied entries 1 to 3 of term 2, and has begun to write them. */
+function writingStore() {
+  const storage = new MemoryStorage();
+  const machine = new DurableKvStateMachine({ storage });
+  const checkpoints = new Checkpoints(machine, () => 1, { checkpointUs: 0 });
+  const complete = (result: DiskResult) => {
+    storage.deliver(result.type === 'error' ? 'error' : 'done');
+    return checkpoints.onDisk(0, 1, result);
+  };
+  checkpoints.open('');
+  complete(DONE);
+  for (const index of [1, 2, 3]) machine.apply(entryAt(index));
+  checkpoints.maybeBegin(0, 2);
+  return { storage, machine, checkpoints, complete };
+}
+
+describe('a store at index 3', () => {
+  function join(snapshotIndex: number, ...entries: readonly Entry[]): Recovered {
+    const { checkpoints, complete } = writingStore();
+    complete(DONE);
+    return checkpoints.join({ snapshotIndex, entries } as Recovered);
+  }
+
+  test('continues a log that reaches it', () => {
+    expect(join(1, entryAt(2), entryAt(3), entryAt(4))).toMatchObject({ snapshotIndex: 3, snapshotTerm: 2 });
+    expect(join(3)).toMatchObject({ snapshotIndex: 3, snapshotTerm: 2 });
+  });
+
+  test('does not start with a log that begins later', () => {
+    expect(() => join(4, entryAt(5))).toThrow(withCode('StoreBehindLog'));
+  });
+
+  test('does not start with a log that ends earlier, or has another entry at that index', () => {
+    expect(() => join(1, entryAt(2))).toThrow(withCode('LogBehindStore'));
+    expect(() => join(2, entryAt(3, 1), entryAt(4))).toThrow(withCode('LogBehindStore'));
+  });
+});
+
+test('a checkpoint that finds the disk full is retried after a second', () => {
+  const { machine, checkpoints, complete } = writingStore();
+  complete(failure('ENOSPC'));
+  checkpoints.maybeBegin(SECOND_US - 1, 2);
+  expect([checkpoints.full, checkpoints.busy, machine.durable.index]).toEqual([true, false, 0]);
+  checkpoints.maybeBegin(SECOND_US, 2);
+  complete(DONE);
+  expect([checkpoints.full, machine.durable.index]).toEqual([false, 3]);
+});
+
+test('any other failure of a checkpoint stops the member', () => {
+  expect(() => writingStore().complete(failure('EIO'))).toThrow(withCode('DiskError'));
+});
+
+test('the snapshot of a peer waits for a checkpoint in progress, and is dropped if the disk is full', () => {
+  const { storage, machine, checkpoints, complete } = writingStore();
+  const snapshot = { index: 9, term: 3 };
+  checkpoints.stage(snapshot);
+  expect(storage.stores.size).toBe(1);
+  expect([complete(DONE), complete(DONE)]).toEqual([{ type: 'written' }, { type: 'hungry' }]);
+  expect(storage.stores.size).toBe(2);
+  checkpoints.flush();
+  expect(complete(failure('ENOSPC'))).toEqual({ type: 'unstaged', snapshot });
+  expect([checkpoints.hasPeer, [...storage.stores.keys()], machine.durable.index]).toEqual([false, ['store-0-0'], 3]);
+});

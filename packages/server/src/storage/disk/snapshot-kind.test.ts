@@ -1,0 +1,39 @@
+/** A directory without a recorded kind whose log holds no command: only the snapshot shows what it belongs to. */
+import { copyFileSync, readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { expect, test } from 'vitest';
+import { startMember } from '../../embed/member.ts';
+import { startReplicated } from '../../embed/replicated.ts';
+import { realFileSystem } from './file-system.ts';
+import { findStateKind } from './state-kind.ts';
+
+const snapshotsIn = (directory: string) => readdirSync(directory).filter((name) => /^snapshot-\d+$/.test(name));
+
+function kindOfSnapshotIn(directory: string) {
+  const alone = temporaryDirectory();
+  for (const name of snapshotsIn(directory)) copyFileSync(join(directory, name), join(alone, name));
+  return findStateKind(alone, realFileSystem);
+}
+
+test('the snapshot of a store is recognized', async () => {
+  const dataDirectory = temporaryDirectory();
+  const member = await startMember({ dataDirectory, storage: 'memory' }, { sizes: { snapshotEntries: 3 } });
+  while (snapshotsIn(dataDirectory).length === 0) await member.put('a', '');
+  await member.close();
+  expect(await kindOfSnapshotIn(dataDirectory)).toBe('store');
+});
+
+test('the snapshot of a state machine is recognized', async () => {
+  const dataDirectory = temporaryDirectory();
+  const stateMachine = () => ({ apply: (count: number) => count, snapshot: () => 1, restore() {}, view: () => 1 });
+  const member = await startReplicated({ dataDirectory, stateMachine });
+  await member.propose(1);
+  await member.snapshot();
+  await member.close();
+  expect(await kindOfSnapshotIn(dataDirectory)).toBe('machine');
+});
+
+test('an empty directory has no kind', async () => {
+  expect(await findStateKind(temporaryDirectory(), realFileSystem)).toBeNull();
+});

@@ -1,0 +1,26 @@
+import { ByteWriter } from '@polder/core';
+import { expect, test } from 'vitest';
+import { openFailure } from './lmdb-errors.ts';
+import { checkOwner } from './store-state.ts';
+
+/** Its directory does not exist, so the result does not depend on this machine's free space. */
+const PATH = 'missing-directory/store-0-0';
+
+test.each([
+  ['MDB_INVALID', -30_793, 'ForeignStore'],
+  ['MDB_VERSION_MISMATCH', -30_794, 'UnknownFormat'],
+  ['ENOSPC', 28, 'DiskFull'],
+  ['EDQUOT', 122, 'DiskFull'],
+  ['EACCES', 13, 'DiskError'],
+])('a store that LMDB cannot open because of %s (%i) is reported as %s', async (_, number, code) => {
+  const cause = Object.assign(new Error('cannot open'), { code: number });
+  expect(await openFailure(PATH, cause)).toMatchObject({ code, cause, message: expect.stringContaining(PATH) });
+});
+
+test('a store of a later format is not mistaken for a foreign one', () => {
+  const writer = new ByteWriter();
+  writer.string('polder store');
+  writer.varint(2);
+  expect(() => checkOwner(PATH, 'me', writer.finish())).toThrow(expect.objectContaining({ code: 'UnknownFormat' }));
+  expect(() => checkOwner(PATH, 'me', undefined)).toThrow(expect.objectContaining({ code: 'ForeignStore' }));
+});

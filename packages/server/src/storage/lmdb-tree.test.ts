@@ -1,0 +1,58 @@
+import { join } from 'node:path';
+import { compareBytes, type DiskResult } from '@polder/core';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { expect, onTestFinished, test } from 'vitest';
+import { LmdbEngine } from './lmdb-engine.ts';
+import { LINK_BYTES, levelBehind, TOP } from './piece.ts';
+
+const EMPTY = new Uint8Array(0);
+const SHORT = [[0], [1], [1, 0], [1, 1], [2], [255], [255, 255]].map((bytes) => Uint8Array.from(bytes));
+
+/** Returns a link whose level ends with this byte, so that the neighbouring level's name needs a carry. */
+function linkToLevelEndingWith(byte: number): Uint8Array {
+  const link = new Uint8Array(LINK_BYTES).fill(1);
+  for (let nonce = 0; levelBehind(TOP, link).at(-1) !== byte; nonce++) link.set([nonce >> 8, nonce], 2);
+  return link;
+}
+
+const LONG = [0, 0xff]
+  .map(linkToLevelEndingWith)
+  .flatMap((link) => [[], [0], [255], [...link, 1]].map((rest) => Uint8Array.from([...link, ...rest])));
+
+async function treeOf(keys: readonly Uint8Array[]) {
+  const { promise, resolve } = Promise.withResolvers<DiskResult>();
+  const path = join(temporaryDirectory(), 'store-0-0');
+  const engine = await LmdbEngine.open({ path, owner: 'me', trees: ['tree'], deliver: (_, result) => resolve(result) });
+  const changes = keys.map((key) => ({ key, bytes: Uint8Array.of(1), existed: false }));
+  engine.commit(1, { changes: new Map([['tree', changes]]), record: EMPTY });
+  expect(await promise).toEqual({ type: 'done' });
+  engine.settle('done');
+  const tree = engine.tree('tree');
+  onTestFinished(() => {
+    tree.close();
+    return engine.close();
+  });
+  return tree;
+}
+
+test.each([
+  ['short keys', SHORT],
+  ['short and long keys', [...SHORT, ...LONG].sort(compareBytes)],
+])('a tree of %s skips, counts and scans backward like a sorted array', async (_, keys) => {
+  const tree = await treeOf(keys);
+  const bounds = [...SHORT, ...LONG];
+  const positionOf = (key: Uint8Array | null) => key && keys.findIndex((each) => compareBytes(each, key) === 0);
+  for (const [fromAt, from] of [EMPTY, ...bounds].entries()) {
+    for (const [toAt, to] of [...bounds, null].entries()) {
+      const inside = keys.filter((key) => compareBytes(from, key) <= 0 && (to === null || compareBytes(key, to) < 0));
+      const backward: Uint8Array[] = [];
+      tree.scanBackward(from, to, (key) => backward.push(Uint8Array.from(key)) > 0);
+      const skipped = [0, 1, 3].map((count) => positionOf(tree.skip(from, to, count)));
+      expect([tree.count(from, to), backward.map(positionOf), skipped], `bounds ${fromAt} and ${toAt}`).toEqual([
+        inside.length,
+        inside.toReversed().map(positionOf),
+        [0, 1, 3].map((count) => positionOf(inside[count] ?? null)),
+      ]);
+    }
+  }
+});
