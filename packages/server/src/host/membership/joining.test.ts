@@ -1,0 +1,132 @@
+/** Which processes a leader adds, and how etcd's clients learn why a change failed. */
+import { MemberRemoveRequest } from '@polder/client/generated/etcdserverpb/rpc';
+import { GrpcCode } from '@polder/client/grpc/status';
+import { assert, type DriverStatus, KEPT_FOR_LEARNER, type MembershipChange, PolderError } from '@polder/core';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { clusterMethods } from '../../api/etcd/cluster.ts';
+import { MEMBER_ID, MemoryStore } from '../../testing/memory-store.ts';
+import type { Hello } from '../../transport/handshake.ts';
+import { encodeMemberContext } from '../../transport/member-context.ts';
+import { ClusterMembers } from './cluster-members.ts';
+import { MembershipService, type MembershipServiceOptions } from './membership-service.ts';
+import type { MembershipRequest } from './request.ts';
+
+const NEVER = new AbortController().signal;
+const contextOf = (name: string, peerPort: number) => ({
+  name,
+  peerHost: 'h',
+  peerPort,
+  clientHost: '',
+  clientPort: 0,
+});
+
+function configured(id: number, name: string, directory: number, votes: boolean) {
+  return { id, directory, context: encodeMemberContext(contextOf(name, id)), votes, voted: false, leaves: false };
+}
+
+/** Member 2 was removed, 3 is a learner, and number 4 is reserved. Each member's port is its number. */
+const CONFIGURATION = {
+  members: [configured(1, 'a', 10, true), configured(3, 'c', 30, false), configured(4, '', KEPT_FOR_LEARNER, false)],
+  joint: false,
+  nextMember: 5,
+};
+
+function processOf(member: number, name: string, more: Partial<Hello> = {}): Hello {
+  return { cluster: 'test', member, directory: 99, to: 1, about: contextOf(name, member), joins: true, ...more };
+}
+
+/** Member 1 as the leader. `found` is the process at every address, or null if there is none. */
+function leaderThatFinds(found: Hello | null, options: Partial<MembershipServiceOptions> = {}) {
+  const changes: MembershipChange[] = [];
+  const schemes = { clients: 'http', peers: 'http' } as const;
+  const clusterMembers = new ClusterMembers({ cluster: 'test', schemes, member: 1, given: [], onPeers: () => {} });
+  clusterMembers.observe(CONFIGURATION);
+  const ask = async (): Promise<Hello> => {
+    if (found === null) throw new PolderError('NotReachable', 'Nobody listens');
+    return found;
+  };
+  const service: MembershipService = new MembershipService({
+    clusterMembers,
+    member: 1,
+    schedule: () => undefined,
+    transport: { ask, reachable: () => [3] },
+    openChannel: () => ({ send: () => undefined }),
+    driver: () => ({
+      status: () => ({ role: 'leader', leader: 1, configuration: CONFIGURATION }) as unknown as DriverStatus,
+      transferLeadership: () => undefined,
+      changeMembership: (wanted) => {
+        const id = changes.push(...wanted);
+        queueMicrotask(() => service.onChanged(id, { type: 'changed', index: 9 }));
+        return id;
+      },
+    }),
+    ...options,
+  });
+  onTestFinished(() => service.end());
+  return { changes, perform: (request: MembershipRequest, signal = NEVER) => service.perform(request, signal) };
+}
+
+const add = (port: number): MembershipRequest => ({ type: 'add', host: 'h', port });
+
+describe('a leader', () => {
+  test.each([
+    ['was not started to join', processOf(5, 'e', { joins: false }), 'NotJoining'],
+    ['has the number of a removed member', processOf(2, 'b'), 'NotJoining'],
+    ['has the number of a member, and another data directory', processOf(3, 'e'), 'NotJoining'],
+    ['has a reserved number, and was not started to join', processOf(4, 'd', { joins: false }), 'NotJoining'],
+    ['has a reserved number, and the name of a member', processOf(4, 'c'), 'InvalidChange'],
+  ])('does not add a process that %s', async (_, found, code) => {
+    const { perform, changes } = leaderThatFinds(found);
+    await expect(perform(add(found.member))).rejects.toMatchObject({ code });
+    expect(changes).toEqual([]);
+  });
+
+  test('binds a reserved number to the data directory of the process that has it', async () => {
+    const { perform, changes } = leaderThatFinds(processOf(4, 'd'));
+    expect(await perform(add(4))).toBe(4);
+    expect(changes).toEqual([{ type: 'claim', id: 4, directory: 99, context: encodeMemberContext(contextOf('d', 4)) }]);
+  });
+
+  test('changes nothing when an addition or a reservation is retried', async () => {
+    const running = leaderThatFinds(processOf(3, 'c', { directory: 30 }));
+    const absent = leaderThatFinds(null);
+    expect(await running.perform(add(3))).toBe(3);
+    expect(await absent.perform({ type: 'add', host: 'h', port: 4, keepsPlaceFor: 'learner' })).toBe(4);
+    expect([...running.changes, ...absent.changes]).toEqual([]);
+  });
+
+  test('changes nothing while a member may run a release that cannot change members', async () => {
+    const stop = new AbortController();
+    const mayChange = (): boolean => {
+      stop.abort();
+      return false;
+    };
+    const { perform, changes } = leaderThatFinds(processOf(5, 'e'), { mayChange });
+    await expect(perform(add(5), stop.signal)).rejects.toMatchObject({ code: 'ChangeUnderWay' });
+    expect(changes).toEqual([]);
+  });
+
+  test('does not readdress a removed member', async () => {
+    const moved = leaderThatFinds(null).perform({ type: 'readdress', member: 2, host: 'h', port: 7 });
+    await expect(moved).rejects.toMatchObject({ code: 'MemberNotFound' });
+  });
+
+  test('does not pick a learner as its successor', async () => {
+    const transfer = leaderThatFinds(null).perform({ type: 'transfer', to: 0 });
+    await expect(transfer).rejects.toMatchObject({ code: 'BadTransferee' });
+  });
+});
+
+test.each([
+  ['MemberNotFound', GrpcCode.notFound, 'etcdserver: member not found'],
+  ['NotLeader', GrpcCode.unavailable, 'etcdserver: leader changed'],
+  ['ChangeUnderWay', GrpcCode.unavailable, 'etcdserver: request timed out'],
+  ['Unknown', GrpcCode.unavailable, 'etcdserver: request timed out'],
+  ['NoLeader', GrpcCode.unavailable, 'etcdserver: no leader'],
+])('a removal that fails with %s has the gRPC code %i and the message "%s"', async (reason, code, message) => {
+  const membership = { perform: () => Promise.reject(new PolderError(reason, 'The change failed.')) };
+  const method = new Map(clusterMethods(new MemoryStore(), membership)).get('/etcdserverpb.Cluster/MemberRemove');
+  assert(method?.type === 'unary', 'a removal is a unary call');
+  const request = MemberRemoveRequest.encode({ ID: MEMBER_ID }).finish();
+  await expect(method.handle(request, NEVER, null, {})).rejects.toMatchObject({ code, message });
+});

@@ -1,0 +1,66 @@
+/** A follower that forwards keep-alives to a leader, which the test plays. */
+import { Lessor } from '@polder/core/kv';
+import { expect, test } from 'vitest';
+import { decodeLeaseFrame, encodeLeaseFrame } from './frames.ts';
+import { type LeaseHost, LeaseKeeper } from './lease-keeper.ts';
+
+const PATIENT = { timeoutMs: 200_000 };
+
+function follower() {
+  const sent: { readonly to: number; readonly number: number }[] = [];
+  const status = { role: 'follower', leader: 2 };
+  let receive: (from: number, directory: number, frame: Uint8Array) => void;
+  let close: () => Promise<void>;
+  const host = {
+    status: () => status,
+    onClose: (listener: typeof close) => {
+      close = listener;
+    },
+    openChannel: (_: number, listener: typeof receive) => {
+      receive = listener;
+      return {
+        send: (to: number, frame: Uint8Array) => sent.push({ to, number: decodeLeaseFrame(frame)?.number ?? 0 }),
+      };
+    },
+  };
+  const deliver = (frame: Uint8Array): void => receive(2, 0, frame);
+  return {
+    keeper: new LeaseKeeper(host as unknown as LeaseHost, new Lessor()),
+    sent,
+    status,
+    deliver,
+    respond: (to: number, seconds: number) =>
+      deliver(encodeLeaseFrame({ type: 'answer', number: sent.find((each) => each.to === to)?.number ?? 0, seconds })),
+    close: () => close(),
+  };
+}
+
+test('a keep-alive without a response is retried at the new leader, and the late response is ignored', async () => {
+  const { keeper, sent, status, respond } = follower();
+  const renewed = keeper.keepAlive(7n, PATIENT);
+  status.leader = 3;
+  const send = sent.push.bind(sent);
+  sent.push = (request) => {
+    const length = send(request);
+    respond(2, 60);
+    respond(3, 0);
+    return length;
+  };
+  expect(await renewed).toBe(0);
+});
+
+test('malformed frames and requests of later releases are ignored', async () => {
+  const { keeper, sent, deliver, respond } = follower();
+  const renewed = keeper.keepAlive(7n, PATIENT);
+  deliver(new Uint8Array(0));
+  deliver(Uint8Array.of(99, 1));
+  respond(2, 60);
+  expect([await renewed, sent.length]).toEqual([60, 1]);
+});
+
+test('a keep-alive in flight has an unknown outcome when its member stops', async () => {
+  const { keeper, close } = follower();
+  const renewed = keeper.keepAlive(7n, PATIENT);
+  await close();
+  await expect(renewed).rejects.toMatchObject({ code: 'Stopped', outcome: 'unknown' });
+});

@@ -1,0 +1,74 @@
+/** One side of a peer connection, on a stream whose chunks and time the test controls. */
+import type { Socket } from 'node:net';
+import { Duplex } from 'node:stream';
+import { wrapFrame } from '@polder/core';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { Connection, HANDSHAKE_TIMEOUT_MS } from './connection.ts';
+import type { TransportCounters } from './counters.ts';
+import { encodeHello, encodeRefusal, HELLO_CHANNEL, type RefusalCode } from './handshake.ts';
+
+const ABOUT = { name: 'm', peerHost: 'h', peerPort: 1, clientHost: 'h', clientPort: 2 };
+const IDENTITY = { cluster: 'test', directory: 9, about: ABOUT, joins: false };
+const HELLO = encodeHello({ ...IDENTITY, member: 2, to: 1 });
+
+beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] }));
+afterEach(() => void vi.useRealTimers());
+
+/** Member 1's side. */
+function connectionOf(side: 'dialled' | 'accepted') {
+  const socket = Object.assign(new Duplex({ read() {}, write: (_, __, done) => done() }), { setNoDelay() {} });
+  const counters = { bytesReceived: 0, garbage: 0, handshakeTimeouts: 0, WrongCluster: 0 };
+  const frames: number[][] = [];
+  const connection = new Connection({
+    socket: socket as unknown as Socket,
+    dialled: side === 'dialled',
+    to: side === 'dialled' ? 2 : 0,
+    ours: { ...IDENTITY, member: 1 },
+    expect: { cluster: 'test', member: 1, refuses: () => null },
+    counters: counters as TransportCounters,
+    logger: { debug() {}, info() {}, warn() {} },
+    onOpen() {},
+    onFrame: (_, channel, payload) => void frames.push([channel, ...payload]),
+    onClose() {},
+  });
+  const receive = (...chunks: readonly Uint8Array[]): void => {
+    for (const chunk of chunks) socket.emit('data', chunk);
+  };
+  return { connection, socket, counters, frames, receive };
+}
+
+test('a handshake and a frame may arrive byte by byte', () => {
+  const { connection, frames, receive } = connectionOf('accepted');
+  receive(...[...HELLO, ...wrapFrame(3, Uint8Array.of(7, 8))].map((byte) => Uint8Array.of(byte)));
+  expect([connection.isOpen, frames]).toEqual([true, [[3, 7, 8]]]);
+});
+
+test('the handshake timeout cuts a connection with half a hello, and spares an open one', () => {
+  const [stalled, open] = [connectionOf('accepted'), connectionOf('accepted')];
+  stalled.receive(HELLO.subarray(0, -1));
+  open.receive(HELLO);
+  vi.advanceTimersByTime(HANDSHAKE_TIMEOUT_MS);
+  expect([stalled.socket.destroyed, stalled.counters.handshakeTimeouts]).toEqual([true, 1]);
+  expect(open.connection.isOpen).toBe(true);
+});
+
+test.each([
+  ['a second hello', 'accepted', HELLO_CHANNEL],
+  ['a frame against the direction of the connection', 'dialled', 3],
+] as const)('%s cuts the connection, and nothing more is delivered', (_, side, channel) => {
+  const { socket, counters, frames, receive } = connectionOf(side);
+  receive(HELLO, wrapFrame(channel, Uint8Array.of(1)), wrapFrame(3, Uint8Array.of(2)));
+  expect([socket.destroyed, counters.garbage, frames]).toEqual([true, 1, []]);
+});
+
+test('the dialling side closes a connection that another cluster has accepted', () => {
+  const { connection, socket, counters, receive } = connectionOf('dialled');
+  receive(encodeHello({ ...IDENTITY, cluster: 'other', member: 2, to: 1 }));
+  expect([connection.isOpen, socket.destroyed, counters.WrongCluster]).toEqual([false, true, 1]);
+});
+
+test('a refusal with a code of a later release closes the connection without throwing', () => {
+  const { socket, counters, receive } = connectionOf('dialled');
+  receive(encodeRefusal({ code: 'Later' as RefusalCode, message: '' }));
+  expect([socket.destroyed, counters.garbage]).toEqual([true, 1]);
+});
