@@ -1,0 +1,53 @@
+import type { Permission_Type as Type } from '@polder/client/generated/authpb/auth';
+import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
+import { GrpcClient } from '@polder/client/grpc/client';
+import { GrpcCode } from '@polder/client/grpc/status';
+import { utf8 } from '@polder/core';
+import { loopbackMembers } from '@polder/test-support/ports';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { type Member, startMember } from '../../embed/member.ts';
+import { resetPassword } from '../../embed/reset-password.ts';
+import { Client } from '../../testing/client.ts';
+
+let member: Member;
+let client: Client;
+
+const reset = (user: string, password: string) => resetPassword(member, user, password, AbortSignal.timeout(200_000));
+
+beforeEach(async () => {
+  member = await startMember({ name: 'm1', members: await loopbackMembers(1) });
+  const url = new URL(member.clientUrl ?? '');
+  client = new Client(await GrpcClient.connect(url.hostname, Number(url.port), 60_000), url.href);
+});
+afterEach(async () => {
+  await client.close();
+  await member.close();
+});
+
+test('resetPassword creates root, and later replaces its password and ends its logins', async () => {
+  const isEnabled = async (caller: Client) =>
+    rpc.AuthStatusResponse.decode(await caller.call('Auth/AuthStatus', rpc.AuthStatusRequest)).enabled;
+  await reset('root', 'old');
+  expect(await isEnabled(client)).toBe(false);
+  await client.call('Auth/AuthEnable', rpc.AuthEnableRequest);
+  const before = await client.as('root', 'old');
+  await reset('root', 'new');
+  await expect(before.put('a')).rejects.toMatchObject({ code: GrpcCode.unauthenticated });
+  await expect(client.login('root', 'old')).rejects.toThrow('authentication failed');
+  expect(await isEnabled(await client.as('root', 'new'))).toBe(true);
+});
+
+test('resetPassword reports a name that the store rejects', async () => {
+  await expect(reset('', 'secret')).rejects.toThrow('user name is empty');
+});
+
+test.each([
+  ['no permission', undefined],
+  ['an unknown type', { permType: 7 as Type, key: utf8('a'), rangeEnd: utf8('') }],
+])('a grant with %s grants nothing', async (_, perm) => {
+  await member.propose({ type: 'auth', command: { do: 'addRole', role: 'reader' } }, { timeoutMs: 60_000 });
+  const grant = client.call('Auth/RoleGrantPermission', rpc.AuthRoleGrantPermissionRequest, { name: 'reader', perm });
+  await expect(grant).rejects.toMatchObject({ code: GrpcCode.invalidArgument });
+  const role = await client.call('Auth/RoleGet', rpc.AuthRoleGetRequest, { role: 'reader' });
+  expect(rpc.AuthRoleGetResponse.decode(role).perm).toEqual([]);
+});

@@ -1,0 +1,46 @@
+/** Requests of an embedded member that are too large for one step. */
+import { text, utf8 } from '@polder/core';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { type Member, startMember } from '../embed/member.ts';
+
+const KEYS = Array.from({ length: 5_000 }, (_, index) => `k${String(index).padStart(4, '0')}`);
+const ALL = { prefix: 'k' };
+
+let member: Member;
+
+beforeAll(async () => {
+  member = await startMember();
+  for (let from = 0; from < KEYS.length; from += 100) {
+    await member.txn({ success: KEYS.slice(from, from + 100).map((key) => ({ type: 'put', key, value: 'old' })) });
+  }
+});
+afterAll(() => member.close());
+
+test('a long range has all keys, in memory that belongs to the caller', async () => {
+  const { kvs, count, more } = await member.range(ALL);
+  expect([kvs.map(({ key }) => text(key)), count, more]).toEqual([KEYS, KEYS.length, false]);
+  for (const { value } of kvs) value.fill(0);
+  expect((await member.get('k4999'))?.value).toEqual(utf8('old'));
+});
+
+test('a long range with a limit counts the keys that it omits', async () => {
+  const { kvs, count, more } = await member.range(ALL, { limit: 4_500 });
+  expect([kvs.length, count, more]).toEqual([4_500, KEYS.length, true]);
+});
+
+test('a long range that is aborted between steps has no effect', async () => {
+  const stop = new AbortController();
+  const reading = member.range(ALL, { local: true, signal: stop.signal });
+  stop.abort();
+  await expect(reading).rejects.toMatchObject({ code: 'Aborted', outcome: 'notApplied' });
+});
+
+test('a read-only transaction over many keys takes the branch that its last key decides', async () => {
+  const span = { key: utf8('k'), rangeEnd: utf8('l') };
+  const compare = [{ ...span, target: 'value', result: 'equal', value: utf8('old') }] as const;
+  const read = () => member.read({ type: 'txn', compare, success: [], failure: [] }, {});
+  expect(await read()).toMatchObject({ response: { succeeded: true } });
+  await member.put('k4999', 'new');
+  expect(await read()).toMatchObject({ response: { succeeded: false } });
+  await member.put('k4999', 'old');
+});
