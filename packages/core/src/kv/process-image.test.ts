@@ -1,0 +1,44 @@
+/** The simulator saves and loads a member at any moment, including the changes that its store has not written yet. */
+import { expect, test } from 'vitest';
+import { ByteReader, encoded, utf8 } from '../base/bytes.ts';
+import { DurableKvStateMachine, encodeKvRequest, type KvRequest } from './index.ts';
+import { MemoryStorage } from './memory-storage.test-support.ts';
+
+const ALL: KvRequest = { type: 'range', key: utf8('a'), rangeEnd: utf8('z') };
+
+function apply(machine: DurableKvStateMachine, ...requests: readonly KvRequest[]): void {
+  for (const request of requests) {
+    const index = machine.appliedIndex() + 1;
+    const origin = { member: 1, boot: 1, sequence: index, acknowledgedThrough: index - 1 };
+    machine.apply({ term: 1, index, origin, command: encodeKvRequest(request) });
+  }
+}
+
+const put = (key: string, value: string): KvRequest => ({ type: 'put', key: utf8(key), value: utf8(value) });
+
+test('a machine that is loaded during a checkpoint has the durable, the frozen and the newest changes', () => {
+  const storage = new MemoryStorage();
+  const original = new DurableKvStateMachine({ storage });
+  const complete = (): void => {
+    storage.deliver('done');
+    original.settle('done');
+  };
+  original.open(1, 'store-0-0');
+  complete();
+  apply(original, put('durable', '1'), put('deleted', '1'));
+  original.checkpoint(2, 1);
+  complete();
+  apply(original, put('frozen', '2'), { type: 'deleteRange', key: utf8('deleted') });
+  original.checkpoint(3, 1);
+  apply(original, put('newest', '3'), put('frozen', '3'));
+
+  const image = encoded((writer) => original.saveProcess(writer));
+  const loaded = new DurableKvStateMachine({ storage });
+  loaded.loadProcess(new ByteReader(image));
+  expect(loaded.query(ALL)).toMatchObject({ response: { count: 3 } });
+  for (const revision of [3, 4, 7]) {
+    expect(loaded.query({ ...ALL, revision })).toEqual(original.query({ ...ALL, revision }));
+  }
+  expect([loaded.durable, loaded.appliedIndex()]).toEqual([{ index: 2, term: 1 }, 6]);
+  expect(encoded((writer) => loaded.saveProcess(writer))).toEqual(image);
+});

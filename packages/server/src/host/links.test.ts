@@ -1,0 +1,51 @@
+import { expect, test } from 'vitest';
+import { parseLinkRules } from '../api/http/faults.ts';
+import type { PeerTransport } from '../transport/peer-transport.ts';
+import { linkFaults } from './links.ts';
+import type { ClusterMembers } from './membership/cluster-members.ts';
+
+const NAMES = ['a', 'b', 'c'];
+
+/** The faults of member a. `effects` has what reached the transport and the driver. */
+function faultsOfFirstMember() {
+  const effects: unknown[] = [];
+  const members = { members: NAMES.map((name, index) => ({ name, id: index + 1 })) } as unknown as ClusterMembers;
+  const transport = { setLink: (...link: unknown[]) => effects.push(link) } as unknown as PeerTransport;
+  const faults = linkFaults(members, { id: 1 }, transport, (lie) => void effects.push(lie));
+  const apply = (...rules: readonly object[]): void => faults.apply(parseLinkRules(JSON.stringify(rules), NAMES));
+  return { apply, effects, list: () => faults.list() };
+}
+
+test('delays and drops reach the links that their rules name, and a later rule replaces an earlier one', () => {
+  const { apply, effects, list } = faultsOfFirstMember();
+  apply({ peer: '*', direction: 'out', mode: 'delay', delayMs: 20 });
+  apply({ peer: 'c', direction: 'both', mode: 'drop', dropRate: 0.5 });
+  expect(effects).toEqual([
+    [2, 'out', { type: 'delay', delayMs: 20 }],
+    [3, 'out', { type: 'delay', delayMs: 20 }],
+    [3, 'both', { type: 'drop', rate: 0.5 }],
+  ]);
+  expect(list()).toEqual(['b out delay 20 ms', 'c out drop 0.5', 'c in drop 0.5']);
+});
+
+test('a Byzantine fault ends when all links are cleared, and not when one is', () => {
+  const { apply, effects, list } = faultsOfFirstMember();
+  apply({ peer: '*', direction: 'out', mode: 'lie', lie: 'silent' }, { peer: 'b', direction: 'both', mode: 'clear' });
+  expect(list()).toEqual(['all out lies: silent']);
+  apply({ peer: '*', direction: 'both', mode: 'clear' });
+  expect([list(), effects.filter((effect) => !Array.isArray(effect))]).toEqual([[], ['silent', null]]);
+});
+
+test.each([
+  { mode: 'delay', delayMs: 60_001 },
+  { mode: 'delay' },
+  { mode: 'drop', dropRate: -0.1 },
+  { mode: 'lie', lie: 'unknown' },
+  { mode: 'unknown' },
+])('the invalid rule %j rejects the whole request', (invalid) => {
+  const { apply, effects } = faultsOfFirstMember();
+  const link = { peer: 'b', direction: 'in' };
+  const error = { code: 'InvalidLinks', message: expect.stringContaining('rule 1') };
+  expect(() => apply({ ...link, mode: 'block' }, { ...link, ...invalid })).toThrow(expect.objectContaining(error));
+  expect(effects).toEqual([]);
+});
