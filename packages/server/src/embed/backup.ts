@@ -163,7 +163,8 @@ async function restoreOnDisk(
   const opener = new SnapshotOpener(copy);
   for await (const piece of readBackup(file)) {
     opener.write(piece);
-    await Promise.race([copy.taken(), restored]);
+    // `restored` comes first: after its failure both have settled, and the first one wins the race.
+    await Promise.race([restored, copy.taken()]);
   }
   opener.end();
   copy.end();
