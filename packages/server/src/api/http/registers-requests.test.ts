@@ -1,0 +1,24 @@
+import { loopbackMembers } from '@polder/test-support/ports';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { type Member, startMember } from '../../embed/member.ts';
+
+let member: Member;
+
+beforeAll(async () => {
+  member = await startMember({ name: 'm1', members: await loopbackMembers(1) });
+});
+afterAll(() => member.close());
+
+test.each([
+  ['{"key":', 'not a JSON object'],
+  ['null', 'not a JSON object'],
+  ['{"key":"a","value":"x","timeoutMs":"5s"}', 'are numbers'],
+  ['{"key":"a","value":"x","token":7}', 'are strings'],
+  ['{"key":"a","value":7}', 'value is a string'],
+])('the write %s is rejected without an effect', async (body, reason) => {
+  const headers = { 'content-type': 'application/json' };
+  const response = await fetch(`${member.clientUrl}/polder/registers/write`, { method: 'POST', headers, body });
+  const error = { code: 'InvalidRequest', outcome: 'notApplied', message: expect.stringContaining(reason) };
+  expect([response.status, await response.json()]).toMatchObject([400, { error }]);
+  expect((await member.registers.read('a')).value).toBeNull();
+});

@@ -1,0 +1,26 @@
+/** The outcome that a caller learns when retries end without a result. */
+import { expect, test } from 'vitest';
+import { aborted, OperationError } from '../base/errors.ts';
+import { settled } from './session.ts';
+
+const lost = new OperationError('Unknown', 'unknown', 'The leader changed.');
+const noLeader = new OperationError('NoLeader', 'notApplied', 'There is no leader.');
+
+test.each([
+  ['notApplied', [noLeader, noLeader]],
+  ['unknown', [lost, noLeader]],
+])('an abort during the backoff has the outcome %s', async (outcome, errors) => {
+  const stop = new AbortController();
+  const left = [...errors];
+  const attempt = (): Promise<never> => {
+    if (left.length === 1) stop.abort();
+    return Promise.reject(left.shift());
+  };
+  await expect(settled(attempt, { signal: stop.signal })).rejects.toMatchObject({ code: 'Aborted', outcome });
+});
+
+test('a retry that is aborted before it is sent does not hide that an earlier attempt may have been applied', async () => {
+  const signal = AbortSignal.abort();
+  const retry = settled(() => Promise.reject(aborted(signal, false)), { signal }, true);
+  await expect(retry).rejects.toMatchObject({ code: 'Aborted', outcome: 'unknown' });
+});
