@@ -6,8 +6,8 @@ import { startMember } from '@polder/server';
 import { TestAuthority } from '@polder/test-support/certificates';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { freePort } from '@polder/test-support/ports';
+import { root, text } from '@polder/test-support/tree';
 import { beforeAll, describe, expect, test } from 'vitest';
-import { root, text } from './tree.ts';
 
 const NAME = /\b(?:etcd|polder|grpc|process|os|nodejs)_[a-z_]+[a-z]\b/g;
 

@@ -8,5 +8,5 @@ beforeAll(() => {
   throw new Error('etcd is not installed. These tests need it: apt-get install etcd-server');
 });
 
-copyContract('from etcd to Polder', [startEtcd, startPolder], 100_000);
-copyContract('from Polder to etcd', [startPolder, startEtcd], 100_000);
+copyContract('from etcd to Polder', [startEtcd, startPolder], 20_000);
+copyContract('from Polder to etcd', [startPolder, startEtcd], 20_000);

@@ -1,8 +1,8 @@
+import { failureOf } from '@polder/test-support/failure';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { embeddedStore } from '../in-process.ts';
 import { put } from '../operations.ts';
 import type { BasicStore } from '../store.ts';
-import { failureOf } from '../testing/failure.ts';
 import { VirtualClock } from '../testing/virtual-clock.ts';
 import { VirtualServer } from '../testing/virtual-server.ts';
 import { type CopyProgress, copy } from './copy.ts';

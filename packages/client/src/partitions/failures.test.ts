@@ -1,9 +1,9 @@
+import { failureOf } from '@polder/test-support/failure';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { ClientError } from '../error.ts';
 import { embeddedStore } from '../in-process.ts';
 import { withRecipes } from '../recipes/index.ts';
 import type { Change, Store } from '../store.ts';
-import { failureOf } from '../testing/failure.ts';
 import { VirtualClock } from '../testing/virtual-clock.ts';
 import { type VirtualProcess, VirtualServer } from '../testing/virtual-server.ts';
 import { homeOf } from './home.ts';

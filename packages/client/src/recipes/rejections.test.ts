@@ -1,10 +1,11 @@
 /** What recipes do when a call fails in a way that a retry cannot repair, or when they are closed at a bad moment. */
+
+import { failureOf } from '@polder/test-support/failure';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { ClientError } from '../error.ts';
 import { embeddedStore } from '../in-process.ts';
 import { key } from '../operations.ts';
 import type { BasicStore, BreakerVote, Store } from '../store.ts';
-import { failureOf } from '../testing/failure.ts';
 import { VirtualClock } from '../testing/virtual-clock.ts';
 import { type VirtualProcess, VirtualServer } from '../testing/virtual-server.ts';
 import { withRecipes } from './index.ts';

@@ -5,4 +5,6 @@ import { startBreakablePolder } from '@polder/test-support/polder-process';
 import { describe } from 'vitest';
 
 clusterContract('Polder', startBreakablePolder);
-describe.runIf(await hasEtcd())('with etcd installed', () => clusterContract('etcd', startBreakableEtcd));
+describe.runIf(await hasEtcd())('with etcd installed', () =>
+  clusterContract('etcd', startBreakableEtcd, { resumedLeaderRevokes: true }),
+);

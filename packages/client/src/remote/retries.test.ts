@@ -1,9 +1,10 @@
 /** The retry decisions of calls and batches, on a connection whose responses the test chooses. */
+
+import { failureOf } from '@polder/test-support/failure';
 import { describe, expect, test } from 'vitest';
 import { type Clock, systemClock } from '../clock.ts';
 import { DeleteRangeRequest, PutRequest, TxnRequest, TxnResponse } from '../generated/etcdserverpb/rpc.ts';
 import { GrpcCode, GrpcError } from '../grpc/status.ts';
-import { failureOf } from '../testing/failure.ts';
 import { Batches } from './batches.ts';
 import { Calls, MAX_LOGINS } from './calls.ts';
 import type { Connection, Connections } from './connections.ts';

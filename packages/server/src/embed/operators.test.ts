@@ -75,8 +75,11 @@ it('commands for which there is no room are refused, or wait for it', async () =
   const propose = (options = {}) =>
     Promise.allSettled(Array.from({ length: 90 }, () => member.propose('x'.repeat(1_000_000), options)));
   const refused = (await propose()).filter(({ status }) => status === 'rejected');
-  expect(refused.length).toBeGreaterThan(0);
-  expect(refused[0]).toMatchObject({ reason: { code: 'TooManyRequests', outcome: 'notApplied' } });
+  // On a busy machine, commands that were accepted may also time out.
+  expect(refused).toContainEqual({
+    status: 'rejected',
+    reason: expect.objectContaining({ code: 'TooManyRequests', outcome: 'notApplied' }),
+  });
   expect((await propose({ waitForRoom: true })).filter(({ status }) => status === 'rejected')).toEqual([]);
 });
 

@@ -25,7 +25,15 @@ const FAULTS: readonly Fault[] = [
   ['is cut off from the others', (cluster, member) => cluster.isolate(member)],
 ];
 
-export function clusterContract(name: string, start: () => Promise<ProcessCluster>): void {
+export interface KnownBugs {
+  /**
+   * A paused leader that resumes still acts as the leader for a moment, and revokes leases that it believes have expired
+   * (https://github.com/etcd-io/etcd/issues/15247).
+   */
+  readonly resumedLeaderRevokes?: boolean;
+}
+
+export function clusterContract(name: string, start: () => Promise<ProcessCluster>, bugs: KnownBugs = {}): void {
   describe(`three members of ${name}`, () => {
     let cluster: ProcessCluster;
 
@@ -95,9 +103,7 @@ export function clusterContract(name: string, start: () => Promise<ProcessCluste
           expect(lease.lost.aborted).toBe(false);
           await sleep(50);
         }
-        // A resumed etcd 3.4.23 still acts as the leader for a moment, and revokes leases that it believes have expired
-        // (https://github.com/etcd-io/etcd/issues/15247). A restarted one does not.
-        if (cause === pause) await cluster.kill(leader);
+        if (cause === pause && bugs.resumedLeaderRevokes) await cluster.kill(leader);
         await cluster.repair();
       }
       await lease.close();

@@ -114,7 +114,7 @@ test('a command that fails after all tests have passed fails the run', async () 
 });
 
 test('the list of skips stays short', async () => {
-  const allowedSkips = Object.fromEntries([...'abcdef'].map((name) => [`${name}.test.js`, 'A reason.']));
+  const allowedSkips = Object.fromEntries([1, 2, 3, 4, 5, 6].map((name) => [`${name}.test.js`, 'A reason.']));
   const { code, summary } = await startGate({ a: PASSES }, { allowedSkips }).ended;
   expect([code, summary]).toEqual([1, [expect.stringContaining('more than 5 files'), 'counts 1 1']]);
 });
@@ -122,7 +122,7 @@ test('the list of skips stays short', async () => {
 test('at the time limit, the summary names the file that hangs', async () => {
   const { pid, runsOf, ended } = startGate({ hangs: `test('for ever', () => new Promise(() => {}), 200_000);` });
   await expect.poll(() => runsOf('hangs')).toBe(1);
-  process.kill(-pid, 'SIGTERM');
+  process.kill(-Number(pid), 'SIGTERM');
   expect(await ended).toEqual({
     code: 1,
     summary: ['FAILED hangs.test.js: The file did not run to its end.', 'counts 0 1'],

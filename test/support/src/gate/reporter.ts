@@ -50,8 +50,10 @@ export default class GateReporter implements Reporter {
   }
 
   onTestRunEnd(_modules: readonly TestModule[], unhandledErrors: readonly SerializedError[]): void {
-    for (const error of unhandledErrors)
-      this.#addFailure(String(error['VITEST_TEST_PATH'] ?? UNKNOWN_FILE), `Unhandled error: ${firstLine(error)}`);
+    for (const error of unhandledErrors) {
+      const path = error['VITEST_TEST_PATH'];
+      this.#addFailure(typeof path === 'string' ? path : UNKNOWN_FILE, `Unhandled error: ${firstLine(error)}`);
+    }
   }
 
   #addFailure(path: string, failure: string): void {

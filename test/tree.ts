@@ -1,1 +1,0 @@
-export { root, text } from '@polder/test-support/tree';
