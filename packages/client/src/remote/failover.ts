@@ -168,19 +168,33 @@ export class Failover {
     const { endpoints, clock } = this.#options;
     const found = new AbortController();
     const attempts: Promise<MemberConnection>[] = [];
-    for (const endpoint of endpoints.inOrder()) {
+    const dialing = new Set<string>();
+    /** Resolves when the attempt has succeeded or failed. */
+    const dial = async (endpoint: Endpoint): Promise<void> => {
       const attempt = this.#dial(endpoint).then((connection) => {
         if (found.signal.aborted) connection.close();
         found.abort();
         return connection;
       });
       attempts.push(attempt);
-      const failed = attempt.then(
-        () => undefined,
-        () => undefined,
-      );
-      await Promise.race([failed, clock.sleep(HEAD_START_MS, found.signal, true)]);
+      dialing.add(endpoint.address);
+      await attempt.catch(() => undefined);
+      dialing.delete(endpoint.address);
+    };
+    const headStart = (): Promise<void> => clock.sleep(HEAD_START_MS, found.signal, true);
+    const members = endpoints.inOrder();
+    for (const endpoint of members) {
+      await Promise.race([dial(endpoint), headStart()]);
       if (found.signal.aborted) break;
+    }
+    // A silent member takes seconds to fail, which a short lease cannot spare. The others may elect a leader meanwhile.
+    const isLeaderless = ({ address }: Endpoint): boolean =>
+      !dialing.has(address) && this.#failures.get(address)?.code === 'NoLeader';
+    const allSettled = Promise.allSettled(attempts).then(() => true);
+    while (dialing.size > 0 && !found.signal.aborted) {
+      const isOver = await Promise.race([allSettled, headStart()]);
+      if (isOver === true || found.signal.aborted || this.#closed.signal.aborted) break;
+      for (const endpoint of members.filter(isLeaderless)) void dial(endpoint);
     }
     return Promise.any(attempts).catch(() => null);
   }

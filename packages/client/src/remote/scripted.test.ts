@@ -1,5 +1,8 @@
+import { once } from 'node:events';
+import { type AddressInfo, createServer } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { FaultyProxy } from '@polder/test-support/proxy';
-import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { type Clock, systemClock } from '../clock.ts';
 import { openCalls } from '../connect.ts';
 import { Event_EventType as EventType } from '../generated/mvccpb/kv.ts';
@@ -133,6 +136,29 @@ it('replaces an idle connection that a router has forgotten, before a write is l
   await expect.poll(() => events.slice(0, 3)).toEqual(['up', 'down', 'up']);
   await idle.close();
   await proxy.close();
+});
+
+it('connects as soon as an election is over, without waiting for the old leader, which is silent', async () => {
+  let dials = 0;
+  const silent = createServer((socket) => {
+    dials++;
+    socket.on('error', () => undefined).resume();
+  });
+  await once(silent.listen(0, '127.0.0.1'), 'listening');
+  server.leaderlessResponses = 3;
+  // The attempt to connect to the silent member never times out. Only the client's clock runs.
+  vi.useFakeTimers({ toFake: ['setTimeout'] });
+  onTestFinished(() => void vi.useRealTimers());
+  const clock: Clock = { ...systemClock, sleep: (ms) => sleep(ms > 1_000 ? 60_000 : 1, undefined, { ref: false }) };
+  const other = await openCalls(
+    [`127.0.0.1:${(silent.address() as AddressInfo).port}`, server.address],
+    PATIENT,
+    clock,
+  );
+  expect(server.leaderlessResponses).toBeLessThan(0);
+  expect(dials).toBeLessThanOrEqual(1);
+  await other.close();
+  silent.close();
 });
 
 it('reads the revision once for watches that begin together', async () => {

@@ -39,6 +39,8 @@ export class ScriptedServer {
   kvs: KeyValue[] = [];
   /** How often the current member list was sent. */
   listed = 0;
+  /** This many further requests for the member list fail, as they do during an election. */
+  leaderlessResponses = 0;
 
   private constructor(server: Http2Server) {
     this.#server = server;
@@ -78,6 +80,8 @@ export class ScriptedServer {
       case '/etcdserverpb.Auth/Authenticate':
         return call.reply(this.#logIn(request));
       case '/etcdserverpb.Cluster/MemberList':
+        if (this.leaderlessResponses-- > 0)
+          return call.end(new GrpcError(GrpcCode.unavailable, 'etcdserver: no leader'));
         return call.reply(this.#members());
       case '/etcdserverpb.KV/Range':
         return call.reply(this.#range());
