@@ -1,7 +1,7 @@
 import { fileURLToPath } from 'node:url';
+import { sourceOf } from '@polder/test-support/vitest/sources';
 import { defineConfig, type TestProjectInlineConfiguration as Project } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
-import { sourceOf } from './test/support/src/vitest/sources.ts';
 
 const setupFile = (name: string): string => fileURLToPath(new URL(`test/support/src/vitest/${name}`, import.meta.url));
 
@@ -101,13 +101,14 @@ function project(name: string, include: string[], options: Project['test']): Pro
   };
 }
 
-/** One worker runs file after file, and loads what they import once. */
-const shared = { isolate: false };
+// Without isolation, a worker runs file after file, and loads what they import once.
+/** The first phase computes all the time, on every core. By default one is left over, which of two is half of them. */
+const computing = { isolate: false, maxWorkers: '100%', sequence: { groupOrder: 0 } };
+/** The second phase spends half of its time waiting for timers and processes. Real members want no simulation beside them. */
+const waiting = { isolate: false, maxWorkers: '200%', sequence: { groupOrder: 1 } };
 
 export default defineConfig({
   test: {
-    // On every core: by default one is left over, which of two is half of them.
-    maxWorkers: '100%',
     sequence: { sequencer: SlowestFirst },
     coverage: {
       include: ['packages/*/src/**/*.{ts,tsx}'],
@@ -116,22 +117,17 @@ export default defineConfig({
       reportOnFailure: true,
     },
     projects: [
-      project('core', ['packages/core/src/**/*.test.ts'], { pool: 'threads', ...shared }),
-      project('resilience', ['packages/resilience/src/**/*.test.ts'], { pool: 'threads', ...shared }),
-      project('examples', ['examples/**/*.test.ts'], { pool: 'threads', ...shared }),
-      project('tidy', ['test/*.test.ts', 'test/{models,support}/**/*.test.ts'], { pool: 'threads', ...shared }),
-      project('testing', ['packages/testing/src/**/*.test.ts'], { pool: 'forks', ...shared }),
-      project('lab', ['packages/lab/src/**/*.test.ts'], { pool: 'threads', ...shared }),
-      project('client', ['packages/client/src/**/*.test.ts'], { pool: 'forks', ...shared }),
-      project('cli', ['packages/cli/src/**/*.test.ts'], { pool: 'forks', ...shared }),
-      project('page', ['test/page/*.test.ts'], { pool: 'forks' }),
-      // After the others: members with short election time-outs in real time want no neighbour that computes all the time.
-      project('server', ['packages/server/src/**/*.test.ts'], {
-        pool: 'forks',
-        ...shared,
-        sequence: { groupOrder: 1 },
-      }),
-      project('long', long, { pool: 'forks', exclude: everywhere, sequence: { groupOrder: 2 } }),
+      project('core', ['packages/core/src/**/*.test.ts'], { pool: 'threads', ...computing }),
+      project('resilience', ['packages/resilience/src/**/*.test.ts'], { pool: 'threads', ...computing }),
+      project('testing', ['packages/testing/src/**/*.test.ts'], { pool: 'forks', ...computing }),
+      project('lab', ['packages/lab/src/**/*.test.ts'], { pool: 'threads', ...computing }),
+      project('examples', ['examples/**/*.test.ts'], { pool: 'threads', ...computing }),
+      project('tidy', ['test/*.test.ts', 'test/{models,support}/**/*.test.ts'], { pool: 'threads', ...computing }),
+      project('client', ['packages/client/src/**/*.test.ts'], { pool: 'forks', ...waiting }),
+      project('cli', ['packages/cli/src/**/*.test.ts'], { pool: 'forks', ...waiting }),
+      project('page', ['test/page/*.test.ts'], { pool: 'forks', ...waiting, isolate: true }),
+      project('server', ['packages/server/src/**/*.test.ts'], { pool: 'forks', ...waiting }),
+      project('long', long, { pool: 'forks', exclude: everywhere, maxWorkers: '150%', sequence: { groupOrder: 2 } }),
     ],
   },
 });

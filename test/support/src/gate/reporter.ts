@@ -15,7 +15,7 @@ export interface FileResult {
   readonly skips: readonly string[];
 }
 
-export const REPORT_VARIABLE = 'POLDER_GATE_REPORT';
+export const REPORT_VARIABLE = 'VITEST_GATE_REPORT';
 
 /** Stands for the file of an error that Vitest cannot attribute to one. */
 const UNKNOWN_FILE = 'Vitest';
