@@ -162,6 +162,7 @@ function placesIn(stack: string): { readonly file: string; readonly position: st
   });
 }
 
+/** Also drops the query that test runners add to a module's URL, which differs from run to run. */
 function plainPath(file: string): string {
-  return file.replace(/^file:\/\//, '').replaceAll('\\', '/');
+  return file.replace(/^file:\/\/|\?[^/]*$/g, '').replaceAll('\\', '/');
 }

@@ -203,6 +203,7 @@ function placeOf(stack: string): string {
   const frames = stack.split('\n').filter((line) => /:\d+:\d+\)?$/.test(line));
   const fileOf = (frame = ''): string => frame.replace(/^.*?\(?([^\s(]+):\d+:\d+\)?$/, '$1');
   const own = fileOf(frames[0]);
-  const frame = frames.find((line) => fileOf(line) !== own);
+  // Test runners add a query to a module's URL.
+  const frame = frames.find((line) => fileOf(line) !== own)?.replace(/\?[^\s/:]*(?=:\d+:\d+\)?$)/, '');
   return frame === undefined ? '' : ` ${frame.trim().replace(/(file:\/\/)?[^\s(]*[/\\]/, '')}`;
 }
