@@ -1,7 +1,7 @@
 import { fileURLToPath } from 'node:url';
-import { sourceOf } from '@polder/test-support/vitest/sources';
 import { defineConfig, type TestProjectInlineConfiguration as Project } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
+import { sourceOf } from './test/support/src/vitest/sources.ts';
 
 const setupFile = (name: string): string => fileURLToPath(new URL(`test/support/src/vitest/${name}`, import.meta.url));
 

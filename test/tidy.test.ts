@@ -196,6 +196,8 @@ describe('imports across packages', () => {
     // The lab takes the types of the live view's messages from the command, which depends on the lab.
     const isAllowed = ({ path, target }: { path: string; target: string }) =>
       path.startsWith('bench/') ||
+      // Vite compiles only the relative imports of its configuration, and Node 22.12 strips no types.
+      path === 'vitest.config.ts' ||
       (path.startsWith('packages/lab/') && target === 'packages/cli/src/lab/live/state.ts');
     const crossing = code
       .flatMap((path) => relativeImportsOf(path).map((target) => ({ path, target })))
