@@ -1,3 +1,4 @@
+import { availableParallelism } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { defineConfig, type TestProjectInlineConfiguration as Project } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
@@ -101,11 +102,14 @@ function project(name: string, include: string[], options: Project['test']): Pro
   };
 }
 
+/** For files that spend half of their time waiting for timers and processes. Each worker takes one of 24 ranges of ports. */
+const TWO_PER_CORE = Math.min(2 * availableParallelism(), 12);
+
 // Without isolation, a worker runs file after file, and loads what they import once.
-/** The first phase computes all the time, on every core. By default one is left over, which of two is half of them. */
+/** The first phase computes on every core. By default one is left over, which of two is half of them. */
 const computing = { isolate: false, maxWorkers: '100%', sequence: { groupOrder: 0 } };
-/** The second phase spends half of its time waiting for timers and processes. Real members want no simulation beside them. */
-const waiting = { isolate: false, maxWorkers: '200%', sequence: { groupOrder: 1 } };
+/** The second phase has real members, whose short election timeouts want no simulation beside them. */
+const waiting = { isolate: false, maxWorkers: TWO_PER_CORE, sequence: { groupOrder: 1 } };
 
 export default defineConfig({
   test: {
@@ -127,7 +131,12 @@ export default defineConfig({
       project('cli', ['packages/cli/src/**/*.test.ts'], { pool: 'forks', ...waiting }),
       project('page', ['test/page/*.test.ts'], { pool: 'forks', ...waiting, isolate: true }),
       project('server', ['packages/server/src/**/*.test.ts'], { pool: 'forks', ...waiting }),
-      project('long', long, { pool: 'forks', exclude: everywhere, maxWorkers: '150%', sequence: { groupOrder: 2 } }),
+      project('long', long, {
+        pool: 'forks',
+        exclude: everywhere,
+        maxWorkers: TWO_PER_CORE,
+        sequence: { groupOrder: 2 },
+      }),
     ],
   },
 });
