@@ -14,7 +14,11 @@ function compileJsx(path: string): string {
 }
 
 registerHooks({
-  resolve: (specifier, context, next) => next(sourceOf(specifier)?.href ?? specifier, context),
+  resolve(specifier, context, next) {
+    // `require.resolve` keeps finding the build, for programs that a test runs as processes.
+    const source = context.conditions.includes('import') ? sourceOf(specifier) : null;
+    return next(source?.href ?? specifier, context);
+  },
   load(url, context, next) {
     if (url.endsWith('.css')) return { format: 'module', source: '', shortCircuit: true };
     if (url.endsWith('.tsx')) return { format: 'module', source: compileJsx(fileURLToPath(url)), shortCircuit: true };
