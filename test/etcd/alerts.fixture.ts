@@ -4,7 +4,7 @@
  */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, watch, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
@@ -134,11 +134,15 @@ await until('compacted', 'quotaLow', false, () => put(1, 'small', 10));
 
 const follower = members.get(2);
 await until('slow commits', 'etcdHighCommitDurations', true, async () => {
-  await put(1, 'small', 10);
-  follower?.kill('SIGSTOP');
+  // The member is paused in the middle of a commit, which begins by writing to the store's file.
+  const watcher = watch(join(scratch, 'm2'), (_, file) => {
+    if (file?.startsWith('store-') !== true) return;
+    follower?.kill('SIGSTOP');
+    watcher.close();
+  });
+  await Promise.all([once(watcher, 'close'), put(1, 'small', 10)]);
   await sleep(600);
   follower?.kill('SIGCONT');
-  await sleep(100);
 });
 
 await until('leader changes', 'leaderChanges', true, async () => {
