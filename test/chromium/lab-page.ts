@@ -80,10 +80,31 @@ export function serveLab(): ServedLab {
 
 /** Checks the page by the rules of axe, such as contrasts and names for screen readers. */
 export async function expectAccessible(page: Page): Promise<void> {
-  await page.evaluate(axe.source);
-  const { violations } = await page.evaluate(() => (globalThis as unknown as { axe: typeof axe }).axe.run());
+  if (!(await page.evaluate("'axe' in globalThis"))) await page.evaluate(axe.source);
+  const { violations } = await page.evaluate(() =>
+    (globalThis as unknown as { axe: typeof axe }).axe.run({ resultTypes: ['violations'] }),
+  );
   const found = violations.flatMap(({ id, nodes }) =>
     nodes.map(({ html, failureSummary }) => ({ id, html, failureSummary })),
   );
   expect(found).toEqual([]);
+}
+
+const LOOKS = [
+  ['light', WIDE],
+  ['dark', PHONE],
+  ['dark', WIDE],
+  ['light', PHONE],
+] as const;
+
+/** Checks the page as it is now in both color schemes, on a desktop and on a phone. */
+export async function expectAccessibleInEachLook(page: Page): Promise<void> {
+  for (const [colorScheme, viewport] of LOOKS) {
+    await page.emulateMedia({ colorScheme });
+    await page.setViewportSize(viewport);
+    await expectAccessible(page);
+    const isWider = await page.evaluate<boolean>('document.documentElement.scrollWidth > innerWidth');
+    expect(isWider, `${colorScheme}, ${viewport.width} pixels wide`).toBe(false);
+  }
+  await page.setViewportSize(WIDE);
 }

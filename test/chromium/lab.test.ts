@@ -2,7 +2,7 @@
 import { gzipSync } from 'node:zlib';
 import type { BrowserContextOptions, Locator, Page } from 'playwright-core';
 import { describe, expect, test } from 'vitest';
-import { expectAccessible, lacksChromium, PHONE, serveLab, WIDE } from './lab-page.ts';
+import { expectAccessible, expectAccessibleInEachLook, lacksChromium, PHONE, serveLab, WIDE } from './lab-page.ts';
 
 /** A caption that names a leader. */
 const LED = /^[A-E] leads/;
@@ -159,13 +159,6 @@ describe.skipIf(lacksChromium)('the lab', () => {
   });
 
   describe('the bug zoo', () => {
-    const LOOKS = [
-      ['light', WIDE],
-      ['dark', PHONE],
-      ['dark', WIDE],
-      ['light', PHONE],
-    ] as const;
-
     /** Opens the list of mistakes. */
     async function choose(): Promise<Page> {
       const page = await lab.browser.newPage({ viewport: WIDE, reducedMotion: 'reduce' });
@@ -174,17 +167,6 @@ describe.skipIf(lacksChromium)('the lab', () => {
       await page.goto(`${lab.url}#zoo`);
       await page.getByRole('radio', { name: 'Surprise me' }).waitFor();
       return page;
-    }
-
-    async function expectAccessibleInEachLook(page: Page): Promise<void> {
-      for (const [colorScheme, viewport] of LOOKS) {
-        await page.emulateMedia({ colorScheme });
-        await page.setViewportSize(viewport);
-        await expectAccessible(page);
-        const isWider = await page.evaluate<boolean>('document.documentElement.scrollWidth > innerWidth');
-        expect(isWider, `${colorScheme}, ${viewport.width} pixels wide`).toBe(false);
-      }
-      await page.setViewportSize(WIDE);
     }
 
     test('by mouse: choose a mistake, see what it does, guess the rule', async () => {

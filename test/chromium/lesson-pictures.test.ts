@@ -1,7 +1,7 @@
 /** The lesson about a lying replica, and those with pictures of their own, to their ends, in the page that `polder lab` serves. */
 import type { Page } from 'playwright-core';
 import { describe, expect, test } from 'vitest';
-import { expectAccessible, lacksChromium, PHONE, serveLab, WIDE } from './lab-page.ts';
+import { expectAccessibleInEachLook, lacksChromium, serveLab } from './lab-page.ts';
 
 describe.skipIf(lacksChromium)('the lessons with other pictures, and the one with a liar', () => {
   const lab = serveLab();
@@ -148,28 +148,14 @@ describe.skipIf(lacksChromium)('the lessons with other pictures, and the one wit
     await page.close();
   });
 
-  test.each([
-    { colorScheme: 'light', viewport: WIDE },
-    { colorScheme: 'dark', viewport: WIDE },
-    { colorScheme: 'light', viewport: PHONE },
-    { colorScheme: 'dark', viewport: PHONE },
-  ] as const)('everyone can use them: $colorScheme, $viewport.width pixels wide', async (options) => {
-    for (const step of [
-      'pbft/2',
-      'clocks/5',
-      'levels/3',
-      'retries/2',
-      'causality/4',
-      'backoff/3',
-      'bulkheads/3',
-      'chaos/2',
-    ]) {
-      const page = await open(`#lessons/${step}`, { ...options, reducedMotion: 'reduce' });
+  test.each(['pbft/2', 'clocks/5', 'levels/3', 'retries/2', 'causality/4', 'backoff/3', 'bulkheads/3', 'chaos/2'])(
+    'everyone can use %s, light and dark, on a desktop and on a phone',
+    async (step) => {
+      const page = await open(`#lessons/${step}`, { reducedMotion: 'reduce' });
       await page.locator('.option').first().click();
       await page.locator('.option.right').waitFor();
-      await expectAccessible(page);
-      expect(await page.evaluate('document.documentElement.scrollWidth'), step).toBe(options.viewport.width);
+      await expectAccessibleInEachLook(page);
       await page.close();
-    }
-  });
+    },
+  );
 });
