@@ -56,7 +56,7 @@ const long = [
 
 /** Files that take much longer than their neighbours. Started late, one of them would keep a single core busy at the end. */
 const START_FIRST =
-  /\/(readme|installed|year|node-parallel|etcd-alerts|gallery|chaos\.process|clusters|crash|lock\.process)\.test\.ts$/;
+  /\/(readme|installed|year|node-parallel|etcd-alerts|gallery|chaos\.process|clusters|lesson-pictures|lab|simulation-guide|crash|lock\.process)\.test\.ts$/;
 
 class SlowestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
@@ -72,9 +72,9 @@ const everywhere = ['**/node_modules/**', '**/dist/**'];
 
 /**
  * Node's own loader runs the tests, because Vite's turns every use of an import into a getter call, which slows simulations down.
- * Node 22 lacks `using`, so there Vite has to compile them.
+ * Vite still compiles them on Node 22, which lacks `using`, and in Bun and Deno, which lack Node's module hooks.
  */
-const usesVite = Number.parseInt(process.versions.node, 10) < 24;
+const usesVite = Number.parseInt(process.versions.node, 10) < 24 || 'Bun' in globalThis || 'Deno' in globalThis;
 const sourcesForVite = {
   name: 'polder-sources',
   enforce: 'pre',
@@ -134,7 +134,9 @@ export default defineConfig({
       project('long', long, {
         pool: 'forks',
         exclude: everywhere,
-        maxWorkers: TWO_PER_CORE,
+        testTimeout: 600_000,
+        // Some of these compute and some wait.
+        maxWorkers: Math.ceil(0.75 * TWO_PER_CORE),
         sequence: { groupOrder: 2 },
       }),
     ],

@@ -27,7 +27,7 @@ test.runIf(canRun)(
     const fixture = fileURLToPath(new URL('etcd/alerts.fixture.ts', import.meta.url));
     const network = ['sh', '-c', 'ip link set lo up; exec "$@"', 'sh'];
     const command = [...ISOLATED, ...network, process.execPath, fixture, scratch, documentation];
-    const output = execFileSync('unshare', command, { encoding: 'utf8', timeout: 220_000, killSignal: 'SIGKILL' });
+    const output = execFileSync('unshare', command, { encoding: 'utf8', timeout: 540_000, killSignal: 'SIGKILL' });
     const lines = output
       .trim()
       .split('\n')

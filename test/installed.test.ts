@@ -32,8 +32,7 @@ async function expectDone({ signal, skip }: TestContext, script: string, ...word
   expect(code, written).toBe(0);
 }
 
-test.for(nodes)('packed packages compile and serve in an empty project, with %s', (node, context) =>
-  expectDone(context, 'packages.mjs', node),
-);
+test(`packed packages compile and serve in an empty project, with ${nodes.join(', ')}`, (context) =>
+  expectDone(context, 'packages.mjs', ...nodes));
 
 test('embedded members run inside Bun and Deno', (context) => expectDone(context, 'runtimes.mjs'));

@@ -1,14 +1,14 @@
 // Packs core, resilience, client, server, testing, lab and cli as npm would publish them, installs them into an empty project, and there compiles
-// against their types, runs them, and starts the command: node test/packages.mjs <node package | this>
+// against their types, runs them, and starts the command: node test/packages.mjs <node package | this>...
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { pack } from '../scripts/pack.ts';
 import { repositoryOf } from '../scripts/repository.ts';
 import { install } from './install.mjs';
 
-const nodePackage = process.argv[2] ?? 'this';
+const nodePackages = process.argv.length > 2 ? process.argv.slice(2) : ['this'];
 // TypeScript 5 still knows how projects that compile to CommonJS, NestJS's among them, look modules up.
 const compilers = ['typescript@7.0.2', 'typescript-5@npm:typescript@5.7.3', '@types/node@24.19.2'];
 const limitMs = 480_000;
@@ -223,15 +223,10 @@ const files = pack(join(project, 'tarballs'), repositoryOf(process.env));
 
 writeFileSync(join(project, 'package.json'), JSON.stringify({ name: 'empty', private: true, type: 'module' }));
 install(project, ...files, ...compilers);
-let node = process.execPath;
-if (nodePackage !== 'this') {
-  const other = join(project, 'other');
-  mkdirSync(other);
-  writeFileSync(join(other, 'package.json'), JSON.stringify({ name: 'node', private: true }));
-  install(other, nodePackage);
-  node = join(other, 'node_modules', nodePackage.replace(/@[^@]*$/, ''), 'bin', 'node');
+
+function compile(compiler, config) {
+  execute(process.execPath, [compiler, '-p', config], { cwd: project, stdio: ['ignore', 'inherit', 'inherit'] });
 }
-const inside = { cwd: project, env: { ...process.env, PATH: dirname(node) + delimiter + (process.env.PATH ?? '') } };
 
 const compiler = join(project, 'node_modules', 'typescript', 'bin', 'tsc');
 const options = { module: 'nodenext', target: 'es2023', strict: true, noEmit: true };
@@ -246,7 +241,7 @@ for (const [name, source, types, ...libs] of [
   writeFileSync(join(project, `${name}.ts`), source);
   const compilerOptions = { ...options, lib: ['es2023', ...libs], types };
   writeFileSync(join(project, `tsconfig.${name}.json`), JSON.stringify({ compilerOptions, files: [`${name}.ts`] }));
-  execute(node, [compiler, '-p', `tsconfig.${name}.json`], { ...inside, stdio: ['ignore', 'inherit', 'inherit'] });
+  compile(compiler, `tsconfig.${name}.json`);
 }
 console.log('types: ok');
 
@@ -255,14 +250,13 @@ mkdirSync(commonJs);
 writeFileSync(join(commonJs, 'package.json'), JSON.stringify({ name: 'commonjs', private: true }));
 writeFileSync(join(commonJs, 'main.ts'), fromCommonJs);
 const olderCompiler = join(project, 'node_modules', 'typescript-5', 'bin', 'tsc');
-for (const [module, moduleResolution] of [
-  ['commonjs', 'node10'],
-  ['node16', 'node16'],
-]) {
+const resolutions = { commonjs: 'node10', node16: 'node16' };
+for (const [module, moduleResolution] of Object.entries(resolutions)) {
   const lib = ['es2023', 'esnext.disposable'];
   const compilerOptions = {
     module,
     moduleResolution,
+    outDir: module,
     target: 'es2022',
     lib,
     strict: true,
@@ -270,32 +264,53 @@ for (const [module, moduleResolution] of [
     types: ['node'],
   };
   writeFileSync(join(commonJs, 'tsconfig.json'), JSON.stringify({ compilerOptions, files: ['main.ts'] }));
-  execute(node, [olderCompiler, '-p', commonJs], { ...inside, stdio: ['ignore', 'inherit', 'inherit'] });
-  process.stdout.write(execute(node, [join(commonJs, 'main.js')], inside));
+  compile(olderCompiler, commonJs);
 }
 
-for (const [name, source] of [
-  ['run-resilience.mjs', runResilience],
-  ['run-testing.mjs', runTesting],
-  ['run.mjs', run],
-  ['run-lab.mjs', runLab],
-  ['run-up.mjs', runUp],
-]) {
-  writeFileSync(join(project, name), source);
-  process.stdout.write(execute(node, [name], inside));
+function installNode(nodePackage) {
+  if (nodePackage === 'this') return process.execPath;
+  const folder = temporaryDirectory();
+  writeFileSync(join(folder, 'package.json'), JSON.stringify({ name: 'node', private: true }));
+  install(folder, nodePackage);
+  return join(folder, 'node_modules', nodePackage.replace(/@[^@]*$/, ''), 'bin', 'node');
 }
 
-// The first sample of these READMEs says in a comment what it prints.
-for (const name of ['core', 'server', 'testing']) {
-  const readme = readFileSync(join(project, 'node_modules', '@polder', name, 'README.md'), 'utf8');
-  const [, sample] = /```js\n(.*?)```/s.exec(readme);
-  const [, promised] = /console\.log.*\/\/ ([^:\n]+)/.exec(sample);
-  writeFileSync(join(project, 'sample.mjs'), sample);
-  const printed = execute(node, ['sample.mjs'], inside).trim();
-  if (printed !== promised) throw new Error(`The README of ${name} promises "${promised}", but prints "${printed}"`);
-}
-console.log('READMEs: ok');
+/** The programs store data in their working directory, so each version of Node gets its own. */
+function runPrograms(node, cwd) {
+  mkdirSync(cwd);
+  symlinkSync(join(project, 'node_modules'), join(cwd, 'node_modules'), 'junction');
+  const inside = { cwd, env: { ...process.env, PATH: dirname(node) + delimiter + (process.env.PATH ?? '') } };
+  for (const module of Object.keys(resolutions))
+    process.stdout.write(execute(node, [join(commonJs, module, 'main.js')], inside));
 
-const help = execute(node, [join(project, 'node_modules', 'polder', 'bin', 'polder.js'), '--help'], inside);
-if (!help.includes('polder')) throw new Error('polder --help says nothing');
-console.log('polder --help: ok');
+  for (const [name, source] of [
+    ['run-resilience.mjs', runResilience],
+    ['run-testing.mjs', runTesting],
+    ['run.mjs', run],
+    ['run-lab.mjs', runLab],
+    ['run-up.mjs', runUp],
+  ]) {
+    writeFileSync(join(cwd, name), source);
+    process.stdout.write(execute(node, [name], inside));
+  }
+
+  // The first sample of these READMEs says in a comment what it prints.
+  for (const name of ['core', 'server', 'testing']) {
+    const readme = readFileSync(join(project, 'node_modules', '@polder', name, 'README.md'), 'utf8');
+    const [, sample] = /```js\n(.*?)```/s.exec(readme);
+    const [, promised] = /console\.log.*\/\/ ([^:\n]+)/.exec(sample);
+    writeFileSync(join(cwd, 'sample.mjs'), sample);
+    const printed = execute(node, ['sample.mjs'], inside).trim();
+    if (printed !== promised) throw new Error(`The README of ${name} promises "${promised}", but prints "${printed}"`);
+  }
+  console.log('READMEs: ok');
+
+  const help = execute(node, [join(project, 'node_modules', 'polder', 'bin', 'polder.js'), '--help'], inside);
+  if (!help.includes('polder')) throw new Error('polder --help says nothing');
+  console.log('polder --help: ok');
+}
+
+for (const nodePackage of nodePackages) {
+  console.log(`With ${nodePackage}:`);
+  runPrograms(installNode(nodePackage), join(project, nodePackage));
+}
