@@ -4,12 +4,13 @@ import { LocalNetwork } from './local-network.ts';
 
 const HOUR_US = 3_600_000_000;
 
-test('a new cluster elects its first leader without waiting for the election time-out', async () => {
+test('a new cluster holds its first election without waiting for the election time-out', async () => {
   const network = new LocalNetwork();
   const members = [1, 2, 3].map((id) => ({ id, name: `m${id}` }));
   const start = ({ name }: { name: string }) =>
     startMember({ name, members, network, timing: { electionTimeoutUs: HOUR_US } });
   const started = await Promise.all(members.map(start));
-  await expect.poll(() => started.every((member) => member.leader() !== null)).toBe(true);
+  // The election may end in a split vote, after which the next one does wait for the time-out.
+  await expect.poll(() => started.every((member) => member.status().term >= 1)).toBe(true);
   await Promise.all(started.map((member) => member.close({ handOver: false })));
 });
