@@ -1,0 +1,63 @@
+/** Reading a register needs the read permission, and every kind of write the write permission. */
+import { Permission_Type as Type } from '@polder/client/generated/authpb/auth';
+import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
+import { utf8 } from '@polder/core';
+import { loopbackMembers } from '@polder/test-support/ports';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { type Member, startMember } from '../../embed/member.ts';
+import { Client, guard } from '../../testing/client.ts';
+
+const TIMEOUT_MS = 60_000;
+
+let member: Member;
+let anonymous: Client;
+let ann: Client;
+
+beforeAll(async () => {
+  const buckets = ['read/cart', 'write/cart'].map((prefix) => ({ prefix, admits: 'siblings' as const }));
+  member = await startMember({ name: 'm1', members: await loopbackMembers(1), registers: { buckets } });
+  anonymous = await Client.of(member);
+  await guard(anonymous);
+  const root = await anonymous.as('root');
+  for (const [name, permType] of [
+    ['read', Type.READ],
+    ['write', Type.WRITE],
+  ] as const) {
+    const perm = { permType, key: utf8(`${name}/`), rangeEnd: utf8(`${name}0`) };
+    await root.call('Auth/RoleGrantPermission', rpc.AuthRoleGrantPermissionRequest, { name: 'some', perm });
+  }
+  ann = await anonymous.as('ann');
+});
+
+afterAll(async () => {
+  await anonymous.close();
+  await member.close();
+});
+
+async function statusOf(route: string, body: object): Promise<number> {
+  const [status] = await ann.http(`/polder/registers/${route}`, { ...body, timeoutMs: TIMEOUT_MS });
+  return status;
+}
+
+test.each([
+  { operation: 'a read', needs: 'read', route: 'read', key: 'key' },
+  { operation: 'a read of siblings', needs: 'read', route: 'siblings', key: 'cart' },
+  { operation: 'a write', needs: 'write', route: 'write', key: 'key', value: 'x' },
+  { operation: 'a deletion', needs: 'write', route: 'delete', key: 'key' },
+  { operation: 'a write of a sibling', needs: 'write', route: 'write', key: 'cart', value: 'x', context: '' },
+  { operation: 'a deletion of siblings', needs: 'write', route: 'delete', key: 'cart', context: '' },
+])('$operation needs the permission to $needs', async ({ needs, route, key, value, context }) => {
+  const other = needs === 'read' ? 'write' : 'read';
+  expect(await statusOf(route, { key: `${needs}/${key}`, value, context })).toBe(200);
+  expect(await statusOf(route, { key: `${other}/${key}`, value, context })).toBe(403);
+});
+
+test.each([
+  ['read/', 200],
+  ['read/cart', 200],
+  ['read', 403],
+  ['write/', 403],
+  ['', 403],
+])('a range needs the permission to read all keys with its prefix "%s"', async (prefix, status) => {
+  expect(await statusOf('range', { prefix })).toBe(status);
+});
