@@ -1,0 +1,49 @@
+/** What a TLS server does not negotiate, with its first certificate and after a rotation. */
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import type { AddressInfo } from 'node:net';
+import { type ConnectionOptions, connect, type Server, type TLSSocket } from 'node:tls';
+import { TestAuthority } from '@polder/test-support/certificates';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { Certificates } from './certificates.ts';
+import { createTlsServer } from './server.ts';
+
+describe.each(['first', 'rotated'])('with its %s certificate, a TLS server', (which) => {
+  let authority: TestAuthority;
+  let server: Server;
+
+  beforeAll(async () => {
+    authority = await TestAuthority.create(temporaryDirectory());
+    const logger = { debug() {}, info() {}, warn() {} };
+    const certificates = new Certificates(await authority.issue('m1'), logger);
+    server = createTlsServer({ certificates, handshakeTimeoutMs: 200_000 }, (socket) => socket.resume());
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    if (which === 'rotated') await authority.issue('m1');
+  });
+
+  afterAll(() => server[Symbol.asyncDispose]());
+
+  async function handshake(options: ConnectionOptions): Promise<TLSSocket> {
+    const { port } = server.address() as AddressInfo;
+    const socket = connect({ host: '127.0.0.1', port, ca: readFileSync(authority.caFile), ...options });
+    onTestFinished(() => void socket.destroy());
+    await once(socket, 'secureConnect');
+    return socket;
+  }
+
+  test('rejects renegotiation', async () => {
+    // TLS 1.3 has no renegotiation.
+    const socket = await handshake({ maxVersion: 'TLSv1.2' });
+    const outcome = await new Promise((resolve) => {
+      socket.on('error', resolve).resume();
+      socket.renegotiate({}, (error) => resolve(error ?? 'renegotiated'));
+    });
+    expect(outcome).toMatchObject({ message: expect.stringContaining('no renegotiation') });
+  });
+
+  test('rejects TLS 1.1', async () => {
+    const legacy = { minVersion: 'TLSv1.1', maxVersion: 'TLSv1.1', ciphers: 'DEFAULT@SECLEVEL=0' } as const;
+    await expect(handshake(legacy)).rejects.toThrow('alert protocol version');
+  });
+});
