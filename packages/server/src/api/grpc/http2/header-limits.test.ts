@@ -1,0 +1,51 @@
+/** A client cannot make the server buffer a header block without bound (CONTINUATION flood, RFC 9113 §10.5.1). */
+import { once } from 'node:events';
+import { type AddressInfo, createServer } from 'node:net';
+import { expect, onTestFinished, test } from 'vitest';
+import { ServerConnection } from './connection.ts';
+import { ErrorCode, Flag, FRAME_HEADER_BYTES, FrameType, MAX_FRAME_BYTES } from './frames.ts';
+import { encodeHeaders } from './hpack.ts';
+import { frame, headers, NOTHING, PREFACE, RawClient, settings } from './raw-client.test-support.ts';
+
+const MAX_BLOCK_BYTES = 1024 * 1024;
+
+/** Sends a request whose header block continues with `field` up to `blockBytes`, and returns the server's reaction. */
+async function reactionTo(field: Uint8Array, blockBytes: number): Promise<{ type: number; code?: number }> {
+  const server = createServer((socket) => {
+    const connection = new ServerConnection(socket, {
+      serve: (stream) => stream.respond(encodeHeaders({ ':status': 200 })),
+    });
+    onTestFinished(() => connection.destroy());
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const client = new RawClient((server.address() as AddressInfo).port);
+  onTestFinished(() => {
+    client.socket.destroy();
+    server.close();
+  });
+  const continuation = frame(FrameType.continuation, 0, 1, field);
+  const count = Math.ceil(blockBytes / (FRAME_HEADER_BYTES + field.length));
+  const continuations = Buffer.alloc(count * continuation.length, continuation);
+  client.send(PREFACE, settings(), headers(1, 0), continuations, frame(FrameType.continuation, Flag.endHeaders, 1));
+  const { type, payload } = await client.first((each) => each.type === FrameType.goAway || each.stream === 1);
+  if (type === FrameType.headers) return { type };
+  return { type, code: Buffer.from(payload).readUInt32BE(type === FrameType.goAway ? 4 : 0) };
+}
+
+const LARGE_FIELD = encodeHeaders({ large: 'x'.repeat(MAX_FRAME_BYTES - 100) });
+
+test.each([
+  ['large', LARGE_FIELD],
+  ['empty', NOTHING],
+])('a header block of %s frames that exceeds 1 MiB ends the connection', async (_, field) => {
+  expect(await reactionTo(field, MAX_BLOCK_BYTES)).toEqual({ type: FrameType.goAway, code: ErrorCode.enhanceYourCalm });
+});
+
+test('a smaller block with too many headers ends only its stream', async () => {
+  const reaction = await reactionTo(LARGE_FIELD, MAX_BLOCK_BYTES / 2);
+  expect(reaction).toEqual({ type: FrameType.resetStream, code: ErrorCode.enhanceYourCalm });
+});
+
+test('a request with a few empty frames is served', async () => {
+  expect(await reactionTo(NOTHING, 100)).toEqual({ type: FrameType.headers });
+});
