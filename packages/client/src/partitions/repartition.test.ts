@@ -1,0 +1,60 @@
+/** Writes that race with the move of a key are not lost. */
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { embeddedStore } from '../in-process.ts';
+import { withRecipes } from '../recipes/index.ts';
+import type { Store } from '../store.ts';
+import { VirtualClock } from '../testing/virtual-clock.ts';
+import { VirtualServer } from '../testing/virtual-server.ts';
+import { homeOf } from './home.ts';
+import { partitioned, repartition } from './index.ts';
+
+/** A key that moves to the second cluster when that is added. */
+const KEY = ['a', 'b', 'c', 'd', 'e', 'f'].find((name) => homeOf(Buffer.from(name), 2) === 1) ?? '';
+
+let clock: VirtualClock;
+let source: Store;
+let target: Store;
+
+const newCluster = (): Store => withRecipes(embeddedStore(new VirtualServer(clock).connect(), { clock }), clock);
+
+beforeEach(async () => {
+  clock = new VirtualClock();
+  [source, target] = [newCluster(), newCluster()];
+  await partitioned([source]);
+  await source.put(KEY, 'old');
+});
+
+afterEach(() => clock.stop());
+
+async function storedValues(): Promise<(string | undefined)[]> {
+  return Promise.all([source, target].map(async (store) => (await store.get(KEY)).entry?.text));
+}
+
+/** Repartitions, and calls `onCopied` once, when the key is on both clusters. */
+async function repartitionWith(onCopied: (repeatCopy: () => Promise<unknown>) => unknown): Promise<void> {
+  let isCopied = false;
+  const observed: Store = {
+    ...target,
+    txn: async (...request) => {
+      const response = await target.txn(...request);
+      if (isCopied || (await target.get(KEY)).entry === null) return response;
+      isCopied = true;
+      await onCopied(() => target.txn(...request));
+      return response;
+    },
+  };
+  await repartition([source, observed], {}, clock);
+}
+
+test('a key that is written between its copy and its deletion is moved again', async () => {
+  await repartitionWith(() => source.put(KEY, 'new'));
+  expect(await storedValues()).toEqual([undefined, 'new']);
+});
+
+test('a duplicate of a copy that arrives after the move does not overwrite a newer value', async () => {
+  const duplicates: (() => Promise<unknown>)[] = [];
+  await repartitionWith((repeatCopy) => duplicates.push(repeatCopy));
+  await target.put(KEY, 'new');
+  expect(await duplicates[0]?.()).toMatchObject({ succeeded: false });
+  expect(await storedValues()).toEqual([undefined, 'new']);
+});
