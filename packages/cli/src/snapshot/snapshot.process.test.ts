@@ -126,13 +126,13 @@ describe('polder snapshot', () => {
     expect(await readdir(directory)).not.toContain('never');
   });
 
-  it('keeps an existing directory, but no files in it, if the disk is full', async () => {
+  it('keeps an existing directory, but no files in it, if the disk is full', async ({ skip }) => {
     const alone = ['--user', '--map-root-user', '--mount', 'sh', '-c'];
     const mount = `mkdir -p ${path('disk')} && mount -t tmpfs -o size=60k tmpfs ${path('disk')}`;
     try {
       await run('unshare', [...alone, mount]);
     } catch {
-      return console.warn('SKIPPED: this system lets nobody mount a file system in a name space of their own');
+      return skip('This system lets nobody mount a file system in a name space of their own');
     }
     const restore = `"$0" "$1" snapshot restore ${path('backup')} --data ${path('disk')} 2>&1; ls -A ${path('disk')}`;
     const { stdout } = await run('unshare', [...alone, `${mount} && ${restore}`, process.execPath, COMMAND], {

@@ -16,16 +16,12 @@ import type { MemberAddresses } from '../base/member-addresses.ts';
 const FIXTURE = fileURLToPath(new URL('../testing/crash.fixture.ts', import.meta.url));
 const QUICK = { electionTimeoutUs: 200_000, heartbeatUs: 20_000, proposalTimeoutUs: 2_000_000 };
 const NOWHERE = 'nowhere';
-/** Testing every point takes a minute. Otherwise only the riskiest ones are tested. */
-const EVERY = process.env['POLDER_CRASH_POINTS'] === 'all';
 /** The point, and how often to pass it before. */
 const ALONE: readonly [string, number][] = [
   ['checkpoint', 1],
   ['checkpoint done', 2],
   ['open segment', 2],
   ['remove segment', 0],
-];
-const ALONE_TOO: readonly [string, number][] = [
   ['sync', 40],
   ['sync done', 60],
   ['remove segment done', 1],
@@ -34,8 +30,6 @@ const INSTALLING: readonly [string, number][] = [
   ['fill done', 0],
   ['name', 0],
   ['remove stores', 1],
-];
-const INSTALLING_TOO: readonly [string, number][] = [
   ['create', 0],
   ['create done', 0],
   ['fill', 0],
@@ -157,24 +151,21 @@ async function putUntil(client: Client, prefix: string, enough: (done: number) =
 }
 
 describe('R29: a member killed', () => {
-  it.each(EVERY ? [...ALONE, ...ALONE_TOO] : ALONE)(
-    'at "%s" has everything that it acknowledged when it starts again',
-    async (point, passes) => {
-      const members = await loopbackMembers(1);
-      const client = new Client(members);
-      const acknowledged: string[] = [];
-      // On a busy machine the process may die before the first answer. Then it is killed again later.
-      for (let later = 0; later < 10 && acknowledged.length === 0; later++) {
-        const child = await start(members, 'm1', point, passes + later);
-        acknowledged.push(...(await putUntil(client, 'key', (done) => !isAlive(child) || done === 2_000)));
-        expect(await ended(child), 'it was killed where it should be').toBe('SIGKILL');
-      }
-      await start(members, 'm1');
-      expect(await client.keys(false)).toEqual(expect.arrayContaining(acknowledged));
-      expect(acknowledged.length).toBeGreaterThan(0);
-      await client.close();
-    },
-  );
+  it.each(ALONE)('at "%s" has everything that it acknowledged when it starts again', async (point, passes) => {
+    const members = await loopbackMembers(1);
+    const client = new Client(members);
+    const acknowledged: string[] = [];
+    // On a busy machine the process may die before the first answer. Then it is killed again later.
+    for (let later = 0; later < 10 && acknowledged.length === 0; later++) {
+      const child = await start(members, 'm1', point, passes + later);
+      acknowledged.push(...(await putUntil(client, 'key', (done) => !isAlive(child) || done === 2_000)));
+      expect(await ended(child), 'it was killed where it should be').toBe('SIGKILL');
+    }
+    await start(members, 'm1');
+    expect(await client.keys(false)).toEqual(expect.arrayContaining(acknowledged));
+    expect(acknowledged.length).toBeGreaterThan(0);
+    await client.close();
+  });
 
   it('at each step of installing a peer’s snapshot starts again and catches up', async () => {
     const members = await loopbackMembers(3);
@@ -190,7 +181,7 @@ describe('R29: a member killed', () => {
       await each.keys(false);
       await each.close();
     }
-    for (const [point, passes] of EVERY ? [...INSTALLING, ...INSTALLING_TOO] : INSTALLING) {
+    for (const [point, passes] of INSTALLING) {
       await kill(behind);
       const acknowledged = await putUntil(client, point, (done) => done === 60);
       behind = await start(members, 'm3', point, passes);

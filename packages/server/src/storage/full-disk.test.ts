@@ -13,13 +13,15 @@ beforeEach(() => {
   disk = temporaryDirectory();
 });
 
-it('a member with a full disk refuses puts, serves reads and deletions, and has all acknowledged data when there is space again (T8)', async () => {
+it('a member with a full disk refuses puts, serves reads and deletions, and has all acknowledged data when there is space again (T8)', async ({
+  skip,
+}) => {
   const alone = ['--user', '--map-root-user', '--mount', 'sh', '-c'];
   const mount = `mount -t tmpfs -o size=96m tmpfs ${disk}`;
   try {
     await run('unshare', [...alone, mount]);
   } catch {
-    return console.warn('SKIPPED: this system lets nobody mount a file system in a name space of their own');
+    return skip('This system lets nobody mount a file system in a name space of their own');
   }
   const fill = [...alone, `${mount} && exec "$0" "$1" ${disk}`, process.execPath, FIXTURE];
   const { stdout } = await run('unshare', fill, { timeout: 120_000, killSignal: 'SIGKILL' });

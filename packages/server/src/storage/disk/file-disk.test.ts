@@ -260,8 +260,8 @@ test('a failed sync is reported, and the file is never synced again (R24)', asyn
   expect(fileSystem.events).toEqual(['written log', 'sync begins log']);
 });
 
-test('a full disk is an error with its own code', async () => {
-  if (!existsSync('/dev/full')) return console.warn('SKIPPED: this system has no /dev/full');
+test('a full disk is an error with its own code', async ({ skip }) => {
+  if (!existsSync('/dev/full')) return skip('This system has no /dev/full');
   const disk = await opened();
   symlinkSync('/dev/full', join(disk.directory, 'log'));
   const results = await run(disk, [append('log', 'x'), { type: 'sync', file: 'log' }]);
