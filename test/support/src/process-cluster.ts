@@ -10,6 +10,7 @@ import { tiedToParent } from './child-processes.ts';
 import { temporaryDirectory } from './directories.ts';
 import { type LeaderView, waitForLeader } from './leader.ts';
 import { loopbackMembers } from './ports.ts';
+import { waitFor } from './waiting.ts';
 
 const STATUS_TIMEOUT_MS = 5_000;
 const LEADER_POLL_MS = 25;
@@ -133,9 +134,13 @@ export class ProcessCluster {
   /** Resumes paused members, heals partitions, starts members that are down, and waits for a leader. */
   async repair(): Promise<void> {
     this.signal('SIGCONT');
-    for (const member of this.#isolated) await this.#program.setIsolated?.(member, false);
-    this.#isolated.clear();
     for (const member of this.members) if (!isAlive(member)) this.startMember(member);
+    for (const member of this.#isolated) {
+      // Healing talks to the member, which may just have been restarted.
+      await waitFor(`a response from ${member.name}`, () => fetchLeaderView(member));
+      await this.#program.setIsolated?.(member, false);
+    }
+    this.#isolated.clear();
     await this.leader();
   }
 
