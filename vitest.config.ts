@@ -115,8 +115,13 @@ export default defineConfig({
   test: {
     sequence: { sequencer: SlowestFirst },
     coverage: {
-      include: ['packages/*/src/**/*.{ts,tsx}'],
-      exclude: ['**/*.{test,test-support,fixture,d}.ts', '**/generated/**', 'packages/{client,server}/src/testing/**'],
+      include: ['packages/*/src/**/*.ts'],
+      exclude: [
+        '**/*.tsx',
+        '**/*.{test,test-support,fixture,d}.ts',
+        '**/generated/**',
+        'packages/{client,server}/src/testing/**',
+      ],
       reporter: ['text-summary', 'html', 'json'],
       reportOnFailure: true,
     },

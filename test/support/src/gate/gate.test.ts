@@ -74,6 +74,14 @@ test('a file without real time is never retried, whatever its worker ran before'
   expect(runsOf('pure')).toBe(1);
 });
 
+test('an unhandled error is never retried, because it may belong to another file', async () => {
+  const leak = `if (attempt === 1) Promise.reject(new Error('lost')); await new Promise(setImmediate)`;
+  expect(await startGate({ a: passesAt(1, `${SPAWN_SYNC}; ${leak}`) }).ended).toEqual({
+    code: 1,
+    summary: ['FAILED a.test.js: Unhandled error: lost', 'counts 1 1'],
+  });
+});
+
 test('a listed skip passes, and the summary has its reason', async () => {
   const allowedSkips = { 'a.test.js': 'No package has the program.' };
   expect(await startGate({ a: `test.skipIf(true)('absent', () => {}); ${PASSES}` }, { allowedSkips }).ended).toEqual({
@@ -89,6 +97,7 @@ test('every other way not to pass a test fails the run', async () => {
     todo: `test['todo']('later'); ${PASSES}`,
     only: `test['only']('alone', () => {}); ${PASSES}`,
     retrying: `let tries = 0; test('again', { retry: 3 }, () => expect(++tries).toBe(2));`,
+    'expected-to-fail': `test.fails('wrong', () => expect(1).toBe(2));`,
     empty: '',
     unloadable: `throw new Error('broken');`,
     hook: `beforeAll(() => { throw new Error('broken'); }); ${PASSES}`,

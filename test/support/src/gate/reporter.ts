@@ -29,6 +29,7 @@ function resultOf(module: TestModule): Omit<FileResult, 'file'> {
   for (const test of module.children.allTests()) {
     const { state } = test.result();
     if (test.options.retry) failures.push(`${test.fullName} has the option retry. Remove it: only the gate retries.`);
+    else if (test.options.fails) failures.push(`${test.fullName} is expected to fail. Repair it.`);
     else if (state === 'passed') passed++;
     else (state === 'skipped' ? skips : failures).push(test.fullName);
   }
@@ -58,8 +59,9 @@ export default class GateReporter implements Reporter {
 
   #addFailure(path: string, failure: string): void {
     const file = relative('', path);
-    const result = this.#results.get(file) ?? { file, usesRealTime: false, passed: 0, failures: [], skips: [] };
-    this.#write({ ...result, failures: [...result.failures, failure] });
+    const result = this.#results.get(file) ?? { file, passed: 0, failures: [], skips: [] };
+    // Never retried: an unhandled error may stem from an earlier file of the same worker, which a retry would not run.
+    this.#write({ ...result, usesRealTime: false, failures: [...result.failures, failure] });
   }
 
   #write(result: FileResult): void {
