@@ -1,6 +1,8 @@
+import { PolderMember } from '@polder/client/polder';
 import { startMember } from '@polder/server';
+import { closeMembers, STABLE_TIMING, startCluster } from '@polder/test-support/in-process-cluster';
 import { freePort } from '@polder/test-support/ports';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { runProgram } from '../program.ts';
 
 test('the command that starts an added member has its name in quotes, so that a shell runs nothing in it', async () => {
@@ -19,4 +21,28 @@ test('the command that starts an added member has its name in quotes, so that a 
   const name = "it'\\''s $(id)";
   expect(said).toContain(`polder serve --join --name '${name}' --cluster`);
   expect(said).toContain(`--members '${name}=2@127.0.0.1:${free}/127.0.0.1:CLIENT_PORT'`);
+});
+
+test('a removal outlasts an earlier change that blocks several attempts, but not its own time limit', async () => {
+  onTestFinished(closeMembers);
+  const { leader, followers } = await startCluster({ transport: 'tcp', timing: STABLE_TIMING });
+  const change = vi.spyOn(PolderMember.prototype, 'changeMembership');
+  onTestFinished(() => change.mockRestore());
+  const blocked = {
+    type: 'refused',
+    refusal: { code: 'ChangeUnderWay', outcome: 'notApplied', message: 'Try again.' },
+  } as const;
+  const terminal = { data() {}, bytes() {}, progress() {}, style: (_: unknown, text: string) => text };
+  const remove = (timeoutMs: string): Promise<number> =>
+    runProgram(
+      ['member', 'remove', followers[0].name, '--endpoints', leader.clientUrl ?? '', '--timeout-ms', timeoutMs],
+      terminal,
+    );
+
+  change.mockResolvedValue(blocked);
+  expect(await remove('1')).toBe(1);
+
+  change.mockReset().mockResolvedValueOnce(blocked).mockResolvedValueOnce(blocked);
+  expect(await remove('200000')).toBe(0);
+  expect(await followers[0].stopped).toMatchObject({ code: 'Removed' });
 });

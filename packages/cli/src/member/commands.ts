@@ -1,5 +1,5 @@
 /** `polder member add`, `promote`, `remove`, `replace` and `update`, and `polder transfer`. */
-import type { NumberedChange } from '@polder/client/polder';
+import type { MembershipRequest, NumberedChange } from '@polder/client/polder';
 import { readClusterFile } from '../cluster/cluster-file.ts';
 import { askControl } from '../cluster/control.ts';
 import { type ClusterFlags, locate, parseEndpoint } from '../cluster/locate.ts';
@@ -12,6 +12,8 @@ import { addressOf, hasStarted, type JoinOptions, joinedLearner, until } from '.
 import { MembershipRefusal, performMembership } from './membership-call.ts';
 
 const STEP_TIMEOUT_MS = 5_000;
+/** A shorter attempt would likely time out, which leaves its outcome unknown. */
+const MIN_STEP_MS = 1_000;
 const CALL_TIMEOUT_MS = 10_000;
 const STOP_TIMEOUT_MS = 10_000;
 
@@ -54,11 +56,8 @@ export async function removeMember(name: string, options: MemberOptions, termina
   }
   const member = memberNamed(view, name);
   const { id } = member;
-  await performMembership(
-    located,
-    { type: 'change', changes: [{ type: 'remove', member: id }], waits: false },
-    CALL_TIMEOUT_MS,
-  );
+  const request = { type: 'change', changes: [{ type: 'remove', member: id }], waits: false } as const;
+  await performAfterEarlierChanges(request, CALL_TIMEOUT_MS, performance.now() + options.timeoutMs, options);
   terminal.progress(`${name} is no longer a member.`);
   if (hasStarted(member)) await ended(name, options, terminal);
   terminal.data(options.json === true ? JSON.stringify({ removed: name, id }) : `${name} removed`);
@@ -116,6 +115,25 @@ export async function transferLeadership(
   terminal.data(options.json === true ? JSON.stringify({ leader }) : `${leader} leads`);
 }
 
+/** Retries until the deadline while an earlier change is in progress, or the registers still follow one. The leader waits `stepMs` each time. */
+async function performAfterEarlierChanges(
+  request: MembershipRequest,
+  stepMs: number,
+  deadlineMs: number,
+  options: MemberOptions,
+): Promise<void> {
+  for (;;) {
+    const leftMs = Math.max(1, Math.ceil(deadlineMs - performance.now()));
+    try {
+      await performMembership(locate(options), request, Math.min(stepMs, leftMs));
+      return;
+    } catch (error) {
+      const isBlocked = error instanceof MembershipRefusal && error.code === 'ChangeUnderWay';
+      if (!isBlocked || deadlineMs - performance.now() < MIN_STEP_MS) throw error;
+    }
+  }
+}
+
 /** Makes the changes when the learner has caught up with the leader. Prints its progress until then. */
 async function caughtUp(
   learner: ConfiguredMember,
@@ -125,11 +143,13 @@ async function caughtUp(
 ): Promise<void> {
   const deadlineMs = performance.now() + options.timeoutMs;
   for (;;) {
-    const leftMs = Math.max(1, Math.ceil(deadlineMs - performance.now()));
-    const timeoutMs = Math.min(STEP_TIMEOUT_MS, leftMs);
     try {
-      await performMembership(locate(options), { type: 'change', changes, waits: true }, timeoutMs);
-      return;
+      return await performAfterEarlierChanges(
+        { type: 'change', changes, waits: true },
+        STEP_TIMEOUT_MS,
+        deadlineMs,
+        options,
+      );
     } catch (error) {
       if (!(error instanceof MembershipRefusal) || error.code !== 'LearnerBehind') throw error;
       const [status, view] = await Promise.all([fetchStatus(learner.clientUrl), viewCluster(locate(options))]);
