@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { freePort } from '@polder/test-support/ports';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { judge } from './chaos/verdict.ts';
 import { type ClusterFile, clientUrl, readClusterFile } from './cluster/cluster-file.ts';
 import { askControl } from './cluster/control.ts';
@@ -137,6 +137,7 @@ describe('the members of a cluster of processes', () => {
   it('grow from 1 to 3 to 5, are all replaced, and shrink to 1, while every acknowledged write is kept', async () => {
     const load = new SteadyLoad(data);
     load.start();
+    onTestFinished(() => load.stop());
     for (let size = 2; size <= 5; size++) await member('add', `m${size}`);
     expect(names()).toEqual(['m1', 'm2', 'm3', 'm4', 'm5']);
     expect((await listed()).filter(({ isLearner }) => isLearner)).toEqual([]);

@@ -1,8 +1,9 @@
 /** Members on loopback that each run as a process with its own data directory. */
-import { type ChildProcess, spawn } from 'node:child_process';
+import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { StatusRequest, StatusResponse } from '@polder/client/generated/etcdserverpb/rpc';
 import { GrpcClient } from '@polder/client/grpc/client';
 import type { MemberAddresses } from '@polder/server';
@@ -113,8 +114,13 @@ export class ProcessCluster {
   }
 
   /** Freezes the process until `repair`. Its connections stay open. */
-  pause(member: ProcessMember): void {
-    member.child?.kill('SIGSTOP');
+  async pause({ name, child }: ProcessMember): Promise<void> {
+    if (child?.kill('SIGSTOP') !== true) return;
+    // On a busy machine the process's other threads keep serving until its main thread is scheduled and takes the signal.
+    await waitFor(`the pause of ${name}`, async () => {
+      const { stdout } = await promisify(execFile)('ps', ['-o', 'stat=', '-p', String(child.pid)]);
+      return stdout.trim().startsWith('T') ? true : null;
+    });
   }
 
   /** Partitions a member from the others until `repair`. Clients still reach it. */

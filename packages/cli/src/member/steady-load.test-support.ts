@@ -34,10 +34,14 @@ export class SteadyLoad {
     this.#loops = Array.from({ length: CLIENTS }, (_, n) => this.#loop(n));
   }
 
-  /** Stops the clients, then reads all acknowledged keys from a remaining member. */
-  async end(): Promise<void> {
+  async stop(): Promise<void> {
     this.#runs = false;
     await Promise.all(this.#loops);
+  }
+
+  /** Stops the clients, then reads all acknowledged keys from a remaining member. */
+  async end(): Promise<void> {
+    await this.stop();
     const member = clientFor([this.#url(0)]);
     const client = new RecordedClient(this.recorder);
     for (const key of this.#acknowledged.keys()) await client.read(member, key, OPERATION_TIMEOUT_MS);

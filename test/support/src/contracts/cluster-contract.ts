@@ -68,7 +68,7 @@ export function clusterContract(name: string, start: () => Promise<ProcessCluste
       await using store = await connect([member.address], PATIENT);
       await store.put('alone', '1', PATIENT);
       const others = cluster.members.filter((each) => each !== member);
-      for (const other of others) cluster.pause(other);
+      for (const other of others) await cluster.pause(other);
       // Until the member notices, the outcome of a write is open.
       while ((await failureOf(store.put('alone', '2'))).outcome === 'unknown');
       const error = await failureOf(store.put('alone', '3', { timeout: '1s' }));
