@@ -70,6 +70,18 @@ it('drops changes that were already reported, in case the new member is behind',
   expect(await third).toBe(13);
 });
 
+it('a progress notification from a lagging member does not rewind the watch', async () => {
+  server.revision = 12;
+  const changes = store.watch('a', { from: 13 })[Symbol.asyncIterator]();
+  const change = next(changes);
+  const watch = await opened(1);
+  server.revision = 10;
+  watch.send({});
+  server.revision = 13;
+  watch.send({ events: [putAt(12), putAt(13)] });
+  expect(await change).toBe(13);
+});
+
 it('accepts a time limit that is longer than a timer can be', async () => {
   const patient = { timeout: '30d' };
   const other = await openCalls([server.address], patient, systemClock);
