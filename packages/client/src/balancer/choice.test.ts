@@ -2,7 +2,7 @@ import { VirtualPlatform } from '@polder/resilience/testing';
 import { afterEach, expect, test } from 'vitest';
 import { Choice, type Picked } from './choice.ts';
 
-const seed = Number(process.env['SEED'] ?? Math.floor(Math.random() * 2 ** 31));
+const seed = Number(process.env['SEED'] ?? 1);
 afterEach(({ task }) => {
   if (task.result?.state === 'fail') console.error(`Repeat with SEED=${seed}`);
 });

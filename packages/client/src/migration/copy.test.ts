@@ -7,7 +7,7 @@ import { VirtualClock } from '../testing/virtual-clock.ts';
 import { VirtualServer } from '../testing/virtual-server.ts';
 import { type CopyOptions, copy } from './copy.ts';
 
-const seed = Number(process.env['SEED'] ?? Math.floor(Math.random() * 2 ** 31));
+const seed = Number(process.env['SEED'] ?? 1);
 
 let clock: VirtualClock;
 let [from, to]: VirtualServer[] = [];

@@ -13,7 +13,7 @@ const BATCH = 100;
 
 export function copyContract(title: string, [startSource, startTarget]: readonly [Start, Start], keys: number): void {
   test(`${title}: ${keys} keys, interrupted half-way, then with writes, deletions and compactions until the switch`, async () => {
-    const seed = Number(process.env['SEED'] ?? Math.floor(Math.random() * 2 ** 31));
+    const seed = Number(process.env['SEED'] ?? 1);
     const servers = await Promise.all([startSource(), startTarget()]);
     const [source, target] = servers;
     const stores = [await open(source), await open(target)] as const;

@@ -10,7 +10,7 @@ const SETUP = resolve(import.meta.dirname, '../vitest/setup.ts');
 
 /** Each test file counts its own runs, and has the count in `attempt`. */
 const HEADER = `
-import { beforeAll, expect, test } from 'vitest';
+import { beforeAll, describe, expect, test } from 'vitest';
 import { appendFileSync, readFileSync } from 'node:fs';
 appendFileSync(import.meta.filename + '.runs', 'x');
 const attempt = readFileSync(import.meta.filename + '.runs').length;
@@ -98,6 +98,7 @@ test('every other way not to pass a test fails the run', async () => {
     only: `test['only']('alone', () => {}); ${PASSES}`,
     retrying: `let tries = 0; test('again', { retry: 3 }, () => expect(++tries).toBe(2));`,
     'expected-to-fail': `test.fails('wrong', () => expect(1).toBe(2));`,
+    'skipped-suite': `describe.skipIf(true)('absent', () => {}); ${PASSES}`,
     empty: '',
     unloadable: `throw new Error('broken');`,
     hook: `beforeAll(() => { throw new Error('broken'); }); ${PASSES}`,

@@ -24,7 +24,10 @@ const firstLine = ({ message }: SerializedError): string => String(message).spli
 
 function resultOf(module: TestModule): Omit<FileResult, 'file'> {
   const failures = [module, ...module.children.allSuites()].flatMap((suite) => suite.errors().map(firstLine));
-  const skips: string[] = [];
+  // Vitest fails an empty suite, unless it is skipped.
+  const skips = [...module.children.allSuites()]
+    .filter(({ children }) => children.size === 0)
+    .map(({ fullName }) => fullName);
   let passed = 0;
   for (const test of module.children.allTests()) {
     const { state } = test.result();
