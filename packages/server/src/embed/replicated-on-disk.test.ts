@@ -140,8 +140,12 @@ it('refuses a directory that a state machine in memory has used', async () => {
     { dataDirectory, stateMachine: () => inMemory },
     { sizes: { snapshotEntries: 2 } },
   );
-  for (let each = 0; each < 10; each++) await before.propose('word');
-  await expect.poll(() => readdirSync(dataDirectory).some((name) => /^snapshot-\d+$/.test(name))).toBe(true);
+  // The log must name a snapshot. A snapshot's file appears earlier than that, so this waits until the second one begins.
+  const snapshots = new Set<string>();
+  while (snapshots.size < 2) {
+    for (const name of readdirSync(dataDirectory)) if (/^snapshot-\d+$/.test(name)) snapshots.add(name);
+    await before.propose('word');
+  }
   await before.close();
   const after = startReplicatedOnDisk({ dataDirectory, stateMachine: () => new Words() });
   await expect(after).rejects.toMatchObject({ code: 'WrongStorage' });
