@@ -1,0 +1,44 @@
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { type Member, startMember } from '../../embed/member.ts';
+import { Client, guard } from '../../testing/client.ts';
+
+const INVALID_TOKEN = { code: 16, message: 'etcdserver: invalid auth token' };
+
+async function start(options: { dataDirectory?: string; authTokenTtl?: number }): Promise<Member> {
+  const member = await startMember({ name: 'm1', members: [{ name: 'm1', id: 1, clientPort: 0 }], ...options });
+  onTestFinished(() => member.close());
+  return member;
+}
+
+async function connect(member: Member, token?: string): Promise<Client> {
+  const client = await Client.of(member, token);
+  onTestFinished(() => client.close());
+  return client;
+}
+
+async function issueToken(member: Member): Promise<string> {
+  const client = await connect(member);
+  await guard(client);
+  return client.login('ann', 'ann');
+}
+
+test('a restarted member rejects the tokens in its replayed log, which may have expired', async () => {
+  const dataDirectory = temporaryDirectory();
+  const member = await start({ dataDirectory });
+  const token = await issueToken(member);
+  await member.close();
+  const client = await connect(await start({ dataDirectory }), token);
+  await expect(client.get('a')).rejects.toMatchObject(INVALID_TOKEN);
+});
+
+test('an unused token expires after authTokenTtl', async () => {
+  const member = await start({ authTokenTtl: 1 });
+  const client = await connect(member, await issueToken(member));
+  const { hrtime } = process;
+  using _twoSecondsLater = vi.spyOn(process, 'hrtime').mockImplementation(() => {
+    const [seconds, nanoseconds] = hrtime();
+    return [seconds + 2, nanoseconds];
+  });
+  await expect(client.get('a')).rejects.toMatchObject(INVALID_TOKEN);
+});

@@ -1,0 +1,26 @@
+import { setImmediate as nextTick } from 'node:timers/promises';
+import { expect, it } from 'vitest';
+import { Calls } from './calls.ts';
+import { type Call, encodeValue } from './messages.ts';
+
+async function startCall() {
+  const sent = Promise.withResolvers<Call>();
+  const calls = new Calls({ member: 1, boot: async () => 2, send: sent.resolve, contains: () => true });
+  const result = calls.call('book', [], {});
+  const { id } = await sent.promise;
+  await nextTick();
+  return { calls, result, id };
+}
+
+it('a call ignores the result of an earlier incarnation with the same sequence number', async () => {
+  const { calls, result, id } = await startCall();
+  calls.settle({ id: { ...id, boot: 1 }, threw: false, value: encodeValue('earlier') });
+  calls.settle({ id, threw: false, value: encodeValue('own') });
+  expect(await result).toBe('own');
+});
+
+it('a call that was applied inside a snapshot is never reported as not applied (R23)', async () => {
+  const { calls, result } = await startCall();
+  calls.repeat();
+  await expect(result).rejects.toMatchObject({ code: 'ResultLost', outcome: 'unknown' });
+});

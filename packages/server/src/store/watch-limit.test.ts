@@ -1,0 +1,12 @@
+import { closeMembers, startTrackedMember } from '@polder/test-support/in-process-cluster';
+import { afterEach, expect, test } from 'vitest';
+
+afterEach(closeMembers);
+
+test('a member rejects a watch beyond maxWatches, and accepts one after another has ended', async () => {
+  const member = await startTrackedMember({ maxWatches: 1 });
+  const first = member.watch('a');
+  expect(() => member.watch('b')).toThrow(expect.objectContaining({ code: 'TooManyWatches' }));
+  await first.return?.();
+  await member.watch('b').return?.();
+});
