@@ -123,6 +123,12 @@ test('a command that fails after all tests have passed fails the run', async () 
   expect([code, summary]).toEqual([1, [expect.stringContaining('It ended with 3'), 'counts 1 1']]);
 });
 
+test('a retry does not forgive a crash of the command', async () => {
+  const command = ['sh', '-c', 'vitest run "$@"; exit 134', 'sh'];
+  const { code, summary } = await startGate({ a: passesAt(2, SPAWN_SYNC) }, { command }).ended;
+  expect([code, summary]).toEqual([1, expect.arrayContaining([expect.stringContaining('It ended with 134')])]);
+});
+
 test('the list of skips stays short', async () => {
   const allowedSkips = Object.fromEntries([1, 2, 3, 4, 5, 6].map((name) => [`${name}.test.js`, 'A reason.']));
   const { code, summary } = await startGate({ a: PASSES }, { allowedSkips }).ended;

@@ -46,8 +46,8 @@ async function runVitest([program = '', ...args]: readonly string[]): Promise<Fi
   const results = [...new Map(all.map((result) => [result.file, result])).values()];
   const shown = [program, ...args].join(' ');
   if (results.length === 0) runFailures.push(`${shown}: No test ran.`);
-  else if (code !== 0 && results.every(({ failures }) => failures.length === 0))
-    runFailures.push(`${shown}: It ended with ${code ?? signal}, although no test failed.`);
+  else if (code !== 0 && !isTerminated && (code !== 1 || results.every(({ failures }) => failures.length === 0)))
+    runFailures.push(`${shown}: It ended with ${code ?? signal}, which no failed test explains.`);
   return results;
 }
 
