@@ -5,9 +5,10 @@ import type { Entry } from '../consensus/replica.ts';
 import { encodeRaise } from '../consensus/rules-version.ts';
 import type { StateMachine } from '../consensus/state-machine.ts';
 import { encodeKvRequest } from './codec.ts';
-import { DurableKvStateMachine, LARGE_VALUES_TREE } from './durable-state-machine.ts';
+import { DurableKvStateMachine } from './durable-state-machine.ts';
 import { LARGE_VALUE_BYTES } from './large-values.ts';
 import { MemoryStorage } from './memory-storage.test-support.ts';
+import { LARGE_VALUES_TREE } from './open-store.ts';
 import type { KvRequest, KvResult } from './request.ts';
 import { KvStateMachine } from './state-machine.ts';
 

@@ -3,33 +3,19 @@
  * checkpoint writes them to the engine. The log keeps every entry until then.
  */
 import { AssertionError, assert, unreachable } from '../base/assert.ts';
-import { ByteReader, ByteWriter } from '../base/bytes.ts';
-import { PolderError } from '../base/error.ts';
+import type { ByteReader, ByteWriter } from '../base/bytes.ts';
 import type { Membership } from '../consensus/epochs.ts';
 import type { Entry } from '../consensus/replica.ts';
-import { readFormat, writeFormat } from '../consensus/rules-version.ts';
 import type { DurableStateMachine, SnapshotSource, SnapshotStage } from '../consensus/state-machine.ts';
-import type { Engine } from './engine.ts';
-import { LARGE_VALUES, VersionsWithValues } from './large-values.ts';
-import type { Lease } from './lease/lease.ts';
-import { LEASED_KEYS, LEASES } from './lease/lease-table.ts';
-import { OverlayStore } from './overlay-store.ts';
+import { OpenStore, type Position, readPosition, START, writePosition } from './open-store.ts';
 import type { LongQuery, LongRange } from './query.ts';
 import type { KvRequest, KvResult } from './request.ts';
 import { KV_RULES } from './rules.ts';
 import type { KvSnapshotStage } from './snapshot.ts';
 import { KvStateMachine } from './state-machine.ts';
 import type { Storage } from './storage.ts';
-import { CURRENT_VERSIONS, PAST_VERSIONS, type Version } from './version.ts';
 import type { VersionedStore } from './versioned-store.ts';
 
-const FORMAT = 4;
-/** Transactions name this tree only when they change it. An engine may create it then, since older programs refuse it. */
-export const LARGE_VALUES_TREE = 'values';
-/** The trees that an engine must have. */
-export const KV_TREES: readonly string[] = ['current', 'past', 'leases', 'leased', LARGE_VALUES_TREE];
-/** The first version of the rules with that tree. */
-const LARGE_VALUES_RULES = 3;
 /** Enough for the changes of a second or two under load, and small beside the memory of the process itself. */
 const MAX_OVERLAY_BYTES = 64 * 1024 * 1024;
 
@@ -44,127 +30,12 @@ const COMPACTION_BYTES = 4 * 1024 * 1024;
 /** Number of steps between two checkpoints that are allowed even then. Otherwise many puts could prevent compaction. */
 const COMPACTION_STEPS = 4;
 
-interface Position {
-  readonly index: number;
-  readonly term: number;
-}
-
-const START: Position = { index: 0, term: 0 };
-
 export interface DurableKvOptions {
   readonly storage: Storage;
   /** With this much in memory, no entry is applied until a checkpoint has finished. Default: 64 MiB. Only a single entry can exceed it. */
   readonly maxOverlayBytes?: number;
   /** The newest version of the rules that this member can execute. Default: the newest that the program knows. */
   readonly supportedRules?: number;
-}
-
-/** An engine, its overlays, and the state machine that uses them. */
-class OpenStore {
-  readonly name: string;
-  readonly engine: Engine;
-  readonly #current: OverlayStore<Version>;
-  readonly #past: OverlayStore<Version>;
-  readonly #leases: OverlayStore<Lease>;
-  readonly #leased: OverlayStore<Uint8Array>;
-  readonly #values: OverlayStore<Uint8Array>;
-  /** All overlays with the names of their trees. */
-  readonly #overlays: readonly (readonly [string, OverlayStore<unknown>])[];
-  readonly machine: KvStateMachine;
-  durable: Position = START;
-
-  constructor(name: string, engine: Engine, supportedRules: number) {
-    this.name = name;
-    this.engine = engine;
-    this.#current = new OverlayStore(engine.tree('current'), CURRENT_VERSIONS);
-    this.#past = new OverlayStore(engine.tree('past'), PAST_VERSIONS);
-    this.#leases = new OverlayStore(engine.tree('leases'), LEASES);
-    this.#leased = new OverlayStore(engine.tree('leased'), LEASED_KEYS);
-    this.#values = new OverlayStore(engine.tree(LARGE_VALUES_TREE), LARGE_VALUES);
-    const overlays = { current: this.#current, past: this.#past, leases: this.#leases, leased: this.#leased };
-    this.#overlays = Object.entries({ ...overlays, [LARGE_VALUES_TREE]: this.#values });
-    const mayStoreApart = (): boolean => this.machine.rules.agreed >= LARGE_VALUES_RULES;
-    const current = new VersionsWithValues('current', this.#current, this.#values, mayStoreApart);
-    const stores = { ...overlays, current, past: new VersionsWithValues('past', this.#past, this.#values) };
-    // Keys and values can share the entries' memory, because the log keeps each entry until the engine has its changes.
-    this.machine = new KvStateMachine(() => stores, 'shared', supportedRules);
-    if (engine.record !== null) this.#load(engine.record);
-  }
-
-  /** Adds up the sizes without a loop, because it is called for every entry. */
-  get overlayBytes(): number {
-    const leasesBytes = this.#leases.overlayBytes + this.#leased.overlayBytes;
-    return this.#current.overlayBytes + this.#past.overlayBytes + this.#values.overlayBytes + leasesBytes;
-  }
-
-  /** The part of `overlayBytes` that no checkpoint is writing. */
-  get activeBytes(): number {
-    const leasesBytes = this.#leases.activeBytes + this.#leased.activeBytes;
-    return this.#current.activeBytes + this.#past.activeBytes + this.#values.activeBytes + leasesBytes;
-  }
-
-  commit(token: number, term: number): void {
-    this.machine.dropPrepared();
-    const changesValues = this.#values.activeBytes > 0;
-    const changes = new Map(this.#overlays.map(([name, overlay]) => [name, overlay.freeze(this.engine.memory)]));
-    if (!changesValues) changes.delete(LARGE_VALUES_TREE);
-    this.engine.commit(token, { changes, record: this.#record(term) });
-  }
-
-  settle(outcome: 'done' | 'error', position: Position): void {
-    if (outcome === 'error') this.machine.dropPrepared();
-    this.engine.settle(outcome);
-    for (const [name, overlay] of this.#overlays) {
-      if (outcome === 'error') overlay.thaw();
-      else overlay.settled(this.engine.tree(name));
-    }
-    if (outcome === 'done') this.durable = position;
-  }
-
-  close(): void {
-    this.machine.dropPrepared();
-    for (const [, overlay] of this.#overlays) overlay.close();
-  }
-
-  save(writer: ByteWriter): void {
-    writer.string(this.name);
-    writePosition(writer, this.durable);
-    writeFormat(writer, FORMAT, this.machine.rules.agreed);
-    this.machine.saveRecord(writer);
-    for (const [, overlay] of this.#overlays) overlay.saveOverlay(writer);
-  }
-
-  static load(reader: ByteReader, storage: Storage, supportedRules: number): OpenStore {
-    const name = reader.string();
-    const open = new OpenStore(name, storage.engine(name), supportedRules);
-    open.durable = readPosition(reader);
-    open.machine.loadRecord(reader, readFormat(reader, FORMAT) ?? 0);
-    for (const [, overlay] of open.#overlays) overlay.loadOverlay(reader);
-    return open;
-  }
-
-  #record(term: number): Uint8Array {
-    const writer = new ByteWriter();
-    writeFormat(writer, FORMAT, this.machine.rules.agreed);
-    writer.varint(term);
-    this.machine.saveRecord(writer);
-    return writer.finish();
-  }
-
-  #load(record: Uint8Array): void {
-    const reader = new ByteReader(record);
-    const rules = readFormat(reader, FORMAT);
-    if (rules === null) {
-      throw new PolderError(
-        'UnknownFormat',
-        `${this.name} was written by another version of Polder. Run that version.`,
-      );
-    }
-    const term = reader.varint();
-    this.machine.loadRecord(reader, rules);
-    reader.end();
-    this.durable = { index: this.machine.appliedIndex(), term };
-  }
 }
 
 type Job =
@@ -196,15 +67,6 @@ const JOBS = [
   'flushing',
   'finishing',
 ] as const satisfies readonly Job['type'][];
-
-function writePosition(writer: ByteWriter, { index, term }: Position): void {
-  writer.varint(index);
-  writer.varint(term);
-}
-
-function readPosition(reader: ByteReader): Position {
-  return { index: reader.varint(), term: reader.varint() };
-}
 
 function readJob(reader: ByteReader): Job {
   const type = JOBS[reader.u8()] ?? 'idle';

@@ -13,7 +13,7 @@ export {
   type RequestLimits,
 } from './check.ts';
 export { decodeKvRequest, encodeKvRequest } from './codec.ts';
-export { type DurableKvOptions, DurableKvStateMachine, KV_TREES, LARGE_VALUES_TREE } from './durable-state-machine.ts';
+export { type DurableKvOptions, DurableKvStateMachine } from './durable-state-machine.ts';
 export type { Change, Engine, NewTransaction, Transaction, Tree } from './engine.ts';
 export { KV_ERRORS, type KvErrorCode } from './errors.ts';
 export { type Lease, type LeaseId, NO_LEASE, readLeaseId, writeLeaseId } from './lease/lease.ts';
@@ -21,6 +21,7 @@ export { LEASE_BYTES } from './lease/lease-table.ts';
 export { type LeaseCounts, Lessor } from './lease/lessor.ts';
 export { EMPTY_TREE } from './memory-engine.ts';
 export { MemoryStore } from './memory-store.ts';
+export { KV_TREES, LARGE_VALUES_TREE } from './open-store.ts';
 export { checkOrderedStore, MAX_CONFORMANCE_KEY_BYTES } from './ordered-store.conformance.ts';
 export type { OrderedStore, Visit } from './ordered-store.ts';
 export { OverlayStore, type ValueCodec } from './overlay-store.ts';
