@@ -4,10 +4,11 @@
  */
 import { AssertionError, assert, unreachable } from '../base/assert.ts';
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
+import type { PolderError } from '../base/error.ts';
 import type { Membership } from '../consensus/epochs.ts';
 import type { Entry } from '../consensus/replica.ts';
 import type { DurableStateMachine, SnapshotSource, SnapshotStage } from '../consensus/state-machine.ts';
-import { OpenStore, type Position, readPosition, START, writePosition } from './open-store.ts';
+import { OpenStore, type OpenStoreOptions, type Position, readPosition, START, writePosition } from './open-store.ts';
 import type { LongQuery, LongRange } from './query.ts';
 import type { KvRequest, KvResult } from './request.ts';
 import { KV_RULES } from './rules.ts';
@@ -36,6 +37,8 @@ export interface DurableKvOptions {
   readonly maxOverlayBytes?: number;
   /** The newest version of the rules that this member can execute. Default: the newest that the program knows. */
   readonly supportedRules?: number;
+  /** Called from within the read that finds a store damaged, so that the owner schedules a turn of its driver. */
+  readonly onDamage?: () => void;
 }
 
 type Job =
@@ -88,7 +91,7 @@ function readJob(reader: ByteReader): Job {
 export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRequest, KvResult> {
   readonly #storage: Storage;
   readonly #maxOverlayBytes: number;
-  readonly #supportedRules: number;
+  readonly #storeOptions: OpenStoreOptions;
   /** The current store; null: not opened yet. */
   #opened: OpenStore | null = null;
   #staging: Staging | null = null;
@@ -98,10 +101,15 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
   /** Since the last checkpoint began. */
   #compactionSteps = 0;
 
-  constructor({ storage, maxOverlayBytes = MAX_OVERLAY_BYTES, supportedRules = KV_RULES }: DurableKvOptions) {
+  constructor({
+    storage,
+    maxOverlayBytes = MAX_OVERLAY_BYTES,
+    supportedRules = KV_RULES,
+    onDamage = () => {},
+  }: DurableKvOptions) {
     this.#storage = storage;
     this.#maxOverlayBytes = maxOverlayBytes;
-    this.#supportedRules = supportedRules;
+    this.#storeOptions = { supportedRules, onDamage };
   }
 
   // ── the store ─────────────────────────────────────────────────────────────────────────────────────────────
@@ -112,6 +120,16 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
 
   get store(): string {
     return this.#store.name;
+  }
+
+  /** The first evidence that the current store is damaged; null: there is none. */
+  get damage(): PolderError | null {
+    return this.#opened?.damage ?? null;
+  }
+
+  /** Records evidence that the current store is damaged. */
+  reportDamage(error: PolderError): void {
+    this.#store.reportDamage(error);
   }
 
   get overlayBytes(): number {
@@ -226,7 +244,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
   }
 
   #openEngine(name: string): OpenStore {
-    return new OpenStore(name, this.#storage.engine(name), this.#supportedRules);
+    return new OpenStore(name, this.#storage.engine(name), this.#storeOptions);
   }
 
   #newStaging(name: string): Staging {
@@ -258,7 +276,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
   /** `agreed` is 0 before the store is open. */
   get rules(): KvStateMachine['rules'] {
     const { first, agreed } = this.#machine.rules;
-    return { first, agreed, supported: this.#supportedRules };
+    return { first, agreed, supported: this.#storeOptions.supportedRules };
   }
 
   revision(): number {
@@ -362,7 +380,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
   loadProcess(reader: ByteReader): void {
     this.#job = readJob(reader);
     const mount = (): OpenStore | null =>
-      reader.bool() ? OpenStore.load(reader, this.#storage, this.#supportedRules) : null;
+      reader.bool() ? OpenStore.load(reader, this.#storage, this.#storeOptions) : null;
     this.#opened = mount();
     this.#staged = mount();
     const open = mount();

@@ -26,6 +26,12 @@ export interface Position {
 
 export const START: Position = { index: 0, term: 0 };
 
+export interface OpenStoreOptions {
+  readonly supportedRules: number;
+  /** Called once, from within the read that finds the first damage. It must not use the store. */
+  readonly onDamage: () => void;
+}
+
 export class OpenStore {
   readonly name: string;
   readonly engine: Engine;
@@ -38,8 +44,11 @@ export class OpenStore {
   readonly #overlays: readonly (readonly [string, OverlayStore<unknown>])[];
   readonly machine: KvStateMachine;
   durable: Position = START;
+  readonly #onDamage: () => void;
+  #damage: PolderError | null = null;
 
-  constructor(name: string, engine: Engine, supportedRules: number) {
+  constructor(name: string, engine: Engine, { supportedRules, onDamage }: OpenStoreOptions) {
+    this.#onDamage = onDamage;
     this.name = name;
     this.engine = engine;
     this.#current = new OverlayStore(engine.tree('current'), CURRENT_VERSIONS);
@@ -55,6 +64,17 @@ export class OpenStore {
     // Keys and values can share the entries' memory, because the log keeps each entry until the engine has its changes.
     this.machine = new KvStateMachine(() => stores, 'shared', supportedRules);
     if (engine.record !== null) this.#load(engine.record);
+  }
+
+  /** The first evidence that the data on disk is damaged, with the code `CorruptStore`; null: there is none. */
+  get damage(): PolderError | null {
+    return this.#damage;
+  }
+
+  reportDamage(error: PolderError): void {
+    if (this.#damage !== null) return;
+    this.#damage = error;
+    this.#onDamage();
   }
 
   /** Adds up the sizes without a loop, because it is called for every entry. */
@@ -100,9 +120,9 @@ export class OpenStore {
     for (const [, overlay] of this.#overlays) overlay.saveOverlay(writer);
   }
 
-  static load(reader: ByteReader, storage: Storage, supportedRules: number): OpenStore {
+  static load(reader: ByteReader, storage: Storage, options: OpenStoreOptions): OpenStore {
     const name = reader.string();
-    const open = new OpenStore(name, storage.engine(name), supportedRules);
+    const open = new OpenStore(name, storage.engine(name), options);
     open.durable = readPosition(reader);
     open.machine.loadRecord(reader, readFormat(reader, FORMAT) ?? 0);
     for (const [, overlay] of open.#overlays) overlay.loadOverlay(reader);
