@@ -25,7 +25,10 @@ function calm({ spec }: AnyScenario, members: number): AnyScenario {
   const options = {
     ...spec.options,
     // A protocol for a fixed number of members decides for itself.
-    replicas: typeof replicas === 'function' ? (seed: number) => replicas(seed, members) : replicas,
+    replicas:
+      typeof replicas === 'function'
+        ? (seed: number, _?: number, edition?: number) => replicas(seed, members, edition)
+        : replicas,
     thinkUs: Math.min(thinkUs, THINK_US),
     troubleUs: FOREVER_US,
   };

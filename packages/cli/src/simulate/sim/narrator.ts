@@ -53,7 +53,10 @@ function exercised(report: RunReport): SimReport {
 function scenarioOf(protocol: BuiltIn, members: number, forUs: number): Scenario<RaftTypes> {
   const { spec } = searchOf(protocol) as unknown as Scenario<RaftTypes>;
   const { replicas } = spec.options;
-  const chosen = typeof replicas === 'function' ? (seed: number) => replicas(seed, members) : replicas;
+  const chosen =
+    typeof replicas === 'function'
+      ? (seed: number, _?: number, edition?: number) => replicas(seed, members, edition)
+      : replicas;
   return new Scenario({ ...spec, options: { ...spec.options, replicas: chosen, troubleUs: forUs } });
 }
 

@@ -6,6 +6,7 @@ import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import type { DiskResult, World } from '../../world/world.ts';
 import type { ExplorationBounds, ExplorationReport } from '../explore/exploration.ts';
 import type { Report } from './deed.ts';
+import type { Fault } from './faults/fault.ts';
 import type { SimulatedDisk } from './world/disk.ts';
 
 /**
@@ -192,6 +193,8 @@ export interface ProtocolRun<Types extends ProtocolTypes> {
    * Called when a member's disk has lost all or some of its contents, so that nobody may expect the member to remember.
    */
   onWiped(member: number): void;
+  /** Called before each fault and each repair in a scenario's run. */
+  onFault?(fault: Fault): void;
   /** Called when a fault damages a member's disk, or may do so soon. */
   onDamaged?(member: number): void;
   /** Counts what happened in the run. A run in which nothing happened proves nothing (zoo rule D5). */

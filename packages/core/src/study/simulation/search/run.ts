@@ -258,6 +258,7 @@ export class Run<Types extends ProtocolTypes> {
       this.#options.onFault?.(simulation.nowUs, fault);
       this.#notes.faultTimes.push({ atUs: simulation.nowUs, fault });
       this.#note({ atUs: simulation.nowUs, do: 'fault', fault });
+      simulation.protocolRun.onFault?.(fault);
       applyFault(simulation, fault);
     }
   }
@@ -518,6 +519,7 @@ export class Run<Types extends ProtocolTypes> {
     this.#notes.faultTimes.push({ atUs: this.simulation.nowUs, fault });
     this.#options.onFault?.(this.simulation.nowUs, fault);
     this.#note({ atUs: this.simulation.nowUs, do: 'fault', fault });
+    this.simulation.protocolRun.onFault?.(fault);
   }
 
   #onOperation(operation: ScriptedOperation): void {
@@ -548,7 +550,9 @@ export class Run<Types extends ProtocolTypes> {
   report(): RunReport {
     const { simulation } = this;
     const violation = this.#notes.violation;
-    const plan = { scenario: this.#spec.name, troubleUs: this.#settings.troubleUs, complete: this.#isComplete };
+    const { edition = 1 } = this.#trace ?? this.#spec.options;
+    const { troubleUs } = this.#settings;
+    const plan = { scenario: this.#spec.name, edition, troubleUs, complete: this.#isComplete };
     return {
       seed: simulation.seed,
       members: simulation.size,

@@ -41,6 +41,7 @@ const OPTIONS = fields<ScenarioOptions<ProtocolTypes>>(
   {
     name: STRING,
     replicas: orFunction(PROTOCOL),
+    edition: COUNT,
     clients: COUNT,
     thinkUs: MICROSECONDS,
     timeoutUs: MICROSECONDS,

@@ -11,8 +11,13 @@ import type { Check } from './check.ts';
 /** Options of `scenario`. */
 export interface ScenarioOptions<Types extends ProtocolTypes> {
   readonly name?: string;
-  /** The protocol, or a function that returns it for a seed. A trace passes the number of members that it needs. */
-  readonly replicas: Protocol<Types> | ((seed: number, members?: number) => Protocol<Types>);
+  /**
+   * The protocol, or a function that returns it for a seed. A trace passes the number of members that it needs, and the
+   * edition in which it was recorded.
+   */
+  readonly replicas: Protocol<Types> | ((seed: number, members?: number, edition?: number) => Protocol<Types>);
+  /** Raise it when `replicas` gives a seed another cluster than before, so that saved traces keep theirs. Default: 1. */
+  readonly edition?: number;
   /** Number of clients. Default: 3. */
   readonly clients?: number;
   /** The longest pause between a client's answer and its next request, in microseconds. Default: 20 ms. */

@@ -85,7 +85,7 @@ describe('a trace', () => {
     ['7', 'is not an object'],
     ['null', 'is not an object'],
     [JSON.stringify({ ...TRACE, polder: 'history' }), 'does not say "polder": "trace"'],
-    [JSON.stringify({ ...TRACE, version: 3 }), 'is of version 3, not 1 or 2'],
+    [JSON.stringify({ ...TRACE, version: 4 }), 'is of version 4, not 1 to 3'],
     [JSON.stringify({ ...TRACE, seed: undefined }), 'has no seed'],
     [JSON.stringify({ ...TRACE, members: 'three' }), 'has no members'],
     [JSON.stringify({ ...TRACE, troubleUs: 1.5 }), 'has no troubleUs'],

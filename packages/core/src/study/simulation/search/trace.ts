@@ -17,9 +17,9 @@ import { CONCERN, RandomStreams } from '../world/random-streams.ts';
 
 /**
  * The versions that can be read. The second one added `complete` and `sinceUs`, which programs that know only the first
- * would pass over. Without these fields both mean the same.
+ * would pass over, and the third one `edition`. Without these fields all mean the same.
  */
-const TRACE_VERSIONS = [1, 2] as const;
+const TRACE_VERSIONS = [1, 2, 3] as const;
 
 /** A step of a trace: a client's operation or a fault. */
 export type ScriptStep =
@@ -37,6 +37,8 @@ export interface Trace {
   readonly version: (typeof TRACE_VERSIONS)[number];
   /** Name of the scenario in which the trace was recorded. */
   readonly scenario: string;
+  /** The scenario's edition at that time. Default: 1. */
+  readonly edition?: number;
   /** The seed for everything that is drawn and not in the trace, such as time-outs and latencies in calm weather. */
   readonly seed: number;
   readonly members: number;
@@ -86,11 +88,12 @@ export function parseTrace(text: string): Trace {
   const trace = parsed as Partial<Record<keyof Trace, unknown>>;
   if (trace.polder !== 'trace') throw malformed('does not say "polder": "trace"');
   if (!TRACE_VERSIONS.some((known) => known === trace.version)) {
-    throw malformed(`is of version ${String(trace.version)}, not ${TRACE_VERSIONS.join(' or ')}`);
+    throw malformed(`is of version ${String(trace.version)}, not 1 to ${TRACE_VERSIONS.length}`);
   }
   for (const field of ['seed', 'members', 'troubleUs'] as const) {
     if (!Number.isSafeInteger(trace[field])) throw malformed(`has no ${field}`);
   }
+  if (!Number.isSafeInteger(trace.edition ?? 1)) throw malformed('has an edition that is no integer');
   for (const field of ['script', 'frames', 'hashes'] as const) {
     if (!Array.isArray(trace[field])) throw malformed(`has no list of ${field}`);
   }
@@ -129,13 +132,15 @@ interface Recording extends Pick<Trace, 'script' | 'violation' | 'hashes'> {
 export function traceOf<Types extends ProtocolTypes>(
   simulation: Simulation<Types>,
   { scripting, frames, script, violation, hashes }: Recording,
-  plan: Pick<Trace, 'scenario' | 'troubleUs' | 'complete'>,
+  plan: Pick<Trace, 'scenario' | 'edition' | 'troubleUs' | 'complete'>,
 ): Trace {
+  const { edition = 1 } = plan;
   const kinds = simulation.protocol.frameKinds;
   return {
     polder: 'trace',
-    version: 2,
+    version: edition === 1 ? 2 : 3,
     scenario: plan.scenario,
+    ...(edition === 1 ? {} : { edition }),
     seed: simulation.seed,
     members: simulation.size,
     troubleUs: scripting ? simulation.nowUs + 1 : plan.troubleUs,

@@ -100,7 +100,12 @@ export function protocolOf<Types extends ProtocolTypes>(
   trace: Trace | null,
 ): Protocol<Types> {
   const { replicas } = spec.options;
-  const protocol = checkedProtocol(typeof replicas === 'function' ? replicas(seed, trace?.members) : replicas);
+  const { edition = 1 } = trace ?? spec.options;
+  if (edition > (spec.options.edition ?? 1)) {
+    const sentence = `the trace is of edition ${edition} of scenario "${spec.name}", which is newer than this one`;
+    throw new PolderError('TraceDoesNotFit', `${sentence}. Replay it with the version that recorded it`);
+  }
+  const protocol = checkedProtocol(typeof replicas === 'function' ? replicas(seed, trace?.members, edition) : replicas);
   if (trace !== null && trace.members !== protocol.members) {
     const sentence = `the trace has ${trace.members} members, scenario "${spec.name}" has ${protocol.members}`;
     const advice = `let \`replicas\` be a function (seed, members = ${protocol.members}), and set \`name\` to "${spec.name}"`;
