@@ -1,13 +1,16 @@
 /** The members that `polder chaos` starts itself. New ones can join them. */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { fetchStatus, knowsLeader, readsAllData } from '../cluster/member-http.ts';
 import { CommandError, messageOf } from '../exit-code.ts';
 import { performMembership } from '../member/membership-call.ts';
 import { findFreePorts } from '../up/free-ports.ts';
 import { writeFounderConfig, writeJoinerConfig } from '../up/member-config.ts';
 import { HOST, newPlan, type Plan } from '../up/plan.ts';
 import { BrokenMember } from './broken-member.ts';
-import { Cluster } from './cluster.ts';
+import { Cluster, type ClusterFault } from './cluster.ts';
+import { obstacleToDamage } from './damage.ts';
 import { MEMBERS_MAX } from './fault-script.ts';
+import { until } from './script.ts';
 
 const POLL_MS = 100;
 const SETTINGS = { breakable: true, logLevel: 'info', certificates: null };
@@ -31,6 +34,8 @@ export class BrokenCluster extends Cluster<BrokenMember> {
   /** Why a member could not join yet, or null. */
   #notJoined: string | null = null;
   #isStopping = false;
+  /** The member whose files were damaged, until it is known to be whole again. */
+  #damaged: BrokenMember | null = null;
 
   private constructor(directory: string, plan: Plan, stretch: number, observer: ClusterObserver) {
     super([], stretch);
@@ -63,6 +68,31 @@ export class BrokenCluster extends Cluster<BrokenMember> {
       onLeads: (term) => observer.onLeads(name, term),
       onStopped: (lastLines, excuse) => observer.onStopped(name, lastLines, excuse),
     });
+  }
+
+  override async apply(fault: ClusterFault): Promise<string | null> {
+    if (fault.type !== 'wipe' && fault.type !== 'storeRot') return super.apply(fault);
+    const obstacle = obstacleToDamage(fault.member, this.#plan.members.length, this.#damaged?.id ?? null);
+    const refusal = obstacle ?? (await super.apply(fault));
+    if (refusal === null) this.#damaged = this.members.find(({ id }) => id === fault.member) ?? null;
+    return refusal;
+  }
+
+  /**
+   * Waits until the damaged member, if there is one, votes again and can read all its data. That also makes it notice
+   * rot which nobody has read yet. Returns what is missing after the time limit, or null.
+   */
+  async untilWhole(limitMs: number, signal: AbortSignal): Promise<string | null> {
+    const damaged = this.#damaged;
+    if (damaged === null) return null;
+    const isWhole = async (): Promise<boolean> => {
+      const status = await fetchStatus(damaged.url);
+      const votes = status?.members.some(({ id, isLearner }) => id === status.id && !isLearner) === true;
+      return votes && !status.configuration.joint && knowsLeader(status) && readsAllData(damaged.url);
+    };
+    if ((await until(isWhole, { limitMs, signal })) === null) return `${damaged.name} has not repaired itself`;
+    this.#damaged = null;
+    return null;
   }
 
   protected override join(): string | null {

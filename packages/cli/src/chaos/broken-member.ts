@@ -1,4 +1,5 @@
 /** One real member of `polder chaos`, with everything that can be done to it. */
+import { rmSync } from 'node:fs';
 import { constants } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -9,12 +10,16 @@ import { readableLog } from '../up/log-lines.ts';
 import { configPath } from '../up/member-config.ts';
 import { MemberProcess } from '../up/member-process.ts';
 import type { ClusterMember, MemberFault } from './cluster.ts';
+import { flipStoreBit } from './damage.ts';
 import type { DiskFailure, FromMember, ToMember } from './member/messages.ts';
 import { UnsyncedData } from './member/unsynced-data.ts';
 
 /** Always the compiled file, as for other members. */
 const PROGRAM = fileURLToPath(new URL('../../dist/chaos/member/main.js', import.meta.url));
-const HEALTHY: ToMember = { disk: { isFull: false, times: 1 }, clock: { driftPpm: 0, aheadMs: 0 } };
+const HEALTHY: ToMember = {
+  disk: { isFull: false, times: 1, stalledPrefix: null },
+  clock: { driftPpm: 0, aheadMs: 0 },
+};
 /** As a service manager does. */
 const RESTART_AFTER_MS = 1_000;
 const LINKS_RETRY_MS = 200;
@@ -35,6 +40,8 @@ export class BrokenMember implements ClusterMember {
   readonly #observer: MemberObserver;
   #conditions: ToMember = HEALTHY;
   #excuse: string | null = null;
+  /** A flipped bit in the structure of LMDB's file can end the process. Its next start then repairs the store. */
+  #hasRot = false;
   #wanted = false;
   #serves = false;
   #restart: NodeJS.Timeout | null = null;
@@ -50,7 +57,7 @@ export class BrokenMember implements ClusterMember {
       entry.name,
       configPath(directory, entry.name),
       join(directory, `${entry.name}.log`),
-      () => this.#onExit(),
+      (_, code) => this.#onExit(code),
       {
         path: PROGRAM,
         arguments: [syncedOf(this.#directory)],
@@ -121,6 +128,18 @@ export class BrokenMember implements ClusterMember {
       case 'diskSlow':
         this.#set({ clock, disk: { ...disk, times: fault.times } });
         break;
+      case 'diskStall':
+        this.#set({ clock, disk: { ...disk, stalledPrefix: fault.stalled ? fault.prefix : null } });
+        break;
+      case 'wipe':
+        this.#wanted = false;
+        if (this.isUp) await this.#process.kill();
+        for (const path of [this.#directory, syncedOf(this.#directory)]) rmSync(path, { recursive: true, force: true });
+        break;
+      case 'storeRot':
+        if (!flipStoreBit(this.#directory, fault.pick)) return 'the member has no store yet';
+        this.#hasRot = true;
+        break;
       case 'diskError':
         this.#excuse = `its disk failed (${fault.code})`;
         this.#process.send({ disk, clock, failNext: fault as DiskFailure });
@@ -182,10 +201,13 @@ export class BrokenMember implements ClusterMember {
     void this.#sendRules();
   }
 
-  #onExit(): void {
+  /** `code` is null if a signal ended the process. */
+  #onExit(code: number | null): void {
     this.#serves = false;
     if (!this.#wanted) return;
-    this.#observer.onStopped(readableLog(this.#process.logTail()), this.#excuse);
+    const excuse = this.#excuse ?? (this.#hasRot && code === null ? 'a bit of its store has flipped' : null);
+    this.#hasRot = false;
+    this.#observer.onStopped(readableLog(this.#process.logTail()), excuse);
     this.#restart = setTimeout(() => this.start(), RESTART_AFTER_MS);
   }
 }

@@ -17,6 +17,7 @@ const RECOVERY_LIMIT_MS = 180_000;
 /** How many answers clients get, and at most how long it may take, after everything was repaired. */
 const CALM_ANSWERS = 50;
 const CALM_LIMIT_MS = 30_000;
+const REPAIR_LIMIT_MS = 60_000;
 /** Longer scripts show their progress in one line. */
 const TOLD_FAULTS = 60;
 
@@ -164,7 +165,7 @@ export class ChaosRun {
         says: sentenceOf(fault),
         afterMs: ((atUs - (faults[i - 1]?.atUs ?? 0)) * stretch) / 1_000,
         do: () => [fault],
-        ...(fault.type === 'heal' && fault.all === true ? { expects: () => this.#untilAnswered() } : {}),
+        ...(fault.type === 'heal' && fault.all === true ? { expects: () => this.#untilCalm(cluster) } : {}),
       }),
     );
     const line = new ProgressLine(this.#terminal, () => this.#progress());
@@ -194,8 +195,12 @@ export class ChaosRun {
     return `${this.#timeline.now}: left out: ${text} (${obstacle})`;
   }
 
-  /** Waits until clients get answers again. Without this, a slow machine would spend the whole run in elections. */
-  async #untilAnswered(): Promise<void> {
+  /**
+   * Waits until a damaged member has repaired itself and clients get answers again. Without this, a slow machine would
+   * spend the whole run in elections. A script may leave members down, so only the end of the run demands either.
+   */
+  async #untilCalm(cluster: BrokenCluster): Promise<void> {
+    await cluster.untilWhole(REPAIR_LIMIT_MS, this.#signal);
     const wanted = this.#load.answers + CALM_ANSWERS;
     await until(() => this.#load.answers >= wanted, { limitMs: CALM_LIMIT_MS, signal: this.#signal });
   }
@@ -221,7 +226,9 @@ export class ChaosRun {
     this.#timeline.fault('all faults end');
     await cluster.repair();
     await this.#load.settle();
-    const missing = await cluster.untilEqual(RECOVERY_LIMIT_MS, this.#signal);
+    const missing =
+      (await cluster.untilWhole(RECOVERY_LIMIT_MS, this.#signal)) ??
+      (await cluster.untilEqual(RECOVERY_LIMIT_MS, this.#signal));
     if (missing === null) return !this.#signal.aborted;
     if (!this.#signal.aborted)
       this.#failures.push(`${RECOVERY_LIMIT_MS / 1_000} s after the last fault, the members are not equal: ${missing}`);

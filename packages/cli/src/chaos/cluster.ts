@@ -12,7 +12,7 @@ export type ClusterFault = Fault | { readonly type: 'lie'; readonly members: rea
 /** A fault that is done to one member. */
 export type MemberFault = Extract<
   Fault,
-  { readonly type: 'crash' | 'restart' | 'pause' | 'resume' | 'clock' | 'diskFull' | 'diskSlow' | 'diskError' }
+  { readonly type: 'crash' | 'restart' | 'pause' | 'resume' | 'clock' | `disk${string}` | 'wipe' | 'storeRot' }
 >;
 
 export interface ClusterMember {
@@ -84,7 +84,9 @@ export class Cluster<Member extends ClusterMember = ClusterMember> {
     diskFull: this.#toMember,
     diskSlow: this.#toMember,
     diskError: this.#toMember,
-    wipe: 'a member with an empty directory must be replaced: see docs/MEMBERSHIP.md',
+    diskStall: this.#toMember,
+    wipe: this.#toMember,
+    storeRot: this.#toMember,
     rot: OTHER_FILES,
     misdirect: OTHER_FILES,
     truncate: OTHER_FILES,

@@ -17,6 +17,7 @@ test('draws the wanted number of faults of every kind, and the same ones for the
     'crash',
     'diskFull',
     'diskSlow',
+    'diskStall',
     'heal',
     'join',
     'partition',
@@ -25,7 +26,9 @@ test('draws the wanted number of faults of every kind, and the same ones for the
     'restart',
     'restartAll',
     'resume',
+    'storeRot',
     'weather',
+    'wipe',
   ]);
   expect(drawn.faults.filter(({ fault }) => fault.type === 'join')).toHaveLength(1);
   expect(drawn.faults.every(({ fault }) => membersOf(fault as Fault).every((member) => member <= 3))).toBe(true);
@@ -47,6 +50,17 @@ test('lets clients work in between: after every ten faults everything is repaire
     since += brokenIn({ faults: [{ atUs: 0, fault }] });
   }
   expect(repairs).toBe(3);
+});
+
+test('damages one member between two repairs of everything, and none in a cluster that could not repair it', () => {
+  const isDamage = ({ fault }) => fault.type === 'wipe' || fault.type === 'storeRot';
+  const counts = [0];
+  for (const step of drawFaults(7, 3, { faults: 100 }).faults) {
+    if (step.fault.type === 'heal' && step.fault.all === true) counts.push(0);
+    if (isDamage(step)) counts.push((counts.pop() ?? 0) + 1);
+  }
+  expect(counts).toEqual(Array(10).fill(1));
+  expect(drawFaults(7, 2, { faults: 100 }).faults.filter(isDamage)).toEqual([]);
 });
 
 test('a single member has no links to cut', () => {

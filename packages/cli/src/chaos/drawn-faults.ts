@@ -18,6 +18,7 @@ import {
   scenario,
 } from '@polder/core/simulation';
 import { endsFor } from '../simulate/fault-spans.ts';
+import { obstacleToDamage } from './damage.ts';
 import { brokenIn, type FaultScript, repairs, type TimedFault } from './fault-script.ts';
 import { Concern, SeededStream } from './seeded-stream.ts';
 import { CUTS, type ProcessFault } from './workload/process-faults.ts';
@@ -35,6 +36,8 @@ const PROCESS_DRIFT_PPM = 50_000;
 const PROCESS_JUMP_MS = 30_000;
 /** After so many faults, everything is repaired, so that clients get some work done. */
 const FAULTS_AT_A_TIME = 10;
+/** Early, so that most of the other faults hit the member's repair. */
+const FAULTS_BEFORE_DAMAGE = 2;
 /** The largest drift that leases allow for. */
 const DRIFT_PPM = 500;
 const JUMP_MS = 3_600_000;
@@ -60,7 +63,7 @@ export function drawFaults(seed: number, members: number, amount: Amount, proces
   const count = 'faults' in amount ? amount.faults : Math.ceil((amount.forMs * 1_000) / everyUs);
   let drawn: MemberFault[] = [];
   for (let troubleUs = DRAWN_US; brokenIn({ faults: drawn }) < count; troubleUs *= 2) {
-    drawn = withPauses(faultsOf(seed, members, troubleUs), count);
+    drawn = withPauses(faultsOf(seed, members, troubleUs), count, damageOf(seed, members));
   }
   // Some seeds draw faults five times as often as others.
   const stretch = (count * everyUs) / (drawn.at(-1)?.atUs ?? 1);
@@ -128,6 +131,7 @@ function faultsOf(seed: number, members: number, troubleUs: number): MemberFault
       pause(),
       disk.slow(),
       disk.full(),
+      disk.stall(),
       clock.drift(DRIFT_PPM),
       clock.jump(JUMP_MS),
     )
@@ -135,12 +139,31 @@ function faultsOf(seed: number, members: number, troubleUs: number): MemberFault
   return (trace?.script ?? []).flatMap((step) => (step.do === 'fault' ? [{ atUs: step.atUs, fault: step.fault }] : []));
 }
 
-/** Keeps the first `count` faults that change something, and adds the repairs after every few of them. */
-function withPauses(drawn: readonly MemberFault[], count: number): MemberFault[] {
+/** Returns a function that draws damage to one member's files: rot in its store, or the loss of its directory. */
+function damageOf(seed: number, members: number): () => Fault[] {
+  const random = new SeededStream(seed, Concern.damage);
+  return () => {
+    const member = 1 + random.below(members);
+    if (obstacleToDamage(member, members, null) !== null) return [];
+    if (random.below(2) === 0) return [{ type: 'storeRot', member, pick: random.below(2 ** 30) }];
+    return [
+      { type: 'wipe', member },
+      { type: 'restart', member },
+    ];
+  };
+}
+
+/**
+ * Keeps the first `count` faults that change something, and adds the repairs after every few of them. One member is
+ * damaged between two such repairs.
+ */
+function withPauses(drawn: readonly MemberFault[], count: number, damage: () => Fault[]): MemberFault[] {
   const kept: MemberFault[] = [];
   const stopped = new Map<number, string>();
   let broken = 0;
-  for (const { atUs, fault } of drawn) {
+  const queue = drawn.toReversed();
+  for (let next = queue.pop(); next !== undefined; next = queue.pop()) {
+    const { atUs, fault } = next;
     // Each one is another process until the end.
     const isOneTooMany = fault.type === 'join' && kept.some((earlier) => earlier.fault.type === 'join');
     if (isOneTooMany || !changesSomething(fault, stopped)) continue;
@@ -148,6 +171,12 @@ function withPauses(drawn: readonly MemberFault[], count: number): MemberFault[]
     if (isRepair(fault)) continue;
     broken++;
     if (broken === count) break;
+    if (broken % FAULTS_AT_A_TIME === FAULTS_BEFORE_DAMAGE)
+      queue.push(
+        ...damage()
+          .map((each) => ({ atUs, fault: each }))
+          .reverse(),
+      );
     if (broken % FAULTS_AT_A_TIME > 0) continue;
     const ends: Fault[] = [
       ...STARTS.flatMap((type) =>
@@ -171,6 +200,7 @@ function changesSomething(fault: Fault, stopped: Map<number, string>): boolean {
     for (const [member, end] of stopped) if (endsFor(fault, end, [member])) stopped.delete(member);
     return fault.type !== 'partition' || fault.links.length > 0;
   }
+  if (fault.type === 'wipe') stopped.set(fault.member, 'restart');
   const end = stopped.get(fault.member);
   if (STARTS.includes(fault.type)) return end === fault.type && stopped.delete(fault.member);
   if (!STARTS.includes(until)) return true;

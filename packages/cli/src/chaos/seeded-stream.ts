@@ -10,6 +10,7 @@ export const Concern = {
   lastWriteWins: 6,
   workers: 7,
   processes: 8,
+  damage: 9,
 } as const;
 
 /** A random stream from a seed. The seed determines the choices, but not their timing, because the run is in real time. */

@@ -75,6 +75,16 @@ export async function fetchStatus(
   }
 }
 
+/** Asks a member for the hash of its data, for which it reads all of it. Returns whether that succeeded. */
+export async function readsAllData(url: string): Promise<boolean> {
+  try {
+    const request = { method: 'POST', body: '{}', signal: AbortSignal.timeout(HASH_TIMEOUT_MS) };
+    return (await memberAt(url).fetch('/v3/maintenance/hash', request)).ok;
+  } catch {
+    return false;
+  }
+}
+
 /** Returns the members' URLs: the leader's first, then those of members that know a leader, then the others. */
 export async function membersByPreference({ members }: Located): Promise<string[]> {
   const ranked = await Promise.all(

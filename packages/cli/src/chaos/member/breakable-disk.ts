@@ -1,5 +1,5 @@
-/** The files of a member whose disk `polder chaos` can fill, slow down and make fail. */
-import { resolve } from 'node:path';
+/** The files of a member whose disk `polder chaos` can fill, slow down, stall and make fail. */
+import { basename, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type FileSystem, type OpenFile, realFileSystem } from '@polder/server';
 import type { DiskConditions, DiskFailure } from './messages.ts';
@@ -13,8 +13,9 @@ const PLENTY = { freeBytes: 2 ** 40, totalBytes: 2 ** 40 };
 
 export class BreakableDisk {
   readonly #unsynced: UnsyncedData;
-  #conditions: DiskConditions = { isFull: false, times: 1 };
+  #conditions: DiskConditions = { isFull: false, times: 1, stalledPrefix: null };
   #failure: DiskFailure | null = null;
+  #changed = Promise.withResolvers<void>();
 
   constructor(unsynced: UnsyncedData) {
     this.#unsynced = unsynced;
@@ -22,6 +23,15 @@ export class BreakableDisk {
 
   set conditions(conditions: DiskConditions) {
     this.#conditions = conditions;
+    this.#changed.resolve();
+    this.#changed = Promise.withResolvers();
+  }
+
+  /** Resolves when no stall concerns the file with this name. The directory has the empty name. */
+  async untilAnswering(name: string): Promise<void> {
+    while (this.#conditions.stalledPrefix !== null && name.startsWith(this.#conditions.stalledPrefix)) {
+      await this.#changed.promise;
+    }
   }
 
   /** The next operation of this kind fails. */
@@ -40,7 +50,7 @@ export class BreakableDisk {
       open: async (path, mode) => {
         if (mode === 'directory') return this.#directory(resolve(path), await realFileSystem.open(path, mode));
         const file = await realFileSystem.open(path, mode);
-        return this.#file(this.#unsynced.onOpened(resolve(path)), file);
+        return this.#file(basename(path), this.#unsynced.onOpened(resolve(path)), file);
       },
       rename: async (from, to) => {
         this.#mayFail('rename');
@@ -63,17 +73,17 @@ export class BreakableDisk {
       sync: async () => {
         this.#mayFail('syncDirectory');
         const onSynced = this.#unsynced.onDirectorySync(path);
-        await this.#slowly(() => directory.sync());
+        await this.#slowly('', () => directory.sync());
         onSynced();
       },
     };
   }
 
-  #file(inode: number, file: OpenFile): OpenFile {
+  #file(name: string, inode: number, file: OpenFile): OpenFile {
     const synced = async (sync: () => Promise<void>): Promise<void> => {
       this.#mayFail('sync');
       const { size } = await file.stat();
-      await this.#slowly(sync);
+      await this.#slowly(name, sync);
       this.#unsynced.onSynced(inode, size);
     };
     return {
@@ -97,7 +107,8 @@ export class BreakableDisk {
     };
   }
 
-  async #slowly(sync: () => Promise<void>): Promise<void> {
+  async #slowly(name: string, sync: () => Promise<void>): Promise<void> {
+    await this.untilAnswering(name);
     const { times } = this.#conditions;
     if (times > 1) await sleep((times - 1) * SYNC_MS);
     await sync();

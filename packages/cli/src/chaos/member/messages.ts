@@ -4,6 +4,8 @@ export interface DiskConditions {
   readonly isFull: boolean;
   /** How many times as slow as usual. */
   readonly times: number;
+  /** Operations on the files whose names begin like this hang; null: none does. */
+  readonly stalledPrefix: string | null;
 }
 
 export interface ClockConditions {

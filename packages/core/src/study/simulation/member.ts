@@ -159,6 +159,7 @@ export class SimulatedMember<Types extends ProtocolTypes> extends Archived {
       case 'frame':
         return process.onFrame(event.from, event.frame);
       case 'disk': {
+        if (this.world.holdIfStalled()) return;
         const { token, result } = this.world.completeDisk();
         return process.onDisk(token, result);
       }

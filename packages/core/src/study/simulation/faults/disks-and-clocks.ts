@@ -8,6 +8,7 @@ import { anyOf, type Draw, type FaultSource, now, type Scene, source } from './s
  * if intact batches follow.
  */
 const ROT_LEAST_BYTES = 8_192;
+const STORE_PREFIX = 'store-';
 
 /** Fault sources that damage, fill or slow down disks. */
 export const disk = {
@@ -47,6 +48,30 @@ export const disk = {
         { afterUs: 0, act: { type: 'diskSlow', member, times } },
         { afterUs: untilUs, act: { type: 'diskSlow', member, times: 1 } },
       ]);
+    });
+  },
+
+  /**
+   * A disk, in half of the cases the leader's, hangs for a while: its process runs, but no operation completes. In a
+   * third of the cases only the file of Polder's store hangs, if there is one.
+   */
+  stall(): FaultSource {
+    return source('disk stall', 1, (scene, draw) => {
+      const leader = scene.leader();
+      const member = leader !== 0 && draw(2) === 0 ? leader : anyOf(scene.ids, draw);
+      const prefix = draw(3) === 0 && hasStore(scene, member) ? STORE_PREFIX : '';
+      return [
+        { afterUs: 0, act: { type: 'diskStall', member, stalled: true, prefix } },
+        { afterUs: scene.paceUs + draw(scene.paceUs * 25), act: { type: 'diskStall', member, stalled: false, prefix } },
+      ];
+    });
+  },
+
+  /** A bit flips in a record of Polder's store, where only the record's own checksum can tell. */
+  storeRot(): FaultSource {
+    return source('store rot', 1, (scene, draw) => {
+      const member = anyOf(scene.ids, draw);
+      return hasStore(scene, member) ? now({ type: 'storeRot', member, pick: draw(2 ** 30) }) : [];
     });
   },
 
@@ -102,6 +127,10 @@ export const disk = {
     });
   },
 };
+
+function hasStore(scene: Scene, member: number): boolean {
+  return [...scene.durableSizes(member).keys()].some((file) => file.startsWith(STORE_PREFIX));
+}
 
 function placeOf(scene: Scene, draw: Draw): { member: number; file: string; offset: number } | null {
   const member = anyOf(scene.ids, draw);

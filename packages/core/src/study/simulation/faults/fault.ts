@@ -335,6 +335,32 @@ export const FAULTS = {
       sentence: (fault) => `member ${fault.member}'s disk is ${fault.times} times as slow`,
     },
   ),
+  /** Operations on the files whose names begin with `prefix` do not complete until the stall ends. */
+  diskStall: row(
+    { member, stalled: { ...flag, default: true }, prefix: name<string>('the beginning of the names of files', '') },
+    {
+      strains: 'that a disk answers at all',
+      costs: 'nothing',
+      kind: 'disk',
+      until: 'diskStall',
+      repairs: (fault) => !fault.stalled,
+      happens: (simulation, { member: id, stalled, prefix }) =>
+        simulation.member(id).world.setDiskStall(stalled ? prefix : null),
+      sentence: ({ member: id, stalled, prefix }) =>
+        `member ${id}'s disk ${stalled ? `hangs${prefix === '' ? '' : ` on ${prefix}*`}` : 'answers again'}`,
+    },
+  ),
+  /** A bit flips in a record of a running member's store. `pick` chooses both. The member must repair it, not stop. */
+  storeRot: row(
+    { member, pick: whole(0, 2 ** 32 - 1, 0) },
+    {
+      strains: 'that a store returns what was written to it',
+      costs: 'damage',
+      kind: 'disk',
+      happens: (simulation, fault) => simulation.control(fault.member, { type: 'storeRot', pick: fault.pick }),
+      sentence: (fault) => `a bit of member ${fault.member}'s store rots`,
+    },
+  ),
   rot: row(
     { member, file, offset, bit: whole(0, 7) },
     {

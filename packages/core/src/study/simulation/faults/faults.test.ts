@@ -70,6 +70,13 @@ const BY_TYPE: { readonly [type in FaultType]: fc.Arbitrary<Fault> } = {
   }),
   diskFull: fc.record({ type: fc.constant('diskFull' as const), member, full: fc.boolean() }),
   diskSlow: fc.record({ type: fc.constant('diskSlow' as const), member, times: fc.integer({ min: 1, max: 10_000 }) }),
+  diskStall: fc.record({
+    type: fc.constant('diskStall' as const),
+    member,
+    stalled: fc.boolean(),
+    prefix: fc.constantFrom('', 'store-'),
+  }),
+  storeRot: fc.record({ type: fc.constant('storeRot' as const), member, pick: fc.nat() }),
   rot: fc.record({ type: fc.constant('rot' as const), ...place, bit: fc.nat(7) }),
   misdirect: fc.record({ type: fc.constant('misdirect' as const), ...place }),
   truncate: fc.record({
@@ -101,6 +108,7 @@ function mend({ simulation }: RecorderWorld): void {
   for (const id of simulation.ids) {
     simulation.member(id).world.files.calm();
     simulation.member(id).world.setDiskSlowness(1);
+    simulation.member(id).world.setDiskStall(null);
   }
   for (const mending of recoverAll(simulation)) applyFault(simulation, mending);
 }

@@ -6,6 +6,7 @@ import {
   bytes,
   list,
   messages,
+  orNull,
   record,
   string,
   varint,
@@ -71,6 +72,10 @@ export class MemberWorld extends Archived implements World {
   #diskFreeAtUs = 0;
   /** How many times slower than usual the disk is. */
   #slowness = 1;
+  /** Operations on files whose names begin like this hang; null: none does. */
+  #stalledPrefix: string | null = null;
+  /** Operations that were due during a stall, in order. */
+  #held: InFlight[] = [];
   /** When the member wants to wake up, by its own clock. */
   #wakeLocalUs = Number.POSITIVE_INFINITY;
   /**
@@ -123,9 +128,36 @@ export class MemberWorld extends Archived implements World {
     );
   }
 
+  /**
+   * Lets operations on the files with this prefix hang, also after a restart. The empty prefix includes the directory.
+   * With null, they complete.
+   */
+  setDiskStall(prefix: string | null): void {
+    this.#stalledPrefix = prefix;
+    const { queue, nowUs } = this.#shared;
+    for (const _ of this.#held) queue.push(nowUs(), { type: 'disk', member: this.#member, epoch: this.#epoch });
+    this.#releaseHeld();
+  }
+
+  /** Call it before `completeDisk`. Returns true, and keeps the oldest operation back, if a stall concerns it. */
+  holdIfStalled(): boolean {
+    const next = this.#inFlight[0];
+    if (this.#stalledPrefix === null || next === undefined) return false;
+    if (!('file' in next.operation ? next.operation.file : '').startsWith(this.#stalledPrefix)) return false;
+    this.#held.push(next);
+    this.#inFlight.shift();
+    return true;
+  }
+
+  #releaseHeld(): void {
+    this.#inFlight.unshift(...this.#held);
+    this.#held = [];
+  }
+
   /** Ends what faults have done to the disk and the clocks. Data that is lost or damaged stays so. */
   repair(): void {
     this.files.calm();
+    this.setDiskStall(null);
     this.setDiskSlowness(1);
     if (this.#shared.faultRules !== 2) return;
     this.setDrift(0);
@@ -157,12 +189,14 @@ export class MemberWorld extends Archived implements World {
 
   /** Lets all disk operations in progress take effect now, as a process does before it stops. */
   finishWrites(): void {
+    this.#releaseHeld();
     while (this.#inFlight.length > 0) this.completeDisk();
   }
 
   /** Ends the present life. Some operations in progress may still happen. With `power`, unsynced bytes may be lost. */
   crash(power = true): void {
     const draws = (bound: number): number => this.#shared.random.below(CONCERN.diskCrash, this.#member, bound);
+    this.#releaseHeld();
     while (this.#inFlight.length > 0 && draws(2) === 0) this.completeDisk();
     this.#inFlight = [];
     if (power) this.#files.crash(draws);
@@ -184,6 +218,8 @@ export class MemberWorld extends Archived implements World {
     this.time.archive(field);
     this.#files.archive(field);
     this.#inFlight = field(list(IN_FLIGHT), this.#inFlight);
+    this.#stalledPrefix = field(orNull(string), this.#stalledPrefix);
+    this.#held = field(list(IN_FLIGHT), this.#held);
   }
 
   #forgetProcess(): void {

@@ -1,0 +1,44 @@
+/** Damages the files of real members, one member at a time: a majority must keep its data. */
+import { closeSync, existsSync, openSync, readdirSync, readFileSync, writeSync } from 'node:fs';
+import { join } from 'node:path';
+
+const STORE_FILE = /^store-\d+-\d+$/;
+/** With fewer members, the others are no majority. */
+const MIN_MEMBERS = 3;
+
+/**
+ * Flips one bit in the store's file, in a byte that is not zero, since most zeros are unused space. A running member has
+ * mapped the file, and sees the change. Returns false if there is no store yet.
+ */
+export function flipStoreBit(directory: string, pick: number): boolean {
+  const name = existsSync(directory) ? readdirSync(directory).find((each) => STORE_FILE.test(each)) : undefined;
+  const file = name === undefined ? null : openIfExists(join(directory, name));
+  if (file === null) return false;
+  try {
+    const bytes = readFileSync(file);
+    const from = pick % Math.max(1, bytes.length);
+    const after = bytes.subarray(from).findIndex((byte) => byte !== 0);
+    const offset = after >= 0 ? from + after : bytes.findLastIndex((byte) => byte !== 0);
+    if (offset < 0) return false;
+    writeSync(file, Uint8Array.of((bytes[offset] as number) ^ (1 << (pick % 8))), 0, 1, offset);
+    return true;
+  } finally {
+    closeSync(file);
+  }
+}
+
+/** A member removes its store when it installs a snapshot. */
+function openIfExists(path: string): number | null {
+  try {
+    return openSync(path, 'r+');
+  } catch (error) {
+    if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return null;
+    throw error;
+  }
+}
+
+/** Returns why a member may not be damaged now, or null. `damaged` is the member that has not recovered yet. */
+export function obstacleToDamage(member: number, members: number, damaged: number | null): string | null {
+  if (members < MIN_MEMBERS) return `a cluster needs ${MIN_MEMBERS} members to repair one`;
+  return damaged === null || damaged === member ? null : 'another member is still damaged';
+}
