@@ -48,6 +48,8 @@ const OPTIONS = /* @__PURE__ */ fields<ClusterOptions<never, never>>(
     checkpoints: OBJECT,
     maxOverlayBytes: NON_NEGATIVE,
     supportedRules: FUNCTION,
+    largeValues: FLAG,
+    holdsLease: FLAG,
     observer: FUNCTION,
     sabotage: OBJECT,
   },

@@ -6,6 +6,7 @@ import { type Archive, Archived, varint } from '../../consensus/codecs.ts';
 import type { KvRequest, KvResult, Lease } from '../../kv/index.ts';
 import { jsonMap, jsonSet } from '../simulation/json-codecs.ts';
 import type { RunContext } from '../simulation/protocol.ts';
+import { HELD_LEASE } from './held-lease.ts';
 
 /** How much a leader's clock may gain, as a fraction. The simulated faults make clocks gain less (zoo rule R10). */
 const DRIFT = 0.001;
@@ -68,6 +69,7 @@ export class LeasePromises extends Archived {
   onApplied(result: KvResult): void {
     if (result.type === 'error') return;
     const { response } = result;
+    if (response.type === 'leaseGrant' && response.lease.id === HELD_LEASE) return;
     if (response.type === 'leaseGrant' && !this.#promised.has(String(response.lease.id))) {
       this.#of(response.lease.id);
       this.#living.add(String(response.lease.id));

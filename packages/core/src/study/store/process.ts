@@ -20,6 +20,7 @@ import type { DiskResult } from '../../world/world.ts';
 import { definedOf } from '../simulation/optional-fields.ts';
 import type { Control, Environment, Process } from '../simulation/protocol.ts';
 import { FileStorage } from './file-storage.ts';
+import { LeaseHolder } from './held-lease.ts';
 import type { LeasePromises } from './lease-promises.ts';
 import { changesFor } from './membership.ts';
 import { intercept, ObservedDurableKv, ObservedStateMachine, type Observer, observed } from './observed.ts';
@@ -32,6 +33,8 @@ import { WatchReaders } from './watched.ts';
 export interface Judges<Message> {
   readonly invariants: Observer<Message>;
   readonly promises: LeasePromises;
+  /** Called with the result of every entry that a member applies. */
+  onResult(result: KvResult): void;
 }
 
 /** One life of a member, with its driver, replica, state machine and log. */
@@ -42,7 +45,8 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
   readonly #directoryOf: (member: number) => number;
   readonly #sabotage: Sabotage<Message, Rules>;
   readonly #invariants: Observer<Message>;
-  readonly #promises: LeasePromises;
+  readonly #judges: Judges<Message>;
+  readonly #holder: LeaseHolder | null;
   readonly #lessor: Lessor;
   readonly #machine: StateMachine<KvResult, KvRequest, KvResult>;
   readonly #disk: DiskPath;
@@ -60,18 +64,20 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
     environment: Environment<StoreOutcome>,
     protocol: LogProtocol<Message, Rules>,
     options: StoreOptions<Message, Rules>,
-    { invariants, promises }: Judges<Message>,
+    judges: Judges<Message>,
     directoryOf: (member: number) => number,
   ) {
     super();
+    const { invariants, promises } = judges;
     this.#protocol = protocol;
     this.#directoryOf = directoryOf;
     this.#environment = environment;
     this.#options = options;
     this.#sabotage = options.sabotage ?? noSabotage();
     this.#invariants = invariants;
-    this.#promises = promises;
+    this.#judges = judges;
     this.#lessor = this.#sabotage.lessor(environment.world.clock);
+    this.#holder = options.holdsLease === true ? new LeaseHolder(this.#lessor) : null;
     const { lessor, sabotage } = { lessor: this.#lessor, sabotage: this.#sabotage };
     this.#requests = new StoreRequests({ environment, promises, lessor, outcome: (each) => sabotage.outcome(each) });
     this.#disk = this.#sabotage.disk({ world: environment.world, onResult: (_, result) => result });
@@ -133,6 +139,7 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
   }
 
   turn(): void {
+    this.#holder?.onTurn(this.#environment.world.clock.monotonicUs(), this.#driver);
     this.#driver.turn();
     this.#watchReaders.readNews();
   }
@@ -153,6 +160,7 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
   archive(field: Archive): void {
     this.#requests.archive(field);
     this.#previous = field(orNull(bytes), this.#previous);
+    this.#holder?.archive(field);
     this.#storage?.archive(field);
     archivePart(field, this.#driver);
   }
@@ -193,7 +201,10 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
     const { clock } = this.#environment.world;
     const clients: ClientPort<KvResult, KvResult> = {
       onProposed: (driverId, outcome) => this.#requests.answer(driverId, outcome),
-      onRead: (driverId, outcome) => this.#requests.answer(driverId, outcome),
+      onRead: (driverId, outcome) => {
+        this.#holder?.onRead(clock.monotonicUs(), driverId, outcome, this.#driver);
+        this.#requests.answer(driverId, outcome);
+      },
       onChanged: (_, outcome) => {
         if (outcome.type === 'changed') this.#invariants.onMembershipChanged();
       },
@@ -209,7 +220,7 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
       queryCodec: requestCodec,
       createReplica: (outbox) => this.#newReplica(outbox),
       stateMachine: new ObservedStateMachine(member, this.#invariants, this.#machine, (result) =>
-        this.#promises.onApplied(result),
+        this.#judges.onResult(result),
       ),
       timekeeper: this.#timekeeper(),
       ...(this.#durable === null ? {} : { durable: this.#durable }),

@@ -11,9 +11,10 @@ import { firstConfiguration, votingSets } from '../../consensus/configuration.ts
 import type { LogProtocol } from '../../consensus/log-protocol.ts';
 import type { Codec, Configuration, Entry } from '../../consensus/replica.ts';
 import { decodeFrame } from '../../driver/frame.ts';
-import { decodeKvRequest, type KvRequest, type RequestOp } from '../../kv/index.ts';
+import { decodeKvRequest, type KvRequest, type KvResult, type RequestOp } from '../../kv/index.ts';
 import type { ExplorationBounds, ExplorationReport } from '../explore/exploration.ts';
 import { checkProtocolArguments } from '../simulation/argument-kinds.ts';
+import type { Fault } from '../simulation/faults/fault.ts';
 import { jsonMap, shortMessage } from '../simulation/json-codecs.ts';
 import type {
   Environment,
@@ -24,7 +25,9 @@ import type {
   Readable,
   RunContext,
 } from '../simulation/protocol.ts';
+import { LeaseLiveness } from './held-lease.ts';
 import type { StoreInvariants } from './invariants.ts';
+import { withLargeValues } from './large-values.ts';
 import { LeasePromises } from './lease-promises.ts';
 import { hasWalked, takesPart } from './membership.ts';
 import { StoreProcess } from './process.ts';
@@ -62,7 +65,7 @@ export function storeProtocol<Message extends object, Rules, Invariants extends 
     ...(options.initial === undefined ? {} : { damagedMembers: 0 }),
     frameKinds: protocol.messageTypes,
     kindOf: (frame) => kindOf(frame) - protocol.firstType,
-    encodeRequest: encodeStoreRequest,
+    encodeRequest: (request) => encodeStoreRequest(options.largeValues === true ? withLargeValues(request) : request),
     answerOf,
     readable: readableStore(protocol.codec, fields),
     ...(options.sabotage?.readsDamagedFrames === true ? { damage: flipBit } : {}),
@@ -78,6 +81,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
 {
   readonly invariants: Invariants;
   readonly promises: LeasePromises;
+  readonly #leaseLiveness: LeaseLiveness;
   readonly #protocol: LogProtocol<Message, Rules>;
   readonly #options: StoreOptions<Message, Rules>;
   readonly #violated: RunContext['violated'];
@@ -96,6 +100,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
     const { initial = members } = options;
     this.invariants = newInvariants(members, context.violated, initial);
     this.promises = new LeasePromises(context);
+    this.#leaseLiveness = new LeaseLiveness(context);
     this.#protocol = protocol;
     this.#options = options;
     this.#violated = context.violated;
@@ -119,6 +124,15 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
 
   onAnswered(outcome: StoreOutcome): void {
     if (outcome.type === 'applied') this.invariants.onAcknowledged(outcome.index, outcome.term);
+  }
+
+  onResult(result: KvResult): void {
+    this.promises.onApplied(result);
+    this.#leaseLiveness.onApplied(result, this.#configuration, (member) => member);
+  }
+
+  onFault(fault: Fault): void {
+    this.#leaseLiveness.onFault(fault);
   }
 
   onCrashed(member: number): void {
@@ -207,6 +221,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
   archive(field: Archive): void {
     this.invariants.archive(field);
     this.promises.archive(field);
+    this.#leaseLiveness.archive(field);
     this.#directories = field(jsonMap(), this.#directories);
   }
 }

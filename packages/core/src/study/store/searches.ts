@@ -1,4 +1,6 @@
 /** Searches with many seeds: what may break while a protocol replicates the store, and the clusters that seeds draw. */
+
+import { KV_RULES } from '../../kv/rules.ts';
 import {
   blackout,
   clock,
@@ -21,18 +23,26 @@ import { consistent } from '../simulation/search/check.ts';
 import { type Scenario, type Swarm, scenario, swarm } from '../simulation/search/scenario.ts';
 import { counted, type ScenarioOptions, seconds } from '../simulation/search/spec.ts';
 import { kv, withLeases } from '../simulation/workloads/index.ts';
+import { withCompactions } from './large-values.ts';
 import { membershipChange, membershipWalk } from './membership.ts';
-import type { StoreTypes } from './types.ts';
+import type { StoreOptions, StoreTypes } from './types.ts';
 
 /** Number of members that wait to be added. */
 const SPARES = 6;
 
-interface Drawn {
-  /** Number of members at the start. The others wait to be added. Default: all take part. */
-  readonly initial?: number;
-  readonly leaseReads?: boolean;
-  readonly durable?: boolean;
-}
+/**
+ * The general search's edition. The second one added the newest rules, large values, compactions, a held lease, stalled
+ * disks, rot in the store and self-replacement.
+ */
+const EDITION = 2;
+
+type Drawn = Pick<
+  StoreOptions<never, never>,
+  'initial' | 'leaseReads' | 'durable' | 'supportedRules' | 'largeValues' | 'holdsLease'
+>;
+
+/** What the newest program does. */
+const NEWEST: Drawn = { supportedRules: () => KV_RULES, largeValues: true };
 
 /** Creates members of one protocol. */
 export type Create = (members: number, drawn: Drawn) => Protocol<StoreTypes>;
@@ -43,14 +53,17 @@ export function generalSearch(
   create: Create,
   settings: Partial<ScenarioOptions<StoreTypes>> = {},
 ): Scenario<StoreTypes> {
+  const { edition = EDITION } = settings;
+  const workload = withLeases(kv.registers({ keys: 3 }));
   return scenario<StoreTypes>({
     name,
-    replicas: (seed, members) => drawnCluster(create, seed, members),
+    replicas: (seed, members, recorded = edition) => drawnCluster(create, seed, members, recorded),
     clients: 5,
     ...settings,
+    edition,
   })
-    .workload(withLeases(kv.registers({ keys: 3 })))
-    .faults(everyFault())
+    .workload(edition === 1 ? workload : withCompactions(workload))
+    .faults(everyFault(edition))
     .sometimes('the leader changes', (view) => (view.counts['elections'] ?? 0) > 1)
     .sometimes('the membership changes', counted('membershipChanges'))
     .sometimes('a snapshot is installed', counted('snapshotsInstalled'))
@@ -68,11 +81,23 @@ export function generalSearch(
 /**
  * Chooses the cluster for a seed. In half of the seeds, three or five members stay the same. In the others, one to five
  * members start, and more may be added. In one of three seeds, leaders hold read leases. In half of the seeds, the
- * store is durable; in the others, it is in memory.
+ * store is durable; in the others, it is in memory. In half of the seeds, members upgrade to the newest rules and clients
+ * write large values; in the others, the first rules stay.
  */
-function drawnCluster(create: Create, seed: number, members: number | undefined): Protocol<StoreTypes> {
+function drawnCluster(
+  create: Create,
+  seed: number,
+  members: number | undefined,
+  edition: number,
+): Protocol<StoreTypes> {
   const kind = seed % 4;
-  const drawn = { leaseReads: (seed >> 2) % 3 === 0, durable: Math.floor(seed / 3) % 2 === 1 };
+  const isNewest = edition > 1 && (seed >> 3) % 2 === 1;
+  const drawn: Drawn = {
+    leaseReads: (seed >> 2) % 3 === 0,
+    durable: Math.floor(seed / 3) % 2 === 1,
+    holdsLease: edition > 1,
+    ...(isNewest ? NEWEST : {}),
+  };
   if (kind < 2) return create(members ?? (kind === 0 ? 3 : 5), drawn);
   const initial = 1 + ((seed >> 2) % 5);
   const size = members ?? initial + SPARES;
@@ -124,7 +149,7 @@ export function restarts(name: string, create: Create): Scenario<StoreTypes> {
 }
 
 /** Returns everything that may break while a protocol replicates the store. Each seed has a random selection, drawn in this order. */
-function everyFault(): Swarm {
+function everyFault(edition: number): Swarm {
   return swarm(
     partition(),
     network.any(),
@@ -146,6 +171,7 @@ function everyFault(): Swarm {
     membershipChange(),
     leadershipTransfer(),
     rumour(),
+    ...(edition === 1 ? [] : [disk.stall(), disk.storeRot()]),
   );
 }
 

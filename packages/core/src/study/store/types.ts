@@ -61,6 +61,10 @@ export interface StoreOptions<Message, Rules> {
    * the member, and by the leader. Default: no member supports upgrades, and the cluster stays at version 0.
    */
   readonly supportedRules?: (member: number) => number;
+  /** Whether some of the numbers that clients write are padded to large values. Default: no. */
+  readonly largeValues?: boolean;
+  /** Whether a client renews one lease all the time, which must then survive the faults of a minority. Default: no. */
+  readonly holdsLease?: boolean;
   /** Creates an observer for each life of a member. It may read that member's clock. */
   readonly observer?: (member: number, nowUs: () => number) => DriverObserver<Message>;
   /** For the zoo: switches on a mistake in every member. */
