@@ -5,6 +5,7 @@ import { PolderError } from '@polder/core';
 import { KV_ERRORS, type KvErrorCode, type OwnRequest } from '@polder/core/kv';
 import { KvError } from '../../store/kv-errors.ts';
 import type { Store } from '../../store/store.ts';
+import { DEADLINE_EXCEEDED, STORE_DAMAGED, TIMED_OUT } from '../grpc/final-status.ts';
 
 /** The etcd version that Polder reports. Clients choose features by it; kubeadm asks for at least this one. */
 export const ETCD_VERSION = '3.5.24';
@@ -27,8 +28,9 @@ export function storeError(error: unknown, signal: AbortSignal): unknown {
     case 'Aborted':
     case 'Timeout':
     case 'Unknown':
-      if (signal.aborted) return new GrpcError(GrpcCode.deadlineExceeded, 'context deadline exceeded', options);
-      return new GrpcError(GrpcCode.unavailable, 'etcdserver: request timed out', options);
+      return signal.aborted ? DEADLINE_EXCEEDED : TIMED_OUT;
+    case 'CorruptStore':
+      return STORE_DAMAGED;
     case 'TooManyRequests':
       return new GrpcError(GrpcCode.resourceExhausted, 'etcdserver: too many requests', options);
     case 'NoSpace':

@@ -7,7 +7,7 @@ import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import type { KeyValue, LongRange, PairStream } from '@polder/core/kv';
 import { inOrder, inSteps } from '../../store/long-reads.ts';
 import type { LongAnswer } from '../grpc/long-answer.ts';
-import { etcdError } from './errors.ts';
+import { etcdError, storeError } from './errors.ts';
 import { type HeaderFields, headerBytes, pairsBytes, pairsSize, rangeEndBytes } from './response-bytes.ts';
 
 /** Maximum size of the encoded pairs that this process keeps for all clients together. */
@@ -26,6 +26,7 @@ let keptBytes = 0;
 export class LongRangeAnswer implements LongAnswer {
   /** null: it has been read. */
   #range: LongRange | null;
+  readonly #signal: AbortSignal;
   readonly #maxKeptBytes: number;
   readonly #kept: Uint8Array[] = [];
   /** What is read a second time; null: everything is kept. */
@@ -36,8 +37,9 @@ export class LongRangeAnswer implements LongAnswer {
   length = 0;
   readonly hasWholeFields = true;
 
-  private constructor(range: LongRange, maxKeptBytes: number) {
+  private constructor(range: LongRange, signal: AbortSignal, maxKeptBytes: number) {
     this.#range = range;
+    this.#signal = signal;
     this.#maxKeptBytes = maxKeptBytes;
   }
 
@@ -48,7 +50,7 @@ export class LongRangeAnswer implements LongAnswer {
     signal: AbortSignal,
     maxKeptBytes = MAX_KEPT_BYTES,
   ): Promise<LongRangeAnswer> {
-    const answer = new LongRangeAnswer(range, maxKeptBytes);
+    const answer = new LongRangeAnswer(range, signal, maxKeptBytes);
     const measure = () => inSteps(() => answer.#measure(range), { signal });
     try {
       answer.#keep(headerBytes(header));
@@ -102,10 +104,12 @@ export class LongRangeAnswer implements LongAnswer {
   async #pairsAgain(): Promise<readonly KeyValue[]> {
     const again = this.#again;
     if (again === null || again.isDone) return NO_PAIRS;
-    if (performance.now() > this.#measuredMs + MAX_SENDING_MS) throw tooSlow();
+    checkSendingTime(this.#measuredMs);
     return inSteps(() => {
       const pairs = this.#isClosed ? NO_PAIRS : again.next();
       return pairs.length > 0 || this.#isClosed || again.isDone ? pairs : null;
+    }).catch((error: unknown) => {
+      throw storeError(error, this.#signal);
     });
   }
 
@@ -128,7 +132,9 @@ function lengthOf(pieces: readonly Uint8Array[]): number {
   return pieces.reduce((sum, { length }) => sum + length, 0);
 }
 
-function tooSlow(): GrpcError {
+/** Throws if a slow client has kept a view of the store open for too long. */
+export function checkSendingTime(startedMs: number): void {
+  if (performance.now() <= startedMs + MAX_SENDING_MS) return;
   const message = `the client needed more than ${MAX_SENDING_MS / 60_000} minutes for the answer: read smaller ranges, with a limit`;
-  return new GrpcError(GrpcCode.deadlineExceeded, message);
+  throw new GrpcError(GrpcCode.deadlineExceeded, message);
 }

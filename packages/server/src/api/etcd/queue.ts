@@ -135,14 +135,15 @@ export class Queue {
   }
 
   async #changed(keys: KeyRange, revision: number, signal: AbortSignal, without: readonly 'put'[] = []): Promise<void> {
-    const events = new WatchedEvents(this.#store.watches, { keys, fromRevision: revision + 1, without }, signal);
+    let events: WatchedEvents | undefined;
     try {
+      events = new WatchedEvents(this.#store.watches, { keys, fromRevision: revision + 1, without }, signal);
       await events.next();
     } catch (error) {
       // The queue may have changed, so the caller looks again.
       if (!(error instanceof CompactedError)) throw storeError(error, signal);
     } finally {
-      await events.return();
+      await events?.return();
     }
   }
 

@@ -9,6 +9,7 @@ import { FrameReader, frameMessage, MAX_MESSAGE_BYTES } from '@polder/client/grp
 import { encodeGrpcMessage, GrpcCode, GrpcError, parseGrpcTimeout } from '@polder/client/grpc/status';
 import { withCallerContext } from '../../metrics/tracing.ts';
 import { Backlog, type Entry } from './backlog.ts';
+import { DEADLINE_EXCEEDED, finalStatus, serverTimeoutMs } from './final-status.ts';
 import { ErrorCode } from './http2/frames.ts';
 import { encodeHeaders } from './http2/hpack.ts';
 import type { ServerStream, StreamReader } from './http2/stream.ts';
@@ -37,7 +38,7 @@ export interface DuplexClient {
   send(message: Uint8Array, rest?: Uint8Array): boolean;
   /** Stops or continues reading messages, except those that have arrived already. Missing: they come slowly anyway. */
   receive?(more: boolean): void;
-  /** Ends the stream with the error's status. An error that is not a GrpcError is a bug of the server. */
+  /** Ends the stream with the error's status. An error that `finalStatus` does not know is a bug of the server. */
   fail(error: unknown): void;
   /** Ends the stream with status OK. */
   end(): void;
@@ -140,6 +141,10 @@ class Call implements StreamReader {
     this.#onBug = onBug;
   }
 
+  get #path(): string {
+    return String(this.#stream.headers[':path']);
+  }
+
   onClose(): void {
     this.#onClosed();
     if (this.#ended) return;
@@ -170,22 +175,27 @@ class Call implements StreamReader {
   }
 
   onDrain(): void {
-    this.#onDrained();
+    try {
+      this.#onDrained();
+    } catch (error) {
+      this.fail(error);
+    }
   }
 
   setDeadline(timeoutMs: number): void {
     this.#timeoutMs = timeoutMs;
-    this.#timer = setTimeout(() => {
+    const onLate = (): void => {
       late.add(this);
       if (late.size === 1) setImmediate(endLateCalls);
-    }, timeoutMs);
+    };
+    this.#timer = setTimeout(onLate, serverTimeoutMs(this.#path, timeoutMs));
   }
 
   /** Called some time after the deadline. */
   endLate(): void {
     if (this.#ended) return;
-    this.fail(LATE);
-    this.#abort.abort(LATE);
+    this.fail(DEADLINE_EXCEEDED);
+    this.#abort.abort(DEADLINE_EXCEEDED);
   }
 
   runUnary(handle: UnaryHandler): void {
@@ -208,7 +218,7 @@ class Call implements StreamReader {
         this.fail(error);
       }
     };
-    const entry: Entry = { path: String(headers[':path']), begin, bytes: 0 };
+    const entry: Entry = { path: this.#path, begin, bytes: 0 };
     this.#onClosed = () => backlog.leave(entry);
     this.#onMessage = (message) => {
       if (request !== null) throw new GrpcError(GrpcCode.internal, 'grpc: a unary call carries one message');
@@ -267,8 +277,8 @@ class Call implements StreamReader {
   /** Ends the call with a status. Later ends of the same call are ignored. */
   fail(error: unknown): void {
     if (this.#ended) return;
-    const status =
-      error instanceof GrpcError ? error : new GrpcError(GrpcCode.internal, 'internal error', { cause: error });
+    const known = finalStatus(this.#path, error);
+    const status = known ?? new GrpcError(GrpcCode.internal, 'internal error', { cause: error });
     this.#settle(status.code);
     const trailers = {
       'grpc-status': status.code,
@@ -279,7 +289,7 @@ class Call implements StreamReader {
     };
     const { hasResponded } = this.#stream;
     this.#stream.end(encodeHeaders(hasResponded ? trailers : { ...RESPONSE, ...trailers }));
-    if (!(error instanceof GrpcError)) this.#onBug(error);
+    if (known === null) this.#onBug(error);
   }
 
   #answer(message: Uint8Array, backlog: Backlog, entry: Entry): void {
@@ -303,7 +313,8 @@ class Call implements StreamReader {
       backlog.onAnswer(entry, answer.heldBytes);
       for (let piece = await answer.next(); piece !== null && !this.#ended; piece = await answer.next()) {
         if (this.#stream.write(piece) || (await this.#takesMore())) continue;
-        return this.#stream.reset(ErrorCode.cancel);
+        // Clients read the code CANCEL as the status CANCELLED, after which etcd's Go client would retry a write.
+        return this.#stream.reset(ErrorCode.internal);
       }
       if (this.#ended) return;
       this.#settle(GrpcCode.ok);
@@ -341,9 +352,8 @@ class Call implements StreamReader {
   }
 }
 
-/** These are shared, because creating the stack of an error costs more than the rest of a call, and thousands may end at once. */
+/** Shared, because a stack trace costs more than the rest of a call, and thousands of calls may end together. */
 const CANCELLED = new GrpcError(GrpcCode.cancelled, 'the client is gone');
-const LATE = new GrpcError(GrpcCode.deadlineExceeded, 'context deadline exceeded');
 
 /** Calls whose deadline has passed. Thousands may have the same one. */
 const late = new Set<Call>();
@@ -383,7 +393,7 @@ function unzip(message: Uint8Array, maxOutputLength: number): Uint8Array {
 }
 
 /** Time after which a client that takes nothing of a long answer is given up, because the answer occupies the store. */
-const STALL_MS = 60_000;
+export const STALL_MS = 60_000;
 
 const RESPONSE = { ':status': 200, 'content-type': 'application/grpc' } as const;
 const RESPONSE_HEADERS = encodeHeaders(RESPONSE);

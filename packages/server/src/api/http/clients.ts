@@ -5,6 +5,7 @@ import { type Caller, NOBODY } from '@polder/core/kv';
 import type { Access, Requester } from '../auth/access.ts';
 import type { Services } from '../auth/services.ts';
 import { authMethods } from '../etcd/auth.ts';
+import { isCorruptStore, STORE_DAMAGED } from '../grpc/final-status.ts';
 import type { GrpcMethod, GrpcMethods } from '../grpc/server.ts';
 
 export interface Client extends Services {
@@ -36,7 +37,7 @@ export class Clients {
     if (this.#access === null) return serve(this.nobody);
     // A client that logs in has no name yet. Logins take turns by address.
     if (requester.path === LOGIN) return serve(this.#atLogin(this.#access, requester));
-    const caller = this.#access.callerOf(requester);
+    const caller = identify(this.#access, requester);
     if (!(caller instanceof Promise)) return serve(this.#clientOf(caller));
     void caller.then(
       (found) => serve(this.#clientOf(found)),
@@ -53,7 +54,8 @@ export class Clients {
    * Refuses all calls of a client whose user could not be determined. That is a different answer from "wrong password".
    */
   #refused(error: unknown): Client {
-    const refusal = error instanceof GrpcError ? error : new GrpcError(GrpcCode.internal, 'internal error');
+    const known = isCorruptStore(error) ? STORE_DAMAGED : error;
+    const refusal = known instanceof GrpcError ? known : new GrpcError(GrpcCode.internal, 'internal error');
     return { ...this.nobody, methods: this.refusing(refusal), refusal };
   }
 
@@ -78,5 +80,14 @@ export class Clients {
     if (this.#cache.size >= MAX_CACHED) this.#cache.clear();
     this.#cache.set(caller.user, { caller, client });
     return client;
+  }
+}
+
+/** Never throws, because it runs in a socket's event handler. */
+function identify(access: Access, requester: Requester): Caller | Promise<Caller> {
+  try {
+    return access.callerOf(requester);
+  } catch (error) {
+    return Promise.reject(error);
   }
 }

@@ -7,6 +7,7 @@ import { Backup } from '../../storage/backup/backup.ts';
 import { KvError } from '../../store/kv-errors.ts';
 import type { MembershipOperations } from '../../store/store.ts';
 import { ETCD_VERSION, etcdError } from '../etcd/errors.ts';
+import { STORE_DAMAGED } from '../grpc/final-status.ts';
 import { drained, jsonBody, send, sendJson } from './bodies.ts';
 import { type HttpRequest, type HttpResponse, pathOf } from './exchange.ts';
 import { parseLinkRules } from './faults.ts';
@@ -71,6 +72,9 @@ const REFUSALS: ReadonlyMap<number, readonly [status: number, code: string]> = n
  * this format.
  */
 function refuse(response: HttpResponse, error: GrpcError): void {
+  if (error === STORE_DAMAGED) {
+    return sendJson(response, 503, { error: { code: 'CorruptStore', outcome: 'notApplied', message: error.message } });
+  }
   const [status, code] = REFUSALS.get(error.code) ?? [401, 'Unauthenticated'];
   sendJson(response, status, { error: { code, outcome: 'notApplied', message: messageOf(error) } });
 }

@@ -4,6 +4,7 @@ import { performance } from 'node:perf_hooks';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { GrpcCode, GrpcError, parseGrpcTimeout } from '@polder/client/grpc/status';
 import { withCallerContext } from '../../../metrics/tracing.ts';
+import { DEADLINE_EXCEEDED, finalStatus, serverTimeoutMs } from '../../grpc/final-status.ts';
 import type { LongAnswer } from '../../grpc/long-answer.ts';
 import type { CallMeter, GrpcMethod } from '../../grpc/server.ts';
 import { drained, send } from '../bodies.ts';
@@ -20,6 +21,8 @@ const JSON_SHARE = 2;
 const HTTP_STATUS = [200, 408, 500, 400, 504, 404, 409, 403, 429, 412, 409, 400, 501, 500, 503, 500, 401];
 
 export interface JsonCallOptions {
+  /** The gRPC method, such as `/etcdserverpb.KV/Put`. */
+  readonly path: string;
   readonly messages: JsonMessages;
   readonly meter: CallMeter;
   readonly onBug: (error: unknown) => void;
@@ -29,6 +32,7 @@ export interface JsonCallOptions {
 export class JsonCall {
   readonly #request: HttpRequest;
   readonly #response: HttpResponse;
+  readonly #path: string;
   readonly #messages: JsonMessages;
   readonly #meter: CallMeter;
   readonly #onBug: (error: unknown) => void;
@@ -43,10 +47,11 @@ export class JsonCall {
   constructor(
     request: HttpRequest,
     response: HttpResponse,
-    { messages, meter, onBug, maxMessageBytes }: JsonCallOptions,
+    { path, messages, meter, onBug, maxMessageBytes }: JsonCallOptions,
   ) {
     this.#request = request;
     this.#response = response;
+    this.#path = path;
     this.#messages = messages;
     this.#meter = meter;
     this.#onBug = onBug;
@@ -130,7 +135,11 @@ export class JsonCall {
     const handler = open({ metadata, send, fail: (error) => this.#fail(error), end });
     this.#onEnded = () => handler.onClose?.();
     response.on('drain', () => {
-      if (!this.#ended) handler.onDrain?.();
+      try {
+        if (!this.#ended) handler.onDrain?.();
+      } catch (error) {
+        this.#fail(error);
+      }
     });
     for await (const json of jsonObjects(this.#request, JSON_SHARE * this.#maxMessageBytes)) {
       if (this.#ended) return;
@@ -171,10 +180,10 @@ export class JsonCall {
     if (this.#ended) return;
     // The client disconnected before its request was complete, so nobody can be answered.
     if (error === this.#request.errored) return this.#settle(GrpcCode.cancelled);
-    const isKnown = error instanceof GrpcError;
-    const { code, message } = isKnown ? error : new GrpcError(GrpcCode.internal, 'internal error');
+    const known = finalStatus(this.#path, error);
+    const { code, message } = known ?? new GrpcError(GrpcCode.internal, 'internal error');
     this.#settle(code);
-    if (!isKnown) this.#onBug(error);
+    if (known === null) this.#onBug(error);
     if (this.#response.destroyed) return;
     const status = HTTP_STATUS[code] ?? 500;
     if (this.#response.headersSent) {
@@ -190,10 +199,11 @@ export class JsonCall {
     if (timeout === undefined) return;
     this.#timeoutMs = parseGrpcTimeout(String(timeout));
     if (this.#timeoutMs === null) throw new GrpcError(GrpcCode.invalidArgument, `invalid grpc-timeout: ${timeout}`);
-    this.#timer = setTimeout(() => {
-      this.#fail(new GrpcError(GrpcCode.deadlineExceeded, 'context deadline exceeded'));
+    const onLate = (): void => {
+      this.#fail(DEADLINE_EXCEEDED);
       this.#abort.abort();
-    }, this.#timeoutMs);
+    };
+    this.#timer = setTimeout(onLate, serverTimeoutMs(this.#path, this.#timeoutMs));
   }
 
   #settle(code: number): void {

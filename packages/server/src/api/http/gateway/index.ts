@@ -33,6 +33,7 @@ export async function serveGateway(
   const method = methods.get(name);
   if (method === undefined) return refuse(response, 501, GrpcCode.unimplemented, `unknown method ${name}`);
   await new JsonCall(request, response, {
+    path: name,
     messages: messagesOf(name),
     meter: meter.of(name),
     onBug,

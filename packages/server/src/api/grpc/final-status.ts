@@ -1,0 +1,55 @@
+/**
+ * Chooses the status that ends a failed call, for gRPC and for the JSON gateway.
+ *
+ * etcd's Go client (client/v3/retry_interceptor.go) retries any call, also a write, that the server ends with
+ * DEADLINE_EXCEEDED or CANCELLED before the client's own timer fires. A write that may still take effect must therefore
+ * get neither. It gets etcd's "request timed out", after which that client retries only idempotent calls.
+ */
+import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
+import { PolderError } from '@polder/core';
+import { timerMs } from '../../host/calls.ts';
+
+/** The registers are not among these: their clients read the outcome from the status details. */
+const ETCD_SERVICES = /^\/(etcdserverpb|v3lockpb|v3electionpb)\./;
+/** Reads and streams. Any other method counts as a write, so that a new one is safe by default. */
+const SAFE_TO_RETRY =
+  /\/(Range|RangeStream|Watch|LeaseKeepAlive|LeaseTimeToLive|LeaseLeases|MemberList|Status|Hash|HashKV|Snapshot|AuthStatus|UserGet|UserList|RoleGet|RoleList|Leader|Observe)$/;
+
+/** Lets the client's own timer fire first, so that its caller sees the usual deadline error. */
+const WRITE_GRACE_MS = 100;
+
+/** These are shared, because a stack trace costs more than the rest of a call, and thousands of calls may end together. */
+export const DEADLINE_EXCEEDED = new GrpcError(GrpcCode.deadlineExceeded, 'context deadline exceeded');
+export const TIMED_OUT = new GrpcError(GrpcCode.unavailable, 'etcdserver: request timed out');
+/** Not etcd's "corrupt cluster", after which clients would not retry a read at a healthy member. */
+export const STORE_DAMAGED = new GrpcError(
+  GrpcCode.unavailable,
+  "etcdserver: this member's store is damaged; use another member",
+);
+
+const writePaths = new Map<string, boolean>();
+
+/** `path` must name a method that is served, because the result is cached. */
+function isEtcdWrite(path: string): boolean {
+  const known = writePaths.get(path);
+  if (known !== undefined) return known;
+  const isWrite = ETCD_SERVICES.test(path) && !SAFE_TO_RETRY.test(path);
+  writePaths.set(path, isWrite);
+  return isWrite;
+}
+
+/** Returns how long the server waits before it ends a call whose client has set this timeout. */
+export function serverTimeoutMs(path: string, timeoutMs: number): number {
+  return isEtcdWrite(path) ? timerMs(timeoutMs + WRITE_GRACE_MS) : timeoutMs;
+}
+
+export function isCorruptStore(error: unknown): boolean {
+  return error instanceof PolderError && error.code === 'CorruptStore';
+}
+
+/** Returns null if the error is a bug of the server. */
+export function finalStatus(path: string, error: unknown): GrpcError | null {
+  if (!(error instanceof GrpcError)) return isCorruptStore(error) ? STORE_DAMAGED : null;
+  const isContextError = error.code === GrpcCode.deadlineExceeded || error.code === GrpcCode.cancelled;
+  return isContextError && isEtcdWrite(path) ? TIMED_OUT : error;
+}
