@@ -22,7 +22,14 @@ const CODES = [
   'Unauthenticated',
 ] as const;
 
-type MethodType = 'unary' | 'stream' | 'duplex';
+type MethodType = 'unary' | 'duplex';
+
+/** Methods with one request and many responses. The server runs them as duplex streams. */
+const SERVER_STREAMS: readonly string[] = [
+  '/etcdserverpb.KV/RangeStream',
+  '/etcdserverpb.Maintenance/Snapshot',
+  '/v3electionpb.Election/Observe',
+];
 
 /** Counters of one method. */
 export class MethodMetrics {
@@ -117,8 +124,9 @@ export class GrpcMetrics {
 
 function labelsOf(path: string, { type }: MethodMetrics): Labels {
   const [, service = '', method = ''] = path.split('/');
+  const streamType = SERVER_STREAMS.includes(path) ? 'server_stream' : 'bidi_stream';
   return {
-    grpc_type: type === 'unary' ? 'unary' : 'bidi_stream',
+    grpc_type: type === 'unary' ? 'unary' : streamType,
     grpc_service: service,
     grpc_method: method,
   };

@@ -30,6 +30,7 @@ const permission = { permType: 2, key, rangeEnd: EMPTY } as const;
 /** For each RPC, a valid request that only root may make. */
 const DENIED_RPCS: Record<string, Uint8Array> = {
   '/etcdserverpb.KV/Range': encode(rpc.RangeRequest, { key }),
+  '/etcdserverpb.KV/RangeStream': encode(rpc.RangeRequest, { key }),
   '/etcdserverpb.KV/Put': encode(rpc.PutRequest, { key }),
   '/etcdserverpb.KV/DeleteRange': encode(rpc.DeleteRangeRequest, { key }),
   '/etcdserverpb.KV/Txn': encode(rpc.TxnRequest, { failure: [rangeOp] }),

@@ -16,7 +16,8 @@ import { LockRequest, LockResponse, UnlockRequest, UnlockResponse } from '@polde
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import { NO_LEASE } from '@polder/core/kv';
 import type { LeaseOperations, Store } from '../../store/store.ts';
-import type { DuplexClient, DuplexHandler, GrpcMethod } from '../grpc/server.ts';
+import type { GrpcMethod } from '../grpc/server.ts';
+import { type ResponseStream, serverStream } from '../grpc/server-stream.ts';
 import { answered } from './answered.ts';
 import { clamp } from './from-wire.ts';
 import { decode, headerOf, unary } from './method.ts';
@@ -53,7 +54,7 @@ export function lockMethods(store: Store, leases: LeaseOperations): [string, Grp
       if (kv === null) throw refused('election: no leader');
       return { header: header(), kv: keyValue(kv) };
     }),
-    ['/v3electionpb.Election/Observe', { type: 'duplex', open: (client) => new Observer(queue, client, header) }],
+    ['/v3electionpb.Election/Observe', serverStream((...call) => observe(queue, header, ...call))],
     unary('/v3electionpb.Election/Resign', ResignRequest, ResignResponse, async ({ leader }, signal) => {
       await queue.leave(placeOf(leader), signal);
       return { header: header() };
@@ -62,55 +63,21 @@ export function lockMethods(store: Store, leases: LeaseOperations): [string, Grp
 }
 
 /** Sends the current leader to a client, and again whenever the leader or its value changes. */
-class Observer implements DuplexHandler {
-  readonly #queue: Queue;
-  readonly #client: DuplexClient;
-  readonly #header: () => ResponseHeader;
-  readonly #closed = new AbortController();
-  #drained: () => void = () => undefined;
-
-  constructor(queue: Queue, client: DuplexClient, header: () => ResponseHeader) {
-    this.#queue = queue;
-    this.#client = client;
-    this.#header = header;
-  }
-
-  onMessage(message: Uint8Array): void {
-    const { name } = decode(LeaderRequest, message);
-    this.#observe(name).catch((error: unknown) => this.#client.fail(error));
-  }
-
-  onEnd(): void {
-    // The client has sent its request and waits for events.
-  }
-
-  onDrain(): void {
-    this.#drained();
-  }
-
-  onClose(): void {
-    this.#closed.abort();
-    this.#drained();
-  }
-
-  async #observe(name: Uint8Array): Promise<void> {
-    const { signal } = this.#closed;
-    for (let told = 0; !signal.aborted; ) {
-      const { kv, revision } = await this.#queue.first(name, signal);
-      if (kv !== null && kv.modRevision !== told) {
-        told = kv.modRevision;
-        const answer = LeaderResponse.encode({ header: this.#header(), kv: keyValue(kv) }).finish();
-        if (!this.#client.send(answer)) await this.#isDrained(signal);
-      }
-      await this.#queue.changed(name, revision, signal);
+async function observe(
+  queue: Queue,
+  header: () => ResponseHeader,
+  request: Uint8Array,
+  responses: ResponseStream,
+): Promise<void> {
+  const { name } = decode(LeaderRequest, request);
+  const { signal } = responses;
+  for (let sentRevision = 0; !signal.aborted; ) {
+    const { kv, revision } = await queue.first(name, signal);
+    if (kv !== null && kv.modRevision !== sentRevision) {
+      sentRevision = kv.modRevision;
+      await responses.send(LeaderResponse.encode({ header: header(), kv: keyValue(kv) }).finish());
     }
-  }
-
-  async #isDrained(signal: AbortSignal): Promise<void> {
-    if (signal.aborted) return;
-    await new Promise<void>((resolve) => {
-      this.#drained = resolve;
-    });
+    await queue.changed(name, revision, signal);
   }
 }
 

@@ -38,6 +38,7 @@ import { lockMethods } from './locks.ts';
 import { LongRangeAnswer } from './long-range.ts';
 import { maintenanceMethods } from './maintenance.ts';
 import { decode, forRoot, headerFields, headerOf, idOf, unary } from './method.ts';
+import { rangeStreamMethod } from './range-stream.ts';
 import { putResponseBytes, rangeResponseBytes } from './response-bytes.ts';
 import { deleteRangeToWire, txnToWire } from './to-wire.ts';
 
@@ -64,6 +65,7 @@ export function etcdMethods(
     kv(store, 'Range', RangeRequest, rangeFromWire, 'range', (r) =>
       rangeResponseBytes(r, headerFields(store, r.header.revision)),
     ),
+    rangeStreamMethod(store),
     kv(store, 'Put', PutRequest, putFromWire, 'put', (r) =>
       putResponseBytes(r, headerFields(store, r.header.revision)),
     ),

@@ -32,7 +32,8 @@ describe('the JSON gateway', () => {
   test('has a path for every method of etcd’s API that a member serves', () => {
     const names = etcdMethods(new MemoryStore(), {} as never, {} as never).map(([name]) => name);
     const missing = names.filter((name) => !name.startsWith('/grpc.') && !gatewayMethods().has(name));
-    expect(missing).toEqual([]);
+    // etcd has no path for it either.
+    expect(missing).toEqual(['/etcdserverpb.KV/RangeStream']);
   });
 
   test('escapes text as Go does, so that it is harmless inside HTML', () => {

@@ -1,0 +1,154 @@
+import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
+import { GrpcClient } from '@polder/client/grpc/client';
+import { GrpcCode } from '@polder/client/grpc/status';
+import { assert, utf8 } from '@polder/core';
+import fc from 'fast-check';
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { MemoryStore } from '../../testing/memory-store.ts';
+import { type ClientListener, startClientListener } from '../http/listener.ts';
+import { rangeStreamMethod } from './range-stream.ts';
+
+const KEYS = 4_000;
+const ALL = { key: utf8('\0'), rangeEnd: utf8('\0') };
+const keyAt = (at: number): Uint8Array => utf8(`k${String(at).padStart(5, '0')}`);
+const encode = (fields: Partial<rpc.RangeRequest>): Uint8Array =>
+  rpc.RangeRequest.encode({ ...rpc.RangeRequest.decode(new Uint8Array(0)), ...fields }).finish();
+
+let store: MemoryStore;
+let listener: ClientListener;
+let client: GrpcClient;
+
+async function filledStore(): Promise<MemoryStore> {
+  const filled = new MemoryStore();
+  for (let at = 0; at < KEYS; at++) await filled.propose({ type: 'put', key: keyAt(at), value: utf8(`v${at}`) });
+  return filled;
+}
+
+beforeAll(async () => {
+  store = await filledStore();
+  for (let at = 0; at < KEYS; at += 7) await store.propose({ type: 'deleteRange', key: keyAt(at) });
+  for (let at = 0; at < KEYS; at += 5) await store.propose({ type: 'put', key: keyAt(at), value: utf8('new') });
+  await store.propose({ type: 'compact', revision: 500 });
+  const onBug = (error: unknown): never => {
+    throw error;
+  };
+  listener = await startClientListener({ host: '127.0.0.1', port: 0, store, faults: null, onBug });
+  client = await GrpcClient.connect('127.0.0.1', listener.port, 60_000);
+});
+
+afterAll(async () => {
+  await client.close();
+  await listener.close();
+});
+
+function chunkOf(message: Uint8Array): rpc.RangeResponse {
+  const { rangeResponse } = rpc.RangeStreamResponse.decode(message);
+  assert(rangeResponse !== undefined, 'each chunk has a response');
+  return rangeResponse;
+}
+
+async function streamed(request: Uint8Array): Promise<rpc.RangeResponse[]> {
+  const chunks: rpc.RangeResponse[] = [];
+  for await (const message of client.stream('/etcdserverpb.KV/RangeStream', request)) chunks.push(chunkOf(message));
+  return chunks;
+}
+
+/** Checks that only the last chunk has more than pairs. */
+function merge(chunks: readonly rpc.RangeResponse[]): rpc.RangeResponse {
+  const last = chunks.at(-1);
+  assert(last !== undefined, 'a stream has a last chunk');
+  for (const { kvs: _, ...rest } of chunks.slice(0, -1)) expect(rest).toEqual({ more: false, count: 0n });
+  return { ...last, kvs: chunks.flatMap(({ kvs }) => kvs) };
+}
+
+/** Opens a stream whose client reads nothing until `onDrain`. */
+function openSlow(from: MemoryStore, stallMs?: number) {
+  const [, method] = rangeStreamMethod(from, stallMs);
+  assert(method.type === 'duplex', 'RangeStream is a stream');
+  const view = from.machine.versions.view();
+  vi.spyOn(from.machine.versions, 'view').mockReturnValueOnce(view);
+  const seen = { chunks: [] as rpc.RangeResponse[], end: null as unknown, closeView: vi.spyOn(view.current, 'close') };
+  const finish = (end: unknown): void => {
+    seen.end ??= end;
+    handler.onClose?.();
+  };
+  const send = (start: Uint8Array, rest = new Uint8Array(0) as Uint8Array): boolean => {
+    seen.chunks.push(chunkOf(Buffer.concat([start, rest])));
+    return false;
+  };
+  const handler = method.open({ metadata: {}, send, fail: finish, end: () => finish('ok') });
+  handler.onMessage(encode(ALL));
+  return { handler, seen };
+}
+
+test('the merged chunks equal the response of Range, and so do the errors', async () => {
+  const key = fc.oneof(fc.nat(KEYS + 10).map(keyAt), fc.constantFrom(ALL.key, utf8('')));
+  const numberUpTo = (max: number) => fc.oneof(fc.constant(0), fc.integer({ min: -1, max })).map(BigInt);
+  const requests = fc.record({
+    key,
+    rangeEnd: key,
+    limit: numberUpTo(KEYS),
+    revision: numberUpTo(store.machine.revision() + 500),
+    sortOrder: fc.constantFrom(rpc.RangeRequest_SortOrder.NONE, rpc.RangeRequest_SortOrder.ASCEND),
+    serializable: fc.boolean(),
+    keysOnly: fc.boolean(),
+    countOnly: fc.constantFrom(false, false, false, true),
+  });
+  const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex');
+  const agrees = async (fields: Partial<rpc.RangeRequest>): Promise<void> => {
+    const request = encode(fields);
+    const expected = await client.call('/etcdserverpb.KV/Range', request, { timeoutMs: 60_000 }).then(hex, String);
+    const merged = await streamed(request).then((all) => hex(rpc.RangeResponse.encode(merge(all)).finish()), String);
+    expect(merged).toBe(expected);
+  };
+  await agrees(ALL);
+  await agrees({ ...ALL, limit: 3_200n, revision: BigInt(KEYS) });
+  await fc.assert(fc.asyncProperty(requests, agrees), { numRuns: 200 });
+});
+
+test('a chunk of large values stays below the message limit of gRPC clients', async () => {
+  const value = new Uint8Array(1_500_000);
+  for (let at = 0; at < 5; at++) await store.propose({ type: 'put', key: utf8(`large${at}`), value });
+  const chunks = await streamed(encode({ key: utf8('large'), rangeEnd: utf8('largf') }));
+  expect(chunks.map(({ kvs }) => kvs.length).filter((pairs) => pairs > 0)).toEqual([1, 1, 1, 1, 1]);
+  expect(merge(chunks).count).toBe(5n);
+});
+
+test.each([
+  { sortOrder: rpc.RangeRequest_SortOrder.DESCEND },
+  { sortTarget: rpc.RangeRequest_SortTarget.MOD },
+  { minModRevision: 1n },
+  { maxCreateRevision: 1n },
+])('%o is UNIMPLEMENTED, so that clients fall back to Range', async (fields) => {
+  await expect(streamed(encode({ ...ALL, ...fields }))).rejects.toMatchObject({ code: GrpcCode.unimplemented });
+});
+
+test('waits for a slow client, and keeps its revision through deletions and a compaction', async () => {
+  const changing = await filledStore();
+  const { handler, seen } = openSlow(changing);
+  await expect.poll(() => seen.chunks.length).toBe(1);
+  await changing.propose({ type: 'deleteRange', ...ALL });
+  await changing.propose({ type: 'compact', revision: KEYS + 2 });
+  await changing.read({ type: 'range', ...ALL });
+  expect(seen.chunks).toHaveLength(1);
+  await expect.poll(() => handler.onDrain?.() ?? seen.end).toBe('ok');
+  const { header, kvs, count } = merge(seen.chunks);
+  expect([header?.revision, kvs.length, count]).toEqual([BigInt(KEYS + 1), KEYS, BigInt(KEYS)]);
+  expect(seen.closeView).toHaveBeenCalledOnce();
+});
+
+test('releases the store when the client leaves or stops reading', async () => {
+  const left = openSlow(store);
+  await expect.poll(() => left.seen.chunks.length).toBe(1);
+  left.handler.onClose?.();
+  await expect.poll(() => left.seen.closeView).toHaveBeenCalledOnce();
+  const stalled = openSlow(store, 1);
+  await expect.poll(() => stalled.seen.closeView).toHaveBeenCalledOnce();
+  expect(stalled.seen.end).toMatchObject({ code: GrpcCode.deadlineExceeded });
+});
+
+test('metrics have the type that the proto files give each stream', async () => {
+  const metrics = await (await fetch(`http://127.0.0.1:${listener.port}/metrics`)).text();
+  const typeOf = (method: string) => new RegExp(`grpc_type="(\\w+)".*grpc_method="${method}"`).exec(metrics)?.[1];
+  expect(['RangeStream', 'Snapshot', 'Watch'].map(typeOf)).toEqual(['server_stream', 'server_stream', 'bidi_stream']);
+});

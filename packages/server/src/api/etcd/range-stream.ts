@@ -1,0 +1,101 @@
+/**
+ * Serves `KV.RangeStream` of etcd 3.7: the response of `Range` in chunks. Merged, they equal that response. Only the last
+ * chunk has the header, `more` and `count`. Unlike `Range`, it needs no length in advance, so it reads the range once.
+ */
+import { performance } from 'node:perf_hooks';
+import { RangeRequest as WireRange } from '@polder/client/generated/etcdserverpb/rpc';
+import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
+import type { KeyValue, LongRange, RangeRequest, RangeResponse } from '@polder/core/kv';
+import { responseOf } from '../../store/kv-errors.ts';
+import { inSteps } from '../../store/long-reads.ts';
+import type { Store } from '../../store/store.ts';
+import { type GrpcMethod, STALL_MS } from '../grpc/server.ts';
+import { type ResponseStream, serverStream } from '../grpc/server-stream.ts';
+import { etcdError, storeError } from './errors.ts';
+import { rangeFromWire } from './from-wire.ts';
+import { checkSendingTime } from './long-range.ts';
+import { decode, headerFields } from './method.ts';
+import { pairsBytes, prefixBytes, rangeResponseBytes } from './response-bytes.ts';
+
+/** Maximum size of the keys and values in a chunk, unless it has a single pair. Clients accept 4 MiB by default. */
+const CHUNK_BYTES = 1024 * 1024;
+/** Field numbers of `RangeStreamResponse.range_response` and `RangeResponse.kvs`. */
+const [RANGE_RESPONSE, PAIRS] = [1, 2];
+
+export function rangeStreamMethod(store: Store, stallMs = STALL_MS): [string, GrpcMethod] {
+  const method = serverStream(async (message, responses) => {
+    try {
+      await streamRange(store, rangeFromWire(decode(WireRange, message)), responses);
+    } catch (error) {
+      throw storeError(error, responses.signal);
+    }
+  }, stallMs);
+  return ['/etcdserverpb.KV/RangeStream', method];
+}
+
+async function streamRange(store: Store, request: RangeRequest, responses: ResponseStream): Promise<void> {
+  checkStreamable(request);
+  const { result } = await store.begin(request, {
+    serializable: request.serializable === true,
+    signal: responses.signal,
+  });
+  const rest = result.type === 'long' ? await sendAllButLast(result, responses) : responseOf(result, 'range');
+  const chunks = splitIntoChunks(rest.kvs);
+  const kvs = chunks.pop() ?? [];
+  await sendChunks(chunks, responses);
+  await send(rangeResponseBytes({ ...rest, kvs }, headerFields(store, rest.header.revision)), responses);
+}
+
+/** Rejects what etcd rejects, with its messages. A sorted range would have to be in memory as a whole. */
+function checkStreamable(request: RangeRequest): void {
+  if (request.key.length === 0) throw etcdError('emptyKey');
+  if (request.sortTarget !== 'key' || request.sortOrder === 'descend') {
+    throw new GrpcError(GrpcCode.unimplemented, 'RangeStream does not support custom sort orders');
+  }
+  const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = request;
+  if ([minModRevision, maxModRevision, minCreateRevision, maxCreateRevision].some((bound) => bound !== 0)) {
+    throw new GrpcError(GrpcCode.unimplemented, 'RangeStream does not support revision filters');
+  }
+}
+
+/** Reads and sends one step at a time. Returns the response with the pairs of the last step, and closes the range. */
+async function sendAllButLast(range: LongRange, responses: ResponseStream): Promise<RangeResponse> {
+  const startedMs = performance.now();
+  try {
+    for (;;) {
+      const kvs = await inSteps(() => range.next(), { signal: responses.signal });
+      if (range.isDone) {
+        const { problem, more, count } = range.outcome;
+        if (problem !== null) throw etcdError(problem);
+        return { type: 'range', header: { revision: range.revision }, kvs, more, count };
+      }
+      await sendChunks(splitIntoChunks(kvs), responses);
+      checkSendingTime(startedMs);
+    }
+  } finally {
+    range.close();
+  }
+}
+
+function splitIntoChunks(pairs: readonly KeyValue[]): KeyValue[][] {
+  const chunks: KeyValue[][] = [];
+  let chunkBytes = Number.POSITIVE_INFINITY;
+  for (const pair of pairs) {
+    const pairBytes = pair.key.length + pair.value.length;
+    if (chunkBytes + pairBytes > CHUNK_BYTES) {
+      chunks.push([]);
+      chunkBytes = 0;
+    }
+    chunks.at(-1)?.push(pair);
+    chunkBytes += pairBytes;
+  }
+  return chunks;
+}
+
+async function sendChunks(chunks: readonly KeyValue[][], responses: ResponseStream): Promise<void> {
+  for (const pairs of chunks) await send(pairsBytes(PAIRS, pairs), responses);
+}
+
+function send(rangeResponse: Uint8Array, responses: ResponseStream): Promise<void> {
+  return responses.send(prefixBytes(RANGE_RESPONSE, rangeResponse.length), rangeResponse);
+}

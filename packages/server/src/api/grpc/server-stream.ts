@@ -1,0 +1,77 @@
+/** Serves methods with one request and a stream of responses, no faster than the client reads them. */
+import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
+import type { DuplexClient, DuplexHandler, GrpcMethod } from './server.ts';
+
+export interface ResponseStream {
+  /** Fires when the call is over, whichever side ended it. */
+  readonly signal: AbortSignal;
+  /** Resolves when the client can take more, or when the call is over. `rest` continues the message without a copy. */
+  send(message: Uint8Array, rest?: Uint8Array): Promise<void>;
+}
+
+/** The call ends with OK when the promise resolves, and with the error's status when it rejects. */
+export type ServerStreamHandler = (request: Uint8Array, responses: ResponseStream) => Promise<void>;
+
+/** `stallMs`: ends the call if the client reads nothing for this long. Default: no limit. */
+export function serverStream(handle: ServerStreamHandler, stallMs?: number): GrpcMethod {
+  return { type: 'duplex', open: (client) => new ServerStreamCall(client, handle, stallMs) };
+}
+
+class ServerStreamCall implements DuplexHandler, ResponseStream {
+  readonly #client: DuplexClient;
+  readonly #handle: ServerStreamHandler;
+  readonly #stallMs: number | undefined;
+  readonly #closed = new AbortController();
+  #hasRequest = false;
+  #resume: () => void = () => undefined;
+
+  constructor(client: DuplexClient, handle: ServerStreamHandler, stallMs: number | undefined) {
+    this.#client = client;
+    this.#handle = handle;
+    this.#stallMs = stallMs;
+  }
+
+  get signal(): AbortSignal {
+    return this.#closed.signal;
+  }
+
+  async send(message: Uint8Array, rest?: Uint8Array): Promise<void> {
+    if (this.signal.aborted || this.#client.send(message, rest) || this.signal.aborted) return;
+    const stallMs = this.#stallMs;
+    const timer = stallMs === undefined ? undefined : setTimeout(() => this.#client.fail(stalled(stallMs)), stallMs);
+    await new Promise<void>((resolve) => {
+      this.#resume = resolve;
+    });
+    clearTimeout(timer);
+  }
+
+  onMessage(request: Uint8Array): void {
+    if (this.#hasRequest) throw notOneRequest();
+    this.#hasRequest = true;
+    this.#handle(request, this).then(
+      () => this.#client.end(),
+      (error: unknown) => this.#client.fail(error),
+    );
+  }
+
+  onEnd(): void {
+    if (!this.#hasRequest) throw notOneRequest();
+  }
+
+  onDrain(): void {
+    this.#resume();
+  }
+
+  onClose(): void {
+    this.#closed.abort();
+    this.#resume();
+  }
+}
+
+function notOneRequest(): GrpcError {
+  return new GrpcError(GrpcCode.internal, 'grpc: a server-streaming call carries one request');
+}
+
+function stalled(stallMs: number): GrpcError {
+  return new GrpcError(GrpcCode.deadlineExceeded, `the client read nothing of the stream for ${stallMs / 1_000} s`);
+}
