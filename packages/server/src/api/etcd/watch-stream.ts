@@ -21,6 +21,7 @@ import {
 } from '@polder/core/kv';
 import type { Store } from '../../store/store.ts';
 import { TurnQueue } from '../../store/turn-queue.ts';
+import { isCorruptStore } from '../grpc/final-status.ts';
 import type { DuplexClient } from '../grpc/server.ts';
 import { clamp } from './from-wire.ts';
 import { decode, headerFields, headerOf } from './method.ts';
@@ -40,6 +41,8 @@ interface StreamWatch {
   readonly watch: Watch;
   /** The client must have permission to read this range. */
   readonly asked: OwnRequest;
+  /** The revision that the client has asked for; 0: the next one. */
+  readonly startRevision: number;
   readonly inFragments: boolean;
   readonly wantsProgress: boolean;
   /** The watch asks for revisions before the first, which are treated as compacted. */
@@ -101,7 +104,8 @@ export class WatchStream {
   sendProgress(entries = [...this.#watches.values()]): void {
     for (const entry of entries.splice(0, PIECE)) {
       const isIdle = entry.wantsProgress && entry.isQuiet && entry.watch.waits && this.#watches.get(entry.id) === entry;
-      if (isIdle && !this.#isSlow) this.#answer({ watchId: entry.id }, entry.watch.told);
+      const { told } = entry.watch;
+      if (isIdle && !this.#isSlow && !isAhead(entry, told)) this.#answer({ watchId: entry.id }, told);
       entry.isQuiet = true;
     }
     if (entries.length > 0) this.#store.watches.inTurn(() => this.sendProgress(entries), true);
@@ -123,7 +127,9 @@ export class WatchStream {
       this.#answer({ watchId: entry.id, created: true }, revision);
       this.#onNews(entry);
     } catch (error) {
-      if (!(error instanceof PolderError)) throw error;
+      // Clients give up a canceled watch, but resume the watches of a failed stream at another member.
+      if (!(error instanceof PolderError) || isCorruptStore(error)) throw error;
+      if (error.code === 'Stopped') throw serverStopped();
       this.#answer({ watchId: NO_WATCH, created: true, canceled: true, cancelReason: error.message }, revision);
     }
   }
@@ -148,6 +154,7 @@ export class WatchStream {
       id: watchId === 0n ? this.#freeId() : watchId,
       watch: this.#store.watches.open(options, () => this.#onNews(entry)),
       asked,
+      startRevision: clamp(request.startRevision),
       inFragments: request.fragment,
       wantsProgress: request.progressNotify,
       startsTooEarly: request.startRevision < 0n,
@@ -189,7 +196,10 @@ export class WatchStream {
     if (this.#behind.size > 0) this.#store.watches.inTurn(this.#sendNextBehind, true);
     if (!this.#owesProgress || this.#due.size > 0 || this.#behind.size > 0) return;
     this.#owesProgress = false;
-    this.#answer({ watchId: NO_WATCH }, this.#store.status().revision);
+    const { revision } = this.#store.status();
+    // The client applies this answer to all of its watches. As in etcd, it gets none while one of them is ahead.
+    for (const entry of this.#watches.values()) if (isAhead(entry, revision)) return;
+    this.#answer({ watchId: NO_WATCH }, revision);
   }
 
   readonly #sendNext = (): void => this.#sendFirst(this.#due);
@@ -211,9 +221,7 @@ export class WatchStream {
   }
 
   #sendNews(entry: StreamWatch): void {
-    if (this.#store.watches.isStopped) {
-      return this.#client.fail(new GrpcError(GrpcCode.unavailable, 'etcdserver: server stopped'));
-    }
+    if (this.#store.watches.isStopped) return this.#client.fail(serverStopped());
     // The permission may have been revoked since the last events. Until then the client was allowed to read them.
     const refusal = this.#store.refusal(entry.asked);
     if (refusal !== null) {
@@ -256,6 +264,18 @@ export class WatchStream {
   #send(message: Uint8Array, rest?: Uint8Array): void {
     if (!this.#client.send(message, rest)) this.#isSlow = true;
   }
+}
+
+/**
+ * Whether a watch begins later than right after `revision`. It must not be told of that revision: clients resume after the
+ * last progress notification, and would get events from before the start of their watch.
+ */
+function isAhead({ startRevision }: StreamWatch, revision: number): boolean {
+  return startRevision > revision + 1;
+}
+
+function serverStopped(): GrpcError {
+  return new GrpcError(GrpcCode.unavailable, 'etcdserver: server stopped');
 }
 
 /** Formats an error as Go's gRPC does, because etcd’s clients search for this text. */
