@@ -1,0 +1,128 @@
+/** Members run as processes of the build, and are killed or paused. */
+import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
+import { utf8 } from '@polder/core';
+import { polderProgram } from '@polder/test-support/polder-process';
+import { ProcessCluster, type ProcessMember } from '@polder/test-support/process-cluster';
+import { waitFor } from '@polder/test-support/waiting';
+import { expect, onTestFinished, test } from 'vitest';
+import type { Client } from '../../../testing/client.ts';
+import { clientOf, stateOf } from './calls.test-support.ts';
+
+const WRITERS = 16;
+const VALUE = new Uint8Array(10_000);
+
+async function launch(size: number): Promise<ProcessCluster> {
+  const cluster = await ProcessCluster.launch(polderProgram({}), size);
+  onTestFinished(() => cluster.close());
+  for (const member of cluster.members) await served(member, (client) => client.put('ready'));
+  return cluster;
+}
+
+/** Retries, because the member may have just started or be in an election. */
+async function served<Value>(member: ProcessMember, request: (client: Client) => Promise<Value>): Promise<Value> {
+  const attempt = async (): Promise<[Value]> => [await request(await clientOf(member))];
+  return (await waitFor(`${member.name} to serve`, () => attempt().catch(() => null)))[0];
+}
+
+/** Puts new keys from many writers, and calls `crash` in the middle of that. Returns the acknowledged keys. */
+async function putUntilCrash(client: Client, prefix: string, crash: () => Promise<void>): Promise<string[]> {
+  const acknowledged: string[] = [];
+  let crashing: Promise<void> | undefined;
+  const writer = async (_: unknown, id: number): Promise<void> => {
+    for (let at = 0; ; at++) {
+      const key = `${prefix}/${id}/${at}`;
+      await client.put(key, { value: VALUE });
+      if (acknowledged.push(key) === 300) crashing = crash();
+    }
+  };
+  await Promise.allSettled(Array.from({ length: WRITERS }, writer));
+  await crashing;
+  return acknowledged;
+}
+
+/** Each key was put once, so the revision tells whether an entry was skipped or applied twice. */
+async function expectAppliedOnce(cluster: ProcessCluster, acknowledged: readonly string[]): Promise<void> {
+  const all = { key: utf8('\0'), rangeEnd: utf8('\0'), keysOnly: true };
+  for (const member of cluster.members) {
+    const { header, kvs } = rpc.RangeResponse.decode(
+      await served(member, (client) => client.call('KV/Range', rpc.RangeRequest, all)),
+    );
+    const versions = new Map(kvs.map(({ key, version }) => [Buffer.from(key).toString(), version]));
+    expect(acknowledged.filter((key) => versions.get(key) !== 1n)).toEqual([]);
+    expect(header?.revision).toBe(kvs.reduce((sum, { version }) => sum + version, 1n));
+  }
+  const distinctStates = async (): Promise<number> => {
+    const states = await Promise.all(cluster.members.map((member) => served(member, stateOf)));
+    return new Set(states.map(({ revision, hash }) => `${revision} ${hash}`)).size;
+  };
+  await expect.poll(distinctStates).toBe(1);
+}
+
+test('members that are killed under load apply each entry once', async () => {
+  const cluster = await launch(3);
+  const acknowledged: string[] = [];
+  for (const round of ['first', 'second']) {
+    const leader = await cluster.leader();
+    acknowledged.push(...(await putUntilCrash(await clientOf(leader), round, () => cluster.kill(leader))));
+    await cluster.repair();
+    await expectAppliedOnce(cluster, acknowledged);
+  }
+});
+
+test('a single member keeps every write that it acknowledged before a crash', async () => {
+  const cluster = await launch(1);
+  const member = await cluster.leader();
+  const acknowledged = await putUntilCrash(await clientOf(member), 'key', () => cluster.kill(member));
+  await cluster.repair();
+  await expectAppliedOnce(cluster, acknowledged);
+});
+
+test('a crash during defragmentation applies no entry twice', async () => {
+  const cluster = await launch(1);
+  const member = await cluster.leader();
+  const client = await clientOf(member);
+  const acknowledged = await putUntilCrash(client, 'key', async () => {
+    const defragmenting = client.call('Maintenance/Defragment', rpc.DefragmentRequest);
+    // The member has begun once it answers a later request on the same connection.
+    await Promise.race([defragmenting, client.get('ready')]).catch(() => undefined);
+    await cluster.kill(member);
+  });
+  await cluster.repair();
+  await expectAppliedOnce(cluster, acknowledged);
+});
+
+test('a crash during the compaction of a final deletion does not lower the revision', async () => {
+  const cluster = await launch(1);
+  const member = await cluster.leader();
+  const client = await clientOf(member);
+  await Promise.all(Array.from({ length: 3_000 }, (_, at) => client.put(`key${at}`)));
+  const all = { key: utf8('\0'), rangeEnd: utf8('\0') };
+  const { header } = rpc.DeleteRangeResponse.decode(await client.call('KV/DeleteRange', rpc.DeleteRangeRequest, all));
+  await client.call('KV/Compact', rpc.CompactionRequest, { revision: header?.revision });
+  // The second start reads the compacted store instead of replaying the log.
+  for (const signal of ['SIGKILL', 'SIGTERM'] as const) {
+    await cluster.kill(member, signal);
+    await cluster.repair();
+    expect((await served(member, stateOf)).revision).toBe(header?.revision);
+  }
+});
+
+test('a paused member, leader or follower, serves no stale read when it resumes', async () => {
+  const cluster = await launch(3);
+  for (const role of ['leader', 'follower']) {
+    const leader = await cluster.leader();
+    const others = cluster.members.filter((member) => member !== leader) as [ProcessMember, ProcessMember];
+    const [paused, writer] = role === 'leader' ? [leader, others[0]] : others;
+    const client = await clientOf(paused);
+    // These are in flight during the pause. Their confirmations must not count for later reads.
+    const earlier = Promise.allSettled(Array.from({ length: 50 }, () => client.get('key')));
+    await cluster.pause(paused);
+    await served(writer, (each) => each.put('key', { value: utf8(role) }));
+    const later = Promise.allSettled(Array.from({ length: 50 }, () => client.get('key')));
+    await cluster.repair();
+    await earlier;
+    const values = (await later).flatMap((read) => (read.status === 'fulfilled' ? [read.value.join()] : []));
+    values.push((await served(paused, (each) => each.get('key'))).join());
+    expect(new Set(values)).toEqual(new Set([role]));
+  }
+});

@@ -1,0 +1,133 @@
+/** A follower is cut off until the leader has dropped its part of the log, and then installs a snapshot. */
+import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
+import { utf8 } from '@polder/core';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { closeMembers, STABLE_TIMING, startClusterOf } from '@polder/test-support/in-process-cluster';
+import { afterEach, expect, test } from 'vitest';
+import { type Member, startMember } from '../../../embed/member.ts';
+import { LmdbStorage, type LmdbStorageOptions } from '../../../storage/lmdb-storage.ts';
+import { guard } from '../../../testing/client.ts';
+import { ALL_KEYS, clientOf, openWatch, revisionsThrough, sequence, stateOf } from './calls.test-support.ts';
+
+const SHORT_LOG = { snapshotEntries: 5, trailingEntries: 1, checkpoints: { checkpointUs: 5_000 } };
+const PUTS = 40;
+
+afterEach(closeMembers);
+
+async function setUp() {
+  /** Stores created by each member. Each snapshot is installed into a new one. */
+  const created = new Map<string, number>();
+  const storageOf = (name: string) => (options: LmdbStorageOptions) => {
+    const storage = new LmdbStorage(options);
+    const create = storage.create.bind(storage);
+    storage.create = (...given) => {
+      created.set(name, (created.get(name) ?? 0) + 1);
+      create(...given);
+    };
+    return storage;
+  };
+  const { members, leader, followers, network } = await startClusterOf(
+    (placement) =>
+      startMember(
+        { ...placement, timing: STABLE_TIMING },
+        { sizes: SHORT_LOG, createStorage: storageOf(placement.name) },
+      ),
+    (member) => member.put('ready', '', { timeoutMs: 60_000 }),
+    { transport: 'mixed', directory: temporaryDirectory() },
+  );
+  const [lagging] = followers;
+  await lagging.get('ready');
+  const storesOfLagging = (): number => created.get(lagging.name) ?? 0;
+  /** Runs `during` in a partition, and returns once the follower has begun to install a snapshot. */
+  const forceSnapshot = async (during = async (): Promise<void> => undefined): Promise<void> => {
+    // How soon the leader drops its log depends on its disk.
+    for (let puts = PUTS, hasSnapshot = false; !hasSnapshot; puts *= 2) {
+      network.cut(lagging.name);
+      const before = storesOfLagging();
+      if (puts === PUTS) await during();
+      for (let at = 0; at < puts; at++) await leader.put(`key${at % 7}`, 'v');
+      network.heal();
+      await expect.poll(() => storesOfLagging() > before || isCurrent(lagging, leader), { interval: 1 }).toBe(true);
+      hasSnapshot = storesOfLagging() > before;
+    }
+  };
+  const expectEqualMembers = async (user?: string): Promise<void> => {
+    await expect.poll(() => members.every((member) => isCurrent(member, leader) && member.leader())).toBeTruthy();
+    const anonymous = await Promise.all(members.map(clientOf));
+    const states = [];
+    for (const client of anonymous) states.push(await stateOf(user === undefined ? client : await client.as(user)));
+    expect(states).toEqual([states[0], states[0], states[0]]);
+  };
+  return { leader, lagging, forceSnapshot, expectEqualMembers };
+}
+
+function isCurrent(member: Member, leader: Member): boolean {
+  return member.status().appliedIndex >= leader.status().commitIndex;
+}
+
+test('a member that learns of users from a snapshot judges writes as the others do', async () => {
+  const { leader, forceSnapshot, expectEqualMembers } = await setUp();
+  const anonymous = await clientOf(leader);
+  await forceSnapshot(() => guard(anonymous));
+  const ann = await anonymous.as('ann');
+  await ann.put('allowed');
+  await expect(ann.put('forbidden')).rejects.toThrow('permission denied');
+  await expectEqualMembers('root');
+});
+
+test('a watch continues in order, without a gap or a duplicate, through a snapshot', async () => {
+  const { leader, lagging, forceSnapshot } = await setUp();
+  const stream = await openWatch(lagging, { ...ALL_KEYS, start_revision: 2 });
+  await forceSnapshot();
+  const { revision } = await leader.put('last', '');
+  expect(await revisionsThrough(stream, revision)).toEqual(sequence(2, revision));
+});
+
+test('a watch of a future revision gets no older event from a snapshot', async () => {
+  const { leader, lagging, forceSnapshot } = await setUp();
+  // One start is within the snapshot, and one after it.
+  const starts = [PUTS / 2, 5 * PUTS];
+  const streams = await Promise.all(starts.map((start) => openWatch(lagging, { ...ALL_KEYS, start_revision: start })));
+  await forceSnapshot();
+  while (leader.status().revision < 5 * PUTS) await leader.put('later', '');
+  const { revision } = leader.status();
+  const seen = await Promise.all(streams.map((stream) => revisionsThrough(stream, revision)));
+  expect(seen).toEqual(starts.map((start) => sequence(start, revision)));
+});
+
+test('several snapshots in a row, each begun before the last one is complete, leave equal members', async () => {
+  const { forceSnapshot, expectEqualMembers } = await setUp();
+  for (let round = 0; round < 4; round++) await forceSnapshot();
+  await expectEqualMembers();
+});
+
+test('defragmentation during the installation of a snapshot leaves equal members', async () => {
+  const { lagging, forceSnapshot, expectEqualMembers } = await setUp();
+  const client = await clientOf(lagging);
+  const defragment = () => client.call('Maintenance/Defragment', rpc.DefragmentRequest);
+  for (let round = 0; round < 2; round++) {
+    await forceSnapshot();
+    // A member may reject it while its store is being replaced.
+    await Promise.allSettled([defragment(), defragment()]);
+  }
+  await expectEqualMembers();
+  await defragment();
+  await expectEqualMembers();
+});
+
+test('a transaction that reads a compacted revision fails at every member, and writes nothing', async () => {
+  const { leader, lagging, forceSnapshot, expectEqualMembers } = await setUp();
+  await forceSnapshot(async () => leader.compact((await leader.put('key', 'v')).revision));
+  const { revision } = leader.status();
+  const success = [
+    { type: 'put', key: utf8('written'), value: utf8('v') },
+    { type: 'range', key: utf8('ready'), revision: 2 },
+  ] as const;
+  await expectEqualMembers();
+  for (const member of [leader, lagging]) {
+    const result = await member.propose({ type: 'txn', compare: [], success, failure: [] }, {});
+    expect(result).toEqual({ type: 'error', code: 'compacted' });
+  }
+  await expectEqualMembers();
+  expect(lagging.status().revision).toBe(revision);
+});

@@ -1,0 +1,114 @@
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { expect, onTestFinished, test } from 'vitest';
+import { type Member, type MemberOptions, startMember } from '../../../embed/member.ts';
+import { ALL_KEYS, openWatch, revisionsThrough, sequence } from './calls.test-support.ts';
+
+/** Far more than the recent changes in memory and the windows of a connection hold together. */
+const LARGE = { puts: 200, value: new Uint8Array(200_000) };
+
+async function start(options: Pick<MemberOptions, 'dataDirectory' | 'watchProgressNotifyInterval'> = {}) {
+  const member = await startMember(
+    { name: 'a', members: [{ name: 'a', id: 1, clientPort: 0 }], dataDirectory: temporaryDirectory(), ...options },
+    { sizes: { checkpoints: { checkpointUs: 5_000 } } },
+  );
+  onTestFinished(() => member.close());
+  return member;
+}
+
+async function putLarge(member: Member): Promise<number> {
+  for (let at = 0; at < LARGE.puts; at++) await member.put(`key${at % 10}`, LARGE.value);
+  return member.status().revision;
+}
+
+test('a progress notification never overtakes the events of a watch that is catching up', async () => {
+  const member = await start();
+  const last = await putLarge(member);
+  const stream = await openWatch(member, { ...ALL_KEYS, start_revision: 2 });
+  stream.progress();
+  const revisions: number[] = [];
+  let answer = await stream.next();
+  for (; answer.events.length > 0; answer = await stream.next()) {
+    revisions.push(...answer.events.map(({ kv }) => Number(kv.mod_revision)));
+  }
+  expect([revisions, Number(answer.header.revision)]).toEqual([sequence(2, last), last]);
+});
+
+test('a watch of a future revision gets no progress notification from before its start', async () => {
+  const member = await start({ watchProgressNotifyInterval: '100ms' });
+  const stream = await openWatch(member, { ...ALL_KEYS, start_revision: 10, progress_notify: true });
+  stream.progress();
+  // The notifications of a second watch show that the first one has had its chances.
+  stream.create({ key: Buffer.from('other'), progress_notify: true });
+  const heard = [await stream.hear(), await stream.hear(), await stream.hear()];
+  expect(heard).toEqual(['watch 1 at 1: created', 'watch 1 at 1:', 'watch 1 at 1:']);
+  stream.cancel(1);
+  while (!(await stream.next()).canceled);
+  for (let revision = 2; revision <= 9; revision++) await member.put('key', '');
+  expect(await stream.hear()).toBe('watch 0 at 9:');
+});
+
+test('each event of a transaction comes once, while checkpoints move the versions to disk', async () => {
+  const member = await start();
+  const streams = [];
+  for (let round = 0; round < 60; round++) {
+    const puts = ['a', 'b', 'c'].map(
+      (key) => ({ type: 'put', key: Buffer.from(key), value: Buffer.from('v') }) as const,
+    );
+    await member.propose({ type: 'txn', compare: [], success: puts, failure: [] }, {});
+    if (round % 10 === 0) streams.push(await openWatch(member, { ...ALL_KEYS, start_revision: 2 }));
+  }
+  await member.put('last', '');
+  const expected = [...sequence(2, 61).flatMap((revision) => [revision, revision, revision]), 62];
+  for (const stream of streams) expect(await revisionsThrough(stream, 62)).toEqual(expected);
+});
+
+test('a starved stream loses no event of any of its watches', async () => {
+  const member = await start();
+  const stream = await openWatch(member, ALL_KEYS);
+  stream.create({ key: Buffer.from('key0') });
+  await stream.next();
+  stream.pause();
+  await putLarge(member);
+  const { revision: last } = await member.put('key0', '');
+  stream.resume();
+  const seen: [number[], number[]] = [[], []];
+  while (seen.some((revisions) => revisions.at(-1) !== last)) {
+    const { watch_id: id, events } = await stream.next();
+    seen[Number(id)]?.push(...events.map(({ kv }) => Number(kv.mod_revision)));
+  }
+  expect(seen).toEqual([sequence(2, last), sequence(2, last).filter((revision) => revision % 10 === 2)]);
+});
+
+test('a slow watch gets the deletion at which the store was compacted', async () => {
+  const member = await start();
+  await member.put('deleted', 'v');
+  const stream = await openWatch(member, ALL_KEYS);
+  stream.pause();
+  await putLarge(member);
+  // This watch is created while the stream is blocked, so it reads only after the compaction.
+  const deletion = member.status().revision + 1;
+  stream.create({ key: Buffer.from('deleted'), start_revision: deletion });
+  await member.delete('deleted');
+  await putLarge(member);
+  await member.propose({ type: 'compact', revision: deletion, physical: true }, {});
+  stream.resume();
+  let answer = await stream.next();
+  while (answer.watch_id !== '1' || answer.created) answer = await stream.next();
+  expect(answer.events).toMatchObject([{ type: 'DELETE', kv: { mod_revision: String(deletion) } }]);
+});
+
+test('a watch that starts at the compacted revision gets its deletion, also after a restart', async () => {
+  const dataDirectory = temporaryDirectory();
+  const first = await start({ dataDirectory });
+  await first.put('key', 'v');
+  await first.delete('key');
+  await first.propose({ type: 'compact', revision: 3, physical: true }, {});
+  const expectDeletion = async (member: Member): Promise<void> => {
+    const stream = await openWatch(member, { key: Buffer.from('key'), start_revision: 3 });
+    expect(await stream.events(1)).toEqual(['DELETE key= (0 3 0)']);
+    stream.leave();
+  };
+  await expectDeletion(first);
+  await first.close();
+  await expectDeletion(await start({ dataDirectory }));
+});
