@@ -4,7 +4,7 @@ import { Readable } from 'node:stream';
 import type { TLSSocket } from 'node:tls';
 import { ClientError, misused, shownAddress } from './error.ts';
 import { certificateProof, PROOF_HEADER } from './grpc/certificate-proof.ts';
-import { whyNotTrusted } from './grpc/reasons.ts';
+import { MAY_DISTRUST, whyNotTrusted } from './grpc/reasons.ts';
 import { MEMBERSHIP_PATH, type MembershipRequest } from './membership.ts';
 import { checkOptions, is } from './options.ts';
 import type { Certificates, User } from './remote/connect-options.ts';
@@ -85,7 +85,7 @@ export class PolderMember {
     const { member, error } = body as { member?: number; error?: Partial<Refusal> };
     if (ok && member !== undefined) return { type: 'answered', answer: member };
     const [code, message] = [String(error?.code), String(error?.message)];
-    const outcome = code === 'Unknown' || code === 'Timeout' ? 'unknown' : 'notApplied';
+    const outcome = ['Unknown', 'Timeout', 'Aborted'].includes(code) ? 'unknown' : 'notApplied';
     return { type: 'refused', refusal: { code, outcome, message } };
   }
 
@@ -122,7 +122,7 @@ export class PolderMember {
       }
       return await fetch(url, { method, headers, body: json ?? null, signal: signal ?? null });
     } catch (error) {
-      throw noAnswer(error);
+      throw noAnswer(error, url.startsWith('https:') && this.#options.tls?.cert !== undefined);
     }
   }
 
@@ -162,11 +162,14 @@ export class PolderMember {
   }
 }
 
-function noAnswer(error: unknown): ClientError {
+function noAnswer(error: unknown, hasCertificate = false): ClientError {
   // `fetch` puts the reason into the cause. A failure to connect to several addresses has a code, but no message.
   const reason = ((error as Error).cause ?? error) as NodeJS.ErrnoException;
   const distrust = whyNotTrusted(reason);
   if (distrust !== null) return new ClientError('NotTrusted', 'notApplied', distrust, { cause: error });
   const outcome = reason.code === 'ECONNREFUSED' ? 'notApplied' : 'unknown';
-  return new ClientError('NoAnswer', outcome, reason.message || String(reason.code), { cause: error });
+  // A member verifies the certificate after the handshake, when it can only close the connection.
+  const isDropped = hasCertificate && (reason.code === 'ECONNRESET' || reason.code === 'EPIPE');
+  const text = isDropped ? `the connection was closed: ${MAY_DISTRUST}` : reason.message || String(reason.code);
+  return new ClientError('NoAnswer', outcome, text, { cause: error });
 }

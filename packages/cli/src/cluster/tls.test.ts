@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { type Member, startMember } from '@polder/server';
+import { TestAuthority } from '@polder/test-support/certificates';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { runProgram } from '../program.ts';
@@ -67,5 +68,19 @@ test('without TLS or a certificate, the error names the missing flag', async () 
     const { code, said } = await run(...args);
     expect(said, args.join(' ')).toContain(text);
     expect(code, args.join(' ')).not.toBe(0);
+  }
+});
+
+test('with a revoked certificate, the error says that it may be revoked', async () => {
+  const authority = await TestAuthority.create(temporaryDirectory());
+  const [server, revoked] = [await authority.issue('server'), await authority.issue('revoked')];
+  const crlFile = join(directory, 'revoked.crl');
+  await authority.revoke(crlFile, [revoked]);
+  const clientTls = { ...server, trustedCaFile: authority.caFile, crlFile };
+  await using strict = await startMember({ name: 'a', members: [{ name: 'a', id: 1, clientPort: 0 }], clientTls });
+  const flags = ['--cacert', authority.caFile, '--cert', revoked.certFile, '--key', revoked.keyFile];
+  for (const command of [['status'], ['get', 'key'], ['write', 'key', 'value']]) {
+    const { said } = await run(...command, '--endpoints', strict.clientUrl ?? '', ...flags);
+    expect(said, command[0]).toContain('may be revoked');
   }
 });

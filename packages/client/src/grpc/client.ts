@@ -7,7 +7,7 @@ import { type StreamOptions, streamCall } from './client-stream.ts';
 import { DETAILS_TRAILER, decodeDetails } from './details.ts';
 import { frameMessage } from './frame.ts';
 import { clientTiming, KeepAlive, onTooManyPings } from './keep-alive.ts';
-import { ASKS_FOR_CERTIFICATE, whyNotTrusted } from './reasons.ts';
+import { ASKS_FOR_CERTIFICATE, MAY_DISTRUST, whyNotTrusted } from './reasons.ts';
 import { decodeGrpcMessage, formatGrpcTimeout, GrpcCode, GrpcError } from './status.ts';
 
 /** Turns of the event loop that it takes to read a short answer. */
@@ -260,7 +260,7 @@ function whyRefused(cause: Error, tls: ClientCredentials | undefined): string {
   if (cause.message !== CLOSED) return cause.message;
   // A server that rejects a certificate, or the lack of TLS, may close the connection without saying why.
   if (tls === undefined) return `${CLOSED}: perhaps it expects TLS (https://)`;
-  return hasCertificate ? `${CLOSED}: perhaps it does not trust the certificate of this client` : CLOSED;
+  return hasCertificate ? `${CLOSED}: ${MAY_DISTRUST}` : CLOSED;
 }
 
 function dial(host: string, port: number, tls: ClientCredentials | undefined): Socket {

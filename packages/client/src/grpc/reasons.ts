@@ -1,4 +1,6 @@
 export const ASKS_FOR_CERTIFICATE = 'it asks for a certificate: give one, and its key (--cert, --key)';
+export const MAY_DISTRUST =
+  'perhaps it does not trust the certificate of this client, which may be revoked, expired or of another CA: see the member’s log';
 
 /** Explains failed TLS handshakes in words that help to fix them. "it" is the other side. */
 const REASONS: readonly (readonly [RegExp, string])[] = [

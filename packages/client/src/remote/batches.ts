@@ -121,8 +121,8 @@ export class Batches {
 
   /** Sends calls one by one if only some of them may fail with this error. */
   async #onFailure(calls: readonly QueuedCall[], error: unknown): Promise<void> {
-    const isOfOne = error instanceof ClientError && OF_ONE_CALL.includes(error.code) && calls.length > 1;
     const isUnknown = error instanceof ClientError && error.outcome === 'unknown';
+    const isOfOne = !isUnknown && error instanceof ClientError && OF_ONE_CALL.includes(error.code) && calls.length > 1;
     const repeated = calls.map(async (call) => {
       if (isOfOne || (isUnknown && !isWrite(call))) await this.#execute([call]).catch(call.reject);
       else call.reject(error);

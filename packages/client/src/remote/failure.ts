@@ -41,6 +41,8 @@ const WRONG_REQUEST: readonly number[] = [
 export function failureOf(error: GrpcError): Failure {
   const { code, message: text, neverSent } = error;
   if (neverSent) return { code: 'NoAnswer', isRefused: true, remedy: 'otherMember', text };
+  // gRPC servers check the size of a response after they have executed its request.
+  if (/trying to send message larger/.test(text)) return { code: 'TooLarge', isRefused: false, remedy: 'none', text };
   const [, known, remedy] = REFUSALS.find(([pattern]) => pattern.test(text)) ?? [];
   if (known !== undefined && remedy !== undefined) return { code: known, isRefused: true, remedy, text };
   if (WRONG_REQUEST.includes(code)) return { code: 'Misused', isRefused: true, remedy: 'none', text };

@@ -41,6 +41,9 @@ export class ScriptedServer {
   listed = 0;
   /** This many further requests for the member list fail, as they do during an election. */
   leaderlessResponses = 0;
+  /** The status that ends every put and transaction, and how many of them have arrived. */
+  writeStatus = new GrpcError(GrpcCode.unimplemented, 'The script has no writes.');
+  writes = 0;
 
   private constructor(server: Http2Server) {
     this.#server = server;
@@ -85,6 +88,10 @@ export class ScriptedServer {
         return call.reply(this.#members());
       case '/etcdserverpb.KV/Range':
         return call.reply(this.#range());
+      case '/etcdserverpb.KV/Put':
+      case '/etcdserverpb.KV/Txn':
+        this.writes++;
+        return call.end(this.writeStatus);
       case '/etcdserverpb.Watch/Watch':
         return this.#watch(request, call);
       default:
