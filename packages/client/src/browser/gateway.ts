@@ -18,6 +18,7 @@ type Headers = Readonly<Record<string, string>>;
 
 export class Gateway implements Connection {
   readonly url: string;
+  readonly endpoint: { readonly host: string; readonly port: number };
   /** Whether a call had no answer. A page has no connection that would be closed, so the member must be checked. */
   isLost = false;
   readonly #user: User | undefined;
@@ -25,6 +26,8 @@ export class Gateway implements Connection {
 
   constructor(url: string, user: User | undefined) {
     this.url = url;
+    const { hostname, port, protocol } = new URL(url);
+    this.endpoint = { host: hostname, port: Number(port || (protocol === 'https:' ? 443 : 80)) };
     this.#user = user;
   }
 

@@ -4,7 +4,7 @@ import { timeLimit } from '../duration.ts';
 import { ClientError, type Outcome } from '../error.ts';
 import { LinkedController } from '../linked-controller.ts';
 import type { Waiting } from '../store.ts';
-import { type TraceMetadata, withSpan } from '../telemetry/spans.ts';
+import { type CallTrace, withSpan } from '../telemetry/spans.ts';
 import type { Connection, Connections } from './connections.ts';
 import { type Failure, grpcFailure } from './failure.ts';
 
@@ -45,7 +45,7 @@ export class Calls {
   }
 
   call(type: CallType, method: string, message: Uint8Array, waiting: Waiting): Promise<Uint8Array> {
-    return withSpan(method, (metadata) => this.#call(type, method, message, waiting, metadata));
+    return withSpan(method, (trace) => this.#call(type, method, message, waiting, trace));
   }
 
   async #call(
@@ -53,12 +53,12 @@ export class Calls {
     method: string,
     message: Uint8Array,
     { timeout = TIMEOUT_MS, signal }: Waiting,
-    metadata: TraceMetadata | undefined,
+    trace: CallTrace | undefined,
   ): Promise<Uint8Array> {
     const timeoutMs = timeLimit(timeout, 'The option timeout');
     const call = new Call(type, timeoutMs, signal, this.#members, this.#clock, this.#closed);
     if (type === 'write' && this.#beforeWrites.size > 0) await call.within(() => Promise.all(this.#beforeWrites));
-    return call.run(method, message, metadata);
+    return call.run(method, message, trace);
   }
 }
 
@@ -92,12 +92,13 @@ class Call {
     this.#startedMs = clock.monotonicMs();
   }
 
-  async run(method: string, message: Uint8Array, metadata: TraceMetadata | undefined): Promise<Uint8Array> {
+  async run(method: string, message: Uint8Array, trace: CallTrace | undefined): Promise<Uint8Array> {
     for (;;) {
       const connection = this.#members.ready ?? (await this.within((limit) => this.#members.connection(limit)));
       this.#checkEnd('notApplied');
+      trace?.onAttempt(connection.endpoint);
       try {
-        const options = { timeoutMs: this.#leftMs(), signal: this.#signal, metadata };
+        const options = { timeoutMs: this.#leftMs(), signal: this.#signal, metadata: trace?.metadata };
         return await connection.call(method, message, options, this.#type === 'read');
       } catch (error) {
         const failure = grpcFailure(error);

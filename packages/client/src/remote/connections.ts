@@ -3,6 +3,8 @@ import type { ClientError } from '../error.ts';
 import type { CallLimits } from './member-connection.ts';
 
 export interface Connection {
+  /** The member's address, for spans. Missing: it has none. */
+  readonly endpoint?: { readonly host: string; readonly port: number };
   /** `isRead`: the call may be repeated, so it fails as soon as the member is in trouble. */
   call(method: string, message: Uint8Array, limits: CallLimits, isRead: boolean): Promise<Uint8Array>;
   /** Sends one message and yields the answers. */

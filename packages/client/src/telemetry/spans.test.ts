@@ -35,5 +35,8 @@ test('each call is a span under the program’s, and above the member’s own', 
   expect(put?.parentSpanContext?.spanId).toBe(program.spanContext().spanId);
   expect(spanOf('polder.propose')?.parentSpanContext?.spanId).toBe(put?.spanContext().spanId);
   expect(put?.spanContext().traceId).toBe(program.spanContext().traceId);
+  const address = { 'server.address': '127.0.0.1', 'server.port': Number(new URL(member.clientUrl ?? '').port) };
+  expect(put?.attributes).toMatchObject({ ...address, 'rpc.grpc.status_code': 0 });
+  expect(failed?.attributes).toMatchObject({ ...address, 'rpc.grpc.status_code': 11 });
   expect(failed).toMatchObject({ status: { code: SpanStatusCode.ERROR }, attributes: { 'error.type': 'Reset' } });
 });

@@ -13,6 +13,7 @@ import type {
   TracerProvider,
 } from '@opentelemetry/api';
 import { ClientError } from '../error.ts';
+import { GrpcCode, GrpcError } from '../grpc/status.ts';
 
 const API = Symbol.for('opentelemetry.js.api.1');
 const CLIENT: SpanKind.CLIENT = 2;
@@ -46,10 +47,19 @@ export function spanContextOf(trace: string): SpanContext | null {
 }
 
 /** gRPC metadata that puts the member's own spans under that of the call. */
-export type TraceMetadata = Readonly<Record<string, string>>;
+type TraceMetadata = Readonly<Record<string, string>>;
+
+export interface CallTrace {
+  readonly metadata: TraceMetadata;
+  /** Called before each attempt, so the span names the member of the last one. */
+  onAttempt(member: { readonly host: string; readonly port: number } | undefined): void;
+}
+
+/** This name belongs to the same version of the semantic conventions as `rpc.system`. */
+const STATUS_CODE = 'rpc.grpc.status_code';
 
 /** Runs a call such as `/etcdserverpb.KV/Put`. Without an SDK there is no span and no metadata. */
-export function withSpan<T>(method: string, run: (metadata: TraceMetadata | undefined) => Promise<T>): Promise<T> {
+export function withSpan<T>(method: string, run: (trace: CallTrace | undefined) => Promise<T>): Promise<T> {
   const { trace } = openTelemetry();
   return trace === undefined ? run(undefined) : runInSpan(trace, method, run);
 }
@@ -57,21 +67,36 @@ export function withSpan<T>(method: string, run: (metadata: TraceMetadata | unde
 async function runInSpan<T>(
   provider: TracerProvider,
   method: string,
-  run: (metadata: TraceMetadata) => Promise<T>,
+  run: (trace: CallTrace) => Promise<T>,
 ): Promise<T> {
   const [, service = '', name = ''] = method.split('/');
   const attributes = { 'rpc.system': 'grpc', 'rpc.service': service, 'rpc.method': name };
   // Its parent is the active span, as for every span that is given no other.
   const span = provider.getTracer('@polder/client').startSpan(`${service}/${name}`, { kind: CLIENT, attributes });
   try {
-    return await run(metadataOf(span.spanContext()));
+    const result = await run({
+      metadata: metadataOf(span.spanContext()),
+      onAttempt: (member) =>
+        member && span.setAttributes({ 'server.address': member.host, 'server.port': member.port }),
+    });
+    span.setAttribute(STATUS_CODE, GrpcCode.ok);
+    return result;
   } catch (error) {
+    span.setAttribute(STATUS_CODE, statusCodeOf(error));
     span.setAttribute('error.type', error instanceof ClientError ? error.code : 'Error');
     span.setStatus({ code: ERROR });
     throw error;
   } finally {
     span.end();
   }
+}
+
+/** Returns the member's status, or the one that a gRPC library gives a call that ends on the client's side. */
+function statusCodeOf(error: unknown): number {
+  if (!(error instanceof ClientError)) return GrpcCode.unknown;
+  if (error.code === 'Aborted' || error.code === 'Closed') return GrpcCode.cancelled;
+  if (error.cause instanceof GrpcError) return error.cause.code;
+  return error.code === 'Timeout' ? GrpcCode.deadlineExceeded : GrpcCode.unavailable;
 }
 
 /** The headers of W3C Trace Context. */
