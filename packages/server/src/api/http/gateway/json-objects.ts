@@ -1,6 +1,7 @@
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import { unicode } from '../../../base/unicode.ts';
 import type { HttpRequest } from '../exchange.ts';
+import { malformed } from './json-request.ts';
 
 const [QUOTE, BACKSLASH, OPEN, CLOSE] = [0x22, 0x5c, 0x7b, 0x7d];
 const SPACES = [0x20, 0x09, 0x0a, 0x0d];
@@ -93,8 +94,4 @@ export async function* jsonObjects(request: HttpRequest, maxBytes: number): Asyn
 
 function tooLarge(limit: string): GrpcError {
   return new GrpcError(GrpcCode.resourceExhausted, `a request has at most ${limit} of JSON`);
-}
-
-function malformed(text: string): GrpcError {
-  return new GrpcError(GrpcCode.invalidArgument, text);
 }

@@ -1,0 +1,132 @@
+/**
+ * Parses a JSON request by the rules of ProtoJSON, as etcd's gateway does. `fromJson` of @bufbuild/protobuf alone accepts
+ * malformed Base64 and hexadecimal integers, rejects `"1e3"`, and cannot see duplicate fields.
+ */
+import { type DescField, type DescMessage, type JsonValue, ScalarType } from '@bufbuild/protobuf';
+import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
+import { isUnicode } from '../../../base/unicode.ts';
+
+/** A JSON string, and the colon that follows it if it is a name. */
+const STRING = /"([^"\\]*(?:\\.[^"\\]*)*")(\s*:)?/gs;
+const NUMBER = /^(-?)(0|[1-9]\d*)(?:\.(\d+))?(?:[eE]([+-]?\d+))?$/;
+/** Digits of the largest 64-bit integer. */
+const MAX_DIGITS = 20;
+const NOT_INTEGERS: readonly ScalarType[] = [
+  ScalarType.BOOL,
+  ScalarType.STRING,
+  ScalarType.BYTES,
+  ScalarType.FLOAT,
+  ScalarType.DOUBLE,
+];
+
+/** A number as the client wrote it, because ids do not fit into a double and some clients send them without quotes. */
+class NumberLiteral {
+  readonly source: string;
+
+  constructor(source: string) {
+    this.source = source;
+  }
+}
+
+/** TypeScript does not know yet that JSON.parse passes the source text of numbers. */
+const parseWithSource = JSON.parse as (
+  json: string,
+  revive: (key: string, value: unknown, context: { readonly source: string }) => unknown,
+) => unknown;
+
+/** Returns the request in the canonical form that `fromJson` reads correctly. Throws a GrpcError. */
+export function parseRequest(type: DescMessage, json: string): JsonValue {
+  return canonicalMessage(type, parse(json));
+}
+
+export function malformed(text: string): GrpcError {
+  return new GrpcError(GrpcCode.invalidArgument, text);
+}
+
+/** Prefixes each name with a serial number and a colon, because `JSON.parse` keeps only the last of equal names. */
+function parse(json: string): unknown {
+  let isWellFormed = true;
+  let serial = 0;
+  try {
+    const numbered = json.replace(STRING, (all, rest: string, colon?: string) =>
+      colon === undefined ? all : `"${serial++}:${rest}:`,
+    );
+    const value = parseWithSource(numbered, (_, each, { source }) => {
+      // An escape such as \ud800 alone is not a character. It would become a different one.
+      if (typeof each === 'string') isWellFormed &&= isUnicode(each);
+      return typeof each === 'number' ? new NumberLiteral(source) : each;
+    });
+    if (isWellFormed) return value;
+  } catch {
+    throw malformed('the request is not valid JSON');
+  }
+  throw malformed('a text in the request is not valid Unicode');
+}
+
+/**
+ * Drops unknown fields, as etcd ignores them. The library could do that too, but would then also ignore misspelt enum
+ * values. A value of the wrong JSON type is left for the library to reject.
+ */
+function canonicalMessage(type: DescMessage, json: unknown): JsonValue {
+  if (json instanceof NumberLiteral) return Number(json.source);
+  if (json === null || typeof json !== 'object' || Array.isArray(json)) return json as JsonValue;
+  const fields = new Map<string, JsonValue>();
+  for (const [numbered, value] of Object.entries(json)) {
+    const name = numbered.slice(numbered.indexOf(':') + 1);
+    const field = type.fields.find((each) => each.name === name || each.jsonName === name);
+    if (field === undefined) continue;
+    if (fields.has(field.name)) throw malformed(`${nameOf(field)} occurs twice`);
+    const convert = (each: unknown): JsonValue => canonicalValue(field, each);
+    fields.set(field.name, Array.isArray(value) ? value.map(convert) : convert(value));
+  }
+  return Object.fromEntries(fields);
+}
+
+function canonicalValue(field: DescField, json: unknown): JsonValue {
+  const { message, scalar } = field;
+  if (message !== undefined) return canonicalMessage(message, json);
+  const isInteger = scalar !== undefined && !NOT_INTEGERS.includes(scalar);
+  if (json instanceof NumberLiteral) return isInteger ? canonicalInteger(field, json.source) : Number(json.source);
+  if (typeof json !== 'string') return json as JsonValue;
+  if (scalar === ScalarType.BYTES) return canonicalBase64(field, json);
+  return isInteger ? canonicalInteger(field, json) : json;
+}
+
+/** Accepts any JSON number whose value is whole, such as `1.0` and `1e3`, and converts it without rounding. */
+function canonicalInteger(field: DescField, text: string): string {
+  const [, sign, whole, fraction = '', exponent = '0'] = NUMBER.exec(text) ?? [];
+  if (whole === undefined) throw wrongType(field);
+  const digits = `${whole}${fraction}`;
+  const first = digits.search(/[1-9]/);
+  if (first === -1) return '0';
+  const point = whole.length + Number(exponent);
+  if (point <= first || point - first > MAX_DIGITS || /[1-9]/.test(digits.slice(point))) throw wrongType(field);
+  return `${sign}${digits.slice(first, point).padEnd(point - first, '0')}`;
+}
+
+/**
+ * Accepts one of the two alphabets, with all of its padding or none. As in Go, line breaks are skipped, but count for the
+ * length, which decides whether there must be padding.
+ */
+function canonicalBase64(field: DescField, text: string): string {
+  const joined = text.replace(/[\r\n]/g, '');
+  const isPadded = text.length % 4 === 0;
+  const digits = isPadded ? joined.slice(0, joined.length - paddingLength(joined)) : joined;
+  const hasValidLength = isPadded ? joined.length % 4 === 0 : joined.length % 4 !== 1;
+  if (!hasValidLength || (/[^A-Za-z0-9+/]/.test(digits) && /[^\w-]/.test(digits))) throw wrongType(field);
+  return digits;
+}
+
+function paddingLength(base64: string): number {
+  if (base64.endsWith('==')) return 2;
+  return base64.endsWith('=') ? 1 : 0;
+}
+
+/** The message never quotes the value, which may be a password. */
+function wrongType(field: DescField): GrpcError {
+  return malformed(`${nameOf(field)} has a value of another type`);
+}
+
+function nameOf({ parent, name }: DescField): string {
+  return `${parent.typeName}.${name}`;
+}
