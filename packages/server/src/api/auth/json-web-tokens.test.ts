@@ -148,3 +148,9 @@ test('a setting that cannot work is refused, and the error names the reason', ()
     expect(() => readAuthToken(setting), setting).toThrow(reason);
   }
 });
+
+test('a token with a critical header extension is invalid', () => {
+  const tokens = tokensOf(RS256);
+  expect(tokens.claimsOf(forge({ alg: 'RS256', x: 1 }, ANN))).toMatchObject(ANN);
+  for (const crit of [['x'], [], null]) expect(tokens.claimsOf(forge({ alg: 'RS256', x: 1, crit }, ANN))).toBeNull();
+});

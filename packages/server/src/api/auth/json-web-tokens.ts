@@ -95,8 +95,11 @@ export class JsonWebTokens {
 
   #check(token: string): (Claims & Period) | null {
     const [header = '', payload = '', signature = '', ...rest] = token.split('.');
+    const fields = decode(header);
     // The token does not choose how it is checked. Otherwise anybody could sign one with the public key, or with none.
-    if (rest.length > 0 || decode(header)?.['alg'] !== this.#method) return null;
+    if (rest.length > 0 || fields?.['alg'] !== this.#method) return null;
+    // No extension is supported, so a token with a critical one is invalid (RFC 7515 §4.1.11).
+    if ('crit' in fields) return null;
     if (!this.#keys.verify(Buffer.from(`${header}.${payload}`), Buffer.from(signature, 'base64url'))) return null;
     const claims = decode(payload);
     if (claims === null || !isWhole(claims)) return null;
