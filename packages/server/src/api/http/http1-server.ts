@@ -1,5 +1,5 @@
 /** The HTTP/1.1 connections of one port. */
-import type { Server } from 'node:http';
+import type { IncomingMessage, Server } from 'node:http';
 import type { Socket } from 'node:net';
 import { send } from './bodies.ts';
 import type { HttpRequest, HttpResponse } from './exchange.ts';
@@ -27,6 +27,7 @@ export function http1Server(serve: (request: HttpRequest, response: HttpResponse
     else setImmediate(next);
   };
   const server = createServer({ keepAliveTimeout: IDLE_MS }, (request, response) => {
+    toOriginForm(request);
     const { socket } = request;
     const begin = (): void => {
       // An open stream may be idle. A client that does not read the data waiting for it is paused or gone.
@@ -45,4 +46,12 @@ export function http1Server(serve: (request: HttpRequest, response: HttpResponse
   // This server never listens itself. The event makes it enforce its time limits on slow clients.
   server.emit('listening');
   return server;
+}
+
+/** Accepts a target such as `http://host/path`, whose host replaces the header (RFC 9112 §3.2.2). */
+function toOriginForm(request: IncomingMessage): void {
+  const [, host, rest = ''] = /^https?:\/\/(?:[^/?#]*@)?([^/?#@]+)([/?].*)?$/i.exec(request.url ?? '') ?? [];
+  if (host === undefined) return;
+  request.url = rest.startsWith('/') ? rest : `/${rest}`;
+  request.headers.host = host;
 }

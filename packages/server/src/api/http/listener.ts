@@ -26,7 +26,7 @@ import { HealthListeners } from './health-listeners.ts';
 import { http1Server } from './http1-server.ts';
 import { Http2Connections } from './http2-connections.ts';
 import { listen } from './listen.ts';
-import { NO_PAGES, type PageRules } from './pages.ts';
+import { NO_PAGES, normalizeHosts, type PageRules } from './pages.ts';
 import { grpcRequester, httpRequester } from './requester.ts';
 import { OPEN_PATHS, serveHttp } from './routes.ts';
 import { sniff } from './sniff.ts';
@@ -106,7 +106,8 @@ export async function startClientListener(options: ClientListenerOptions): Promi
     ...(options.metrics ?? []),
   ];
   const context = { ...options, metrics, health: { successes: 0, failures: 0 }, meter: grpc };
-  const { onFull = () => undefined, pages: ownPages = NO_PAGES, stallMs = STALL_MS } = options;
+  const { onFull = () => undefined, stallMs = STALL_MS } = options;
+  const ownPages = normalizeHosts(options.pages ?? NO_PAGES);
   const limit = new ConnectionLimit(onFull, options.maxConnections);
   access?.reportTo(onFull);
   const answer = (request: HttpRequest, response: HttpResponse, client = clients.nobody, pages = ownPages) =>

@@ -56,6 +56,39 @@ test('with a list of host names, HTTP clients must use one of them, but not for 
   expect(await status(listenMetricsUrls[0] ?? null, 'evil.example')).toBe(200);
 });
 
+function statusOf(path: string, host: string): Promise<number | undefined> {
+  const { port } = new URL(member?.clientUrl ?? '');
+  return new Promise((resolve, reject) => {
+    const options = { host: '127.0.0.1', port, path, headers: { host }, agent: false };
+    get(options, (response) => resolve(response.resume().statusCode)).on('error', reject);
+  });
+}
+
+const ALONE = { name: 'a', members: [{ name: 'a', id: 1, clientPort: 0 }] };
+
+test('allowed hosts may have a scheme, a port, spaces and capitals', async () => {
+  const hostWhitelist = ['http://a.example/', 'b.example:2379', ' C.example.', '[::1]:2379', '0:0::2', ''];
+  member = await startMember({ ...ALONE, hostWhitelist });
+  for (const host of ['a.example', 'b.example', 'c.example:1', '[::1]', '[::2]:2379']) {
+    expect(await statusOf('/version', host), host).toBe(200);
+  }
+  expect(await statusOf('/version', 'd.example')).toBe(421);
+});
+
+test.each(['', '*.example', 'a.example/path', 'a.example b.example', 'ann@a.example'])(
+  'the allowed host "%s", which no request could match, is rejected at the start',
+  async (host) => {
+    await expect(startMember({ ...ALONE, hostWhitelist: [host] })).rejects.toMatchObject({ code: 'InvalidOptions' });
+  },
+);
+
+test('a request target in absolute form is served, and its host counts instead of the header', async () => {
+  member = await startMember({ ...ALONE, hostWhitelist: ['db.example'] });
+  expect(await statusOf('HTTP://db.example:2379/version?a=b', 'other.example')).toBe(200);
+  expect(await statusOf('http://other.example/version', 'db.example')).toBe(421);
+  expect(await statusOf('http://db.example?/version', 'db.example')).toBe(404);
+});
+
 test('the port for health and metrics refuses too many requests at once on one connection', async () => {
   const port = await freePort();
   const members = [{ name: 'a', id: 1, clientPort: 0 }];

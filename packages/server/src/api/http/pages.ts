@@ -1,6 +1,7 @@
 /** Refuses requests from web pages: a page must not use a store just because its visitor can reach it. */
 import { isIP } from 'node:net';
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
+import { PolderError } from '@polder/core';
 import { isEncrypted } from '../../transport/tls/node-tls.ts';
 import type { HttpRequest, HttpResponse } from './exchange.ts';
 
@@ -63,6 +64,29 @@ export function refusalOfHost({ headers, socket }: HttpRequest, known: readonly 
     return null;
   const text = `${host} could be a web page's name for this member. Use its IP address, a host name from the cluster's configuration, or TLS.`;
   return new GrpcError(GrpcCode.permissionDenied, text);
+}
+
+/**
+ * Returns the rules with their hosts in the form that `isHostAllowed` compares: in lower case, and without spaces, scheme
+ * or port. Throws `InvalidOptions` for an entry that no request could match.
+ */
+export function normalizeHosts(rules: PageRules): PageRules {
+  if (rules.hosts === undefined) return rules;
+  const entries = [...rules.hosts].map((entry) => entry.trim());
+  // A trailing comma is harmless. Nothing but empty entries must not become the empty list, which allows every host.
+  const named = entries.some((entry) => entry !== '') ? entries.filter((entry) => entry !== '') : entries;
+  return { ...rules, hosts: new Set(named.map(normalizeHost)) };
+}
+
+function normalizeHost(entry: string): string {
+  if (entry === '*') return entry;
+  const authority = isIP(entry) === 6 ? `[${entry}]` : entry.replace(/^https?:\/\/|\/$/gi, '');
+  const host = /[*/\\?#@,\s]/.test(authority) ? '' : hostOf(`http://${authority}`);
+  if (host !== '') return host;
+  throw new PolderError(
+    'InvalidOptions',
+    `Invalid host ${JSON.stringify(entry)} in hostWhitelist (--host-whitelist). List each name, such as db1.example, or use "*" alone for all. The member was not started.`,
+  );
 }
 
 /** Returns whether the operator allows the host name of the request, as with etcd's `--host-whitelist`. */
