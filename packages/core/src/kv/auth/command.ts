@@ -37,8 +37,8 @@ export type AuthCommand =
 export type AuthAnswer =
   | { readonly type: 'done' }
   | { readonly type: 'status'; readonly enabled: boolean; readonly revision: number }
-  /** Names of users or of roles. */
-  | { readonly type: 'names'; readonly names: readonly string[] }
+  /** Names of users or of roles. `hasPassword` is set for the roles of one user. */
+  | { readonly type: 'names'; readonly names: readonly string[]; readonly hasPassword?: boolean }
   | { readonly type: 'permissions'; readonly permissions: readonly Permission[] }
   | { readonly type: 'letIn'; readonly caller: Caller; readonly token: Uint8Array };
 

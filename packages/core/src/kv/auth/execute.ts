@@ -87,7 +87,7 @@ function ofUser(auth: AuthTable, command: UserCommand, index: number): Outcome {
   const isRoot = auth.enabled && name === ROOT;
   switch (command.do) {
     case 'getUser':
-      return { type: 'names', names: roles };
+      return { type: 'names', names: roles, hasPassword: user.password !== null };
     case 'deleteUser':
       if (isRoot) return 'invalidAuthManagement';
       auth.deleteUser(name);

@@ -41,8 +41,25 @@ test('resetPassword reports a name that the store rejects', async () => {
   await expect(reset('', 'secret')).rejects.toThrow('user name is empty');
 });
 
+test('resetPassword rejects a user without a password, and does not make it root', async () => {
+  await client.call('Auth/UserAdd', rpc.AuthUserAddRequest, { name: 'ann', options: { noPassword: true } });
+  await expect(reset('ann', 'secret')).rejects.toMatchObject({ code: 'InvalidRequest', outcome: 'notApplied' });
+  const user = await client.call('Auth/UserGet', rpc.AuthUserGetRequest, { name: 'ann' });
+  expect(rpc.AuthUserGetResponse.decode(user).roles).toEqual([]);
+});
+
+test('an empty range that is in the log already is applied, and can be revoked', async () => {
+  const range = { key: utf8('z'), rangeEnd: utf8('a') };
+  await client.call('Auth/RoleAdd', rpc.AuthRoleAddRequest, { name: 'reader' });
+  const command = { do: 'grantPermission', role: 'reader', permission: { access: 'read', ...range } } as const;
+  expect(await member.propose({ type: 'auth', command }, {})).toMatchObject({ type: 'ok' });
+  await client.call('Auth/RoleRevokePermission', rpc.AuthRoleRevokePermissionRequest, { role: 'reader', ...range });
+});
+
 test.each([
   ['no permission', undefined],
+  ['an end before its key', { permType: 0 as Type, key: utf8('z'), rangeEnd: utf8('a') }],
+  ['an end equal to its key', { permType: 0 as Type, key: utf8('k'), rangeEnd: utf8('k') }],
   ['an unknown type', { permType: 7 as Type, key: utf8('a'), rangeEnd: utf8('') }],
 ])('a grant with %s grants nothing', async (_, perm) => {
   await member.propose({ type: 'auth', command: { do: 'addRole', role: 'reader' } }, { timeoutMs: 60_000 });

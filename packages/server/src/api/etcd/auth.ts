@@ -3,11 +3,12 @@
 import { Permission_Type as Type, type Permission as WirePermission } from '@polder/client/generated/authpb/auth';
 import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
-import type { AuthAnswer, AuthCommand, Permission } from '@polder/core/kv';
+import { compareBytes } from '@polder/core';
+import { type AuthAnswer, type AuthCommand, type Permission, upperBound } from '@polder/core/kv';
 import type { Store } from '../../store/store.ts';
 import type { GrpcMethod } from '../grpc/server.ts';
 import { answered } from './answered.ts';
-import { checkPermission } from './errors.ts';
+import { checkPermission, etcdError } from './errors.ts';
 import { headerOf, unary } from './method.ts';
 
 /** Handles passwords. `Access` implements it and documents the errors. */
@@ -94,7 +95,7 @@ function roleMethods(store: Store): [string, GrpcMethod][] {
       'RoleGrantPermission',
       rpc.AuthRoleGrantPermissionRequest,
       rpc.AuthRoleGrantPermissionResponse,
-      ({ name: role, perm }) => ({ do: 'grantPermission', role, permission: permissionFromWire(perm) }),
+      ({ name: role, perm }, signal) => grantCommand(store, role, permissionFromWire(perm), signal),
     ),
     change(
       store,
@@ -154,6 +155,24 @@ async function hashed(
   await store.confirm({ signal });
   checkPermission(store, { type: 'auth', command });
   return { ...command, password: await access.hash(password, signal) };
+}
+
+/**
+ * Rejects a range that covers no key, as etcd does. The state machine still accepts one, because old logs must replay
+ * unchanged, and such a permission can still be revoked.
+ */
+async function grantCommand(
+  store: Store,
+  role: string,
+  permission: Permission,
+  signal: AbortSignal,
+): Promise<AuthCommand> {
+  const command = { do: 'grantPermission', role, permission } as const;
+  const end = upperBound(permission.key, permission.rangeEnd);
+  if (end === null || compareBytes(permission.key, end) < 0) return command;
+  await store.confirm({ signal });
+  checkPermission(store, { type: 'auth', command });
+  throw etcdError('invalidAuthManagement');
 }
 
 const ACCESSES = { [Type.READ]: 'read', [Type.WRITE]: 'write', [Type.READWRITE]: 'readWrite' } as const;
