@@ -3,6 +3,7 @@ import { PolderError } from '@polder/core';
 import { goDurationMs } from '../../base/go-duration.ts';
 import type { Host } from '../../host/host.ts';
 import type { Store } from '../../store/store.ts';
+import { HISTORY_CHECK_MS, HistoryWarning } from './history-warning.ts';
 
 export interface AutoCompactionOptions {
   /** Whether `autoCompactionRetention` is a duration or a number of revisions. Default: `periodic`. */
@@ -109,9 +110,13 @@ export function checkAutoCompaction(options: AutoCompactionOptions): void {
   scheduleOf(options, 0, 0);
 }
 
-/** Starts automatic compaction, which runs until the member closes. Only the leader compacts. */
+/**
+ * Starts automatic compaction, and the warning for a history that it does not keep small. Both run until the member closes.
+ * Only the leader compacts.
+ */
 export function compactByItself(host: CompactionHost, store: Store, options: AutoCompactionOptions): void {
   const schedule = scheduleOf(options, performance.now(), store.status().revision);
+  warnOfHistory(host, store, schedule !== null);
   if (schedule === null) return;
   const closed = new AbortController();
   const timer = setInterval(() => {
@@ -119,6 +124,21 @@ export function compactByItself(host: CompactionHost, store: Store, options: Aut
     const due = schedule.next(performance.now(), revision);
     if (due !== null && role === 'leader') void compact(host, store, schedule, due, closed.signal);
   }, schedule.everyMs);
+  timer.unref();
+  host.onClose(async () => {
+    clearInterval(timer);
+    closed.abort();
+  });
+}
+
+function warnOfHistory(host: CompactionHost, store: Store, hasRetention: boolean): void {
+  const { logger } = host.options;
+  const closed = new AbortController();
+  const warn = (fields: object, message: string): void => logger.warn(fields, message);
+  const warning = new HistoryWarning(store, { hasRetention, warn, signal: closed.signal });
+  const timer = setInterval(() => {
+    warning.check().catch((error: unknown) => logger.debug({ err: error }, 'cannot measure the history'));
+  }, HISTORY_CHECK_MS);
   timer.unref();
   host.onClose(async () => {
     clearInterval(timer);

@@ -1,0 +1,61 @@
+import { utf8 } from '@polder/core';
+import { expect, test } from 'vitest';
+import { startMember } from '../../embed/member.ts';
+import { MemoryStore } from '../../testing/memory-store.ts';
+import { HistoryWarning } from './history-warning.ts';
+
+const QUOTA_BYTES = 1_000_000;
+
+function setUp(hasRetention = false) {
+  const store = new MemoryStore();
+  const warnings: { historyBytes?: number; message: string }[] = [];
+  const warning = new HistoryWarning(
+    { status: () => ({ ...store.status(), quotaBytes: QUOTA_BYTES }), versions: () => store.versions() },
+    { hasRetention, warn: (fields, message) => warnings.push({ ...fields, message }), signal: AbortSignal.any([]) },
+  );
+  /** Each put adds 100 bytes. */
+  const put = async (count: number, keyOf: (at: number) => number): Promise<void> => {
+    for (let at = 0; at < count; at++) {
+      await store.propose({ type: 'put', key: utf8(String(keyOf(at)).padStart(5, '0')), value: new Uint8Array(95) });
+    }
+    await warning.check();
+  };
+  return { store, warnings, put };
+}
+
+test('warns once at each threshold, with the size of the history and the remedy', async () => {
+  const { warnings, put } = setUp();
+  await put(4_900, (at) => at % 2_100);
+  expect(warnings).toEqual([]);
+  await put(100, () => 0);
+  await put(1_000, () => 0);
+  expect(warnings).toMatchObject([{ historyBytes: 290_000 }]);
+  expect(warnings[0]?.message).toMatch(/50 % of the quota.*"polder compact 5001".*set --auto-compaction-retention/);
+  await put(1_000, () => 0);
+  expect(warnings).toHaveLength(2);
+});
+
+test('stays silent if current keys fill the quota, however many small versions there are', async () => {
+  const { store, warnings, put } = setUp();
+  await store.propose({ type: 'put', key: utf8('large'), value: new Uint8Array(500_000) });
+  await put(3_000, () => 0);
+  expect(warnings).toEqual([]);
+});
+
+test('warns again after a compaction, and suggests a shorter retention if there is one', async () => {
+  const { store, warnings, put } = setUp(true);
+  await put(5_000, () => 0);
+  await store.propose({ type: 'compact', revision: store.machine.revision() });
+  while (store.machine.versions.continueCompaction());
+  await put(1, () => 0);
+  await put(5_000, () => 0);
+  expect(warnings.map(({ message }) => message.includes('shorten'))).toEqual([true, true]);
+});
+
+test('a member logs the warning while it still accepts writes', async () => {
+  const lines: string[] = [];
+  await using member = await startMember({ quotaBytes: QUOTA_BYTES, logTo: { write: (line) => lines.push(line) } });
+  for (let round = 0; round < 6; round++) await member.put('key', new Uint8Array(100_000));
+  await expect.poll(() => lines.join('')).toContain('of it is history');
+  await member.put('key', 'still accepted');
+});

@@ -1,0 +1,91 @@
+/** Warns while there is still time when old versions, rather than current keys, are filling the quota. */
+import { inSteps } from '../../store/long-reads.ts';
+import type { Store } from '../../store/store.ts';
+
+/** Shares of the quota at which the member measures its history, once each. */
+const THRESHOLDS = [0.5, 0.7, 0.9];
+/** A threshold counts again once usage is this far below it, so that regular compactions cause no repeated scans. */
+const HYSTERESIS = 0.1;
+/** Limits of one step of the scan. */
+const STEP_KEYS = 1_000;
+const STEP_BYTES = 256 * 1024;
+export const HISTORY_CHECK_MS = 1_000;
+
+export interface HistoryWarningOptions {
+  readonly hasRetention: boolean;
+  readonly warn: (fields: object, message: string) => void;
+  /** Ends a scan in progress. */
+  readonly signal: AbortSignal;
+}
+
+export class HistoryWarning {
+  readonly #store: Pick<Store, 'status' | 'versions'>;
+  readonly #options: HistoryWarningOptions;
+  /** Number of thresholds that have been handled. */
+  #level = 0;
+  #isScanning = false;
+
+  constructor(store: Pick<Store, 'status' | 'versions'>, options: HistoryWarningOptions) {
+    this.#store = store;
+    this.#options = options;
+  }
+
+  /** Warns if usage has passed another threshold and more than half of it is history. Rejects if the store cannot be read. */
+  async check(): Promise<void> {
+    if (this.#isScanning) return;
+    const { sizeBytes, quotaBytes, revision } = this.#store.status();
+    const levelAt = (share: number): number => THRESHOLDS.filter((threshold) => share >= threshold).length;
+    const share = sizeBytes / quotaBytes;
+    this.#level = Math.min(this.#level, levelAt(share + HYSTERESIS));
+    if (levelAt(share) <= this.#level) return;
+    this.#level = levelAt(share);
+    this.#isScanning = true;
+    const currentBytes = await this.#measureCurrentKeys(sizeBytes / 2).finally(() => {
+      this.#isScanning = false;
+    });
+    if (currentBytes >= sizeBytes / 2) return;
+    const historyBytes = sizeBytes - currentBytes;
+    const retention = this.#options.hasRetention
+      ? 'shorten --auto-compaction-retention or raise --quota-bytes'
+      : 'set --auto-compaction-retention, for example to 1h';
+    this.#options.warn(
+      { sizeBytes, historyBytes, quotaBytes },
+      `the data takes ${percent(share)} of the quota, and ${percent(historyBytes / sizeBytes)} of it is history; ` +
+        `writes fail once the quota is full: run "polder compact ${revision}" now, and ${retention}`,
+    );
+  }
+
+  /** Sums the current keys and values, and stops early at `maxBytes`. The store counts only all versions together. */
+  async #measureCurrentKeys(maxBytes: number): Promise<number> {
+    const { current, past } = this.#store.versions();
+    let from: Uint8Array | null = new Uint8Array(0);
+    let totalBytes = 0;
+    const step = (start: Uint8Array): Uint8Array | null => {
+      const endBytes = totalBytes + STEP_BYTES;
+      let [keys, next]: [number, Uint8Array | null] = [0, null];
+      current.scan(start, null, (key, { value }) => {
+        if (keys++ >= STEP_KEYS || totalBytes >= endBytes) next = Uint8Array.from(key);
+        else totalBytes += key.length + (value?.length ?? 0);
+        return next === null;
+      });
+      return next;
+    };
+    try {
+      return await inSteps(
+        () => {
+          if (from === null || totalBytes >= maxBytes) return totalBytes;
+          from = step(from);
+          return null;
+        },
+        { signal: this.#options.signal },
+      );
+    } finally {
+      current.close();
+      past.close();
+    }
+  }
+}
+
+function percent(share: number): string {
+  return `${Math.floor(100 * share)} %`;
+}
