@@ -1,0 +1,102 @@
+/**
+ * Writes the log to a pipe that may be full. pino's own destination buffers without limit, and retries for ever when the
+ * process exits. This one drops lines beyond a limit, and says so when the reader is back.
+ */
+import { writeSync } from 'node:fs';
+import { Socket } from 'node:net';
+import { performance } from 'node:perf_hooks';
+
+const STDOUT = 1;
+const MAX_QUEUED_BYTES = 1024 * 1024;
+const RETRY_MS = 50;
+/** Time that an exiting process gives the reader to take the last lines. */
+const EXIT_FLUSH_MS = 1_000;
+/** pino's number of the level `warn`. */
+const WARN = 40;
+
+export class BoundedLog {
+  readonly #writeSome: (bytes: Uint8Array) => number;
+  readonly #maxQueuedBytes: number;
+  readonly #queue: Uint8Array[] = [];
+  #queuedBytes = 0;
+  #droppedLines = 0;
+  #retry: NodeJS.Timeout | null = null;
+
+  /** `writeSome` must not block. It returns how many bytes it has written, or throws `EAGAIN`. */
+  constructor(writeSome: (bytes: Uint8Array) => number, maxQueuedBytes = MAX_QUEUED_BYTES) {
+    this.#writeSome = writeSome;
+    this.#maxQueuedBytes = maxQueuedBytes;
+  }
+
+  write(line: string): void {
+    if (this.#droppedLines > 0 || this.#queuedBytes >= this.#maxQueuedBytes) this.#droppedLines++;
+    else this.#enqueue(line);
+    if (this.#retry === null) this.#drain();
+  }
+
+  /** Blocks until everything is written, but no longer than `timeoutMs`. */
+  flushSync(timeoutMs: number): void {
+    const endMs = performance.now() + timeoutMs;
+    const neverNotified = new Int32Array(new SharedArrayBuffer(4));
+    while (!this.#writeQueued() && performance.now() < endMs) Atomics.wait(neverNotified, 0, 0, 5);
+  }
+
+  #enqueue(line: string): void {
+    const bytes = Buffer.from(line);
+    this.#queue.push(bytes);
+    this.#queuedBytes += bytes.length;
+  }
+
+  #drain(): void {
+    this.#retry = this.#writeQueued() ? null : setTimeout(() => this.#drain(), RETRY_MS).unref();
+  }
+
+  /** Returns false if the pipe is full. */
+  #writeQueued(): boolean {
+    for (let first = this.#queue[0]; first !== undefined; first = this.#queue[0]) {
+      const written = this.#tryWrite(first);
+      this.#queuedBytes -= written;
+      if (written < first.length) {
+        this.#queue[0] = first.subarray(written);
+        return false;
+      }
+      this.#queue.shift();
+      if (this.#queue.length === 0 && this.#droppedLines > 0) this.#reportDropped();
+    }
+    return true;
+  }
+
+  #tryWrite(bytes: Uint8Array): number {
+    try {
+      return this.#writeSome(bytes);
+    } catch (error) {
+      // After any other error, such as EPIPE, the line is lost. The member continues without its log.
+      return (error as NodeJS.ErrnoException).code === 'EAGAIN' ? 0 : bytes.length;
+    }
+  }
+
+  #reportDropped(): void {
+    const msg = 'log lines were dropped, because the reader of stdout was too slow';
+    this.#enqueue(`${JSON.stringify({ level: WARN, time: Date.now(), droppedLines: this.#droppedLines, msg })}\n`);
+    this.#droppedLines = 0;
+  }
+}
+
+/** All members of a process share it, so that their lines do not interleave. */
+let shared: BoundedLog | undefined;
+
+/**
+ * Returns undefined if pino's own destination is to be used: for files and terminals, in worker threads, on Windows, where
+ * pipes always block, and if the program has replaced `process.stdout.write`. Node has made any other stdout non-blocking.
+ */
+export function stdoutLog(): BoundedLog | undefined {
+  const { stdout, platform } = process;
+  const isPipe = stdout instanceof Socket && !stdout.isTTY;
+  if (!isPipe || platform === 'win32' || stdout.write !== Socket.prototype.write) return undefined;
+  if (shared === undefined) {
+    const log = new BoundedLog((bytes) => writeSync(STDOUT, bytes));
+    process.once('exit', () => log.flushSync(EXIT_FLUSH_MS));
+    shared = log;
+  }
+  return shared;
+}
