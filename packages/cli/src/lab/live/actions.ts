@@ -51,8 +51,11 @@ async function sendFaults(visitor: Visitor, url: string, faults: readonly LinkFa
 
 function reasonOf(text: string): string {
   try {
-    const { error, message } = JSON.parse(text) as { readonly error?: string; readonly message?: string };
-    return error ?? message ?? text;
+    const { error, message } = JSON.parse(text) as {
+      readonly error?: string | { readonly message?: string };
+      readonly message?: string;
+    };
+    return (typeof error === 'string' ? error : error?.message) ?? message ?? text;
   } catch {
     return text.trim();
   }
