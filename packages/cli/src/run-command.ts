@@ -4,14 +4,15 @@ import type { CommandGroup } from './cluster-groups.ts';
 import { EXAMPLES_HELP, HELP_LAYOUT } from './command-help.ts';
 import { CommandError, EXIT_CODE_HELP, ExitCode, messageOf } from './exit-code.ts';
 import type { Terminal } from './terminal.ts';
-import { visibleText } from './visible-text.ts';
+import { visibleTerminal } from './visible-text.ts';
 
 /** Runs one of the groups' commands and returns its exit code. Prints errors instead of throwing them. */
 export async function runCommand(
   groups: readonly CommandGroup[],
   args: readonly string[],
-  terminal: Terminal,
+  output: Terminal,
 ): Promise<number> {
+  const terminal = visibleTerminal(output);
   let exitCode: number = ExitCode.ok;
   try {
     // Node replaces bytes that are not UTF-8 with this character, so that different keys would look the same.
@@ -30,7 +31,7 @@ export async function runCommand(
   } catch (error) {
     // Commander has already printed its message. It reports --help and --version as errors with exit code 0.
     if (error instanceof CommanderError) return error.exitCode === 0 ? ExitCode.ok : ExitCode.unknown;
-    terminal.progress(`${terminal.style('red', 'error:')} ${visibleText(messageOf(error))}`);
+    terminal.progress(`${terminal.style('red', 'error:')} ${messageOf(error)}`);
     return error instanceof CommandError ? error.exitCode : ExitCode.failure;
   }
 }

@@ -1,4 +1,5 @@
 import { styleText } from 'node:util';
+import { visibleLine } from './visible-text.ts';
 
 export type Style = 'bold' | 'dim' | 'green' | 'red' | 'yellow';
 
@@ -22,11 +23,12 @@ export function processTerminal(): Terminal {
   };
 }
 
-/** Aligns the columns, with two spaces between them. */
-export function formatTable(heads: readonly string[], rows: readonly (readonly string[])[]): string {
+/** Aligns the columns, with two spaces between them. Escapes control characters, so that each row stays one line. */
+export function formatTable(heads: readonly string[], cells: readonly (readonly string[])[]): string {
+  const rows = cells.map((row) => row.map(visibleLine));
   const widths = heads.map((head, column) => Math.max(head.length, ...rows.map((row) => (row[column] ?? '').length)));
-  const line = (cells: readonly string[]): string =>
-    cells
+  const line = (row: readonly string[]): string =>
+    row
       .map((cell, column) => cell.padEnd(widths[column] ?? 0))
       .join('  ')
       .trimEnd();

@@ -1,9 +1,11 @@
-/** Text from a file cannot control the terminal of whoever runs a command on that file. */
+/** Text from a file or a cluster cannot control the terminal of whoever runs a command on it. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { startMember } from '@polder/server';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, test } from 'vitest';
 import { runProgram } from './program.ts';
+import { visibleTerminal } from './visible-text.ts';
 
 /** Clears the screen in two ways, and reverses the text that follows. */
 const CONTROLS = '\u001b[2J\u009b2J\u202e';
@@ -46,4 +48,22 @@ test('plan escapes the name of a file', async () => {
   // Windows allows no ESC in file names.
   const svg = join(temporaryDirectory(), 'plan\u202e.svg');
   expect(await outputOf('plan', '--requests', '10', '--svg', svg)).toContain('plan\\u202e.svg');
+});
+
+test('the name of a member is escaped, and adds no row to a table', async () => {
+  const name = `a${CONTROLS}\nb`;
+  await using member = await startMember({ name, members: [{ name, id: 1, clientPort: 0 }] });
+  await member.put('ready', '');
+  for (const command of [['status'], ['member', 'list']]) {
+    expect(await outputOf(...command, '--endpoints', member.clientUrl ?? '')).toContain(`a${ESCAPED}\\u000ab`);
+  }
+});
+
+test('the colours of a message stay, and those of a name in it do not', () => {
+  const lines: string[] = [];
+  const print = (text: string): void => void lines.push(text);
+  const red = (text: string): string => `\u001b[31m${text}\u001b[39m`;
+  const terminal = visibleTerminal({ data: print, progress: print, bytes: () => {}, style: (_, text) => red(text) });
+  terminal.progress(`${terminal.style('red', 'error:')} ${red('name')}`);
+  expect(lines).toEqual([`${red('error:')} \\u001b[31mname\\u001b[39m`]);
 });

@@ -3,16 +3,36 @@ import type { Terminal } from './terminal.ts';
 /** Characters that control a terminal or reverse the text, except line breaks and tabs. */
 const CONTROLS = /[^\P{Cc}\n\t]|\p{Bidi_Control}|[\u2028\u2029]/gu;
 
-/** Escapes control characters as in JSON (`\u001b`), because text from a file must not control the terminal. */
+/** Escapes control characters as in JSON (`\u001b`), because text from a file or a cluster must not control the terminal. */
 export function visibleText(text: string): string {
-  return text.replace(CONTROLS, (found) => `\\u${found.charCodeAt(0).toString(16).padStart(4, '0')}`);
+  return text.replace(CONTROLS, escapeCharacter);
 }
 
-/** Wraps the terminal for commands that print the content of files. */
+/** Also escapes line breaks and tabs, so that a name cannot add a row or a column. */
+export function visibleLine(text: string): string {
+  return visibleText(text).replace(/[\n\t]/g, escapeCharacter);
+}
+
+function escapeCharacter(character: string): string {
+  return `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`;
+}
+
+/** Escapes all text, except the colours of `style` in the next message. Keys and values for pipes go through `bytes`. */
 export function visibleTerminal(terminal: Terminal): Terminal {
+  const styled: string[] = [];
+  const escapeAround = (text: string, [first, ...others]: readonly string[]): string => {
+    if (first === undefined) return visibleText(text);
+    const parts = text.split(first).map((part) => escapeAround(part, others));
+    return parts.join(first);
+  };
   return {
-    ...terminal,
     data: (text) => terminal.data(visibleText(text)),
-    progress: (text) => terminal.progress(visibleText(text)),
+    bytes: (bytes) => terminal.bytes(bytes),
+    progress: (text) => terminal.progress(escapeAround(text, styled.splice(0))),
+    style: (style, text) => {
+      const coloured = terminal.style(style, visibleText(text));
+      styled.push(coloured);
+      return coloured;
+    },
   };
 }

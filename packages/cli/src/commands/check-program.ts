@@ -4,7 +4,6 @@ import { withExitCodes } from '../command-help.ts';
 import type { ExitCode } from '../exit-code.ts';
 import { integer } from '../integer-flag.ts';
 import type { Terminal } from '../terminal.ts';
-import { visibleTerminal } from '../visible-text.ts';
 import { CHECK_MODELS, type CheckFileOptions, checkFile, verdictJson } from './check.ts';
 import { addFirstValue } from './check-first-value.ts';
 
@@ -36,7 +35,7 @@ export function addCheck(program: Command, terminal: Terminal, setExit: (code: E
     .option('--json', 'print the complete verdict as JSON')
     .action((path: string, { json, ...options }: CheckFileOptions & { json?: boolean }) => {
       const { exitCode, verdict, text } = checkFile(path, options);
-      visibleTerminal(terminal).data(json ? verdictJson(verdict) : text);
+      terminal.data(json ? verdictJson(verdict) : text);
       setExit(exitCode);
     });
   withExitCodes(command, { 0: 'no violation', 1: 'violation found', 2: 'undecided, unreadable file, or wrong usage' });

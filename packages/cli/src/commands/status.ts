@@ -1,6 +1,7 @@
 import type { Located } from '../cluster/locate.ts';
 import { fetchStatus, isMember, type MemberStatus } from '../cluster/member-http.ts';
 import { formatTable } from '../terminal.ts';
+import { visibleLine } from '../visible-text.ts';
 
 /**
  * healthy: the member answers and reaches a majority, itself included. partitioned: it answers but reaches no majority, so it
@@ -113,7 +114,7 @@ export function statusTable(rows: readonly StatusRow[]): string {
     ]),
   );
   const refusals = rows.flatMap(({ name, whyNoSpace }) =>
-    whyNoSpace === null ? [] : `${name} refuses writes: ${whyNoSpace}`,
+    whyNoSpace === null ? [] : visibleLine(`${name} refuses writes: ${whyNoSpace}`),
   );
   return [table, ...refusals].join('\n');
 }

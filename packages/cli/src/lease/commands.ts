@@ -88,7 +88,7 @@ export async function show(located: Located, id: bigint, options: LeaseOptions, 
     return;
   }
   terminal.data(`${leftSeconds} s left of ${ttlSeconds} s`);
-  for (const key of keys) terminal.data(key);
+  for (const key of keys) terminal.bytes(Buffer.from(`${key}\n`));
 }
 
 function absent(id: bigint): CommandError {

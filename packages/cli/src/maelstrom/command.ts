@@ -5,7 +5,6 @@ import { withExitCodes } from '../command-help.ts';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
 import { makeDirectory } from '../files/make-directory.ts';
 import type { Terminal } from '../terminal.ts';
-import { visibleTerminal } from '../visible-text.ts';
 import { LATENCY_DISTRIBUTIONS, type LatencyDistribution } from './network.ts';
 import { programOf } from './node-process.ts';
 import { reportOf, reportText } from './report.ts';
@@ -103,8 +102,7 @@ export function addMaelstrom(program: Command, terminal: Terminal, setExit: (cod
   withExitCodes(command, { 0: 'valid', 1: 'invalid', 2: 'undecided, or wrong usage' });
 }
 
-async function maelstrom(args: readonly string[], flags: Flags, output: Terminal): Promise<ExitCode> {
-  const terminal = visibleTerminal(output);
+async function maelstrom(args: readonly string[], flags: Flags, terminal: Terminal): Promise<ExitCode> {
   const options = runOptions(args, flags);
   const logs = flags.logDir === undefined ? null : openLogs(flags.logDir);
   const interrupt = new AbortController();
@@ -118,7 +116,7 @@ async function maelstrom(args: readonly string[], flags: Flags, output: Terminal
     terminal.progress(
       `${workload}: ${nodeCount} nodes, ${timeLimitMs / 1000} s, ${ratePerSecond} operations/s, real time`,
     );
-    const outcome = await new TestRun(options, hooks(flags, output, logs, interrupt.signal)).run();
+    const outcome = await new TestRun(options, hooks(flags, terminal, logs, interrupt.signal)).run();
     const report = reportOf(options, outcome);
     const { stderrLines } = outcome;
     const talkative = Object.entries(stderrLines).filter(([, lines]) => lines > 0);

@@ -10,7 +10,6 @@ import { integer } from '../integer-flag.ts';
 import { interruptible } from '../simulate/interruption.ts';
 import { ProgressLine } from '../simulate/progress-line.ts';
 import type { Terminal } from '../terminal.ts';
-import { visibleTerminal } from '../visible-text.ts';
 import { EXAMPLE } from './example.ts';
 import { compareWithPbs } from './pbs-comparison.ts';
 import { checkDuration, planOf, readPlan } from './plan-file.ts';
@@ -28,8 +27,7 @@ interface PlanFlags {
 /** After this many events, the simulation yields to signals and to the progress line. */
 const SLICE_EVENTS = 5_000;
 
-export function addPlan(program: Command, output: Terminal): void {
-  const terminal = visibleTerminal(output);
+export function addPlan(program: Command, terminal: Terminal): void {
   const command = program
     .command('plan')
     .argument('[file]', 'plan in JSON, explained in docs/REGISTERS.md (default: an example with three regions)')

@@ -92,7 +92,7 @@ function registerCommand(program: Command, nameAndArguments: string): Command {
 
 function writeValue(terminal: Terminal, { value, valueBase64 }: Pick<RegisterAnswer, 'value' | 'valueBase64'>): void {
   if (valueBase64 !== undefined) terminal.bytes(Buffer.from(valueBase64, 'base64'));
-  else if (typeof value === 'string') terminal.data(value);
+  else if (typeof value === 'string') terminal.bytes(Buffer.from(`${value}\n`));
 }
 
 /** Returns the context for a write of siblings. It is empty if nothing was read before. */

@@ -4,7 +4,6 @@ import { withExitCodes } from '../command-help.ts';
 import type { ExitCode } from '../exit-code.ts';
 import { integer } from '../integer-flag.ts';
 import type { Terminal } from '../terminal.ts';
-import { visibleTerminal } from '../visible-text.ts';
 import { duration } from './duration.ts';
 import { type HuntFlags, hunt } from './hunt/hunt.ts';
 import { mergeParts } from './hunt/merge.ts';
@@ -21,9 +20,8 @@ const MAX_SEEDS = 1_000_000_000;
 const MAX_THREADS = 256;
 const MAX_SIMULATED_MEMBERS = 31;
 
-export function addSimulate(program: Command, output: Terminal, setExit: (code: ExitCode) => void): void {
+export function addSimulate(program: Command, terminal: Terminal, setExit: (code: ExitCode) => void): void {
   // Reports contain messages and values of the user's protocol.
-  const terminal = visibleTerminal(output);
   const simCommand = program
     .command('sim')
     .description('simulate a cluster once, and print its faults and elections')

@@ -2,7 +2,6 @@ import { type Command, InvalidArgumentError } from 'commander';
 import { withExitCodes } from '../command-help.ts';
 import type { ExitCode } from '../exit-code.ts';
 import type { Terminal } from '../terminal.ts';
-import { visibleTerminal } from '../visible-text.ts';
 import { type DiagramOptions, traceDiagram } from './diagram.ts';
 import { type QueryOptions, type Relation, traceChain, traceRelation } from './queries.ts';
 import { traceSummary } from './summary.ts';
@@ -10,8 +9,7 @@ import { JOIN_THEM, type TraceOptions } from './trace-file.ts';
 
 const MAX_LISTED = 50_000;
 
-export function addTrace(program: Command, output: Terminal, setExit: (code: ExitCode) => void): void {
-  const terminal = visibleTerminal(output);
+export function addTrace(program: Command, terminal: Terminal, setExit: (code: ExitCode) => void): void {
   const trace = program
     .command('trace')
     .description('find causes and effects in event logs with vector clocks (ShiViz format)');

@@ -2,7 +2,6 @@ import type { Command } from 'commander';
 import { withExitCodes } from '../../command-help.ts';
 import type { ExitCode } from '../../exit-code.ts';
 import type { Terminal } from '../../terminal.ts';
-import { visibleTerminal } from '../../visible-text.ts';
 import { interruptible } from '../interruption.ts';
 import { type CompareFlags, compare } from './compare.ts';
 
@@ -15,7 +14,7 @@ export function addCompare(program: Command, output: Terminal, setExit: (code: E
     .option('--markdown', 'print a table for a document')
     .option('--json', 'print JSON')
     .action(async (flags: CompareFlags) => {
-      setExit(await interruptible((signal) => compare(flags, visibleTerminal(output), signal)));
+      setExit(await interruptible((signal) => compare(flags, output, signal)));
     });
   withExitCodes(command, { 0: 'done', 2: 'wrong usage' });
 }
