@@ -16,7 +16,7 @@ import { LeaderWatch } from '../etcd/leader-watch.ts';
 import { etcdMethods } from '../etcd/service.ts';
 import { WatchService } from '../etcd/watch-service.ts';
 import { reflectionMethods } from '../grpc/reflection.ts';
-import { type GrpcMethods, isGrpc, serveGrpcCall } from '../grpc/server.ts';
+import { type GrpcMethod, type GrpcMethods, isGrpc, serveGrpcCall } from '../grpc/server.ts';
 import { registersMethods } from '../registers/methods.ts';
 import { writeStoreMetrics } from '../store-metrics.ts';
 import { Clients } from './clients.ts';
@@ -85,16 +85,8 @@ export async function startClientListener(options: ClientListenerOptions): Promi
   const { store, faults, membership = null, leases = null, registers = null, access = null } = options;
   const watches = new WatchService(options.watchProgressMs);
   const leaders = new LeaderWatch(() => store.status());
-  const methodsOf = (given: Services): GrpcMethods => {
-    const methods = [
-      ...etcdMethods(given.store, given.membership, given.leases),
-      ...(access === null ? [] : authMethods(given.store, access)),
-      ...watches.methods(given.store),
-      ...registersMethods(given.registers, given.store),
-      ...reflectionMethods(),
-    ];
-    return new Map(methods.map((method) => leaders.guard(method)));
-  };
+  const methodsOf = (given: Services): GrpcMethods =>
+    new Map(allMethods(given, access, watches).map((method) => leaders.guard(method)));
   const clients = new Clients(access, { store, faults, membership, leases, registers }, methodsOf);
   const grpc = new GrpcMetrics(clients.nobody.methods);
   const metrics: MetricSource[] = [
@@ -151,6 +143,17 @@ export async function startClientListener(options: ClientListenerOptions): Promi
     return closing;
   };
   return { port: (server.address() as AddressInfo).port, close };
+}
+
+function allMethods(services: Services, access: Access | null, watches: WatchService): [string, GrpcMethod][] {
+  const { store, membership, leases, registers } = services;
+  return [
+    ...etcdMethods(store, membership, leases),
+    ...(access === null ? [] : authMethods(store, access)),
+    ...watches.methods(store),
+    ...registersMethods(registers, store),
+    ...reflectionMethods(),
+  ];
 }
 
 function prepare(socket: Socket): void {
