@@ -190,6 +190,8 @@ test('with authentication on, shows each visitor what the members let this user 
   const act = async (headers: Record<string, string>) =>
     (await fetch(`${page.url}live/act`, { method: 'POST', body, headers })).status;
   expect([await act(OWN), await act(ann), await act(login('root', 'root:pass'))]).toEqual([401, 403, 200]);
+  const refused = await fetch(`${page.url}live/act`, { method: 'POST', body, headers: ann });
+  expect(await refused.json()).toEqual({ error: 'A member refused: etcdserver: permission denied' });
 });
 
 test('shows the members of a cluster that has stopped as down, although something answers at their addresses', async () => {
