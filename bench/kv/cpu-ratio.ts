@@ -1,0 +1,119 @@
+/**
+ * Processor time of three members of Polder and of the `etcd` on PATH for the same work: puts of large values, and the
+ * creation of objects through `kube-apiserver`. The two stores alternate, so that a noisy machine affects both alike.
+ */
+import { loadavg } from 'node:os';
+import { etcdVersion } from '@polder/test-support/etcd-process';
+import { markdownTable, whole } from '../markdown.ts';
+import { type BenchOptions, chosen } from '../options.ts';
+import { Cluster } from './cluster.ts';
+import { hasKubeApiServer, KubeApiServer } from './kube-apiserver.ts';
+import { Load } from './load.ts';
+import { requestsOf } from './requests.ts';
+
+const ROWS = ['16k', '64k', 'kubernetes'] as const;
+const VALUE_BYTES = { '16k': 16_384, '64k': 65_536 } as const;
+const CALLERS = 64;
+const SLICE_MS = 500;
+/** All rounds together stay below the default quota of both stores. */
+const ROUND_BYTES = 64 * 1024 * 1024;
+const OBJECTS = 4_400;
+const OBJECT_ROUNDS = 4;
+
+interface Workload {
+  /** Resolves with the number of operations. */
+  round(): Promise<number>;
+  stop(): Promise<void>;
+}
+
+interface Plan {
+  readonly title: string;
+  readonly warmUpRounds: number;
+  readonly rounds: number;
+  start(cluster: Cluster): Promise<Workload>;
+}
+
+export interface CpuRatioReport {
+  readonly etcd: string;
+  /** User and system time of all members per operation. */
+  readonly rows: readonly { readonly title: string; readonly polderUs: number; readonly etcdUs: number }[];
+  readonly load: number;
+}
+
+export async function benchCpuRatio(
+  progress: (line: string) => void,
+  quick: boolean,
+  { rows, against }: BenchOptions,
+): Promise<CpuRatioReport> {
+  const etcd = etcdVersion();
+  if (etcd === null) throw new Error('etcd is not on PATH. Install it (Debian: etcd-server).');
+  const measured: CpuRatioReport['rows'][number][] = [];
+  for (const row of chosen(ROWS, rows, '--row')) {
+    if (row === 'kubernetes' && !hasKubeApiServer()) {
+      progress('skipping kubernetes: kube-apiserver is not on PATH (conda-forge: kubernetes-server)');
+      continue;
+    }
+    progress(`measuring ${row}`);
+    measured.push(await compare(row === 'kubernetes' ? KUBERNETES : putsOf(VALUE_BYTES[row], quick), against));
+  }
+  return { etcd, rows: measured, load: loadavg()[0] ?? 0 };
+}
+
+/** Without a warm-up: the members have served only the start of the API server. */
+const KUBERNETES: Plan = {
+  title: `create ${whole(OBJECTS)} objects through kube-apiserver`,
+  warmUpRounds: 0,
+  rounds: OBJECT_ROUNDS,
+  start: async (cluster) => {
+    const server = await KubeApiServer.start(cluster);
+    const count = OBJECTS / OBJECT_ROUNDS;
+    return { round: () => server.create(count).then(() => count), stop: () => server.stop() };
+  },
+};
+
+function putsOf(valueBytes: number, quick: boolean): Plan {
+  const start = async (cluster: Cluster): Promise<Workload> => {
+    const load = await Load.start({ cluster, requestsOf, keys: 1_000, valueBytes });
+    const round = async (): Promise<number> => {
+      let puts = 0;
+      while (puts * valueBytes < ROUND_BYTES) puts += (await load.run('put', CALLERS, SLICE_MS)).latenciesMs.length;
+      return puts;
+    };
+    return { round, stop: async () => load.close() };
+  };
+  const title = `put, ${valueBytes / 1_024} KiB, ${CALLERS} in flight`;
+  return { title, warmUpRounds: quick ? 1 : 2, rounds: quick ? 3 : 6, start };
+}
+
+/** Counts what a cluster does during the other's rounds too, because both defer work such as checkpoints. */
+async function compare(plan: Plan, checkout: string | null): Promise<CpuRatioReport['rows'][number]> {
+  const sides: { cluster: Cluster; workload: Workload; operations: number }[] = [];
+  for (const name of ['polder', 'etcd'] as const) {
+    const cluster = await Cluster.start({ name, members: 3, checkout: checkout ?? undefined });
+    sides.push({ cluster, workload: await plan.start(cluster), operations: 0 });
+  }
+  for (let round = 0; round < plan.warmUpRounds; round++) for (const { workload } of sides) await workload.round();
+  const beforeMs = sides.map(({ cluster }) => cluster.cpuMs());
+  for (let round = 0; round < plan.rounds; round++) {
+    for (const side of sides) side.operations += await side.workload.round();
+  }
+  const [polderUs = 0, etcdUs = 0] = sides.map(
+    ({ cluster, operations }, side) => (1_000 * (cluster.cpuMs() - (beforeMs[side] ?? 0))) / operations,
+  );
+  for (const { cluster, workload } of sides) {
+    await workload.stop();
+    await cluster.stop();
+  }
+  return { title: plan.title, polderUs, etcdUs };
+}
+
+export function tableOfCpuRatio({ etcd, rows, load }: CpuRatioReport): string {
+  const cells = rows.map(({ title, polderUs, etcdUs }) => [
+    title,
+    whole(polderUs),
+    whole(etcdUs),
+    (polderUs / etcdUs).toFixed(2),
+  ]);
+  const table = markdownTable(['processor time per operation', 'Polder µs', `etcd ${etcd} µs`, 'ratio'], cells);
+  return `${table}\n\nLoad of the machine at the end: ${load.toFixed(1)}`;
+}
