@@ -45,6 +45,8 @@ export type Scheme = 'http' | 'https';
 export interface ClusterMembersOptions {
   readonly cluster: string;
   readonly member: number;
+  /** This member's data directory. */
+  readonly directory?: number;
   /** Whether this member was started to be added to a running cluster. Default: no. */
   readonly joins?: boolean;
   /** Schemes of this member, which all members share: they all use TLS, or none does. */
@@ -71,11 +73,14 @@ export class ClusterMembers {
   #members: readonly ClusterMember[] = [];
   #storeMembers: readonly StoreMember[] = [];
   #isNumbered = false;
+  /** Whether this member is added to a running cluster. The log that it replays may name a predecessor with its name and address. */
+  #isAdded: boolean;
   /** How to add this member, if it found out that its cluster exists without it. */
   #advice: string | null = null;
 
   constructor(options: ClusterMembersOptions) {
     this.#options = options;
+    this.#isAdded = options.joins ?? false;
   }
 
   get isFixed(): boolean {
@@ -170,21 +175,30 @@ export class ClusterMembers {
    */
   observe(configuration: Configuration, isFounded = false): boolean {
     const isChanged = this.#observe(configuration);
+    this.#isAdded ||= this.waits;
     if (isFounded && !this.#isNumbered) this.#keepNumber();
     return isChanged;
   }
 
   #keepNumber(): void {
     this.#isNumbered = true;
-    const { member, onNumbered } = this.#options;
+    const { member, directory, onNumbered } = this.#options;
     const self = this.given(member);
-    const isOwn = ({ name, peerHost, peerPort }: NumberedMember): boolean =>
-      name === self?.name && peerHost === self.peerHost && peerPort === self.peerPort && peerPort !== 0;
+    // The configuration names the directories of added members. First members are known only by name and address.
+    const isOwn = (each: ClusterMember): boolean =>
+      each.directory === 0
+        ? !this.#isAdded && each.name === self?.name && this.#hasOwnAddress(each)
+        : each.directory === directory;
     const number = this.#members.find(isOwn)?.id ?? member;
     onNumbered?.(number);
     if (number === member) return;
     const why = `${self?.name} is member ${number} of its cluster, but the list gives it the number ${member}`;
     throw new PolderError('OtherNumber', `${why}. Nothing is lost. Start it again: it then keeps its number.`);
+  }
+
+  #hasOwnAddress({ peerHost, peerPort }: NumberedMember): boolean {
+    const self = this.given(this.#options.member);
+    return peerPort !== 0 && peerPort === self?.peerPort && peerHost === self.peerHost;
   }
 
   #observe(configuration: Configuration): boolean {
@@ -242,7 +256,7 @@ export class ClusterMembers {
     const members = this.#members.filter((member) => !isUnclaimed(member));
     const known: readonly NumberedMember[] = this.#members.length > 0 ? members : this.#options.given;
     return known
-      .filter((member) => member.id !== this.#options.member && member.peerPort !== 0)
+      .filter((member) => member.id !== this.#options.member && member.peerPort !== 0 && !this.#hasOwnAddress(member))
       .map(({ id, peerHost, peerPort }) => {
         const given = this.given(id);
         const others = given === undefined ? [] : [{ host: given.peerHost, port: given.peerPort }];
