@@ -6,6 +6,7 @@ import { dirname, join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { assert, type Disk, type DiskOperation, type DiskResult, PolderError } from '@polder/core';
 import { DirectoryLock, LOCK_FILE } from './directory-lock.ts';
+import { DirectoryWatch, type Loss } from './directory-watch.ts';
 import { type FileSystem, type OpenFile, protectFiles, realFileSystem } from './file-system.ts';
 import {
   IDENTITY_DRAFT,
@@ -64,6 +65,10 @@ export class FileDisk implements Disk {
   readonly #failed = new Map<string, Failure>();
   #deliver: ((token: number, result: DiskResult) => void) | null = null;
   readonly #ending = new AbortController();
+  readonly #watch: DirectoryWatch;
+  /** Once set, every operation fails, because its bytes would not survive a restart. */
+  #loss: PolderError | null = null;
+  #reportLoss: (error: PolderError) => void = () => {};
   #waitsForRoom = false;
   #closed = false;
 
@@ -79,12 +84,13 @@ export class FileDisk implements Disk {
     this.#fileSystem = fileSystem;
     this.#lock = lock;
     this.#directoryFile = directoryFile;
+    this.#watch = new DirectoryWatch(directory, fileSystem, (loss) => this.#onLost(loss));
   }
 
   /**
    * Opens a data directory: creates it if needed, locks it, and reads or creates its identity. Throws
    * `ReadOnlyDirectory`, `NotADirectory`, `DirectoryLocked`, `WrongDirectory`, `WrongConsensus`, `WrongState`,
-   * `CorruptIdentity`, `UnknownFormat`, `DiskFull` or `DiskError`.
+   * `CorruptIdentity`, `CorruptLog`, `UnknownFormat`, `DiskFull` or `DiskError`.
    */
   static async open(path: string, options: FileDiskOptions): Promise<FileDisk> {
     const fileSystem = options.fileSystem ?? realFileSystem;
@@ -110,7 +116,9 @@ export class FileDisk implements Disk {
   }
 
   /** Adds to the identity. Without success, the next start tries again. */
-  keep(more: Pick<Identity, 'number' | 'recovered'>): void {
+  keep(more: Pick<Identity, 'number' | 'recovered' | 'lostSegment'>): void {
+    // Another directory may be at the path now.
+    if (this.#loss !== null) return;
     const identity = { ...this.identity, ...more };
     this.identity = identity;
     const before = this.#tails.get(IDENTITY_FILE) ?? Promise.resolve();
@@ -120,6 +128,17 @@ export class FileDisk implements Disk {
       IDENTITY_FILE,
       written.catch(() => undefined),
     );
+  }
+
+  /** Sets who is told, with `DirectoryLost`, that the directory or a log segment was deleted, moved or replaced. */
+  onLost(report: (error: PolderError) => void): void {
+    this.#reportLoss = report;
+  }
+
+  #onLost({ error, segment }: Loss): void {
+    if (segment !== undefined) this.keep({ lostSegment: segment });
+    this.#loss = error;
+    this.#reportLoss(error);
   }
 
   /**
@@ -191,6 +210,7 @@ export class FileDisk implements Disk {
     if (this.#closed) return;
     this.#closed = true;
     this.#ending.abort();
+    this.#watch.stop();
     await Promise.allSettled(this.#tails.values());
     for (const { file } of this.#handles.values()) await file.close();
     this.#handles.clear();
@@ -239,6 +259,7 @@ export class FileDisk implements Disk {
   }
 
   #failureOf(operation: DiskOperation): Failure | undefined {
+    if (this.#loss !== null) return { type: 'error', code: this.#loss.code, message: this.#loss.message };
     if (operation.type === 'syncDirectory') return this.#failed.get('');
     if (operation.type === 'append' || operation.type === 'sync' || operation.type === 'truncate') {
       return this.#failed.get(operation.file);
@@ -268,6 +289,7 @@ export class FileDisk implements Disk {
       case 'rename':
         return this.#rename(operation.file, operation.to);
       case 'remove':
+        this.#watch.untrack(operation.file);
         await this.#forget(operation.file);
         await this.#fileSystem.unlink(this.#path(operation.file));
         this.#failed.delete(operation.file);
@@ -328,9 +350,11 @@ export class FileDisk implements Disk {
   }
 
   async #rename(from: string, to: string): Promise<DiskResult> {
+    for (const name of [from, to]) this.#watch.untrack(name);
     await this.#forget(to);
     await this.#fileSystem.rename(this.#path(from), this.#path(to));
     this.#failed.delete(to);
+    this.#watch.track(to);
     const handle = this.#handles.get(from);
     if (handle !== undefined) {
       this.#handles.delete(from);
@@ -349,6 +373,7 @@ export class FileDisk implements Disk {
     const handle: Handle = { file: await this.#fileSystem.open(this.#path(name), mode), dirty: false };
     assert(!this.#handles.has(name), 'operations on one file take turns');
     this.#handles.set(name, handle);
+    this.#watch.track(name);
     await this.#closeIdle(name);
     return handle;
   }

@@ -9,6 +9,8 @@ import { describeState, findStateKind, isSameState, type StateKind } from './sta
 export const IDENTITY_FILE = 'identity.json';
 export const IDENTITY_DRAFT = 'identity.json.new';
 export const FORMAT_VERSION = 2;
+export const REPLACE_ADVICE =
+  'If it is lost, start the member once with "polder serve --replace": it then rejoins its cluster as a new member.';
 
 export interface Identity {
   readonly cluster: string;
@@ -26,6 +28,8 @@ export interface Identity {
   readonly joins?: boolean;
   /** The recovery that this member has done. Absent: none. */
   readonly recovered?: string;
+  /** A log segment that disappeared while the member ran. The others alone would look like a complete log. */
+  readonly lostSegment?: string | undefined;
   readonly formatVersion: number;
 }
 
@@ -38,14 +42,32 @@ export interface Owner extends Pick<Identity, 'cluster' | 'member' | 'consensus'
 const RAFT = 'raft';
 
 /**
- * Throws `WrongDirectory`, `WrongConsensus`, `WrongState`, `CorruptIdentity`, `UnknownFormat` or an error of the file
- * system.
+ * Throws `WrongDirectory`, `WrongConsensus`, `WrongState`, `CorruptIdentity`, `CorruptLog`, `UnknownFormat` or an error
+ * of the file system.
  */
 export async function readOrMakeIdentity(path: string, owner: Owner, fileSystem: FileSystem): Promise<Identity> {
   const found = await read(path, fileSystem);
   if (found === null) return make(path, owner, fileSystem);
   checkOwner(path, found, owner);
-  return owner.state === undefined ? found : holding(path, found, owner.state, fileSystem);
+  const whole = await withWholeLog(path, found, fileSystem);
+  return owner.state === undefined ? whole : holding(path, whole, owner.state, fileSystem);
+}
+
+export function isLogSegment(name: string): boolean {
+  return name.endsWith('.wal');
+}
+
+/** Rejects a directory that has lost log segments. Its peers would still accept it, although it has forgotten its votes. */
+async function withWholeLog(path: string, found: Identity, fileSystem: FileSystem): Promise<Identity> {
+  const { lostSegment, ...identity } = found;
+  if (identity.number === undefined && lostSegment === undefined) return found;
+  const segments = (await fileSystem.readdir(path)).filter(isLogSegment);
+  if (segments.length === 0 || (lostSegment !== undefined && !segments.includes(lostSegment))) {
+    const what = lostSegment === undefined ? `The log in ${path}` : join(path, lostSegment);
+    throw new PolderError('CorruptLog', `${what} is missing. Put it back. ${REPLACE_ADVICE}`);
+  }
+  if (lostSegment !== undefined) await writeIdentity(path, identity, fileSystem);
+  return identity;
 }
 
 function checkOwner(path: string, found: Identity, owner: Owner): void {
@@ -95,7 +117,7 @@ async function read(path: string, fileSystem: FileSystem): Promise<Identity | nu
   }
   throw new PolderError(
     'CorruptIdentity',
-    `${join(path, IDENTITY_FILE)} is damaged. Restore this file from a copy, or replace the member with "polder member replace NAME".`,
+    `${join(path, IDENTITY_FILE)} is damaged. Restore this file from a copy. ${REPLACE_ADVICE}`,
   );
 }
 
@@ -109,6 +131,10 @@ function isIdentity(value: unknown): value is Identity {
 }
 
 async function make(path: string, owner: Owner, fileSystem: FileSystem): Promise<Identity> {
+  if ((await fileSystem.readdir(path)).some(isLogSegment)) {
+    const what = `${join(path, IDENTITY_FILE)} is missing, although the directory contains a log`;
+    throw new PolderError('CorruptIdentity', `${what}. Restore this file from a copy. ${REPLACE_ADVICE}`);
+  }
   const { cluster, member, consensus = RAFT, state, joins = false } = owner;
   const identity: Identity = {
     cluster,

@@ -1,0 +1,96 @@
+/**
+ * Notices that a data directory or a log segment is no longer where the next start will look for it. Writes and syncs
+ * still succeed through open descriptors, so nothing else would.
+ */
+import { join } from 'node:path';
+import { PolderError } from '@polder/core';
+import type { FileSystem } from './file-system.ts';
+import { IDENTITY_FILE, isLogSegment, REPLACE_ADVICE } from './identity.ts';
+
+const CHECK_EVERY_MS = 500;
+/** Other errors say nothing about the file, and surface at the next write. */
+const MISSING: readonly unknown[] = ['ENOENT', 'ENOTDIR', 'ESTALE'];
+
+/** Device and inode. null: the path does not exist. undefined: not known. */
+type Inode = string | null | undefined;
+
+export interface Loss {
+  readonly error: PolderError;
+  /** The log segment that is gone, if the directory itself is still in place. */
+  readonly segment?: string;
+}
+
+export class DirectoryWatch {
+  readonly #directory: string;
+  readonly #fileSystem: FileSystem;
+  readonly #inode: Promise<Inode>;
+  readonly #segments = new Map<string, Promise<Inode>>();
+  readonly #onLost: (loss: Loss) => void;
+  readonly #timer: NodeJS.Timeout;
+  #isChecking = false;
+  #isStopped = false;
+
+  /** `onLost` is called at most once. */
+  constructor(directory: string, fileSystem: FileSystem, onLost: (loss: Loss) => void) {
+    this.#directory = directory;
+    this.#fileSystem = fileSystem;
+    this.#onLost = onLost;
+    this.#inode = this.#inodeOf('');
+    this.#timer = setInterval(() => void this.#check(), CHECK_EVERY_MS);
+    this.#timer.unref();
+  }
+
+  /** Must be called when a file has been opened. */
+  track(name: string): void {
+    if (isLogSegment(name) && !this.#segments.has(name)) this.#segments.set(name, this.#inodeOf(name));
+  }
+
+  /** Must be called before the member itself removes or renames a file. */
+  untrack(name: string): void {
+    this.#segments.delete(name);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    clearInterval(this.#timer);
+  }
+
+  async #check(): Promise<void> {
+    // On a stalled disk, further checks would occupy every thread of the pool.
+    if (this.#isChecking) return;
+    this.#isChecking = true;
+    const loss = await this.#findLoss();
+    this.#isChecking = false;
+    if (loss === null || this.#isStopped) return;
+    this.stop();
+    this.#onLost(loss);
+  }
+
+  async #findLoss(): Promise<Loss | null> {
+    let segment: string | undefined;
+    for (const [name, inode] of this.#segments) {
+      if ((await this.#hasChanged(name, inode)) && this.#segments.get(name) === inode) segment ??= name;
+    }
+    // Checked last, so that the loss of the whole directory is not mistaken for that of a segment.
+    if (await this.#hasChanged('', this.#inode)) return { error: this.#lost('') };
+    if ((await this.#inodeOf(IDENTITY_FILE)) === null) return { error: this.#lost(IDENTITY_FILE) };
+    return segment === undefined ? null : { error: this.#lost(segment), segment };
+  }
+
+  async #hasChanged(name: string, expected: Promise<Inode>): Promise<boolean> {
+    const [before, now] = [await expected, await this.#inodeOf(name)];
+    return now === null || (before !== undefined && now !== undefined && now !== before);
+  }
+
+  #inodeOf(name: string): Promise<Inode> {
+    return this.#fileSystem.stat(join(this.#directory, name)).then(
+      ({ dev, ino }) => `${dev}:${ino}`,
+      ({ code }: NodeJS.ErrnoException) => (MISSING.includes(code) ? null : undefined),
+    );
+  }
+
+  #lost(name: string): PolderError {
+    const what = `${join(this.#directory, name)} was deleted, moved or replaced while the member ran`;
+    return new PolderError('DirectoryLost', `${what}. Put it back and start the member again. ${REPLACE_ADVICE}`);
+  }
+}
