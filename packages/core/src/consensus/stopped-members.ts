@@ -3,14 +3,14 @@ import type { Effect } from './replica.ts';
 
 export function replacedMember(member: number, directory: number): Effect<never> {
   const message =
-    `Member ${member} is registered with a different data directory than ${directory}. Restore the registered one, or run ` +
-    '"polder member replace NAME" if it is lost. If this is the right directory, start the member without --join.';
+    `Member ${member} is registered with a different data directory than ${directory}. Restore the registered one. If it is ` +
+    'lost, start the member once with "polder serve --replace". If this is the right directory, start it without --join.';
   return { type: 'stop', code: 'DirectoryReplaced', message };
 }
 
 export function removedMember(member: number): Effect<never> {
   const message =
     `Member ${member} was permanently removed from the cluster. Delete its data directory. To use this machine again, add it ` +
-    'as a new member.';
+    'as a new member. If a replacement has taken its name and has lost its data too, start it with "polder serve --replace".';
   return { type: 'stop', code: 'Removed', message };
 }

@@ -1,0 +1,153 @@
+import { describe, expect, it } from 'vitest';
+import { ByteReader, encoded, utf8 } from '../base/bytes.ts';
+import { directoryOf, ELECTION_US, persists } from './bench.test-support.ts';
+import { changed, firstConfiguration, left, memberOf, wasRemoved } from './configuration.ts';
+import { RaftBench } from './raft/raft-bench.test-support.ts';
+import {
+  REPLACEMENT_INTERVAL_US as HOUR_US,
+  judgeNotice,
+  REPLACEMENT_RULES,
+  type ReplacementStatus,
+  Replacements,
+  replacementMarkOf,
+  withReplacementMark,
+} from './replacement.ts';
+import type { Configuration, MembershipChange } from './replica.ts';
+
+const CLUSTER = 77;
+const CONTEXT = utf8('addresses');
+const FIVE = firstConfiguration([1, 2, 3, 4, 5]);
+
+function leading(configuration: Configuration, more: Partial<ReplacementStatus> = {}): ReplacementStatus {
+  return { role: 'leader', configuration, configurationIndex: 5, commitIndex: 9, cluster: CLUSTER, ...more };
+}
+
+function applicant(former: number) {
+  return { former, directory: 1_000 + former, context: CONTEXT, isSameVersion: true };
+}
+
+function after(configuration: Configuration, changes: MembershipChange[] | string): Configuration {
+  if (typeof changes === 'string') throw new Error(changes);
+  const next = changed(configuration, changes);
+  return next.joint ? left(next) : next;
+}
+
+const votersOf = ({ members }: Configuration): number[] => members.filter(({ votes }) => votes).map(({ id }) => id);
+const ADMITTED = after(FIVE, new Replacements().admit(0, leading(FIVE), applicant(3)));
+const PROMOTED = after(ADMITTED, [{ type: 'promote', id: 6 }]);
+
+describe('the leader', () => {
+  it('admits a learner with an unused number in the change that removes the former member (RI38)', () => {
+    expect(votersOf(ADMITTED)).toEqual([1, 2, 4, 5]);
+    expect(wasRemoved(ADMITTED, 3)).toBe(true);
+    expect(memberOf(ADMITTED, 6)).toMatchObject({ directory: 1_003, votes: false });
+  });
+
+  it('decides nothing as a follower, or on a configuration that may be undone (RI39)', () => {
+    const joint = changed(FIVE, [{ type: 'remove', id: 5 }]);
+    const unsure = [leading(ADMITTED, { role: 'follower' }), leading(ADMITTED, { commitIndex: 4 }), leading(joint)];
+    const replacements = new Replacements();
+    expect(unsure.map((status) => replacements.admit(0, status, applicant(1)))).toEqual([
+      'NotLeader',
+      'ChangeUnderWay',
+      'ChangeUnderWay',
+    ]);
+    expect(unsure.map((status) => replacements.noticeFor(status, 1))).toEqual([null, null, null]);
+    expect(unsure.flatMap((status) => replacements.nextSteps(0, status))).toEqual([]);
+  });
+
+  it('admits nobody among mixed versions (RI39)', () => {
+    expect(new Replacements().admit(0, leading(FIVE), { ...applicant(3), isSameVersion: false })).toBe('MixedVersions');
+  });
+
+  it('starts no other replacement until the newcomer votes (RI40)', () => {
+    const next = new Replacements();
+    next.observe(0, leading(ADMITTED));
+    expect(next.admit(2 * HOUR_US, leading(ADMITTED), applicant(4))).toBe('OtherReplacement');
+    expect(next.nextSteps(0, leading(ADMITTED))).toEqual([{ type: 'promote', id: 6 }]);
+    expect(votersOf(after(PROMOTED, next.admit(0, leading(PROMOTED), applicant(4))))).toEqual([1, 2, 5, 6]);
+  });
+
+  it('passes the pending promotion on when a newcomer is lost again (RI40)', () => {
+    const replacements = new Replacements();
+    replacements.observe(0, leading(ADMITTED));
+    const again = after(ADMITTED, replacements.admit(HOUR_US, leading(ADMITTED), applicant(6)));
+    expect(replacements.nextSteps(HOUR_US, leading(again))).toEqual([{ type: 'promote', id: 7 }]);
+  });
+
+  it('promotes neither the successor of a learner nor a newcomer that an operator has demoted', () => {
+    const replacements = new Replacements();
+    const withLearner = after(FIVE, [{ type: 'demote', id: 3 }]);
+    const replaced = after(withLearner, replacements.admit(0, leading(withLearner), applicant(3)));
+    const recent = after(PROMOTED, replacements.nextSteps(0, leading(PROMOTED)));
+    const demoted = after(recent, [{ type: 'demote', id: 6 }]);
+    expect([replaced, demoted].flatMap((each) => replacements.nextSteps(0, leading(each)))).toEqual([]);
+  });
+
+  it('counts the hour from when it first saw the newcomer, also as a follower (RI41)', () => {
+    const [follower, restarted] = [new Replacements(), new Replacements()];
+    follower.observe(10, leading(ADMITTED, { role: 'follower' }));
+    follower.observe(HOUR_US, leading(PROMOTED));
+    restarted.load(new ByteReader(encoded((writer) => follower.save(writer))));
+    for (const each of [follower, restarted]) {
+      expect(each.admit(HOUR_US + 9, leading(PROMOTED), applicant(6))).toBe('TooSoon');
+      expect(each.admit(HOUR_US + 10, leading(PROMOTED), applicant(6))).toHaveLength(2);
+    }
+    expect(new Replacements().admit(9 * HOUR_US, leading(PROMOTED), applicant(6))).toBe('TooSoon');
+  });
+
+  it('leaves the host’s own context behind after the hour (RI41)', () => {
+    const replacements = new Replacements();
+    replacements.observe(0, leading(PROMOTED));
+    const expired = after(PROMOTED, replacements.nextSteps(HOUR_US, leading(PROMOTED)));
+    expect(memberOf(expired, 6)?.context).toEqual(CONTEXT);
+    expect(new Replacements().admit(0, leading(expired), applicant(6))).toHaveLength(2);
+  });
+});
+
+describe('a notice (RI42)', () => {
+  const old = new Replacements().noticeFor(leading(FIVE), 3);
+  const current = new Replacements().noticeFor(leading(ADMITTED), 6);
+  if (old === null || current === null) throw new Error('a leader gives notices');
+  const own = { member: 6, directory: 1_003, cluster: CLUSTER, isFounding: false };
+
+  it('gives its number only to the directory that it names', () => {
+    expect(judgeNotice(current, { ...own, member: null })).toBe('admitted');
+    expect(judgeNotice(current, { ...own, member: null, directory: 5 })).toBeNull();
+    expect(judgeNotice(old, { ...own, member: null })).toBeNull();
+  });
+
+  it('means nothing to the current member, even if it is late', () => {
+    expect([old, current].map((notice) => judgeNotice(notice, own))).toEqual([null, null]);
+    expect(judgeNotice(old, { ...own, member: 3, directory: 5, isFounding: true })).toBeNull();
+  });
+
+  it('supersedes other directories of the same cluster only', () => {
+    expect(judgeNotice(current, { ...own, member: 3, directory: 5 })).toBe('superseded');
+    expect(judgeNotice(current, { ...own, directory: 5, cluster: 0 })).toBe('superseded');
+    expect(judgeNotice(current, { ...own, member: 3, directory: 5, cluster: CLUSTER + 1 })).toBeNull();
+  });
+
+  it('supersedes an empty first member whose listed peers have other numbers by now', () => {
+    const notice = { ...old, isOriginal: false };
+    expect(judgeNotice(notice, { member: 3, directory: 5, cluster: 0, isFounding: true })).toBe('superseded');
+  });
+});
+
+it('a mark never hides a context that begins with the length of a name', () => {
+  for (let length = 0; length <= 255; length++) {
+    const context = encoded((writer) => writer.string('\0'.repeat(length)));
+    expect(replacementMarkOf(context)).toBeNull();
+    expect(withReplacementMark(withReplacementMark(context, 'recent'), null)).toEqual(context);
+  }
+});
+
+it('an empty member that may replace itself never registers without an unreachable one (RI43)', () => {
+  const reaches = (): boolean => REPLACEMENT_RULES.awaits(false);
+  const fresh = new RaftBench({ members: 5, registered: false, directories: new Map(), reaches });
+  for (const peer of [2, 3, 4]) fresh.receive(peer, { type: 'registered', directory: directoryOf(1) });
+  for (let i = 0; i < 20; i++) fresh.pass(ELECTION_US);
+  expect(persists(fresh.effects, 'registered')).toEqual([]);
+  fresh.receive(5, { type: 'registered', directory: directoryOf(1) });
+  expect(persists(fresh.effects, 'registered')).toHaveLength(1);
+});
