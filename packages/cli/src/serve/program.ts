@@ -45,6 +45,8 @@ function addStoreFlags(command: Command): Command {
     .option('--cluster <name>', 'name of the cluster, the same on every member (default: polder)')
     .option('--members <list>', 'all members: name=id@peerHost:peerPort/clientHost:clientPort,...')
     .option('--join', 'wait to be added to a running cluster; --members needs only this member, with its new ID')
+    .option('--auto-replace', 'rejoin as a new member whenever the log is damaged or the data directory is lost')
+    .option('--replace', 'the same for a member that has lost its data now; it never founds a cluster')
     .option('--data <dir>', 'data directory')
     .option('--breakable', 'allow fault injection')
     .addOption(

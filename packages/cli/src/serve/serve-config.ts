@@ -66,6 +66,8 @@ export function resolveServeConfig(
       // 0 turns this log off.
       slowRequestMs: slowRequestMs === 0 ? null : slowRequestMs,
       eventLog: eventLog(given('eventLog'), inFile('eventLogBytes')),
+      autoReplace: given('autoReplace'),
+      replace: given('replace'),
       timing: inFile('timing'),
       consensus: given('consensus'),
       ...signingConfig(keyPath('signingKeyFile'), keyPath('publicKeysFile')),

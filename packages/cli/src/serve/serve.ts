@@ -1,5 +1,5 @@
 import { AssertionError, PolderError } from '@polder/core';
-import { type Member, type MemberConfig, type MemberEnvironment, startMember } from '@polder/server';
+import { type Member, type MemberConfig, type MemberEnvironment, optionsToRejoin, startMember } from '@polder/server';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
 import { makeDirectory } from '../files/make-directory.ts';
 import { Systemd } from './systemd.ts';
@@ -8,24 +8,29 @@ import { collectGarbageOnceStarted, tuneV8 } from './tune-v8.ts';
 /** For programs that do more with their member than `polder serve`. */
 export interface ServeHooks {
   readonly environment?: MemberEnvironment;
+  /** Called again after each step of a replacement that restarts the member. */
   readonly onStarted?: (member: Member) => void;
 }
 
-/** Runs one member until a request to stop, or until the member stops by itself after a failure. */
+/** Runs one member until a request to stop, or until it stops after a failure that replacing it cannot mend. */
 export async function serve(config: MemberConfig, stopWithStdin: boolean, hooks: ServeHooks = {}): Promise<void> {
   tuneV8();
   const asked = stopRequest(stopWithStdin);
   const systemd = new Systemd(process.env['NOTIFY_SOCKET']);
-  const member = await systemd.whenStarted(started(config, hooks.environment));
-  hooks.onStarted?.(member);
+  let member = await systemd.whenStarted(started(config, hooks.environment));
   collectGarbageOnceStarted();
-  const ended = await Promise.race([asked.then(() => 'asked' as const), member.stopped.then((error) => ({ error }))]);
-  if (ended === 'asked') {
-    await systemd.stopping();
-    await member.close();
-    return;
+  for (let current = config; ; member = await started(current, hooks.environment)) {
+    hooks.onStarted?.(member);
+    const ended = await Promise.race([asked.then(() => 'asked' as const), member.stopped]);
+    if (ended === 'asked') {
+      await systemd.stopping();
+      return member.close();
+    }
+    if (ended === null) return;
+    const next = optionsToRejoin(current, ended);
+    if (next === null) throw failure(`${config.name} stopped`, ended);
+    current = next;
   }
-  if (ended.error !== null) throw failure(`${config.name} stopped`, ended.error);
 }
 
 async function started(config: MemberConfig, environment?: MemberEnvironment): Promise<Member> {

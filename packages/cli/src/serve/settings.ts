@@ -37,6 +37,8 @@ const SETTINGS = {
   cluster: TEXT,
   members: MEMBERS,
   join: FLAG,
+  autoReplace: FLAG,
+  replace: FLAG,
   dataDirectory: { ...TEXT, wanted: 'the path of a directory' },
   breakable: FLAG,
   logLevel: oneOf(LOG_LEVELS),

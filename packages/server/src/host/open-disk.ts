@@ -1,20 +1,43 @@
-import { FileDisk } from '../storage/disk/file-disk.ts';
+import { resolve } from 'node:path';
+import { PolderError } from '@polder/core';
+import { FileDisk, openError } from '../storage/disk/file-disk.ts';
 import type { FileSystem } from '../storage/disk/file-system.ts';
+import type { Owner } from '../storage/disk/identity.ts';
+import { isSetAsideUnfinished, setAside } from '../storage/disk/set-aside.ts';
 import { MemoryDisk } from '../storage/memory-disk.ts';
+import { checkReplacementOptions, isUnusableDirectory, mayReplaceItself } from './membership/self-replacement.ts';
 import type { HostOptions } from './options.ts';
 
-/** Opens the disk for a member's log. Without a directory, the log is in memory. */
-export async function openDisk(
-  { cluster, consensus, dataDirectory, join: joins = false, self, state }: HostOptions,
-  fileSystem: FileSystem,
-): Promise<FileDisk | MemoryDisk> {
+/**
+ * Opens the disk for a member's log. Without a directory, the log is in memory. A member that may replace itself sets
+ * files aside that it cannot use. Throws `InvalidOptions` and the errors of `FileDisk.open`.
+ */
+export async function openDisk(options: HostOptions, fileSystem: FileSystem): Promise<FileDisk | MemoryDisk> {
+  checkReplacementOptions(options);
+  const { cluster, consensus, dataDirectory, join: joins = false, replace = false, self, state, logger } = options;
   if (dataDirectory === undefined) return new MemoryDisk();
-  return FileDisk.open(dataDirectory, {
-    cluster,
-    member: self.name,
-    state,
-    joins,
-    fileSystem,
-    ...(consensus === undefined ? {} : { consensus }),
-  });
+  const directory = resolve(dataDirectory);
+  const protocol = consensus === undefined ? {} : { consensus };
+  const owner: Owner = { cluster, member: self.name, state, joins, replaces: replace, ...protocol };
+  const open = (): Promise<FileDisk> => FileDisk.open(directory, { ...owner, fileSystem });
+  const renew = async (reason: string): Promise<FileDisk> => {
+    const folder = await setAside(directory, owner, fileSystem).catch((error: unknown) => {
+      throw openError(directory, error);
+    });
+    logger.warn({ code: 'SetAside', reason, folder }, `replacement: moved this member's files to ${folder}`);
+    return open();
+  };
+  if (await isSetAsideUnfinished(directory, fileSystem)) return renew('Interrupted');
+  let disk: FileDisk;
+  try {
+    disk = await open();
+  } catch (error) {
+    const isUnusable = error instanceof PolderError && isUnusableDirectory(error);
+    if (!isUnusable || !mayReplaceItself(options, joins || options.members.length > 1)) throw error;
+    return renew(error.code);
+  }
+  const { unusable } = disk.identity;
+  if (unusable === undefined) return disk;
+  await disk.close();
+  return renew(unusable);
 }

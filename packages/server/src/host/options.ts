@@ -49,6 +49,13 @@ export interface EmbeddedOptions {
    */
   readonly join?: boolean;
   /**
+   * Let a member of `startMember` whose log is damaged or whose directory is lost rejoin as a new member, under the same
+   * name and address (docs/MEMBERSHIP.md). The first start of a cluster then needs all listed members. Default: off.
+   */
+  readonly autoReplace?: boolean;
+  /** Like `autoReplace`, for a member that is known to have a cluster: on an empty directory it never founds one. */
+  readonly replace?: boolean;
+  /**
    * Protocol that replicates the log. It must be the same at all members and cannot change later. With "pbft" the
    * membership is fixed and there are no lease reads. "pbft" needs `signing`, and four members to tolerate
    * one that lies (docs/PBFT.md). Default: "raft".
@@ -105,6 +112,8 @@ export interface MemberEnvironment {
   readonly fileSystem?: FileSystem;
   readonly createStorage?: (options: LmdbStorageOptions) => MemberStorage;
   readonly space?: Pick<SpaceMonitorOptions, 'spaceOf' | 'everyMs'>;
+  /** Minimum time between two replacements of one member. The leader's value counts. Default: an hour. */
+  readonly replacementIntervalMs?: number;
   /** Small sizes, so that tests need to write little. */
   readonly sizes?: Pick<
     AnyDriverOptions,
@@ -154,6 +163,8 @@ const OPTIONS: KindsOf<EmbeddedOptions & Placement> = {
   cluster: TEXT,
   dataDirectory: TEXT,
   join: FLAG,
+  autoReplace: FLAG,
+  replace: FLAG,
   consensus: oneOf(...Object.keys(PROTOCOLS)),
   signing: fields<SigningKeys>({ privateKey: TEXT, publicKeys: ANYTHING }, 'privateKey', 'publicKeys'),
   network: kind(isNetwork, 'a LocalNetwork'),

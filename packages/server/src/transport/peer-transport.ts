@@ -157,8 +157,11 @@ export class PeerTransport implements Network {
     for (const peer of this.#peers.values()) if (!ids.has(peer.id)) this.#forget(peer);
   }
 
-  /** Asks which member listens at an address. Throws `NotReachable`, or the code of a refusal. */
-  ask(address: Address, timeoutMs: number): Promise<Hello & { readonly greeting?: Uint8Array }> {
+  /**
+   * Asks which member listens at an address. `ours` replaces this member's usual greeting. Throws `NotReachable`, or the
+   * code of a refusal.
+   */
+  ask(address: Address, timeoutMs: number, ours?: Uint8Array): Promise<Hello & { readonly greeting?: Uint8Array }> {
     return new Promise((resolve, reject) => {
       const where = `${address.host}:${address.port}`;
       const refuse = (code: string, why: string): void => reject(new PolderError(code, `${where}: ${why}`));
@@ -171,6 +174,8 @@ export class PeerTransport implements Network {
       let found: Hello | null = null;
       const connection = new Connection({
         ...this.#connectionOptions(socket, () => null),
+        // The leader asks each second while a member is away.
+        ...(ours === undefined ? {} : { greeting: ours, logger: this.#warnings }),
         dialled: true,
         to: ANYONE,
         onOpen: (hello) => {

@@ -19,14 +19,17 @@ import {
   PolderError,
   type ProtocolName,
   protocolOf,
+  type ReplacementNotice,
   type Rules,
   type RulesPeers,
+  replacementNoticeCodec,
   UNREAD,
   utf8,
 } from '@polder/core';
 import { describeState, isSameState, type StateKind } from '../../storage/disk/state-kind.ts';
 import { ANYONE, GREETING_CHANNEL, type Hello, type Refusal } from '../../transport/handshake.ts';
 import { RareWarnings, type TransportLogger } from '../../transport/logger.ts';
+import type { Address } from '../../transport/peer.ts';
 import type { PeerTransport } from '../../transport/peer-transport.ts';
 import { RELAY_CHANNEL } from './relay.ts';
 
@@ -60,6 +63,20 @@ interface Greeting {
   readonly cluster: number | undefined;
   /** A random number of the peer's process. undefined: as above. */
   readonly process: number | undefined;
+  /** The directory for which the peer asks for a new number; 0: none. undefined: its release replaces no members. */
+  readonly appliesFor?: number | undefined;
+  /** What a leader says about the member with this name. */
+  readonly notice?: NamedNotice | undefined;
+}
+
+type NamedNotice = ReplacementNotice & { readonly name: string };
+
+/** This member's own replacement. */
+interface Newcomer {
+  /** Whether this member has no number, so that it must not talk to anybody. */
+  readonly isApplicant: boolean;
+  readonly appliesFor: number;
+  onNotice(notice: ReplacementNotice): void;
 }
 
 const NO_RULES: Rules = { first: 0, agreed: 0, supported: 0 };
@@ -86,7 +103,7 @@ export interface AdmissionOptions {
   readonly consensus?: ProtocolName;
   /** The list that this member was started with. */
   readonly members?: readonly { readonly id: number }[];
-  readonly self?: { readonly id: number };
+  readonly self?: { readonly id: number; readonly name?: string };
   readonly timing?: { readonly electionTimeoutUs?: number };
   readonly logger: TransportLogger;
   readonly nowMs?: () => number;
@@ -102,6 +119,7 @@ export class Admission implements RulesPeers {
   /** Tells this process from another one with a copy of its data directory. */
   readonly #process = randomInt(1, 2 ** 48 - 1);
   #transport: Transport | null = null;
+  #newcomer: Newcomer | null = null;
   /** This member's cluster in its last greetings. */
   #greetedCluster = 0;
 
@@ -155,6 +173,11 @@ export class Admission implements RulesPeers {
 
   /** Must be called when the log is read: new members wait to hear whether this one belongs to a cluster. */
   onStarted(): void {
+    this.greetAll();
+  }
+
+  /** Must be called when this member's greeting has changed. */
+  greetAll(): void {
     if (this.#transport !== null) this.#greetAgain(this.#transport);
   }
 
@@ -169,7 +192,39 @@ export class Admission implements RulesPeers {
     this.#options.logger.info({ version }, `the cluster has agreed on version ${version} of its rules: ${then}`);
   }
 
-  greeting(asks = false): Uint8Array {
+  /** Makes greetings report this member's own replacement, and passes the leader's notices on to it. */
+  greetFor(newcomer: Newcomer): void {
+    this.#newcomer = newcomer;
+  }
+
+  /** Whether a peer is connected, has entries, and does not ask to be replaced. */
+  isSettledMember(id: number): boolean {
+    const { cluster, appliesFor = 0 } = this.#peers.get(id)?.greeting ?? {};
+    const hasEntries = cluster !== 0 && cluster !== UNREAD;
+    return this.#transport?.reachable().includes(id) === true && hasEntries && appliesFor === 0;
+  }
+
+  /** Whether a peer runs this member's version. One that is away does if the cluster's rules admit no earlier one. */
+  runsSameVersion(id: number): boolean {
+    if (this.#transport?.reachable().includes(id) !== true) return this.#rules.agreed === this.#rules.supported;
+    return this.#isSameVersion(this.#peers.get(id)?.greeting);
+  }
+
+  #isSameVersion(greeting: Greeting | null | undefined): boolean {
+    return greeting?.appliesFor !== undefined && greeting.supported === this.#rules.supported;
+  }
+
+  /** Sends a notice about the member `name` to an address. Returns who answers there, or null. */
+  async notify(address: Address, name: string, notice: ReplacementNotice, timeoutMs: number) {
+    const ours = this.greeting(false, { ...notice, name });
+    const found = await this.#transport?.ask(address, timeoutMs, ours).catch(() => undefined);
+    const greeting = found?.greeting === undefined ? undefined : read(found.greeting);
+    if (found === undefined || greeting === undefined) return null;
+    const isSameVersion = this.#isSameVersion(greeting) && this.#judge(found.member, greeting) === null;
+    return { about: found.about, appliesFor: greeting.appliesFor ?? 0, isSameVersion };
+  }
+
+  greeting(asks = false, notice?: NamedNotice): Uint8Array {
     const writer = new ByteWriter();
     writer.bool(asks);
     writer.string(this.#options.state);
@@ -179,6 +234,12 @@ export class Admission implements RulesPeers {
     for (const index of skips) writer.varint(index);
     writer.varint(this.#cluster);
     writer.varint(this.#process);
+    writer.varint(this.#newcomer?.appliesFor ?? 0);
+    writer.bool(notice !== undefined);
+    if (notice !== undefined) {
+      writer.string(notice.name);
+      replacementNoticeCodec.encode(writer, notice);
+    }
     return writer.finish();
   }
 
@@ -187,8 +248,11 @@ export class Admission implements RulesPeers {
    * again.
    */
   refusal({ member, to, joins }: Hello, frame: Uint8Array | null): Refusal | null {
-    if (to === ANYONE) return null;
     const greeting = frame === null ? null : (read(frame) ?? null);
+    const notice = greeting?.notice;
+    if (notice !== undefined && notice.name === this.#options.self?.name) this.#newcomer?.onNotice(notice);
+    if (to === ANYONE) return null;
+    if (this.#newcomer?.isApplicant === true) return APPLICANT;
     const present = this.#peers.get(member)?.greeting?.process ?? greeting?.process;
     // The other process must not take the place of the one that is connected.
     if (present !== greeting?.process && this.#transport?.hears?.(member) === true) return secondProcess(member);
@@ -348,6 +412,11 @@ export class Admission implements RulesPeers {
   }
 }
 
+const APPLICANT: Refusal = {
+  code: 'DirectoryMismatch',
+  message: 'This process has lost the data of its member, and waits for the leader to admit it with a new number.',
+};
+
 function notAdded(peer: number): string {
   const why = `Member ${peer} has data of a cluster that this new member is not in, so this one founds no other cluster`;
   const how = 'PBFT cannot add members: create a cluster on empty directories and restore a backup there';
@@ -377,7 +446,10 @@ function read(frame: Uint8Array): (Greeting & { readonly asks: boolean }) | unde
     const count = reader.remaining === 0 ? 0 : Math.min(reader.varint(), reader.remaining);
     const skips = Array.from({ length: count }, () => reader.varint());
     const [cluster, process] = reader.remaining === 0 ? [] : [reader.varint(), reader.varint()];
-    return { asks, state, supported, skips, cluster, process };
+    if (reader.remaining === 0) return { asks, state, supported, skips, cluster, process };
+    const appliesFor = reader.varint();
+    const notice = reader.bool() ? { name: reader.string(), ...replacementNoticeCodec.decode(reader) } : undefined;
+    return { asks, state, supported, skips, cluster, process, appliesFor, notice };
   } catch (error) {
     if (error instanceof PolderError) return undefined;
     throw error;

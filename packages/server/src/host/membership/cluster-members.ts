@@ -134,6 +134,11 @@ export class ClusterMembers {
     return new OperationError(error.code, error.outcome, this.#advice);
   }
 
+  /** Sets what callers are told while this member waits. */
+  explainWaiting(advice: string): void {
+    this.#advice = advice;
+  }
+
   /**
    * Explains why this member waits, and how to add it. `told` is the member of the cluster that said so, and `number` the
    * lowest number that it can add; 0: not known.
@@ -300,13 +305,15 @@ function calls({ name, peerHost, peerPort }: NumberedMember, cluster: string): s
  */
 export function withOwnNumber<Options extends Pick<ResolvedOptions, 'self' | 'members' | 'logger'>>(
   options: Options,
-  { number = options.self.id }: Pick<Identity, 'directory' | 'number'>,
+  { number = options.self.id, replaces = false }: Pick<Identity, 'directory' | 'number' | 'replaces'>,
 ): Options {
   const { self, logger } = options;
+  const own = { ...self, id: number };
+  // The list still has the numbers of the first start, and is meant to stay as it is.
+  if (replaces) return { ...options, self: own, members: [own] };
   if (number === self.id) return options;
   const why = `${self.name} is member ${number} of its cluster, but the list gives it the number ${self.id}`;
   logger.warn({ code: 'OtherNumber' }, `${why}. It keeps its number and ignores the list. Correct the list.`);
-  const own = { ...self, id: number };
   return { ...options, self: own, members: [own] };
 }
 

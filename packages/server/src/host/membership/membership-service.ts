@@ -11,7 +11,9 @@ import {
   mayVote,
   memberOf,
   PolderError,
+  replacementMarkOf,
   unreachable,
+  withReplacementMark,
 } from '@polder/core';
 import type { Hello } from '../../transport/handshake.ts';
 import type { TransportLogger } from '../../transport/logger.ts';
@@ -172,7 +174,7 @@ export class MembershipService {
       case 'add':
         return this.#add(request, signal);
       case 'change': {
-        await this.#changeInSteps(request.changes.map(toChange), signal);
+        await this.changeInSteps(request.changes.map(toChange), signal);
         return request.changes[0]?.member ?? 0;
       }
       case 'readdress':
@@ -186,9 +188,9 @@ export class MembershipService {
 
   /**
    * Makes all changes at once if the guard allows it. Otherwise new voters come first, and nobody is removed before the
-   * guard allows it: `perform` tries again.
+   * guard allows it: the caller tries again. Only for the leader.
    */
-  async #changeInSteps(changes: readonly MembershipChange[], signal: AbortSignal): Promise<void> {
+  async changeInSteps(changes: readonly MembershipChange[], signal: AbortSignal): Promise<void> {
     const { members } = this.#configuration();
     const isRemoved = (id: number): boolean => changes.some((change) => change.type === 'remove' && change.id === id);
     const staying = members.filter(({ id }) => !isRemoved(id));
@@ -285,7 +287,9 @@ export class MembershipService {
       client === undefined
         ? ((await this.#found(id, host, port)) ?? before)
         : { ...before, clientHost: client.host, clientPort: client.port };
-    const context = encodeMemberContext({ ...about, name: before.name, peerHost: host, peerPort: port });
+    const addresses = encodeMemberContext({ ...about, name: before.name, peerHost: host, peerPort: port });
+    const present = memberOf(this.#configuration(), id);
+    const context = withReplacementMark(addresses, present === undefined ? null : replacementMarkOf(present.context));
     await this.#change([{ type: 'readdress', id, context }], signal);
     return id;
   }

@@ -14,6 +14,7 @@ import {
   type Identity,
   type Owner,
   readOrMakeIdentity,
+  syncDirectory,
   writeIdentity,
 } from './identity.ts';
 
@@ -116,9 +117,9 @@ export class FileDisk implements Disk {
   }
 
   /** Adds to the identity. Without success, the next start tries again. */
-  keep(more: Pick<Identity, 'number' | 'recovered' | 'lostSegment'>): void {
+  keep(more: Pick<Identity, 'number' | 'recovered' | 'lostSegment' | 'unusable' | 'successor'>): void {
     // Another directory may be at the path now.
-    if (this.#loss !== null) return;
+    if (this.#loss !== null || this.#closed) return;
     const identity = { ...this.identity, ...more };
     this.identity = identity;
     const before = this.#tails.get(IDENTITY_FILE) ?? Promise.resolve();
@@ -195,7 +196,7 @@ export class FileDisk implements Disk {
    */
   #writeNow(before: Before, { file, bytes }: Append): number {
     const handle = this.#handles.get(file);
-    const isFree = before.every((each) => each === undefined) && !this.#failed.has(file);
+    const isFree = before.every((each) => each === undefined) && !this.#failed.has(file) && this.#loss === null;
     if (!isFree || handle?.file.writeNow === undefined) return 0;
     handle.dirty = true;
     try {
@@ -419,12 +420,7 @@ function namesOf(operation: DiskOperation): readonly string[] {
 /** Syncs the parents of a new directory. Otherwise the directory could disappear after a loss of power. */
 async function syncParents(made: string, directory: string, fileSystem: FileSystem): Promise<void> {
   for (let path = directory; ; path = dirname(path)) {
-    const parent = await fileSystem.open(dirname(path), 'directory');
-    try {
-      await parent.sync();
-    } finally {
-      await parent.close();
-    }
+    await syncDirectory(dirname(path), fileSystem);
     if (path === made || path === dirname(path)) return;
   }
 }
@@ -439,7 +435,7 @@ function asFailure(operation: DiskOperation, error: unknown): Failure {
   return { type: 'error', code: String(error.code), message: `${operation.type}${file} failed: ${error.message}` };
 }
 
-function openError(directory: string, error: unknown): unknown {
+export function openError(directory: string, error: unknown): unknown {
   if (error instanceof PolderError || !(error instanceof Error) || !('code' in error)) return error;
   const cause = error;
   switch (error.code) {

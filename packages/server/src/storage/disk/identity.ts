@@ -28,13 +28,19 @@ export interface Identity {
   readonly joins?: boolean;
   /** The recovery that this member has done. Absent: none. */
   readonly recovered?: string;
+  /** It was made to replace a member's lost directory. Until it has a `number`, it only applies for one. Absent: false. */
+  readonly replaces?: boolean;
+  /** Code of the error after which the member decided to replace itself. The next start sets the files aside. */
+  readonly unusable?: string;
+  /** The `directory` of the next identity, for which the member applied while it still ran. */
+  readonly successor?: number;
   /** A log segment that disappeared while the member ran. The others alone would look like a complete log. */
   readonly lostSegment?: string | undefined;
   readonly formatVersion: number;
 }
 
-/** `joins` matters only while the directory is made. */
-export interface Owner extends Pick<Identity, 'cluster' | 'member' | 'consensus' | 'joins'> {
+/** `joins` and `replaces` matter only while the directory is made. */
+export interface Owner extends Pick<Identity, 'cluster' | 'member' | 'consensus' | 'joins' | 'replaces'> {
   /** Expected kind of state. Default: not checked. */
   readonly state?: StateKind;
 }
@@ -46,15 +52,15 @@ const RAFT = 'raft';
  * of the file system.
  */
 export async function readOrMakeIdentity(path: string, owner: Owner, fileSystem: FileSystem): Promise<Identity> {
-  const found = await read(path, fileSystem);
-  if (found === null) return make(path, owner, fileSystem);
+  const found = await readIdentity(path, fileSystem);
+  if (found === null) return makeIdentity(path, owner, fileSystem);
   checkOwner(path, found, owner);
   const whole = await withWholeLog(path, found, fileSystem);
   return owner.state === undefined ? whole : holding(path, whole, owner.state, fileSystem);
 }
 
 export function isLogSegment(name: string): boolean {
-  return name.endsWith('.wal');
+  return /^log-\d+\.wal$/.test(name);
 }
 
 /** Rejects a directory that has lost log segments. Its peers would still accept it, although it has forgotten its votes. */
@@ -101,7 +107,8 @@ async function holding(path: string, found: Identity, state: StateKind, fileSyst
   return identity;
 }
 
-async function read(path: string, fileSystem: FileSystem): Promise<Identity | null> {
+/** Returns null if the directory has none. Throws `CorruptIdentity`. */
+export async function readIdentity(path: string, fileSystem: FileSystem): Promise<Identity | null> {
   let bytes: Uint8Array;
   try {
     bytes = await fileSystem.readFile(join(path, IDENTITY_FILE));
@@ -130,19 +137,29 @@ function isIdentity(value: unknown): value is Identity {
   );
 }
 
-async function make(path: string, owner: Owner, fileSystem: FileSystem): Promise<Identity> {
+export function newDirectoryId(): number {
+  return randomInt(1, 2 ** 48 - 1);
+}
+
+export async function makeIdentity(
+  path: string,
+  owner: Owner,
+  fileSystem: FileSystem,
+  directory = newDirectoryId(),
+): Promise<Identity> {
   if ((await fileSystem.readdir(path)).some(isLogSegment)) {
     const what = `${join(path, IDENTITY_FILE)} is missing, although the directory contains a log`;
     throw new PolderError('CorruptIdentity', `${what}. Restore this file from a copy. ${REPLACE_ADVICE}`);
   }
-  const { cluster, member, consensus = RAFT, state, joins = false } = owner;
+  const { cluster, member, consensus = RAFT, state, joins = false, replaces = false } = owner;
   const identity: Identity = {
     cluster,
     member,
-    directory: randomInt(1, 2 ** 48 - 1),
+    directory,
     ...(consensus === RAFT ? {} : { consensus }),
     ...(state === undefined ? {} : { state }),
-    ...(joins ? { joins } : {}),
+    ...(joins || replaces ? { joins: true } : {}),
+    ...(replaces ? { replaces } : {}),
     formatVersion: FORMAT_VERSION,
   };
   await writeIdentity(path, identity, fileSystem);
@@ -162,6 +179,10 @@ export async function writeIdentity(path: string, identity: Identity, fileSystem
     await file.close();
   }
   await fileSystem.rename(draft, join(path, IDENTITY_FILE));
+  await syncDirectory(path, fileSystem);
+}
+
+export async function syncDirectory(path: string, fileSystem: FileSystem): Promise<void> {
   const directory = await fileSystem.open(path, 'directory');
   try {
     await directory.sync();

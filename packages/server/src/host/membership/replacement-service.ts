@@ -1,0 +1,217 @@
+/**
+ * Runs core's `Replacements` in a host. The leader connects to the address of each member that does not take part, tells
+ * the process there what the configuration says about that member, and admits it if it applies.
+ */
+import {
+  isCatchingUp,
+  type MembershipChange,
+  memberOf,
+  PolderError,
+  REPLACEMENT_RULES,
+  type ReplacementRejection,
+  Replacements,
+  replacementMarkOf,
+} from '@polder/core';
+import type { Exposition } from '../../metrics/exposition.ts';
+import { FileDisk } from '../../storage/disk/file-disk.ts';
+import type { MemoryDisk } from '../../storage/memory-disk.ts';
+import { RareWarnings } from '../../transport/logger.ts';
+import { encodeMemberContext } from '../../transport/member-context.ts';
+import type { Host } from '../host.ts';
+import type { MemberEnvironment } from '../options.ts';
+import type { Admission } from './admission.ts';
+import type { ClusterMember } from './cluster-members.ts';
+import {
+  isUnusableDirectory,
+  mayReplaceItself,
+  optionsToRejoin,
+  type ReplacedHost,
+  SelfReplacement,
+} from './self-replacement.ts';
+
+const CHECK_EVERY_MS = 250;
+const PROBE_EVERY_MS = 1_000;
+const PROBE_TIMEOUT_MS = 2_000;
+const CHANGE_TIMEOUT_MS = 10_000;
+
+const REJECTIONS: Readonly<Record<ReplacementRejection, string>> = {
+  NotLeader: 'this member no longer leads',
+  ChangeUnderWay: 'another change of the members is in progress',
+  MixedVersions: 'the members may run different versions. Run the same version of Polder on every member',
+  OtherReplacement: 'another replacement is still catching up. If that member is gone for good, remove it',
+  TooSoon: 'it was replaced less than an hour ago. Check its disk; to hurry, remove the member and add it again',
+};
+
+type ServiceHost = ReplacedHost & Pick<Host<never, never, never, never>, 'changes' | 'nowUs' | 'tcp'>;
+
+export class ReplacementService {
+  readonly #host: ServiceHost;
+  readonly #admission: Admission;
+  readonly #replacements: Replacements;
+  /** null: this member has no directory. */
+  readonly #own: SelfReplacement | null;
+  readonly #warnings: RareWarnings;
+  readonly #closed = new AbortController();
+  /** When each member may be probed again. Infinite while a probe is in flight. */
+  readonly #nextProbeMs = new Map<number, number>();
+  readonly #steps = { admitted: 0, promoted: 0 };
+  readonly #rejections = new Map<string, number>();
+  #isStepping = false;
+  #registersFailure: () => Error | null = () => null;
+
+  constructor(host: ServiceHost, disk: FileDisk | MemoryDisk, admission: Admission, environment: MemberEnvironment) {
+    const { replacementIntervalMs: intervalMs } = environment;
+    this.#host = host;
+    this.#admission = admission;
+    this.#replacements = new Replacements({ intervalUs: intervalMs === undefined ? undefined : intervalMs * 1_000 });
+    this.#warnings = new RareWarnings(host.options.logger);
+    this.#own = disk instanceof FileDisk ? new SelfReplacement(host, disk) : null;
+    if (this.#own !== null) admission.greetFor(this.#own);
+    if (host.tcp === null || host.clusterMembers.isFixed) return;
+    const timer = setInterval(() => this.#check(), CHECK_EVERY_MS).unref();
+    host.onClose(async () => {
+      clearInterval(timer);
+      this.#closed.abort();
+    });
+  }
+
+  /** Whether this member needs the answer of a listed member before it founds a cluster. */
+  awaits(isConnected: boolean): boolean {
+    return mayReplaceItself(this.#host.options) ? REPLACEMENT_RULES.awaits(isConnected) : isConnected;
+  }
+
+  /** Logs why the member stops, and returns the error to stop with. Must be called before its disk closes. */
+  onFailure(cause: Error): Error {
+    const error = this.#own?.onFailure(cause) ?? cause;
+    const { options } = this.#host;
+    this.#closed.abort();
+    if (optionsToRejoin(options, error) === null) options.logger.fatal({ err: cause }, 'stopped');
+    else options.logger.warn({ err: error }, 'replacement: stopping for the next step');
+    return error;
+  }
+
+  /** Must be called last when a member starts. `registersFailure` returns the error that has stopped its registers. */
+  async start(registersFailure: () => Error | null): Promise<void> {
+    this.#registersFailure = registersFailure;
+    await this.#own?.untilSettled();
+  }
+
+  #check(): void {
+    const status = this.#host.status();
+    if (this.#closed.signal.aborted || status.phase === 'opening') return;
+    this.#replacements.observe(this.#host.nowUs(), status);
+    this.#checkRegisters();
+    if (status.role !== 'leader') return;
+    const { members } = this.#host.clusterMembers;
+    for (const id of this.#nextProbeMs.keys())
+      if (!members.some((each) => each.id === id)) this.#nextProbeMs.delete(id);
+    for (const member of members) if (this.#isProbeDue(member)) void this.#probe(member);
+    if (!this.#isStepping) void this.#step();
+  }
+
+  #checkRegisters(): void {
+    const failure = this.#registersFailure();
+    if (!(failure instanceof PolderError) || !(isUnusableDirectory(failure) || failure.code === 'DirectoryLost'))
+      return;
+    if (this.#own?.applyWhileRunning(failure) === true) this.#admission.greetAll();
+  }
+
+  #isProbeDue({ id, peerPort }: ClusterMember): boolean {
+    if (id === this.#host.options.self.id || peerPort === 0) return false;
+    return performance.now() >= (this.#nextProbeMs.get(id) ?? 0) && !this.#admission.isSettledMember(id);
+  }
+
+  async #probe(member: ClusterMember): Promise<void> {
+    const { id, name, peerHost, peerPort } = member;
+    const notice = this.#replacements.noticeFor(this.#host.status(), id);
+    if (notice === null) return;
+    this.#nextProbeMs.set(id, Number.POSITIVE_INFINITY);
+    // Connecting to the configured address authenticates the process: with TLS it needs a certificate for that host.
+    const found = await this.#admission.notify({ host: peerHost, port: peerPort }, name, notice, PROBE_TIMEOUT_MS);
+    if (
+      found !== null &&
+      found.about.name === name &&
+      found.appliesFor !== 0 &&
+      found.appliesFor !== notice.directory
+    ) {
+      const context = encodeMemberContext({ ...found.about, peerHost, peerPort });
+      await this.#admit(member, found.appliesFor, context, found.isSameVersion);
+    }
+    this.#nextProbeMs.set(id, performance.now() + PROBE_EVERY_MS);
+  }
+
+  async #admit(former: ClusterMember, directory: number, context: Uint8Array, isSame: boolean): Promise<void> {
+    const { options, clusterMembers } = this.#host;
+    const others = clusterMembers.members.filter(({ id }) => id !== former.id && id !== options.self.id);
+    const isSameVersion = isSame && others.every(({ id }) => this.#admission.runsSameVersion(id));
+    const applicant = { former: former.id, directory, context, isSameVersion };
+    const changes = this.#replacements.admit(this.#host.nowUs(), this.#host.status(), applicant);
+    const error =
+      typeof changes === 'string' ? new PolderError(changes, REJECTIONS[changes]) : await this.#change(changes);
+    if (error === null) {
+      this.#steps.admitted++;
+      const what = `removed ${former.name} as member ${former.id}, and admitted it as a learner with a new number`;
+      return options.logger.warn({ code: 'Admitted', peer: former.id }, `replacement: ${what}`);
+    }
+    this.#rejections.set(error.code, (this.#rejections.get(error.code) ?? 0) + 1);
+    this.#warnings.warn(
+      { code: error.code, peer: former.id },
+      `replacement: ${former.name} must wait: ${error.message}`,
+    );
+  }
+
+  async #step(): Promise<void> {
+    const { options, clusterMembers } = this.#host;
+    this.#isStepping = true;
+    // One change per check, because each step is derived from the present configuration.
+    for (const step of this.#replacements.nextSteps(this.#host.nowUs(), this.#host.status())) {
+      if ((await this.#change([step])) !== null) continue;
+      if (step.type === 'promote') {
+        this.#steps.promoted++;
+        options.logger.info(
+          { peer: step.id },
+          `replacement: ${clusterMembers.nameOf(step.id)} has caught up and votes`,
+        );
+      }
+      break;
+    }
+    this.#isStepping = false;
+  }
+
+  /** Returns why the changes were not made, or null. A later check tries again. */
+  async #change(changes: readonly MembershipChange[]): Promise<PolderError | null> {
+    const signal = AbortSignal.any([this.#closed.signal, AbortSignal.timeout(CHANGE_TIMEOUT_MS)]);
+    try {
+      await this.#host.changes.changeInSteps(changes, signal);
+      return null;
+    } catch (error) {
+      if (error instanceof PolderError) return error;
+      throw error;
+    }
+  }
+
+  write(out: Exposition): void {
+    const own = memberOf(this.#host.status().configuration, this.#host.options.self.id);
+    const isLearning = own !== undefined && isCatchingUp(own);
+    const phases = {
+      applying: (this.#own?.appliesFor ?? 0) !== 0,
+      catching_up: isLearning,
+      recent: own !== undefined && !isLearning && replacementMarkOf(own.context) !== null,
+    };
+    out.gauge(
+      'polder_replacement_phase',
+      'Whether this member applies to be replaced, catches up afterwards, or was replaced within the last hour.',
+      Object.entries(phases).map(([phase, isIn]) => [{ phase }, isIn ? 1 : 0]),
+    );
+    out.counter(
+      'polder_replacement_steps_total',
+      'Newcomers that this member has admitted or promoted as leader.',
+      Object.entries(this.#steps).map(([step, count]) => [{ step }, count]),
+    );
+    out.counter(
+      'polder_replacement_rejections_total',
+      'Applications that this member has postponed as leader.',
+      [...this.#rejections].map(([reason, count]) => [{ reason }, count]),
+    );
+  }
+}

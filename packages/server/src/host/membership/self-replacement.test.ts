@@ -1,0 +1,260 @@
+/** Members that lose their data and come back under the same name and address, with real sockets and files. */
+import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { freePort } from '@polder/test-support/ports';
+import { afterEach, describe, expect, it } from 'vitest';
+import { type Member, type MemberOptions, optionsToRejoin, startMember, text } from '../../index.ts';
+
+const TIMING = { electionTimeoutUs: 500_000, heartbeatUs: 50_000, proposalTimeoutUs: 5_000_000 };
+const PATIENT = { timeout: 40_000, interval: 50 };
+const SLOW = { timeout: 120_000 };
+const NAMES = ['a', 'b', 'c'];
+
+type Settings = Omit<MemberOptions, 'name' | 'members'>;
+
+/** Three members, each of which is started again as `polder serve` does it. */
+class Cluster {
+  readonly root = temporaryDirectory();
+  readonly running = new Map<string, Member>();
+  /** The code of the error with which each member has stopped for good. */
+  readonly failures = new Map<string, string>();
+  readonly logs: string[] = [];
+  readonly #runs = new Map<string, { stop: AbortController; done: Promise<void> }>();
+  readonly #settings: Settings;
+  readonly #intervalMs: number;
+  list: { name: string; id: number; peerPort: number }[] = [];
+
+  constructor(settings: Settings, intervalMs: number) {
+    this.#settings = settings;
+    this.#intervalMs = intervalMs;
+  }
+
+  path(name: string, ...file: string[]): string {
+    return join(this.root, name, ...file);
+  }
+
+  start(name: string, more: Settings = {}, members = this.list): void {
+    const logTo = { write: (line: string) => void this.logs.push(line) };
+    const common = { ...this.#settings, ...more, timing: TIMING, logTo, dataDirectory: this.path(name) };
+    const stop = new AbortController();
+    this.failures.delete(name);
+    const done = this.#run({ ...common, name, members }, name, stop.signal).catch((error: { code: string }) => {
+      this.failures.set(name, error.code);
+    });
+    this.#runs.set(name, { stop, done });
+  }
+
+  async #run(options: MemberOptions, name: string, signal: AbortSignal): Promise<void> {
+    const member = await startMember(options, { replacementIntervalMs: this.#intervalMs });
+    if (signal.aborted) return member.close({ handOver: false });
+    this.running.set(name, member);
+    const error = await member.stopped;
+    this.running.delete(name);
+    if (error === null || signal.aborted) return;
+    const next = optionsToRejoin(options, error);
+    if (next === null) throw error;
+    return this.#run(next, name, signal);
+  }
+
+  async stop(...names: string[]): Promise<void> {
+    for (const name of names) this.#runs.get(name)?.stop.abort();
+    await Promise.all(names.map(async (name) => this.running.get(name)?.close({ handOver: false })));
+    await Promise.all(names.map(async (name) => this.#runs.get(name)?.done));
+  }
+
+  async wipe(name: string): Promise<void> {
+    await this.stop(name);
+    rmSync(this.path(name), { recursive: true });
+  }
+
+  member(name: string): Member {
+    const member = this.running.get(name);
+    if (member === undefined) throw new Error(`${name} does not run: ${this.failures.get(name)}`);
+    return member;
+  }
+
+  /** Waits until all three vote under these numbers, and have the data. */
+  async expectVoters(numbers: Record<string, number>): Promise<void> {
+    const votersAt = (name: string) => {
+      const voters = this.running.get(name)?.membership.list() ?? [];
+      return this.failures.get(name) ?? Object.fromEntries(voters.map((each) => [each.name, each.votes && each.id]));
+    };
+    await expect.poll(() => NAMES.map(votersAt), PATIENT).toEqual(NAMES.map(() => numbers));
+    for (const name of NAMES) {
+      const read = async () => [await this.member(name).get('key'), await this.member(name).registers.read('register')];
+      const values = async () => (await read()).map((found) => text(found?.value ?? new Uint8Array(0)));
+      await expect.poll(values, PATIENT).toEqual(['kept', 'kept']);
+    }
+  }
+
+  async expectLog(pattern: RegExp): Promise<void> {
+    await expect.poll(() => this.logs.some((line) => pattern.test(line)), PATIENT).toBe(true);
+  }
+
+  setAside(name: string): string[] {
+    return readdirSync(this.path(name)).filter((file) => file.startsWith('replaced'));
+  }
+}
+
+let current: Cluster | undefined;
+
+afterEach(() => current?.stop(...NAMES), SLOW.timeout);
+
+async function founded(settings: Settings = { autoReplace: true }, intervalMs = 0): Promise<Cluster> {
+  const cluster = new Cluster(settings, intervalMs);
+  current = cluster;
+  cluster.list = await Promise.all(NAMES.map(async (name, i) => ({ name, id: i + 1, peerPort: await freePort() })));
+  for (const name of NAMES) cluster.start(name);
+  await expect.poll(async () => cluster.member('a').put('key', 'kept'), PATIENT).toBeDefined();
+  await expect.poll(async () => cluster.member('a').registers.write('register', 'kept'), PATIENT).toBeDefined();
+  await cluster.expectVoters({ a: 1, b: 2, c: 3 });
+  return cluster;
+}
+
+/** Damages the first records, so that the damage cannot pass for a torn write at the end. */
+function damage(path: string): void {
+  writeFileSync(path, readFileSync(path).fill(0x55, 20, 60));
+}
+
+describe.each(['raft', 'paxos'] as const)('with %s', (consensus) => {
+  it('an operator can remove and add a member under its name and address, twice', SLOW, async () => {
+    const cluster = await founded({ consensus });
+    // More than one message, so that the newcomer sees the old configuration first.
+    for (let i = 0; i < 20; i++) await cluster.member('a').put(`large-${i}`, 'x'.repeat(100_000));
+    const peerPort = cluster.list[2]?.peerPort ?? 0;
+    for (const id of [4, 5]) {
+      await cluster.wipe('c');
+      const { membership } = cluster.member('a');
+      await membership.remove('c', { timeoutMs: PATIENT.timeout });
+      cluster.start('c', { join: true }, [{ name: 'c', id, peerPort }]);
+      await expect.poll(() => membership.add({ peerPort }), PATIENT).toMatchObject({ id });
+      await cluster.stop('c');
+      cluster.start('c', { join: true }, [{ name: 'c', id, peerPort }]);
+      await membership.promote('c', { timeoutMs: PATIENT.timeout });
+      await cluster.expectVoters({ a: 1, b: 2, c: id });
+    }
+  });
+
+  it('every member can be wiped in turn, and all restart with their first list', SLOW, async () => {
+    const cluster = await founded({ consensus, autoReplace: true });
+    const numbers = { a: 1, b: 2, c: 3 };
+    for (const [i, name] of ['c', 'b', 'a', 'c'].entries()) {
+      await cluster.wipe(name);
+      cluster.start(name);
+      await cluster.expectVoters(Object.assign(numbers, { [name]: 4 + i }));
+    }
+    await cluster.stop(...NAMES);
+    for (const name of NAMES) cluster.start(name);
+    await cluster.expectVoters(numbers);
+  });
+
+  it('a leader replaces itself when its directory is moved, and again when the old one comes back', SLOW, async () => {
+    const cluster = await founded({ consensus, autoReplace: true });
+    const name = cluster.member('a').leader()?.name ?? 'a';
+    renameSync(cluster.path(name), cluster.path('volume'));
+    await cluster.expectVoters({ a: 1, b: 2, c: 3, [name]: 4 });
+    renameSync(cluster.path(name), cluster.path('hidden'));
+    renameSync(cluster.path('volume'), cluster.path(name));
+    await cluster.expectVoters({ a: 1, b: 2, c: 3, [name]: 5 });
+    expect(cluster.setAside(name)).toEqual(['replaced-1']);
+  });
+});
+
+describe('a member that may replace itself', () => {
+  it('keeps a damaged log or identity aside, and at most two sets of files', SLOW, async () => {
+    const cluster = await founded();
+    for (const [i, file] of ['log-1.wal', 'identity.json', 'log-1.wal'].entries()) {
+      await cluster.stop('c');
+      damage(cluster.path('c', file));
+      const damaged = readFileSync(cluster.path('c', file));
+      cluster.start('c');
+      await cluster.expectVoters({ a: 1, b: 2, c: 4 + i });
+      expect(readFileSync(cluster.path('c', `replaced-${i + 1}`, file))).toEqual(damaged);
+    }
+    expect(cluster.setAside('c')).toHaveLength(2);
+  });
+
+  it('keeps the majority when the registers of two members are damaged at once', SLOW, async () => {
+    const cluster = await founded();
+    await cluster.stop('b', 'c');
+    for (const name of ['b', 'c']) damage(cluster.path(name, 'registers', 'log-1.wal'));
+    for (const name of ['b', 'c']) cluster.start(name);
+    await cluster.expectLog(/asking the leader to replace/);
+    await expect.poll(async () => cluster.member('a').put('more', 'written'), PATIENT).toBeDefined();
+  });
+
+  it('is replaced when the log of its registers is damaged or deleted', SLOW, async () => {
+    const cluster = await founded();
+    await cluster.stop('c');
+    damage(cluster.path('c', 'registers', 'log-1.wal'));
+    cluster.start('c');
+    await cluster.expectVoters({ a: 1, b: 2, c: 4 });
+    const name = cluster.member('a').leader()?.name ?? 'a';
+    rmSync(cluster.path(name, 'registers'), { recursive: true });
+    await cluster.expectVoters({ a: 1, b: 2, c: 4, [name]: 5 });
+  });
+
+  it('waits if it was replaced within the hour, also after all members have restarted', SLOW, async () => {
+    const cluster = await founded({ autoReplace: true }, 3_600_000);
+    await cluster.wipe('c');
+    cluster.start('c');
+    await cluster.expectVoters({ a: 1, b: 2, c: 4 });
+    await cluster.wipe('c');
+    await cluster.stop('a', 'b');
+    for (const name of NAMES) cluster.start(name);
+    await cluster.expectLog(/TooSoon/);
+    expect(cluster.member('a').membership.nextMember).toBe(5);
+  });
+
+  it('founds no second cluster with another empty member', SLOW, async () => {
+    const cluster = await founded();
+    await cluster.stop('a');
+    for (const name of ['b', 'c']) await cluster.wipe(name);
+    for (const name of ['b', 'c']) cluster.start(name);
+    await expect.poll(() => cluster.running.size, PATIENT).toBe(2);
+    await expect(cluster.member('b').put('key', 'other')).rejects.toMatchObject({ outcome: 'notApplied' });
+    cluster.start('a');
+    for (const name of ['b', 'c']) await cluster.expectLog(new RegExp(`"member":"${name}","code":"AwaitsAdmission"`));
+    await expect.poll(() => cluster.running.get('a')?.membership.nextMember, PATIENT).toBe(4);
+  });
+
+  it('stays away when an operator has removed it', SLOW, async () => {
+    const cluster = await founded();
+    await cluster.member('a').membership.remove('c');
+    await expect.poll(() => cluster.failures.get('c'), PATIENT).toBe('Removed');
+    expect(cluster.setAside('c')).toEqual([]);
+  });
+});
+
+describe('without autoReplace', () => {
+  it('a member stops when its directory is deleted, and one start with replace brings it back', SLOW, async () => {
+    const cluster = await founded({});
+    for (const id of [4, 5]) {
+      rmSync(cluster.path('c'), { recursive: true });
+      await expect.poll(() => cluster.failures.get('c'), PATIENT).toBe('DirectoryLost');
+      cluster.start('c');
+      await expect.poll(() => cluster.failures.get('c'), PATIENT).toBe('DirectoryReplaced');
+      cluster.start('c', { replace: true });
+      await cluster.expectVoters({ a: 1, b: 2, c: id });
+      await cluster.stop('c');
+      cluster.start('c');
+      await cluster.expectVoters({ a: 1, b: 2, c: id });
+    }
+  });
+});
+
+it('autoReplace leaves the damaged files of a single member where they are', async () => {
+  const dataDirectory = temporaryDirectory();
+  const options = { name: 'a', members: [{ name: 'a', id: 1, peerPort: await freePort() }], dataDirectory };
+  const member = await startMember({ ...options, autoReplace: true });
+  await member.put('key', 'kept');
+  await member.close();
+  damage(join(dataDirectory, 'log-1.wal'));
+  await expect(startMember({ ...options, autoReplace: true })).rejects.toMatchObject({ code: 'CorruptLog' });
+  expect(readdirSync(dataDirectory)).toContain('log-1.wal');
+});
+
+it('autoReplace is rejected where it cannot work', async () => {
+  await expect(startMember({ autoReplace: true })).rejects.toMatchObject({ code: 'InvalidOptions' });
+});

@@ -1,0 +1,215 @@
+/**
+ * The side of a member that replaces itself (core's consensus/raft/SPEC.md, "Replacement"). A host keeps its number and
+ * its directory while it runs, so each step is recorded in the identity file and takes effect at the next start:
+ *
+ *   damaged or refused ── restart: files set aside ──► applies ── the leader's notice, restart ──► learner with a new number
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { judgeNotice, PolderError, protocolOf, type ReplacementNotice } from '@polder/core';
+import type { FileDisk } from '../../storage/disk/file-disk.ts';
+import { newDirectoryId, REPLACE_ADVICE } from '../../storage/disk/identity.ts';
+import type { Host } from '../host.ts';
+import type { EmbeddedOptions, HostOptions } from '../options.ts';
+
+/** Errors after which a directory can never take part again. */
+const UNUSABLE: readonly string[] = [
+  'CorruptLog',
+  'CorruptIdentity',
+  'CorruptSnapshot',
+  'ForeignStore',
+  'LogBehindStore',
+  'DirectoryReplaced',
+];
+/** An empty directory needs three starts. More than this in a row means that the disk keeps nothing. */
+const STARTS_MAX = 6;
+const POLL_MS = 20;
+/** How long a start waits to hear whether an empty directory is refused. The leader looks for such members each second. */
+const VERDICT_MS = 1_500;
+/** How long a start waits for a number. */
+const ADMISSION_MS = 10_000;
+/** How long a removed member waits to hear that it has a successor, which means that no operator wanted it gone. */
+const LINGER_MS = 5_000;
+
+type Settings = Pick<EmbeddedOptions, 'autoReplace' | 'replace'>;
+
+export type ReplacedHost = Pick<
+  Host<never, never, never, never>,
+  'options' | 'status' | 'clusterMembers' | 'onStopped' | 'onClose' | 'transferLeadership'
+>;
+
+/** Why a member that may replace itself has stopped. */
+class ReplacementStop extends PolderError {
+  /** Whether the next start continues the replacement. */
+  continues: boolean;
+
+  constructor(cause: PolderError, continues: boolean) {
+    super(cause.code, cause.message, { cause: cause.cause });
+    this.continues = continues;
+  }
+}
+
+export function isUnusableDirectory({ code }: PolderError): boolean {
+  return UNUSABLE.includes(code);
+}
+
+/** `hasPeers`: whether the cluster has other members. Otherwise nobody could admit this one, and its files are all there is. */
+export function mayReplaceItself({ autoReplace, replace }: Settings, hasPeers = true): boolean {
+  return replace === true || (autoReplace === true && hasPeers);
+}
+
+/** Throws `InvalidOptions` or `NeedsRaft`. */
+export function checkReplacementOptions(options: HostOptions): void {
+  if (!mayReplaceItself(options)) return;
+  const { consensus, state, dataDirectory, network, self } = options;
+  const option = options.replace === true ? 'replace' : 'autoReplace';
+  if (protocolOf(consensus).signs) {
+    throw new PolderError('NeedsRaft', `A cluster that runs PBFT cannot replace members. Omit ${option}.`);
+  }
+  if (state === 'store' && dataDirectory !== undefined && network === undefined && self.peerPort !== undefined) return;
+  const needs = 'a member of startMember with a dataDirectory and a peerPort';
+  throw new PolderError('InvalidOptions', `${option} needs ${needs}. The member was not started.`);
+}
+
+/**
+ * Returns the options with which to start a member again that has stopped with this error, so that its replacement
+ * continues. Returns null if it stopped for another reason.
+ */
+export function optionsToRejoin<Options extends Settings>(options: Options, error: unknown): Options | null {
+  if (!(error instanceof ReplacementStop && error.continues)) return null;
+  // It had a cluster, so it must not take an empty directory for a first start.
+  return error.code === 'DirectoryLost' ? { ...options, replace: true } : options;
+}
+
+/** Starts a member as often as the steps of its replacement need. */
+export async function startReplacing<Options extends Settings, Started>(
+  options: Options,
+  start: (options: Options) => Promise<Started>,
+): Promise<Started> {
+  for (let starts = 1, current = options; ; starts++) {
+    try {
+      return await start(current);
+    } catch (error) {
+      const next = optionsToRejoin(current, error);
+      if (next === null || starts === STARTS_MAX) throw error;
+      current = next;
+    }
+  }
+}
+
+export class SelfReplacement {
+  readonly #host: ReplacedHost;
+  readonly #disk: FileDisk;
+  /** Whether this member has no number yet. It then talks to nobody. */
+  readonly isApplicant: boolean;
+  #appliesWhileRunning = false;
+  #failure: Error | null = null;
+
+  constructor(host: ReplacedHost, disk: FileDisk) {
+    this.#host = host;
+    this.#disk = disk;
+    this.isApplicant = disk.identity.replaces === true && disk.identity.number === undefined;
+    disk.onLost((error) => host.onStopped(error));
+    host.onClose(() => this.#linger());
+    if (!this.isApplicant) return;
+    const needs = 'That needs a majority without this member. If it takes long, the log of the leader says why';
+    const waits = `This member waits for the leader to admit it in place of its former identity. ${needs}.`;
+    host.clusterMembers.explainWaiting(waits);
+    host.options.logger.warn({ code: 'AwaitsAdmission' }, `replacement: ${waits}`);
+  }
+
+  /** The directory for which this member asks for a new number; 0: it does not ask. */
+  get appliesFor(): number {
+    const { directory, successor = 0 } = this.#disk.identity;
+    if (this.isApplicant) return directory;
+    return this.#appliesWhileRunning ? successor : 0;
+  }
+
+  get #isEnabled(): boolean {
+    const { options, clusterMembers } = this.#host;
+    return mayReplaceItself(options, clusterMembers.members.length !== 1);
+  }
+
+  /**
+   * Applies for a new directory, but keeps voting until the leader has removed this member. For damage beside the log: if
+   * several such members left at once, they would take the majority with them. Returns whether this call began it.
+   */
+  applyWhileRunning(damage: PolderError): boolean {
+    if (!this.#isEnabled || this.#failure !== null || this.isApplicant) return false;
+    // A leader admits only others.
+    if (this.#host.status().role === 'leader') this.#host.transferLeadership().catch(() => undefined);
+    if (this.#appliesWhileRunning) return false;
+    this.#appliesWhileRunning = true;
+    if (this.#disk.identity.successor === undefined) this.#disk.keep({ successor: newDirectoryId() });
+    const { logger } = this.#host.options;
+    logger.warn(
+      { code: 'AwaitsAdmission', reason: damage.code },
+      'replacement: asking the leader to replace this member',
+    );
+    return true;
+  }
+
+  onNotice(notice: ReplacementNotice): void {
+    const { options } = this.#host;
+    const { phase, registered, cluster = 0 } = this.#host.status();
+    // Until the log is read, this member does not know its cluster. The leader sends the notice again.
+    if (phase === 'opening' && this.#failure === null) return;
+    const verdict = judgeNotice(notice, {
+      member: this.isApplicant ? null : options.self.id,
+      directory: this.#disk.identity.directory,
+      cluster,
+      isFounding: this.#isEnabled && !registered && options.join !== true,
+    });
+    if (verdict === 'admitted') this.#onAdmitted(notice.member);
+    else if (verdict === 'superseded') this.#onSuperseded(notice.member);
+  }
+
+  #onAdmitted(number: number): void {
+    if (this.#failure !== null) return;
+    this.#disk.keepNumber(number);
+    const message = `The leader has admitted this member with the new number ${number}. Start it again to join.`;
+    this.#host.onStopped(new ReplacementStop(new PolderError('Admitted', message), true));
+  }
+
+  #onSuperseded(number: number): void {
+    const failure = this.#failure;
+    if (failure === null) {
+      const why = `${this.#host.options.self.name} is member ${number} of its cluster, with another data directory than this one`;
+      const message = `${why}. Start it with that directory. ${REPLACE_ADVICE}`;
+      this.#host.onStopped(new PolderError('DirectoryReplaced', message));
+    } else if (failure instanceof ReplacementStop && !failure.continues) {
+      this.#disk.keep({ unusable: failure.code });
+      failure.continues = true;
+    }
+  }
+
+  /** Must be called when the member fails, before its disk closes. Returns the error with which it stops. */
+  onFailure(error: Error): Error {
+    this.#failure ??= this.#prepareRestart(error);
+    return this.#failure;
+  }
+
+  #prepareRestart(error: Error): Error {
+    if (!(error instanceof PolderError) || error instanceof ReplacementStop) return error;
+    if (error.code === 'Removed' && mayReplaceItself(this.#host.options)) return new ReplacementStop(error, false);
+    if (!this.#isEnabled) return error;
+    if (isUnusableDirectory(error)) this.#disk.keep({ unusable: error.code });
+    return isUnusableDirectory(error) || error.code === 'DirectoryLost' ? new ReplacementStop(error, true) : error;
+  }
+
+  /** Waits a little for the leader's verdict on a directory without entries, so that the caller gets a member that lasts. */
+  async untilSettled(): Promise<void> {
+    if (!this.isApplicant && !this.#isEnabled) return;
+    const isSettled = (): boolean => this.#failure !== null || this.#host.status().lastIndex > 0;
+    await until(isSettled, this.isApplicant ? ADMISSION_MS : VERDICT_MS);
+  }
+
+  async #linger(): Promise<void> {
+    const failure = this.#failure;
+    if (failure instanceof ReplacementStop) await until(() => failure.continues, LINGER_MS);
+  }
+}
+
+async function until(isOver: () => boolean, timeoutMs: number): Promise<void> {
+  const deadlineMs = performance.now() + timeoutMs;
+  while (!isOver() && performance.now() < deadlineMs) await sleep(POLL_MS);
+}

@@ -1,0 +1,101 @@
+import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { DiskOperation, DiskResult } from '@polder/core';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { expect, test } from 'vitest';
+import { FileDisk } from './file-disk.ts';
+import { type FileSystem, realFileSystem } from './file-system.ts';
+import { isSetAsideUnfinished, setAside } from './set-aside.ts';
+
+const OWNER = { cluster: 'test', member: 'a' };
+const append = (file: string): DiskOperation => ({ type: 'append', file, bytes: Uint8Array.of(1) });
+
+/** Opens a directory with two log segments. */
+async function withLog() {
+  const path = join(temporaryDirectory(), 'data');
+  const disk = await FileDisk.open(path, OWNER);
+  let deliver = (_: DiskResult): void => {};
+  disk.onComplete((_, result) => deliver(result));
+  const run = (operation: DiskOperation) =>
+    new Promise<DiskResult>((resolve) => {
+      deliver = resolve;
+      disk.submit(1, operation);
+    });
+  for (const file of ['log-1.wal', 'log-2.wal']) await run(append(file));
+  await run({ type: 'syncDirectory' });
+  const lost = new Promise<Error>((resolve) => disk.onLost(resolve));
+  return { path, disk, run, lost };
+}
+
+test.each<[string, (path: string) => void]>([
+  ['the directory is deleted', (path) => rmSync(path, { recursive: true })],
+  ['the directory is renamed', (path) => renameSync(path, `${path}.old`)],
+  ['the identity is deleted', (path) => rmSync(join(path, 'identity.json'))],
+  ['an older segment is deleted', (path) => rmSync(join(path, 'log-1.wal'))],
+  [
+    'a directory with the same names takes its place',
+    (path) => {
+      renameSync(path, `${path}.old`);
+      mkdirSync(path);
+      for (const name of ['identity.json', 'log-1.wal', 'log-2.wal']) writeFileSync(join(path, name), '');
+    },
+  ],
+])('a disk reports the loss and accepts no more writes when %s', async (_, lose) => {
+  const { path, disk, run, lost } = await withLog();
+  lose(path);
+  expect(await lost).toMatchObject({ code: 'DirectoryLost' });
+  expect(await run(append('log-2.wal'))).toMatchObject({ type: 'error', code: 'DirectoryLost' });
+  await disk.close();
+});
+
+test('a directory opens again only when the segment that vanished is back', async () => {
+  const { path, disk, run, lost } = await withLog();
+  await run({ type: 'remove', file: 'log-1.wal' });
+  await run(append('log-3.wal'));
+  renameSync(join(path, 'log-3.wal'), `${path}.wal`);
+  expect((await lost).message).toContain('log-3.wal');
+  await disk.close();
+  await expect(FileDisk.open(path, OWNER)).rejects.toMatchObject({ code: 'CorruptLog' });
+  renameSync(`${path}.wal`, join(path, 'log-3.wal'));
+  await (await FileDisk.open(path, OWNER)).close();
+  expect(readFileSync(join(path, 'identity.json'), 'utf8')).not.toContain('log-3.wal');
+});
+
+test.each([
+  ['CorruptLog', ['log-1.wal', 'log-2.wal']],
+  ['CorruptIdentity', ['identity.json']],
+])('a member’s directory is rejected with %s if it lacks %s', async (code, files) => {
+  const { path, disk } = await withLog();
+  disk.keepNumber(1);
+  await disk.close();
+  for (const file of files) rmSync(join(path, file));
+  await expect(FileDisk.open(path, OWNER)).rejects.toMatchObject({ code });
+});
+
+test('setting files aside loses none, wherever it is interrupted', async () => {
+  for (let failAt = 1, isInterrupted = true; isInterrupted; failAt++) {
+    const { path, disk } = await withLog();
+    await disk.close();
+    writeFileSync(join(path, 'peer.crt'), '');
+    let renames = 0;
+    const failing: FileSystem = {
+      ...realFileSystem,
+      rename: (from, to) =>
+        ++renames === failAt ? Promise.reject(new Error('crash')) : realFileSystem.rename(from, to),
+    };
+    isInterrupted = (await setAside(path, OWNER, failing).catch(() => null)) === null;
+    expect(await isSetAsideUnfinished(path, realFileSystem)).toBe(isInterrupted);
+    if (isInterrupted) await setAside(path, OWNER, realFileSystem);
+    const identityIn = (...folder: string[]) =>
+      JSON.parse(readFileSync(join(path, ...folder, 'identity.json'), 'utf8'));
+    expect(
+      readdirSync(path)
+        .filter((name) => name !== 'lock')
+        .sort(),
+    ).toEqual(['identity.json', 'peer.crt', 'replaced-1']);
+    expect(readdirSync(join(path, 'replaced-1')).sort()).toEqual(['identity.json', 'log-1.wal', 'log-2.wal']);
+    expect(identityIn('replaced-1')).toEqual(disk.identity);
+    expect(identityIn()).toMatchObject({ joins: true, replaces: true });
+    expect(identityIn().directory).not.toBe(disk.identity.directory);
+  }
+});

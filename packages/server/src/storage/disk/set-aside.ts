@@ -1,0 +1,64 @@
+/**
+ * Moves a member's files into a folder of its data directory, and gives the directory a new identity that applies to
+ * replace the old one. The data directory itself stays, because it may be a mount point.
+ *
+ *   create the unfinished folder ──► move the files ──► write the new identity ──► rename the folder
+ *
+ * A crash leaves the unfinished folder, and the next start repeats the steps. The new identity is not used before the last.
+ */
+import { lstat, readdir, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { DirectoryLock } from './directory-lock.ts';
+import type { FileSystem } from './file-system.ts';
+import { IDENTITY_FILE, isLogSegment, makeIdentity, type Owner, readIdentity, syncDirectory } from './identity.ts';
+
+const UNFINISHED = 'replaced.part';
+const FINISHED = /^replaced-(\d{1,15})$/;
+/** The state beside the log. Other files, such as an operator's certificates, stay. */
+const STATE = /^(store-|snapshot[-.]|registers$)/;
+
+export async function isSetAsideUnfinished(directory: string, fileSystem: FileSystem): Promise<boolean> {
+  return (await fileSystem.readdir(directory).catch((): string[] => [])).includes(UNFINISHED);
+}
+
+/** Returns the folder with the old files. Throws `DirectoryLocked` or an error of the file system. */
+export async function setAside(directory: string, owner: Owner, fileSystem: FileSystem): Promise<string> {
+  const lock = await DirectoryLock.take(directory, fileSystem);
+  try {
+    const unfinished = join(directory, UNFINISHED);
+    await fileSystem.mkdir(unfinished);
+    await syncDirectory(directory, fileSystem);
+    const moved = await fileSystem.readdir(unfinished);
+    const names = await fileSystem.readdir(directory);
+    for (const name of names) {
+      // After a crash, the identity here may be the new one.
+      const isOld = name === IDENTITY_FILE ? !moved.includes(name) : isLogSegment(name) || STATE.test(name);
+      if (isOld) await fileSystem.rename(join(directory, name), join(unfinished, name));
+    }
+    await syncDirectory(unfinished, fileSystem);
+    const former = await readIdentity(unfinished, fileSystem).catch(() => null);
+    await makeIdentity(directory, { ...owner, replaces: true }, fileSystem, former?.successor);
+    const numbers = names.flatMap((name) => FINISHED.exec(name)?.[1] ?? []).map(Number);
+    await keepLargest(numbers.map((number) => join(directory, `replaced-${number}`)));
+    const finished = join(directory, `replaced-${Math.max(0, ...numbers) + 1}`);
+    await fileSystem.rename(unfinished, finished);
+    await syncDirectory(directory, fileSystem);
+    return finished;
+  } finally {
+    await lock.release();
+  }
+}
+
+/** Deletes all folders but the largest. The latest ones may be nearly empty, while an earlier one has the data. */
+async function keepLargest(folders: readonly string[]): Promise<void> {
+  const sized = await Promise.all(folders.map(async (path) => ({ path, bytes: await sizeOf(path) })));
+  for (const { path } of sized.toSorted((a, b) => b.bytes - a.bytes).slice(1)) {
+    await rm(path, { recursive: true, force: true });
+  }
+}
+
+async function sizeOf(folder: string): Promise<number> {
+  let bytes = 0;
+  for (const name of await readdir(folder, { recursive: true })) bytes += (await lstat(join(folder, name))).size;
+  return bytes;
+}
