@@ -16,7 +16,6 @@ const UNUSABLE: readonly string[] = [
   'CorruptLog',
   'CorruptIdentity',
   'CorruptSnapshot',
-  'ForeignStore',
   'LogBehindStore',
   'DirectoryReplaced',
 ];

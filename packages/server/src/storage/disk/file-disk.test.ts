@@ -318,7 +318,7 @@ test('the directory records which number its member has in the cluster, for good
   const path = join(root, 'data');
   for (const number of [3, 4]) {
     (await opened(path)).keepNumber(number);
-    await writeFile(join(path, 'log-1.wal'), '');
+    writeFileSync(join(path, 'log-1.wal'), '');
     await disks.pop()?.close();
   }
   expect((await opened(path)).identity.number).toBe(3);

@@ -1,7 +1,7 @@
 /** Records to whom a data directory belongs. The file is written durably before anything else (zoo rule R26). */
 import { randomInt } from 'node:crypto';
 import { join } from 'node:path';
-import { PolderError, text, utf8 } from '@polder/core';
+import { crc32c, PolderError, text, utf8 } from '@polder/core';
 import { unknownFormat } from '../unknown-format.ts';
 import type { FileSystem } from './file-system.ts';
 import { describeState, findStateKind, isSameState, type StateKind } from './state-kind.ts';
@@ -117,8 +117,10 @@ export async function readIdentity(path: string, fileSystem: FileSystem): Promis
     throw error;
   }
   try {
-    const value: unknown = JSON.parse(text(bytes));
-    if (isIdentity(value)) return value;
+    const { checksums = [], ...value } = JSON.parse(text(bytes)) as { checksums?: number[] };
+    const isIntact = (identity: Identity): boolean =>
+      checksumsOf(identity).every((checksum, i) => checksum === (checksums[i] ?? checksum));
+    if (isIdentity(value) && (value.formatVersion !== FORMAT_VERSION || isIntact(value))) return value;
   } catch {
     // Continue: an unreadable file and an incomplete one need the same reaction.
   }
@@ -126,6 +128,15 @@ export async function readIdentity(path: string, fileSystem: FileSystem): Promis
     'CorruptIdentity',
     `${join(path, IDENTITY_FILE)} is damaged. Restore this file from a copy. ${REPLACE_ADVICE}`,
   );
+}
+
+/**
+ * Without these, a flipped bit would look like the directory of another member. The number has its own checksum, because
+ * earlier releases add it to the file and leave the checksums as they are.
+ */
+function checksumsOf({ cluster, member, directory, consensus = RAFT, number }: Identity): number[] {
+  const parts = [[cluster, member, directory, consensus], ...(number === undefined ? [] : [number])];
+  return parts.map((part) => crc32c(utf8(JSON.stringify(part))));
 }
 
 function isIdentity(value: unknown): value is Identity {
@@ -167,7 +178,7 @@ export async function makeIdentity(
 }
 
 export async function writeIdentity(path: string, identity: Identity, fileSystem: FileSystem): Promise<void> {
-  const bytes = utf8(`${JSON.stringify(identity)}\n`);
+  const bytes = utf8(`${JSON.stringify({ ...identity, checksums: checksumsOf(identity) })}\n`);
   const draft = join(path, IDENTITY_DRAFT);
   const file = await fileSystem.open(draft, 'replace');
   try {

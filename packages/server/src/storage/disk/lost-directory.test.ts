@@ -72,6 +72,19 @@ test.each([
   await expect(FileDisk.open(path, OWNER)).rejects.toMatchObject({ code });
 });
 
+test.each([
+  ['"member":"a"', '"member":"c"'],
+  ['"number":1', '"number":3'],
+  ['"cluster":"test"', '"cluster":"tesu"'],
+])('an identity in which a bit has turned %s into %s is damaged, not foreign', async (sound, flipped) => {
+  const { path, disk } = await withLog();
+  disk.keepNumber(1);
+  await disk.close();
+  const file = join(path, 'identity.json');
+  writeFileSync(file, readFileSync(file, 'utf8').replace(sound, flipped));
+  await expect(FileDisk.open(path, OWNER)).rejects.toMatchObject({ code: 'CorruptIdentity' });
+});
+
 test('setting files aside loses none, wherever it is interrupted', async () => {
   for (let failAt = 1, isInterrupted = true; isInterrupted; failAt++) {
     const { path, disk } = await withLog();
@@ -94,7 +107,7 @@ test('setting files aside loses none, wherever it is interrupted', async () => {
         .sort(),
     ).toEqual(['identity.json', 'peer.crt', 'replaced-1']);
     expect(readdirSync(join(path, 'replaced-1')).sort()).toEqual(['identity.json', 'log-1.wal', 'log-2.wal']);
-    expect(identityIn('replaced-1')).toEqual(disk.identity);
+    expect(identityIn('replaced-1')).toMatchObject(disk.identity);
     expect(identityIn()).toMatchObject({ joins: true, replaces: true });
     expect(identityIn().directory).not.toBe(disk.identity.directory);
   }

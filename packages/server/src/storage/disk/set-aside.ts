@@ -15,7 +15,7 @@ import { IDENTITY_FILE, isLogSegment, makeIdentity, type Owner, readIdentity, sy
 const UNFINISHED = 'replaced.part';
 const FINISHED = /^replaced-(\d{1,15})$/;
 /** The state beside the log. Other files, such as an operator's certificates, stay. */
-const STATE = /^(store-|snapshot[-.]|registers$)/;
+const STATE = /^(store-|snapshot[-.]|registers$|alarms\.json$)/;
 
 export async function isSetAsideUnfinished(directory: string, fileSystem: FileSystem): Promise<boolean> {
   return (await fileSystem.readdir(directory).catch((): string[] => [])).includes(UNFINISHED);
