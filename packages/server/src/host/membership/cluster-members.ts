@@ -39,6 +39,9 @@ export interface ClientAddress {
 /** Listen addresses that mean "all interfaces". Clients cannot connect to them. */
 const EVERYWHERE: readonly string[] = ['0.0.0.0', '::', ''];
 
+const NOT_ADDED =
+  'This member waits to be added to a cluster, so nothing was read or changed. Add it with "polder member add", or ask another member.';
+
 /** Scheme of a URL as etcd uses it. */
 export type Scheme = 'http' | 'https';
 
@@ -130,8 +133,17 @@ export class ClusterMembers {
 
   /** A member that waits has no leader for another reason than others. */
   explained(error: OperationError): OperationError {
-    if (error.code !== 'NoLeader' || this.#advice === null || !this.waits) return error;
-    return new OperationError(error.code, error.outcome, this.#advice);
+    const isUnanswered = ['NoLeader', 'Timeout', 'Unknown'].includes(error.code) && error.outcome === 'notApplied';
+    if (!isUnanswered || !this.waits) return error;
+    return new OperationError(error.code, error.outcome, this.#advice ?? NOT_ADDED);
+  }
+
+  /** Applies `explained` to the failure of a read, such as the one that precedes a write at a new member. */
+  withExplainedFailure<Value>(outcome: Promise<Value>): Promise<Value> {
+    if (!this.waits) return outcome;
+    return outcome.catch((error: unknown) => {
+      throw error instanceof OperationError ? this.explained(error) : error;
+    });
   }
 
   /** Sets what callers are told while this member waits. */

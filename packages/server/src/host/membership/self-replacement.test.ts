@@ -255,6 +255,13 @@ it('autoReplace leaves the damaged files of a single member where they are', asy
   expect(readdirSync(dataDirectory)).toContain('log-1.wal');
 });
 
+it('a write at a member that was not added yet says so', async () => {
+  const members = [{ name: 'a', id: 4, peerPort: await freePort() }];
+  const member = await startMember({ name: 'a', members, join: true });
+  await expect(member.put('key', 'value', { timeoutMs: 50 })).rejects.toThrow('waits to be added');
+  await member.close();
+});
+
 it('autoReplace is rejected where it cannot work', async () => {
   await expect(startMember({ autoReplace: true })).rejects.toMatchObject({ code: 'InvalidOptions' });
 });
