@@ -1,8 +1,8 @@
 /** `polder member add`, `promote`, `remove`, `replace` and `update`, and `polder transfer`. */
-import type { MembershipRequest, NumberedChange } from '@polder/client/polder';
+import type { NumberedChange } from '@polder/client/polder';
 import { readClusterFile } from '../cluster/cluster-file.ts';
 import { askControl } from '../cluster/control.ts';
-import { type ClusterFlags, locate, parseEndpoint } from '../cluster/locate.ts';
+import { type ClusterFlags, type Located, locate, parseEndpoint } from '../cluster/locate.ts';
 import { type ConfiguredMember, fetchStatus } from '../cluster/member-http.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { shellWord } from '../shell-word.ts';
@@ -31,17 +31,22 @@ export async function addMember(
   const member = await joinedLearner(name, { ...options, keepsPlaceFor }, terminal);
   if (!hasStarted(member)) return showNotStarted(name ?? `m${member.id}`, member, options, terminal);
   if (member.isLearner && !options.learner) {
-    await caughtUp(member, [{ type: 'promote', member: member.id }], options, terminal);
+    await promote(locate(options), member, options, terminal);
     terminal.progress(`${member.name} is now a voter.`);
   }
   await show(member.name, options, terminal);
 }
 
 export async function promoteMember(name: string, options: MemberOptions, terminal: Terminal): Promise<void> {
-  const member = memberNamed(await viewCluster(locate(options)), name);
+  const located = locate(options);
+  const member = memberNamed(await viewCluster(located), name);
   if (!member.isLearner) throw new CommandError(ExitCode.failure, `${name} is already a voter.`);
-  await caughtUp(member, [{ type: 'promote', member: member.id }], options, terminal);
+  await promote(located, member, options, terminal);
   await show(name, options, terminal);
+}
+
+function promote(located: Located, learner: ConfiguredMember, { timeoutMs }: MemberOptions, terminal: Terminal) {
+  return changeWhenReady(located, [{ type: 'promote', member: learner.id }], { learner, timeoutMs }, terminal);
 }
 
 export async function removeMember(name: string, options: MemberOptions, terminal: Terminal): Promise<void> {
@@ -50,16 +55,15 @@ export async function removeMember(name: string, options: MemberOptions, termina
   const isLeftBehind = located.local?.file.members.some((entry) => entry.name === name) === true;
   if (isLeftBehind && !view.members.some((member) => member.name === name)) {
     // The process was never added, or an interrupted run has removed the member but not the process.
-    await ended(name, options, terminal);
+    await ended(located, name, terminal);
     terminal.data(options.json === true ? JSON.stringify({ removed: name }) : `${name} removed`);
     return;
   }
   const member = memberNamed(view, name);
   const { id } = member;
-  const request = { type: 'change', changes: [{ type: 'remove', member: id }], waits: false } as const;
-  await performAfterEarlierChanges(request, CALL_TIMEOUT_MS, performance.now() + options.timeoutMs, options);
+  await changeWhenReady(located, [{ type: 'remove', member: id }], { timeoutMs: options.timeoutMs }, terminal);
   terminal.progress(`${name} is no longer a member.`);
-  if (hasStarted(member)) await ended(name, options, terminal);
+  if (hasStarted(member)) await ended(located, name, terminal);
   terminal.data(options.json === true ? JSON.stringify({ removed: name, id }) : `${name} removed`);
 }
 
@@ -70,19 +74,26 @@ export async function replaceMember(
   options: MemberOptions & JoinOptions,
   terminal: Terminal,
 ): Promise<void> {
-  const view = await viewCluster(locate(options));
+  if (name === old) {
+    const how = `To keep the name and the address, start ${old} once with "polder serve --replace"`;
+    throw new CommandError(ExitCode.unknown, `${how}, or its cluster with "polder up --auto-replace".`);
+  }
+  const located = locate(options);
+  const view = await viewCluster(located);
   const leaving = view.members.find((member) => member.name === old);
   const done = leaving === undefined && view.members.some((member) => member.name === name && !member.isLearner);
   if (!done) {
     const { id } = memberNamed(view, old);
     const learner = await joinedLearner(name, options, terminal);
-    const promote: NumberedChange[] = learner.isLearner ? [{ type: 'promote', member: learner.id }] : [];
-    await caughtUp(learner, [...promote, { type: 'remove', member: id }], options, terminal);
+    const changes: NumberedChange[] = learner.isLearner ? [{ type: 'promote', member: learner.id }] : [];
+    changes.push({ type: 'remove', member: id });
+    // The cluster file lists the new member by now, and it may be the one that leads afterwards.
+    await changeWhenReady(locate(options), changes, { learner, timeoutMs: options.timeoutMs }, terminal);
     terminal.progress(`${learner.name} has replaced ${old} as a voter.`);
-    await ended(old, options, terminal);
+    await ended(located, old, terminal);
     return show(learner.name, options, terminal);
   }
-  await ended(old, options, terminal);
+  await ended(located, old, terminal);
   await show(name ?? '', options, terminal);
 }
 
@@ -115,57 +126,41 @@ export async function transferLeadership(
   terminal.data(options.json === true ? JSON.stringify({ leader }) : `${leader} leads`);
 }
 
-/** Retries until the deadline while an earlier change is in progress, or the registers still follow one. The leader waits `stepMs` each time. */
-async function performAfterEarlierChanges(
-  request: MembershipRequest,
-  stepMs: number,
-  deadlineMs: number,
-  options: MemberOptions,
-): Promise<void> {
-  for (;;) {
-    const leftMs = Math.max(1, Math.ceil(deadlineMs - performance.now()));
-    try {
-      await performMembership(locate(options), request, Math.min(stepMs, leftMs));
-      return;
-    } catch (error) {
-      const isBlocked = error instanceof MembershipRefusal && error.code === 'ChangeUnderWay';
-      if (!isBlocked || deadlineMs - performance.now() < MIN_STEP_MS) throw error;
-    }
-  }
-}
-
-/** Makes the changes when the learner has caught up with the leader. Prints its progress until then. */
-async function caughtUp(
-  learner: ConfiguredMember,
+/**
+ * Makes the changes. Retries until the time limit while an earlier change is in progress, the registers still follow one, or
+ * `learner` has not caught up with the leader. Prints its progress meanwhile.
+ */
+async function changeWhenReady(
+  located: Located,
   changes: readonly NumberedChange[],
-  options: MemberOptions,
+  { learner, timeoutMs }: { readonly learner?: ConfiguredMember; readonly timeoutMs: number },
   terminal: Terminal,
 ): Promise<void> {
-  const deadlineMs = performance.now() + options.timeoutMs;
+  const deadlineMs = performance.now() + timeoutMs;
+  const leftMs = (): number => Math.max(1, Math.ceil(deadlineMs - performance.now()));
+  const request = { type: 'change', changes, waits: learner !== undefined } as const;
+  const stepMs = learner === undefined ? CALL_TIMEOUT_MS : STEP_TIMEOUT_MS;
   for (;;) {
     try {
-      return await performAfterEarlierChanges(
-        { type: 'change', changes, waits: true },
-        STEP_TIMEOUT_MS,
-        deadlineMs,
-        options,
-      );
+      await performMembership(located, request, Math.min(stepMs, leftMs()));
+      return;
     } catch (error) {
-      if (!(error instanceof MembershipRefusal) || error.code !== 'LearnerBehind') throw error;
-      const [status, view] = await Promise.all([fetchStatus(learner.clientUrl), viewCluster(locate(options))]);
-      const reached = status === null ? 'does not answer' : `has ${status.lastIndex} of ${view.commit} entries`;
-      if (performance.now() >= deadlineMs) {
-        const text = `${learner.name} is still a learner and ${reached}. Run the command again to continue.`;
-        throw new CommandError(ExitCode.failure, text);
-      }
-      terminal.progress(`${learner.name} ${reached}.`);
+      const code = error instanceof MembershipRefusal ? error.code : null;
+      if (code === 'LearnerBehind' && learner !== undefined) {
+        const [status, view] = await Promise.all([fetchStatus(learner.clientUrl), viewCluster(located)]);
+        const reached = status === null ? 'does not answer' : `has ${status.lastIndex} of ${view.commit} entries`;
+        if (leftMs() < MIN_STEP_MS) {
+          const text = `${learner.name} is still a learner and ${reached}. Run the command again to continue.`;
+          throw new CommandError(ExitCode.failure, text);
+        }
+        terminal.progress(`${learner.name} ${reached}.`);
+      } else if (code !== 'ChangeUnderWay' || leftMs() < MIN_STEP_MS) throw error;
     }
   }
 }
 
 /** Waits until a removed member has stopped, and drops it from the cluster file. */
-async function ended(name: string, options: MemberOptions, terminal: Terminal): Promise<void> {
-  const { local } = locate(options);
+async function ended({ local }: Located, name: string, terminal: Terminal): Promise<void> {
   if (local === null) {
     terminal.progress(`Its process stops by itself, with exit code ${ExitCode.removed}.`);
     return;

@@ -5,6 +5,7 @@ import { WRITE_EXIT_CODES, withExitCodes } from '../command-help.ts';
 import { type KvOptions, memberList } from '../commands/kv.ts';
 import { integer } from '../integer-flag.ts';
 import type { Terminal } from '../terminal.ts';
+import { visibleTerminal } from '../visible-text.ts';
 import {
   addMember,
   type MemberOptions,
@@ -21,7 +22,9 @@ const TIMEOUT_MS_MAX = 24 * 3_600_000;
 
 const AGAIN = '\nIf this command is interrupted, run it again: it continues where it stopped.';
 
-export function addMembers(program: Command, terminal: Terminal): void {
+export function addMembers(program: Command, raw: Terminal): void {
+  // Names and addresses of members come from the cluster.
+  const terminal = visibleTerminal(raw);
   const member = program.command('member').description('list, add, remove and replace members');
   withExitCodes(memberCommand(member, 'list', 5_000), { 1: 'failed', 2: 'wrong usage' })
     .description('list the members with their IDs and addresses')
