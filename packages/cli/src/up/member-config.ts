@@ -14,6 +14,7 @@ interface Settings {
   readonly breakable: boolean;
   readonly logLevel: string;
   readonly consensus?: string;
+  readonly autoReplace?: boolean;
   readonly strongPrefix?: readonly string[];
   readonly siblingsPrefix?: readonly string[];
   readonly eventLog?: string;
@@ -63,10 +64,13 @@ export function writeJoinerConfig(
   const consensus = TRUSTING.find((name) => name === founder.consensus);
   const protocol = consensus === undefined ? {} : { consensus };
   const file = { name, cluster, join: true, members: all, dataDirectory };
-  write(directory, name, { ...file, ...fieldsOf({ ...others, ...protocol }, name) });
+  write(directory, name, {
+    ...file,
+    ...fieldsOf({ ...others, ...protocol, ...(founder.autoReplace === true ? { autoReplace: true } : {}) }, name),
+  });
 }
 
-/** The fields that a start changes. The protocol and each kind of bucket stay if not given; the event log ends. */
+/** The fields that a start changes. The protocol, `autoReplace` and each kind of bucket stay if not given; the event log ends. */
 function fieldsOf(
   { breakable, logLevel, consensus, eventLog: directory, certificates, signing, ...settings }: Settings,
   name: string,
@@ -89,6 +93,7 @@ function fieldsOf(
     eventLog,
     ...tls,
     ...protocol,
+    ...(settings.autoReplace === undefined ? {} : { autoReplace: settings.autoReplace }),
     ...signing?.fieldsOf(name),
     ...(given.length === 0 ? {} : { registers: { ...previous?.registers, buckets: [...kept, ...given] } }),
   };

@@ -4,7 +4,7 @@ import { DEFAULT_BASE_PORT, MAX_MEMBERS } from '../cluster/cluster-file.ts';
 import { withExitCodes } from '../command-help.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { integer } from '../integer-flag.ts';
-import { LOG_LEVELS } from '../serve/settings.ts';
+import { LOG_LEVELS, readSetting } from '../serve/settings.ts';
 import type { Terminal } from '../terminal.ts';
 import { type UpCommand, up } from './up.ts';
 
@@ -18,11 +18,15 @@ export function addUp(program: Command, terminal: Terminal, setExit: (code: Exit
         Object.keys(PROTOCOLS),
       ),
     )
-    .option('--data <dir>', 'data directory, new or from an earlier start (default: a new temporary directory)')
+    .option('--data <dir>', 'data directory, new or from an earlier start (default: POLDER_DATA, else a temporary one)')
     .option(
       '--base-port <port>',
       `first port of a new cluster, two for each member; 0: any free ports (default: ${DEFAULT_BASE_PORT} if free, else 0)`,
       integer(0, 65_000),
+    )
+    .option(
+      '--auto-replace',
+      'let members with a damaged log or a lost directory replace themselves; later starts keep it',
     )
     .option('--breakable', 'allow the commands that break it, such as fail and partition', false)
     .option('--tls', 'use TLS between members and with clients; creates certificates in the data directory', false)
@@ -34,7 +38,19 @@ export function addUp(program: Command, terminal: Terminal, setExit: (code: Exit
     .addOption(new Option('--log-level <level>', "level of the members' logs").choices(LOG_LEVELS).default('info'))
     .action(async (options: UpCommand) => {
       if (options.tour && !options.breakable) throw new CommandError(ExitCode.unknown, '--tour requires --breakable.');
-      setExit(await up(options, terminal));
+      setExit(await up(withEnvironment(options, process.env), terminal));
     });
   withExitCodes(command, { 0: 'stopped as requested; with --exit: the tour passed', 1: 'failed', 2: 'wrong usage' });
+}
+
+/** Fills in the flags that `polder serve` also takes from variables. */
+function withEnvironment(options: UpCommand, environment: NodeJS.ProcessEnv): UpCommand {
+  const variable = (name: string): string | undefined => (environment[name] === '' ? undefined : environment[name]);
+  const data = options.data ?? variable('POLDER_DATA');
+  const autoReplace = readSetting('autoReplace', options.autoReplace ?? variable('POLDER_AUTO_REPLACE'));
+  return {
+    ...options,
+    ...(data === undefined ? {} : { data }),
+    ...(typeof autoReplace === 'boolean' ? { autoReplace } : {}),
+  };
 }

@@ -44,6 +44,8 @@ export interface UpOptions {
   readonly data?: string;
   /** The first port of a new cluster; 0 for any free ports. Default: 2379 if enough ports are free there. */
   readonly basePort?: number;
+  /** Whether members replace themselves. Default: as at the last start. */
+  readonly autoReplace?: boolean;
   readonly breakable: boolean;
   readonly logLevel: string;
   /** Key prefixes of registers that accept only strong writes. Default: those of the last start. */
@@ -136,7 +138,9 @@ export class Supervisor {
       if (dead !== undefined) {
         const lines = readableLog(dead.logTail());
         const text = `Member ${dead.name} failed to start. Last lines of its log (${dead.logPath}):\n${lines}`;
-        throw this.#rejectSettings(text);
+        const command = `${polderCommand()} up --data ${shellWord(this.directory)} --auto-replace`;
+        const mayHelp = this.#options.autoReplace !== true && this.#members.length > 2;
+        throw this.#rejectSettings(mayHelp ? `${text}\nIf its data is damaged or lost, run: ${command}` : text);
       }
       if ((await this.#isReady()) && (await this.#haveNewBuckets())) return;
       if (performance.now() > deadline) {

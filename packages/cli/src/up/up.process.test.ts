@@ -2,7 +2,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
-import { rename } from 'node:fs/promises';
+import { readFile, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
@@ -62,6 +62,30 @@ test('polder up starts a cluster that keeps a write when a member is killed, and
     await ended;
   }
   expect(await ended).toEqual([0, null]);
+});
+
+test('polder up --auto-replace brings back members that are wiped while they run or while it is stopped', async () => {
+  const directory = temporaryDirectory();
+  const data = join(directory, 'data');
+  const environment = { XDG_STATE_HOME: directory, POLDER_DATA: data };
+  const numbers = async (): Promise<unknown[]> => {
+    const numberOf = (name: string) => readFile(join(data, name, 'identity.json'), 'utf8').then(JSON.parse);
+    const { members } = JSON.parse(await polder('member', 'list', '--json', '--data', data));
+    const voters = (members as { name: string; isLearner: boolean }[]).filter(({ isLearner }) => !isLearner);
+    return (await Promise.all(voters.map(({ name }) => numberOf(name)))).map(({ number }) => number);
+  };
+  const first = startPolder(['up', '--base-port=0', '--members=3'], environment);
+  await first.printed('m1');
+  await polder('put', 'key', 'value', '--data', data);
+  await first.stop('SIGTERM');
+  await rm(join(data, 'm2'), { recursive: true });
+  const second = startPolder(['up', '--auto-replace'], environment);
+  await second.printed('m1');
+  await expect.poll(numbers).toEqual([1, 3, 4]);
+  await rm(join(data, 'm1'), { recursive: true, maxRetries: 3 });
+  await expect.poll(numbers).toEqual([3, 4, 5]);
+  expect(await polder('get', 'key', '--data', data)).toContain('value');
+  await second.stop('SIGTERM');
 });
 
 describe('a restart', () => {
