@@ -12,6 +12,8 @@ x-environment: &environment
   POLDER_MEMBERS: m1=1@m1:2380/m1:2379,m2=2@m2:2380/m2:2379,m3=3@m3:2380/m3:2379
   POLDER_LISTEN_CLIENT_URLS: http://0.0.0.0:2379
   POLDER_LISTEN_PEER_URLS: http://0.0.0.0:2380
+  POLDER_AUTO_COMPACTION_RETENTION: 1h
+  POLDER_AUTO_REPLACE: "true" # A member that loses its volume rejoins by itself.
 
 services:
   m1:

@@ -67,6 +67,8 @@ spec:
             - { name: POLDER_LISTEN_PEER_URLS, value: "http://0.0.0.0:2380" }
             - { name: POLDER_LISTEN_METRICS_URLS, value: "http://0.0.0.0:2381" }
             - { name: POLDER_AUTO_COMPACTION_RETENTION, value: 1h }
+            # A pod that loses its volume rejoins by itself.
+            - { name: POLDER_AUTO_REPLACE, value: "true" }
           ports:
             - { name: clients, containerPort: 2379 }
             - { name: peers, containerPort: 2380 }

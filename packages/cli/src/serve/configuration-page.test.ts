@@ -37,6 +37,12 @@ const SECTIONS: Readonly<Record<string, Readonly<Record<string, Note>>>> = {
     },
     cluster: { same: 'must', meaning: 'Name of the cluster' },
     join: { meaning: 'Wait to be [added to a running cluster](MEMBERSHIP.md)' },
+    autoReplace: {
+      same: 'should',
+      meaning:
+        '[Rejoin as a new member](MEMBERSHIP.md#a-damaged-log-or-a-lost-directory) whenever the log is damaged or the directory is lost',
+    },
+    replace: { meaning: 'The same for one start of a member that has lost its data. It never founds a cluster' },
     consensus: { same: 'must', meaning: '`raft`, `paxos` or [`pbft`](PBFT.md). It cannot change later' },
     signingKeyFile: {},
     publicKeysFile: { same: 'must' },
