@@ -42,7 +42,14 @@ export function writeFounderConfig(
   const previous = relocated(read(directory, member.name), directory);
   const dataDirectory = join(directory, member.name);
   const fresh = { name: member.name, cluster, members: members.map(addressesOf), dataDirectory };
-  write(directory, member.name, { ...(previous ?? fresh), ...fieldsOf(settings, member.name, previous) });
+  const config = { ...(previous ?? fresh), ...fieldsOf(settings, member.name, previous) };
+  // The founder of a cluster that has grown since would found another one if it lost its directory.
+  const isListedAlone = 'members' in config && Array.isArray(config.members) && config.members.length === 1;
+  write(
+    directory,
+    member.name,
+    isListedAlone && config.autoReplace === true ? { ...config, members: fresh.members } : config,
+  );
   return () => {
     if (previous !== null) write(directory, member.name, previous);
   };
