@@ -52,7 +52,7 @@ describe('the leader', () => {
       'ChangeUnderWay',
       'ChangeUnderWay',
     ]);
-    expect(unsure.map((status) => replacements.noticeFor(status, 1))).toEqual([null, null, null]);
+    expect(unsure.map((status) => replacements.noticeFor(status, 1)?.member)).toEqual([1, undefined, undefined]);
     expect(unsure.flatMap((status) => replacements.nextSteps(0, status))).toEqual([]);
   });
 

@@ -74,7 +74,7 @@ export interface Applicant {
 
 export type ReplacementRejection = 'NotLeader' | 'ChangeUnderWay' | 'MixedVersions' | 'OtherReplacement' | 'TooSoon';
 
-/** What a leader tells the process at a member's address about that member. */
+/** What a committed configuration says about a member, for the process at its address. */
 export interface ReplacementNotice {
   readonly cluster: number;
   readonly member: number;
@@ -117,11 +117,11 @@ export class Replacements extends Archived {
     this.#markedUs = new Map(marked.map(({ id }) => [id, this.#markedUs.get(id) ?? nowUs]));
   }
 
-  /** Returns what to tell the process at a member's address, or null if this member cannot say. */
+  /** Returns what to tell the process at a member's address, or null if this member cannot say. It need not lead. */
   noticeFor(status: ReplacementStatus, id: number): ReplacementNotice | null {
     const { configuration, cluster = 0 } = status;
     const member = memberOf(configuration, id);
-    if (!this.#mayDecide(status) || member === undefined || isUnclaimed(member)) return null;
+    if (!this.#rules.isFinal(status) || member === undefined || isUnclaimed(member)) return null;
     const isOriginal = configuration.members.every(({ directory }) => directory === 0);
     return { cluster, member: id, directory: member.directory, isOriginal };
   }
@@ -198,7 +198,7 @@ export interface NoticeReceiver {
 export function judgeNotice(notice: ReplacementNotice, own: NoticeReceiver): 'admitted' | 'superseded' | null {
   if (notice.directory === own.directory) return own.member === null ? 'admitted' : null;
   if (own.member === null || areApart(notice.cluster, own.cluster)) return null;
-  // A lower number may come from a leader that has missed this member's admission.
+  // A lower number may come from a peer that has missed this member's admission.
   if (notice.member < own.member) return null;
   if (notice.member > own.member || notice.directory !== 0) return 'superseded';
   return own.isFounding && !notice.isOriginal ? 'superseded' : null;

@@ -101,12 +101,22 @@ export class ReplacementService {
     if (this.#closed.signal.aborted || status.phase === 'opening') return;
     this.#replacements.observe(this.#host.nowUs(), status);
     this.#checkRegisters();
-    if (status.role !== 'leader') return;
+    this.#checkList();
+    // Without a leader the others send the notices, so that a superseded directory does not take itself for removed.
+    if (status.role !== 'leader' && status.leader !== 0) return;
     const { members } = this.#host.clusterMembers;
     for (const id of this.#nextProbeMs.keys())
       if (!members.some((each) => each.id === id)) this.#nextProbeMs.delete(id);
     for (const member of members) if (this.#isProbeDue(member)) void this.#probe(member);
     if (!this.#isStepping) void this.#step();
+  }
+
+  #checkList(): void {
+    const { options, clusterMembers } = this.#host;
+    const isListedAlone = options.autoReplace === true && options.join !== true && options.members.length === 1;
+    if (!isListedAlone || clusterMembers.members.length < 2) return;
+    const why = 'The list of members names only this one, so on an empty directory it would found a second cluster';
+    this.#warnings.warn({ code: 'ListedAlone' }, `replacement: ${why}. List all members.`);
   }
 
   #checkRegisters(): void {
@@ -130,6 +140,7 @@ export class ReplacementService {
     const found = await this.#admission.notify({ host: peerHost, port: peerPort }, name, notice, PROBE_TIMEOUT_MS);
     if (
       found !== null &&
+      this.#host.status().role === 'leader' &&
       found.about.name === name &&
       found.appliesFor !== 0 &&
       found.appliesFor !== notice.directory

@@ -7,8 +7,7 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { type Member, type MemberOptions, optionsToRejoin, startMember, text } from '../../index.ts';
 
 const TIMING = { electionTimeoutUs: 500_000, heartbeatUs: 50_000, proposalTimeoutUs: 5_000_000 };
-const PATIENT = { timeout: 40_000, interval: 50 };
-const SLOW = { timeout: 120_000 };
+const PATIENT = { timeout: 60_000, interval: 50 };
 const NAMES = ['a', 'b', 'c'];
 
 type Settings = Omit<MemberOptions, 'name' | 'members'>;
@@ -99,7 +98,7 @@ class Cluster {
 
 let current: Cluster | undefined;
 
-afterEach(() => current?.stop(...NAMES), SLOW.timeout);
+afterEach(() => current?.stop(...NAMES));
 
 async function founded(settings: Settings = { autoReplace: true }, intervalMs = 0): Promise<Cluster> {
   const cluster = new Cluster(settings, intervalMs);
@@ -118,7 +117,7 @@ function damage(path: string): void {
 }
 
 describe.each(['raft', 'paxos'] as const)('with %s', (consensus) => {
-  it('an operator can remove and add a member under its name and address, twice', SLOW, async () => {
+  it('an operator can remove and add a member under its name and address, twice', async () => {
     const cluster = await founded({ consensus });
     // More than one message, so that the newcomer sees the old configuration first.
     for (let i = 0; i < 20; i++) await cluster.member('a').put(`large-${i}`, 'x'.repeat(100_000));
@@ -136,7 +135,7 @@ describe.each(['raft', 'paxos'] as const)('with %s', (consensus) => {
     }
   });
 
-  it('every member can be wiped in turn, and all restart with their first list', SLOW, async () => {
+  it('every member can be wiped in turn, and all restart with their first list', async () => {
     const cluster = await founded({ consensus, autoReplace: true });
     const numbers = { a: 1, b: 2, c: 3 };
     for (const [i, name] of ['c', 'b', 'a', 'c'].entries()) {
@@ -149,7 +148,7 @@ describe.each(['raft', 'paxos'] as const)('with %s', (consensus) => {
     await cluster.expectVoters(numbers);
   });
 
-  it('a leader replaces itself when its directory is moved, and again when the old one comes back', SLOW, async () => {
+  it('a leader replaces itself when its directory is moved, and again when the old one comes back', async () => {
     const cluster = await founded({ consensus, autoReplace: true });
     const name = cluster.member('a').leader()?.name ?? 'a';
     renameSync(cluster.path(name), cluster.path('volume'));
@@ -162,7 +161,7 @@ describe.each(['raft', 'paxos'] as const)('with %s', (consensus) => {
 });
 
 describe('a member that may replace itself', () => {
-  it('keeps a damaged log or identity aside, and at most two sets of files', SLOW, async () => {
+  it('keeps a damaged log or identity aside, and at most two sets of files', async () => {
     const cluster = await founded();
     for (const [i, file] of ['log-1.wal', 'identity.json', 'log-1.wal'].entries()) {
       await cluster.stop('c');
@@ -175,7 +174,7 @@ describe('a member that may replace itself', () => {
     expect(cluster.setAside('c')).toHaveLength(2);
   });
 
-  it('keeps the majority when the registers of two members are damaged at once', SLOW, async () => {
+  it('keeps the majority when the registers of two members are damaged at once', async () => {
     const cluster = await founded();
     await cluster.stop('b', 'c');
     for (const name of ['b', 'c']) damage(cluster.path(name, 'registers', 'log-1.wal'));
@@ -184,7 +183,7 @@ describe('a member that may replace itself', () => {
     await expect.poll(async () => cluster.member('a').put('more', 'written'), PATIENT).toBeDefined();
   });
 
-  it('is replaced when the log of its registers is damaged or deleted', SLOW, async () => {
+  it('is replaced when the log of its registers is damaged or deleted', async () => {
     const cluster = await founded();
     await cluster.stop('c');
     damage(cluster.path('c', 'registers', 'log-1.wal'));
@@ -195,7 +194,7 @@ describe('a member that may replace itself', () => {
     await cluster.expectVoters({ a: 1, b: 2, c: 4, [name]: 5 });
   });
 
-  it('waits if it was replaced within the hour, also after all members have restarted', SLOW, async () => {
+  it('waits if it was replaced within the hour, also after all members have restarted', async () => {
     const cluster = await founded({ autoReplace: true }, 3_600_000);
     await cluster.wipe('c');
     cluster.start('c');
@@ -207,7 +206,7 @@ describe('a member that may replace itself', () => {
     expect(cluster.member('a').membership.nextMember).toBe(5);
   });
 
-  it('founds no second cluster with another empty member', SLOW, async () => {
+  it('founds no second cluster with another empty member', async () => {
     const cluster = await founded();
     await cluster.stop('a');
     for (const name of ['b', 'c']) await cluster.wipe(name);
@@ -219,7 +218,21 @@ describe('a member that may replace itself', () => {
     await expect.poll(() => cluster.running.get('a')?.membership.nextMember, PATIENT).toBe(4);
   });
 
-  it('stays away when an operator has removed it', SLOW, async () => {
+  it('recognizes an old directory as superseded, not as removed, while there is no leader', async () => {
+    const cluster = await founded();
+    renameSync(cluster.path('c'), cluster.path('volume'));
+    await cluster.expectVoters({ a: 1, b: 2, c: 4 });
+    await cluster.stop('b');
+    await cluster.wipe('c');
+    await expect.poll(() => cluster.member('a').leader(), PATIENT).toBeNull();
+    renameSync(cluster.path('volume'), cluster.path('c'));
+    cluster.start('c');
+    await expect.poll(() => cluster.setAside('c'), PATIENT).toEqual(['replaced-1']);
+    cluster.start('b');
+    await cluster.expectVoters({ a: 1, b: 2, c: 5 });
+  });
+
+  it('stays away when an operator has removed it', async () => {
     const cluster = await founded();
     await cluster.member('a').membership.remove('c');
     await expect.poll(() => cluster.failures.get('c'), PATIENT).toBe('Removed');
@@ -228,7 +241,7 @@ describe('a member that may replace itself', () => {
 });
 
 describe('without autoReplace', () => {
-  it('a member stops when its directory is deleted, and one start with replace brings it back', SLOW, async () => {
+  it('a member stops when its directory is deleted, and one start with replace brings it back', async () => {
     const cluster = await founded({});
     for (const id of [4, 5]) {
       rmSync(cluster.path('c'), { recursive: true });
