@@ -50,6 +50,11 @@ export class DirectoryWatch {
     this.#segments.delete(name);
   }
 
+  /** Whether the path still leads to the directory that was opened. */
+  async isInPlace(): Promise<boolean> {
+    return !(await this.#hasChanged('', this.#inode));
+  }
+
   stop(): void {
     this.#isStopped = true;
     clearInterval(this.#timer);
@@ -72,7 +77,7 @@ export class DirectoryWatch {
       if ((await this.#hasChanged(name, inode)) && this.#segments.get(name) === inode) segment ??= name;
     }
     // Checked last, so that the loss of the whole directory is not mistaken for that of a segment.
-    if (await this.#hasChanged('', this.#inode)) return { error: this.#lost('') };
+    if (!(await this.isInPlace())) return { error: this.#lost('') };
     if ((await this.#inodeOf(IDENTITY_FILE)) === null) return { error: this.#lost(IDENTITY_FILE) };
     return segment === undefined ? null : { error: this.#lost(segment), segment };
   }

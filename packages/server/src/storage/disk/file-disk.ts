@@ -118,12 +118,14 @@ export class FileDisk implements Disk {
 
   /** Adds to the identity. Without success, the next start tries again. */
   keep(more: Pick<Identity, 'number' | 'recovered' | 'lostSegment' | 'unusable' | 'successor'>): void {
-    // Another directory may be at the path now.
     if (this.#loss !== null || this.#closed) return;
     const identity = { ...this.identity, ...more };
     this.identity = identity;
     const before = this.#tails.get(IDENTITY_FILE) ?? Promise.resolve();
-    const written = before.then(() => writeIdentity(this.directory, identity, this.#fileSystem));
+    const written = before.then(async () => {
+      // Another directory at this path would get this identity on top of its own log.
+      if (await this.#watch.isInPlace()) await writeIdentity(this.directory, identity, this.#fileSystem);
+    });
     // The directory is released only after this.
     this.#tails.set(
       IDENTITY_FILE,

@@ -48,6 +48,15 @@ test.each<[string, (path: string) => void]>([
   await disk.close();
 });
 
+test('a directory that has just taken the place of the open one never gets its identity', async () => {
+  const { path, disk } = await withLog();
+  renameSync(path, `${path}.old`);
+  mkdirSync(path);
+  disk.keepNumber(4);
+  await disk.close();
+  expect(readdirSync(path)).toEqual([]);
+});
+
 test('a directory opens again only when the segment that vanished is back', async () => {
   const { path, disk, run, lost } = await withLog();
   await run({ type: 'remove', file: 'log-1.wal' });
