@@ -42,7 +42,7 @@ const REJECTIONS: Readonly<Record<ReplacementRejection, string>> = {
   TooSoon: 'it was replaced less than an hour ago. Check its disk; to hurry, remove the member and add it again',
 };
 
-type ServiceHost = ReplacedHost & Pick<Host<never, never, never, never>, 'changes' | 'nowUs' | 'tcp'>;
+type ServiceHost = ReplacedHost & Pick<Host<never, never, never, never>, 'changes' | 'nowUs' | 'tcp' | 'until'>;
 
 export class ReplacementService {
   readonly #host: ServiceHost;
@@ -90,10 +90,15 @@ export class ReplacementService {
     return error;
   }
 
-  /** Must be called last when a member starts. `registersFailure` returns the error that has stopped its registers. */
-  async start(registersFailure: () => Error | null): Promise<void> {
-    this.#registersFailure = registersFailure;
+  /** `failure` returns the error that has stopped this member's registers. */
+  watchRegisters(failure: () => Error | null): void {
+    this.#registersFailure = failure;
+  }
+
+  /** Waits briefly for the leader's verdict on an empty directory. Throws `Stopped` if the member has stopped by then. */
+  async untilSettled(): Promise<void> {
     await this.#own?.untilSettled();
+    await this.#host.until(() => true);
   }
 
   #check(): void {

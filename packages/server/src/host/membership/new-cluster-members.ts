@@ -1,0 +1,24 @@
+import { protocolOf } from '@polder/core';
+import { FileDisk } from '../../storage/disk/file-disk.ts';
+import type { MemoryDisk } from '../../storage/memory-disk.ts';
+import { type ResolvedOptions, schemeOf, whole } from '../options.ts';
+import { ClusterMembers, type ClusterMembersOptions } from './cluster-members.ts';
+
+/** Creates a member's view of its cluster, which records the member's number in its data directory. */
+export function newClusterMembers(
+  { cluster, join = false, members, self, certificates, consensus }: ResolvedOptions,
+  disk: FileDisk | MemoryDisk,
+  onPeers: ClusterMembersOptions['onPeers'],
+): ClusterMembers {
+  return new ClusterMembers({
+    cluster,
+    joins: join,
+    schemes: { clients: schemeOf(certificates.clients), peers: schemeOf(certificates.peers) },
+    member: self.id,
+    directory: disk.identity.directory,
+    given: members.map(whole),
+    isFixed: protocolOf(consensus).signs,
+    onPeers,
+    onNumbered: (number) => disk instanceof FileDisk && disk.keepNumber(number),
+  });
+}
