@@ -14,7 +14,7 @@ const append = (file: string): DiskOperation => ({ type: 'append', file, bytes: 
 async function withLog() {
   const path = join(temporaryDirectory(), 'data');
   const disk = await FileDisk.open(path, OWNER);
-  let deliver = (_: DiskResult): void => {};
+  let deliver: (result: DiskResult) => void = () => {};
   disk.onComplete((_, result) => deliver(result));
   const run = (operation: DiskOperation) =>
     new Promise<DiskResult>((resolve) => {
