@@ -8,9 +8,13 @@
  * it.
  */
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
+import type { PolderError } from '../base/error.ts';
 import type { Visit } from './ordered-store.ts';
 
-/** An immutable tree. After a transaction has settled, the engine returns a new one with its changes. */
+/**
+ * An immutable tree. After a transaction has settled, the engine returns a new one with its changes. Any read may throw
+ * `CorruptStore`.
+ */
 export interface Tree {
   readonly size: number;
   get(key: Uint8Array): Uint8Array | undefined;
@@ -61,6 +65,10 @@ export interface Engine {
    * changes, so they need memory of their own.
    */
   readonly memory?: ByteWriter;
+  /** A native CRC-32 for large values, as zlib's `crc32`. */
+  readonly crc32?: (bytes: Uint8Array, previous: number) => number;
+  /** Damage that the engine has found outside of reads, with the code `CorruptStore`. */
+  readonly damage?: PolderError | null;
   /**
    * Starts a transaction, one at a time. Its outcome arrives as a disk event with `token`; `done` means that it is
    * durable.

@@ -16,17 +16,21 @@ export { decodeKvRequest, encodeKvRequest } from './codec.ts';
 export { type DurableKvOptions, DurableKvStateMachine } from './durable-state-machine.ts';
 export type { Change, Engine, NewTransaction, Transaction, Tree } from './engine.ts';
 export { KV_ERRORS, type KvErrorCode } from './errors.ts';
+export type { ChecksumState } from './integrity/checksummed-engine.ts';
+export { corruptStore, isCorruptStore } from './integrity/damage.ts';
+export { type HashVerdict, judgeHashes } from './integrity/hash-verdict.ts';
 export { type Lease, type LeaseId, NO_LEASE, readLeaseId, writeLeaseId } from './lease/lease.ts';
 export { LEASE_BYTES } from './lease/lease-table.ts';
 export { type LeaseCounts, Lessor } from './lease/lessor.ts';
 export { EMPTY_TREE } from './memory-engine.ts';
 export { MemoryStore } from './memory-store.ts';
-export { KV_TREES, LARGE_VALUES_TREE } from './open-store.ts';
+export { KV_TREES, LARGE_VALUES_TREE, type OpenStore } from './open-store.ts';
 export { checkOrderedStore, MAX_CONFORMANCE_KEY_BYTES } from './ordered-store.conformance.ts';
 export type { OrderedStore, Visit } from './ordered-store.ts';
 export { OverlayStore, type ValueCodec } from './overlay-store.ts';
 export type { LongQuery, LongRange, PairStream } from './query.ts';
 export * from './request.ts';
+export { CHECKSUM_RULES } from './rules.ts';
 export {
   KvSnapshotFounder,
   KvSnapshotInspector,

@@ -3,10 +3,14 @@ import { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
 import { readFormat, writeFormat } from '../consensus/rules-version.ts';
 import type { Engine } from './engine.ts';
+import { ChecksummedEngine } from './integrity/checksummed-engine.ts';
+import { corruptStore } from './integrity/damage.ts';
+import { INTEGRITY_RULES, type IntegrityRules } from './integrity/rules.ts';
 import { LARGE_VALUES, VersionsWithValues } from './large-values.ts';
 import type { Lease } from './lease/lease.ts';
 import { LEASED_KEYS, LEASES } from './lease/lease-table.ts';
 import { OverlayStore } from './overlay-store.ts';
+import { CHECKSUM_RULES } from './rules.ts';
 import { KvStateMachine } from './state-machine.ts';
 import type { Storage } from './storage.ts';
 import { CURRENT_VERSIONS, PAST_VERSIONS, type Version } from './version.ts';
@@ -30,11 +34,15 @@ export interface OpenStoreOptions {
   readonly supportedRules: number;
   /** Called once, from within the read that finds the first damage. It must not use the store. */
   readonly onDamage: () => void;
+  /** Replaced by injected bugs. */
+  readonly integrityRules?: IntegrityRules;
 }
 
 export class OpenStore {
   readonly name: string;
   readonly engine: Engine;
+  /** All reads and writes of the engine pass through it. */
+  readonly checksums: ChecksummedEngine;
   readonly #current: OverlayStore<Version>;
   readonly #past: OverlayStore<Version>;
   readonly #leases: OverlayStore<Lease>;
@@ -47,10 +55,21 @@ export class OpenStore {
   readonly #onDamage: () => void;
   #damage: PolderError | null = null;
 
-  constructor(name: string, engine: Engine, { supportedRules, onDamage }: OpenStoreOptions) {
+  /** Throws `CorruptStore`, `UnknownFormat` or `UnsupportedRules`. */
+  constructor(name: string, raw: Engine, options: OpenStoreOptions) {
+    const { supportedRules, onDamage, integrityRules: rules = INTEGRITY_RULES } = options;
     this.#onDamage = onDamage;
     this.name = name;
-    this.engine = engine;
+    this.engine = raw;
+    const engine = new ChecksummedEngine(raw, {
+      store: name,
+      trees: KV_TREES,
+      referencedTree: LARGE_VALUES_TREE,
+      claimsChecksums,
+      rules,
+      onDamage: (error) => this.reportDamage(error),
+    });
+    this.checksums = engine;
     this.#current = new OverlayStore(engine.tree('current'), CURRENT_VERSIONS);
     this.#past = new OverlayStore(engine.tree('past'), PAST_VERSIONS);
     this.#leases = new OverlayStore(engine.tree('leases'), LEASES);
@@ -63,7 +82,7 @@ export class OpenStore {
     const stores = { ...overlays, current, past: new VersionsWithValues('past', this.#past, this.#values) };
     // Keys and values can share the entries' memory, because the log keeps each entry until the engine has its changes.
     this.machine = new KvStateMachine(() => stores, 'shared', supportedRules);
-    if (engine.record !== null) this.#load(engine.record);
+    if (engine.record !== null) this.#loadChecked(engine.record);
   }
 
   /** The first evidence that the data on disk is damaged, with the code `CorruptStore`; null: there is none. */
@@ -77,10 +96,11 @@ export class OpenStore {
     this.#onDamage();
   }
 
-  /** Adds up the sizes without a loop, because it is called for every entry. */
+  /** What the next checkpoints have to write. Adds up the sizes without a loop, because it is called for every entry. */
   get overlayBytes(): number {
     const leasesBytes = this.#leases.overlayBytes + this.#leased.overlayBytes;
-    return this.#current.overlayBytes + this.#past.overlayBytes + this.#values.overlayBytes + leasesBytes;
+    const versionsBytes = this.#current.overlayBytes + this.#past.overlayBytes + this.#values.overlayBytes;
+    return versionsBytes + leasesBytes + this.checksums.plannedBytes;
   }
 
   /** The part of `overlayBytes` that no checkpoint is writing. */
@@ -94,15 +114,28 @@ export class OpenStore {
     const changesValues = this.#values.activeBytes > 0;
     const changes = new Map(this.#overlays.map(([name, overlay]) => [name, overlay.freeze(this.engine.memory)]));
     if (!changesValues) changes.delete(LARGE_VALUES_TREE);
-    this.engine.commit(token, { changes, record: this.#record(term) });
+    const sizes = this.#overlays.map(([, overlay]) => overlay.size);
+    this.checksums.commit(token, { changes, record: this.#record(term) }, this.#hasChecksumRules ? sizes : null);
+  }
+
+  get #hasChecksumRules(): boolean {
+    return Math.max(this.machine.rules.agreed, this.machine.stagedRules) >= CHECKSUM_RULES;
+  }
+
+  /**
+   * Lets the next checkpoint add checksums to about `maxBytes` more of the data that an older program wrote. Returns false if there
+   * is nothing to do at the moment. The first call must wait until the members' hashes agree, or damage would get a valid checksum.
+   */
+  addChecksums(maxBytes: number): boolean {
+    return this.#hasChecksumRules && this.checksums.planBackfill(maxBytes);
   }
 
   settle(outcome: 'done' | 'error', position: Position): void {
     if (outcome === 'error') this.machine.dropPrepared();
-    this.engine.settle(outcome);
+    this.checksums.settle(outcome);
     for (const [name, overlay] of this.#overlays) {
       if (outcome === 'error') overlay.thaw();
-      else overlay.settled(this.engine.tree(name));
+      else overlay.settled(this.checksums.tree(name));
     }
     if (outcome === 'done') this.durable = position;
   }
@@ -118,6 +151,7 @@ export class OpenStore {
     writeFormat(writer, FORMAT, this.machine.rules.agreed);
     this.machine.saveRecord(writer);
     for (const [, overlay] of this.#overlays) overlay.saveOverlay(writer);
+    if (this.machine.rules.agreed >= CHECKSUM_RULES) this.checksums.save(writer);
   }
 
   static load(reader: ByteReader, storage: Storage, options: OpenStoreOptions): OpenStore {
@@ -126,6 +160,7 @@ export class OpenStore {
     open.durable = readPosition(reader);
     open.machine.loadRecord(reader, readFormat(reader, FORMAT) ?? 0);
     for (const [, overlay] of open.#overlays) overlay.loadOverlay(reader);
+    if (open.machine.rules.agreed >= CHECKSUM_RULES) open.checksums.load(reader);
     return open;
   }
 
@@ -135,6 +170,16 @@ export class OpenStore {
     writer.varint(term);
     this.machine.saveRecord(writer);
     return writer.finish();
+  }
+
+  /** A record without a checksum shows its damage only by being malformed. */
+  #loadChecked(record: Uint8Array): void {
+    try {
+      this.#load(record);
+    } catch (cause) {
+      if (!(cause instanceof PolderError) || cause.code !== 'MalformedBytes') throw cause;
+      throw corruptStore(this.name, 'its state record is malformed', cause);
+    }
   }
 
   #load(record: Uint8Array): void {
@@ -151,6 +196,12 @@ export class OpenStore {
     reader.end();
     this.durable = { index: this.machine.appliedIndex(), term };
   }
+}
+
+/** Whether the record names a version of the rules with checksums. Versions below 128 take one byte. */
+function claimsChecksums(record: Uint8Array): boolean {
+  const start = Uint8Array.of(record[0] ?? 0, (record[1] ?? 0) & 0x7f);
+  return (readFormat(new ByteReader(start), FORMAT) ?? 0) >= CHECKSUM_RULES;
 }
 
 export function writePosition(writer: ByteWriter, { index, term }: Position): void {

@@ -6,7 +6,11 @@
  *   1   corrected rules of authentication; requests up to HIGHEST_LIMITS (check.ts)
  *   2   the registers follow changes of the members (consensus/epochs.ts)
  *   3   a store on disk keeps large values in a tree of their own (large-values.ts)
+ *   4   a store on disk has checksums (integrity/)
  *
  * A released version never changes. Each further correction gets the next number.
  */
-export const KV_RULES = 3;
+export const KV_RULES = 4;
+
+/** The first version of the rules with checksums. */
+export const CHECKSUM_RULES = 4;

@@ -15,6 +15,7 @@ import { SessionTable } from '../consensus/sessions.ts';
 import type { SnapshotSource, SnapshotStage } from '../consensus/state-machine.ts';
 import { AuthTable } from './auth/auth-table.ts';
 import { successor } from './bounds.ts';
+import { corruptStore } from './integrity/damage.ts';
 import { LEASE, type Lease, NO_LEASE, readLeaseId, writeLeaseId } from './lease/lease.ts';
 import type { LeaseTable } from './lease/lease-table.ts';
 import type { OrderedStore } from './ordered-store.ts';
@@ -56,6 +57,8 @@ interface Position {
   section: (typeof SECTIONS)[number];
   /** The last key that was read in the section. */
   last: Uint8Array;
+  /** Number of items that were read in the section. */
+  items: number;
   crc: number;
   /** The unread rest of the current block. */
   block: Uint8Array;
@@ -79,7 +82,7 @@ export class KvSnapshotSource implements SnapshotSource {
     this.#head = encodeHead({ scalars, revision, compacted, ...counts });
     this.#reservedBytes = Math.min(PIECE_BYTES, (1 + leases.size + current.size + past.size) * ITEM_BYTES);
     this.#content = new ByteWriter(Math.min(2 * BLOCK_BYTES, this.#reservedBytes));
-    this.#at = { section: 'head', last: EMPTY_BYTES, crc: 0, block: EMPTY_BYTES };
+    this.#at = { section: 'head', last: EMPTY_BYTES, items: 0, crc: 0, block: EMPTY_BYTES };
   }
 
   read(sizeMax: number): Uint8Array {
@@ -91,7 +94,7 @@ export class KvSnapshotSource implements SnapshotSource {
   }
 
   close(): void {
-    this.#at = { section: 'end', last: EMPTY_BYTES, crc: 0, block: EMPTY_BYTES };
+    this.#at = { section: 'end', last: EMPTY_BYTES, items: 0, crc: 0, block: EMPTY_BYTES };
     this.#view.leases.close();
     this.#view.current.close();
     this.#view.past.close();
@@ -116,6 +119,7 @@ export class KvSnapshotSource implements SnapshotSource {
       if (content.length > 0 && at.section !== 'head') continue;
       at.section = SECTIONS[SECTIONS.indexOf(at.section) + 1] ?? 'end';
       at.last = EMPTY_BYTES;
+      at.items = 0;
     }
     if (content.length === 0) return;
     const { block, crc } = encodeBlock(content, at.crc);
@@ -143,8 +147,13 @@ export class KvSnapshotSource implements SnapshotSource {
     store.scan(at.last.length === 0 ? EMPTY_BYTES : successor(at.last), null, (key, item) => {
       write(writer, item);
       at.last = key;
+      at.items++;
       return writer.length < BLOCK_BYTES;
     });
+    // Such a snapshot could never be loaded, and the owner of a backup would learn that too late.
+    if (writer.length === 0 && at.items !== store.size) {
+      throw corruptStore('The store', `the tree "${at.section}" has ${at.items} keys instead of ${store.size}`);
+    }
     return writer.finish();
   }
 }

@@ -51,6 +51,7 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
   #appliedIndex = 0;
   #configuration = new Uint8Array(0);
   #registers: Membership | null = null;
+  #stagedRules = 0;
 
   /**
    * `createStores` returns the first stores, and empty ones for each staged snapshot. Default: in memory. With `shared`
@@ -80,6 +81,11 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
 
   get rules(): Rules {
     return this.#rules;
+  }
+
+  /** The version of the rules in the snapshot that is being staged; 0: there is none. */
+  get stagedRules(): number {
+    return this.#stagedRules;
   }
 
   appliedIndex(): number {
@@ -234,6 +240,7 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
   stageSnapshot(): KvSnapshotStage {
     const stage = ({ scalars, revision, compacted }: Head) => {
       this.#rules.check(scalars.rules);
+      this.#stagedRules = scalars.rules;
       return { versions: this.#store.stage(revision, compacted), leases: new LeaseTable(this.#createStores()) };
     };
     return new KvSnapshotStage(stage, (scalars, { versions, leases }) => {

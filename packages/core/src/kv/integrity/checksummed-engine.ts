@@ -1,0 +1,234 @@
+/**
+ * Adds checksums to what an engine writes, and verifies them in what it reads. A watermark in the record says which entries have
+ * one, so an entry's own bytes never decide whether it is verified:
+ *
+ *   none ── the store is empty, or a backfill begins ──► partial ── each transaction moves the watermark ──► complete
+ */
+import { type ByteReader, type ByteWriter, compareBytes, EMPTY_BYTES } from '../../base/bytes.ts';
+import type { PolderError } from '../../base/error.ts';
+import type { Change, Engine, NewTransaction, Tree } from '../engine.ts';
+import { corruptStore } from './damage.ts';
+import { EntryFormat } from './entry-format.ts';
+import { readBatch } from './read-batch.ts';
+import type { IntegrityRules } from './rules.ts';
+import { Scrub, type ScrubStep } from './scrub.ts';
+import {
+  decodeRecord,
+  encodeRecord,
+  hasTrailer,
+  NO_CHECKSUMS,
+  readWatermark,
+  type Watermark,
+  writeWatermark,
+} from './store-record.ts';
+import { VerifiedTree } from './verified-tree.ts';
+
+/** Maximum size of the existing entries that one transaction rewrites. */
+const BACKFILL_BYTES = 8 * 1024 * 1024;
+/** Size of the pieces in which a transaction reads them. */
+const BATCH_BYTES = 32 * 1024;
+
+/** Which entries on disk have checksums. */
+export type ChecksumState = 'none' | 'partial' | 'complete';
+
+export interface ChecksummedEngineOptions {
+  /** The store's name, for errors. */
+  readonly store: string;
+  /** The order is part of the format. */
+  readonly trees: readonly string[];
+  /** The tree whose keys are looked up only because another tree refers to them. */
+  readonly referencedTree: string;
+  /** Whether the start of a record says that it has a checksum. */
+  readonly claimsChecksums: (record: Uint8Array) => boolean;
+  readonly rules: IntegrityRules;
+  readonly onDamage: (error: PolderError) => void;
+}
+
+export class ChecksummedEngine {
+  readonly #engine: Engine;
+  readonly #options: ChecksummedEngineOptions;
+  readonly #scrub: Scrub;
+  #record: Uint8Array | null = null;
+  /** The watermark of the last settled transaction. */
+  #watermark = NO_CHECKSUMS;
+  /** The watermark of the next transaction. */
+  #planned: Watermark;
+  #plannedBytes = 0;
+  #isCommitting = false;
+
+  /** Throws `CorruptStore`. */
+  constructor(engine: Engine, options: ChecksummedEngineOptions) {
+    this.#engine = engine;
+    this.#options = options;
+    this.#scrub = new Scrub({
+      trees: options.trees,
+      open: (name) => this.tree(name),
+      fail: (evidence) => this.#report(corruptStore(options.store, evidence)),
+    });
+    const evidence = this.#readRecord();
+    if (evidence !== null) throw corruptStore(options.store, evidence);
+    this.#planned = this.#watermark;
+  }
+
+  /** The verified state record; null: there was no transaction yet. */
+  get record(): Uint8Array | null {
+    return this.#record;
+  }
+
+  get state(): ChecksumState {
+    const { tree, key } = this.#watermark;
+    if (tree >= this.#options.trees.length) return 'complete';
+    return tree === 0 && key.length === 0 ? 'none' : 'partial';
+  }
+
+  /** Size of the existing entries that wait for a transaction to get their checksums. */
+  get plannedBytes(): number {
+    return this.#plannedBytes;
+  }
+
+  tree(name: string): Tree {
+    const { store, trees, referencedTree, rules, onDamage } = this.#options;
+    return new VerifiedTree(this.#engine.tree(name), {
+      store,
+      name,
+      format: new EntryFormat(trees.indexOf(name), this.#watermark, this.#engine, rules),
+      verifiesNeighbours: rules.verifiesNeighbours,
+      isReferenced: name === referencedTree,
+      onDamage,
+    });
+  }
+
+  /** Verifies about `maxBytes` of the data on disk, or nothing during a transaction. Throws `CorruptStore`. */
+  scrub(maxBytes: number): ScrubStep {
+    const { damage = null } = this.#engine;
+    if (damage !== null) throw this.#report(damage);
+    return this.#scrub.step(maxBytes);
+  }
+
+  /** Moves the next transaction's watermark by about `maxBytes`. Returns false if it cannot move now. */
+  planBackfill(maxBytes: number): boolean {
+    const { tree: index, key } = this.#planned;
+    const name = this.#options.trees[index];
+    if (name === undefined || this.#isCommitting || this.#plannedBytes >= BACKFILL_BYTES) return false;
+    const tree = this.tree(name);
+    try {
+      const { sizeBytes, next } = readBatch(tree, key, null, maxBytes);
+      this.#planned = next === null ? { tree: index + 1, key: EMPTY_BYTES } : { tree: index, key: next };
+      // Passing an empty tree needs a transaction too.
+      this.#plannedBytes += Math.max(1, sizeBytes);
+      return true;
+    } finally {
+      tree.close();
+    }
+  }
+
+  /** `sizes`: the number of keys in each tree after the transaction; null: an older program may still have to read the store. */
+  commit(token: number, transaction: NewTransaction, sizes: readonly number[] | null): void {
+    const { trees } = this.#options;
+    const isNew = sizes !== null && trees.every((name) => this.#sizeOf(name) === 0);
+    const watermark = isNew ? { tree: trees.length, key: EMPTY_BYTES } : this.#planned;
+    this.#isCommitting = true;
+    this.#scrub.onCommit();
+    const changes = new Map<string, Iterable<Change>>();
+    for (const [index, name] of trees.entries()) {
+      const own = transaction.changes.get(name);
+      const isPassed = this.#plannedBytes > 0 && index >= this.#watermark.tree && index <= watermark.tree;
+      const all = isPassed && this.#sizeOf(name) > 0 ? merge(own ?? [], this.#backfill(index, watermark)) : own;
+      if (all !== undefined) changes.set(name, this.#encode(index, all, watermark));
+    }
+    const record = sizes === null ? transaction.record : encodeRecord({ state: transaction.record, watermark, sizes });
+    this.#engine.commit(token, { changes, record });
+  }
+
+  settle(outcome: 'done' | 'error'): void {
+    this.#engine.settle(outcome);
+    this.#isCommitting = false;
+    this.#scrub.onSettled(outcome);
+    if (outcome === 'error') return;
+    const evidence = this.#readRecord();
+    const damage = evidence === null ? (this.#engine.damage ?? null) : corruptStore(this.#options.store, evidence);
+    if (damage !== null) this.#report(damage);
+    this.#planned = this.#watermark;
+    this.#plannedBytes = 0;
+  }
+
+  save(writer: ByteWriter): void {
+    writeWatermark(writer, this.#planned);
+    writer.varint(this.#plannedBytes);
+    writer.bool(this.#isCommitting);
+    this.#scrub.save(writer);
+  }
+
+  load(reader: ByteReader): void {
+    this.#planned = readWatermark(reader);
+    this.#plannedBytes = reader.varint();
+    this.#isCommitting = reader.bool();
+    this.#scrub.load(reader);
+  }
+
+  *#encode(index: number, changes: Iterable<Change>, watermark: Watermark): Generator<Change> {
+    const format = new EntryFormat(index, watermark, this.#engine, this.#options.rules);
+    for (const change of changes) {
+      this.#scrub.onChange(index, change);
+      const { key, bytes, existed } = change;
+      yield bytes === null ? change : { key, bytes: format.encode(key, bytes), existed };
+    }
+  }
+
+  /** Yields a tree's entries between the current watermark and `until`, as changes that rewrite them. */
+  *#backfill(index: number, until: Watermark): Generator<Change> {
+    const to = index === until.tree ? until.key : null;
+    let from: Uint8Array | null = index === this.#watermark.tree ? this.#watermark.key : EMPTY_BYTES;
+    while (from !== null) {
+      const tree = this.tree(this.#options.trees[index] as string);
+      try {
+        const { entries, next } = readBatch(tree, from, to, BATCH_BYTES);
+        from = next;
+        for (const [key, bytes] of entries) yield { key, bytes, existed: true };
+      } finally {
+        tree.close();
+      }
+    }
+  }
+
+  /** Takes over the engine's record. Returns the evidence if it is damaged. */
+  #readRecord(): string | null {
+    const { record } = this.#engine;
+    const { trees, claimsChecksums } = this.#options;
+    if (record === null || !(hasTrailer(record) || claimsChecksums(record))) {
+      this.#record = record;
+      return null;
+    }
+    const decoded = decodeRecord(record);
+    if (decoded === null) return 'its state record fails its checksum';
+    this.#record = decoded.state;
+    this.#watermark = decoded.watermark;
+    const wrong = trees.find((name, index) => this.#sizeOf(name) !== decoded.sizes[index]);
+    return wrong === undefined ? null : `the tree "${wrong}" does not have the recorded number of keys`;
+  }
+
+  #sizeOf(name: string): number {
+    const tree = this.#engine.tree(name);
+    tree.close();
+    return tree.size;
+  }
+
+  #report(error: PolderError): PolderError {
+    this.#options.onDamage(error);
+    return error;
+  }
+}
+
+/** Merges two sequences that are ordered by key. If both have a key, `changes` wins. */
+function* merge(changes: Iterable<Change>, rewrites: Generator<Change>): Generator<Change> {
+  let rewrite = rewrites.next();
+  for (const change of changes) {
+    for (; rewrite.done !== true; rewrite = rewrites.next()) {
+      const order = compareBytes(rewrite.value.key, change.key);
+      if (order > 0) break;
+      if (order < 0) yield rewrite.value;
+    }
+    yield change;
+  }
+  for (; rewrite.done !== true; rewrite = rewrites.next()) yield rewrite.value;
+}

@@ -1,0 +1,237 @@
+import { crc32 as zlibCrc32 } from 'node:zlib';
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { ByteReader, ByteWriter, EMPTY_BYTES, utf8 } from '../../base/bytes.ts';
+import { crc32 } from '../../base/crc32c.ts';
+import { encodeRaise } from '../../consensus/rules-version.ts';
+import { encodeKvRequest } from '../codec.ts';
+import { MemoryEngine } from '../memory-engine.ts';
+import { KV_TREES, OpenStore } from '../open-store.ts';
+import type { KvRequest } from '../request.ts';
+import { KvStateMachine } from '../state-machine.ts';
+import { judgeHashes } from './hash-verdict.ts';
+import { INTEGRITY_RULES } from './rules.ts';
+
+const corrupt = expect.objectContaining({ code: 'CorruptStore' });
+const keyOf = (n: number): Uint8Array => utf8(`k${String(n).padStart(2, '0')}`);
+const put = (n: number, size = 3): KvRequest => ({ type: 'put', key: keyOf(n), value: new Uint8Array(size).fill(n) });
+
+function open(engine = new MemoryEngine(() => undefined), supportedRules = 4, rules = INTEGRITY_RULES): OpenStore {
+  return new OpenStore('store', engine, { supportedRules, onDamage: () => undefined, integrityRules: rules });
+}
+
+function apply(machine: KvStateMachine, request: KvRequest | Uint8Array): unknown {
+  const index = machine.appliedIndex() + 1;
+  const command = request instanceof Uint8Array ? request : encodeKvRequest(request);
+  return machine.apply({
+    term: 1,
+    index,
+    origin: { member: 1, boot: 1, sequence: index, acknowledgedThrough: index - 1 },
+    command,
+  });
+}
+
+function checkpoint(store: OpenStore): void {
+  store.commit(1, 1);
+  store.settle('done', { index: store.machine.appliedIndex(), term: 1 });
+}
+
+function copyOf(store: OpenStore): MemoryEngine {
+  const writer = new ByteWriter();
+  (store.engine as MemoryEngine).save(writer);
+  const copy = new MemoryEngine(() => undefined);
+  copy.load(new ByteReader(writer.finish()));
+  return copy;
+}
+
+function snapshotOf(machine: KvStateMachine): Uint8Array {
+  const writer = new ByteWriter();
+  machine.save(writer);
+  return writer.finish();
+}
+
+function scrubAll(store: OpenStore): void {
+  while (!store.checksums.scrub(200).isPassComplete);
+}
+
+/** Returns a store with entries in all trees. */
+function filled(rules: number): OpenStore {
+  const store = open();
+  const requests: KvRequest[] = [
+    ...Array.from({ length: 40 }, (_, n) => put(2 * n)),
+    put(4),
+    put(6, 2_048),
+    { type: 'leaseGrant', id: 7n, ttlSeconds: 60 },
+    { type: 'put', key: keyOf(8), lease: 7n },
+    { type: 'deleteRange', key: keyOf(10) },
+  ];
+  for (const request of [encodeRaise(rules), ...requests]) apply(store.machine, request);
+  checkpoint(store);
+  return store;
+}
+
+/** Returns the engine's own arrays of keys and values. Changing one damages it in place. */
+function arraysOf(engine: MemoryEngine, trees = KV_TREES): Uint8Array[] {
+  const arrays: Uint8Array[] = [];
+  for (const name of trees) engine.tree(name).scan(EMPTY_BYTES, null, (...entry) => arrays.push(...entry) > 0);
+  return arrays;
+}
+
+function flip(bytes: Uint8Array, bit: number): void {
+  const at = (bit >> 3) % bytes.length;
+  bytes[at] = (bytes[at] as number) ^ (1 << (bit & 7));
+}
+
+const QUERIES: readonly KvRequest[] = [
+  ...Array.from({ length: 82 }, (_, n): KvRequest => ({ type: 'range', key: keyOf(n) })),
+  ...[0, 7, 20, 61].flatMap((n): KvRequest[] => {
+    const range = { type: 'range', key: keyOf(n), rangeEnd: keyOf(n + 17) } as const;
+    return [range, { ...range, countOnly: true }, { ...range, limit: 2 }, { ...range, revision: 30 }];
+  }),
+  { type: 'leaseGet', id: 7n, keys: true },
+  { type: 'leaseList' },
+];
+
+/** Returns the queries that are answered, but differently from `expected`. */
+function wrongAnswers(store: OpenStore, expected: readonly unknown[]): KvRequest[] {
+  const print = (value: unknown) =>
+    JSON.stringify(value, (_, each: unknown) => (typeof each === 'bigint' ? `${each}` : each));
+  return QUERIES.filter((query, i) => {
+    try {
+      return print(store.machine.query(query)) !== print(expected[i]);
+    } catch (error) {
+      expect([error, store.damage]).toEqual([corrupt, corrupt]);
+      return false;
+    }
+  });
+}
+
+describe('a store with checksums', () => {
+  const intact = filled(4);
+  const expected = QUERIES.map((query) => intact.machine.query(query));
+
+  it('gives the right answer or CorruptStore after any bit of a key or value flips, and its scrub finds the bit (I1 I2 I5)', () => {
+    fc.assert(
+      fc.property(fc.nat(), fc.nat(20_000), (which, bit) => {
+        const engine = copyOf(intact);
+        const arrays = arraysOf(engine);
+        flip(arrays[which % arrays.length] as Uint8Array, bit);
+        expect(wrongAnswers(open(engine), expected)).toEqual([]);
+        expect(() => scrubAll(open(engine))).toThrow(corrupt);
+      }),
+      { numRuns: 400 },
+    );
+  });
+
+  it('would miss a damaged key without verifying the neighbours of a gap (I2)', () => {
+    const engine = copyOf(intact);
+    flip(arraysOf(engine)[20] as Uint8Array, 16);
+    expect(wrongAnswers(open(engine, 4, { ...INTEGRITY_RULES, verifiesNeighbours: false }), expected)).not.toEqual([]);
+  });
+
+  it('does not open after any bit of its record flips (I3)', () => {
+    const engine = copyOf(intact);
+    const record = engine.record as Uint8Array;
+    for (let bit = 0; bit < record.length * 8; bit++) {
+      flip(record, bit);
+      expect(() => open(engine), `bit ${bit}`).toThrow(corrupt);
+      flip(record, bit);
+    }
+  });
+
+  it('does not open if a tree has lost a key (I3)', () => {
+    const engine = copyOf(intact);
+    const changes = new Map([['current', [{ key: keyOf(0), bytes: null, existed: true }]]]);
+    engine.restore({ changes, record: engine.record as Uint8Array });
+    expect(() => open(engine)).toThrow(corrupt);
+  });
+
+  it('puts no damaged value into a snapshot (I1)', () => {
+    const engine = copyOf(intact);
+    flip(arraysOf(engine, ['values'])[1] as Uint8Array, 999);
+    expect(() => snapshotOf(open(engine).machine)).toThrow(corrupt);
+  });
+
+  it('is rejected by a program with older rules (I4)', () => {
+    expect(() => open(copyOf(intact), 3)).toThrow(expect.objectContaining({ code: 'UnsupportedRules' }));
+  });
+
+  it('has them from the first flush of a peer’s snapshot (I4)', () => {
+    const staging = open();
+    const stage = staging.machine.stageSnapshot();
+    stage.write(new ByteReader(snapshotOf(intact.machine)).bytes());
+    checkpoint(staging);
+    expect(staging.checksums.state).toBe('complete');
+    stage.install();
+    checkpoint(staging);
+    expect(wrongAnswers(open(copyOf(staging)), expected)).toEqual([]);
+  });
+});
+
+describe('a store without checksums', () => {
+  it('gets none before the rules allow them, or before it is told to (I4)', () => {
+    const store = filled(3);
+    expect(store.addChecksums(1_000)).toBe(false);
+    apply(store.machine, encodeRaise(4));
+    checkpoint(store);
+    expect(store.checksums.state).toBe('none');
+  });
+
+  it('keeps its data through a backfill with writes, scrubs, failed checkpoints and restarts (I4 I5)', () => {
+    const steps = fc.array(fc.tuple(fc.nat(9), fc.nat(90)), { maxLength: 150, size: 'max' });
+    fc.assert(
+      fc.property(steps, (list) => {
+        let store = filled(3);
+        apply(store.machine, encodeRaise(4));
+        const model = new KvStateMachine();
+        model.load(new ByteReader(snapshotOf(store.machine)));
+        let isCommitting = false;
+        const settle = (outcome: 'done' | 'error'): void => {
+          if (isCommitting) store.settle(outcome, { index: 0, term: 1 });
+          isCommitting = false;
+        };
+        for (const [kind, n] of list) {
+          const request: KvRequest =
+            kind === 0 ? { type: 'deleteRange', key: keyOf(n) } : put(n, n % 9 === 0 ? 3_000 : n);
+          if (kind <= 2) expect(apply(store.machine, request)).toEqual(apply(model, request));
+          else if (kind <= 4) store.addChecksums(1 + 5 * n);
+          else if (kind === 5) store.checksums.scrub(1 + 9 * n);
+          else if (isCommitting) settle(n % 4 === 0 ? 'error' : 'done');
+          else if (kind === 9) {
+            checkpoint(store);
+            store = open(copyOf(store));
+          } else {
+            store.commit(1, 1);
+            isCommitting = true;
+          }
+        }
+        settle('done');
+        while (store.addChecksums(1_000));
+        checkpoint(store);
+        scrubAll(store);
+        expect([store.checksums.state, store.damage, store.overlayBytes]).toEqual(['complete', null, 0]);
+        expect(snapshotOf(open(copyOf(store)).machine)).toEqual(snapshotOf(model));
+      }),
+      { numRuns: 60 },
+    );
+  });
+});
+
+it('CRC-32 is the same as zlib’s, which an engine may use instead', () => {
+  fc.assert(
+    fc.property(fc.uint8Array({ maxLength: 700, size: 'max' }), fc.nat(), (bytes, previous) => {
+      fc.pre(bytes.length > 0);
+      expect(crc32(bytes, 0, bytes.length, previous)).toBe(zlibCrc32(bytes, previous));
+    }),
+  );
+});
+
+it.each([
+  [[5, 5, 5], { type: 'agreed' }],
+  [[5, 5], { type: 'incomplete' }],
+  [[5, 6, 5], { type: 'mismatch', outliers: [2] }],
+  [[5, 6], { type: 'mismatch', outliers: [] }],
+  [[5, 6, 7], { type: 'mismatch', outliers: [] }],
+])('the hashes %j of three members are judged %j (I6)', (hashes, verdict) => {
+  expect(judgeHashes([1, 2, 3], new Map(hashes.map((hash, i) => [i + 1, hash])))).toEqual(verdict);
+});

@@ -1,0 +1,63 @@
+/** An entry's value is followed by a CRC-32 of its tree, its key and the value, so it is valid nowhere else. */
+import { ByteWriter, compareBytes } from '../../base/bytes.ts';
+import { crc32 } from '../../base/crc32c.ts';
+import type { Engine } from '../engine.ts';
+import type { IntegrityRules } from './rules.ts';
+import type { Watermark } from './store-record.ts';
+
+const CHECKSUM_BYTES = 4;
+/** From this size on, a native CRC gains more than its call costs. */
+const NATIVE_BYTES = 256;
+
+/** The format of one tree's entries at one watermark. */
+export class EntryFormat {
+  readonly #tree: number;
+  readonly #watermark: Watermark;
+  readonly #engine: Pick<Engine, 'crc32' | 'memory'>;
+  readonly #rules: IntegrityRules;
+
+  constructor(tree: number, watermark: Watermark, engine: Pick<Engine, 'crc32' | 'memory'>, rules: IntegrityRules) {
+    this.#tree = tree;
+    this.#watermark = watermark;
+    this.#engine = engine;
+    this.#rules = rules;
+  }
+
+  /** Whether any entry of the tree has a checksum. */
+  get hasChecksums(): boolean {
+    const { tree, key } = this.#watermark;
+    return this.#tree < tree || (this.#tree === tree && key.length > 0);
+  }
+
+  encode(key: Uint8Array, value: Uint8Array): Uint8Array {
+    if (!this.#covers(key)) return value;
+    const writer = this.#engine.memory ?? new ByteWriter(value.length + CHECKSUM_BYTES);
+    writer.clear();
+    writer.raw(value);
+    writer.u32(this.#checksum(key, value));
+    return writer.take();
+  }
+
+  /** Returns null if the entry is damaged. */
+  decode(key: Uint8Array, stored: Uint8Array): Uint8Array | null {
+    if (!this.#covers(key)) return stored;
+    const end = stored.length - CHECKSUM_BYTES;
+    if (end < 0) return null;
+    const low = (stored[end] as number) | ((stored[end + 1] as number) << 8);
+    const high = (stored[end + 2] as number) | ((stored[end + 3] as number) << 8);
+    const value = stored.subarray(0, end);
+    return this.#rules.isIntact(low + high * 0x10000, this.#checksum(key, value)) ? value : null;
+  }
+
+  #covers(key: Uint8Array): boolean {
+    const { tree } = this.#watermark;
+    return this.#tree < tree || (this.#tree === tree && compareBytes(key, this.#watermark.key) < 0);
+  }
+
+  #checksum(key: Uint8Array, value: Uint8Array): number {
+    // The length of the key is part of the seed, so the boundary between key and value cannot move unnoticed.
+    const ofKey = crc32(key, 0, key.length, ((this.#tree + 1) << 24) ^ key.length);
+    const native = value.length >= NATIVE_BYTES ? this.#engine.crc32 : undefined;
+    return native === undefined ? crc32(value, 0, value.length, ofKey) : native(value, ofKey);
+  }
+}

@@ -1,0 +1,26 @@
+import { successor } from '../bounds.ts';
+import type { Tree } from '../engine.ts';
+
+/** Size that is counted for each entry besides its key and value, so that a batch does not have too many small ones. */
+const ENTRY_BYTES = 64;
+
+export interface Batch {
+  readonly entries: readonly (readonly [key: Uint8Array, value: Uint8Array])[];
+  readonly sizeBytes: number;
+  /** Where to continue; null: the range has no more entries. */
+  readonly next: Uint8Array | null;
+}
+
+/** Reads about `maxBytes` from the start of [from, to). */
+export function readBatch(tree: Tree, from: Uint8Array, to: Uint8Array | null, maxBytes: number): Batch {
+  const entries: [Uint8Array, Uint8Array][] = [];
+  let sizeBytes = 0;
+  let next: Uint8Array | null = null;
+  tree.scan(from, to, (key, value) => {
+    entries.push([key, value]);
+    sizeBytes += ENTRY_BYTES + key.length + value.length;
+    if (sizeBytes >= maxBytes) next = successor(key);
+    return next === null;
+  });
+  return { entries, sizeBytes, next };
+}

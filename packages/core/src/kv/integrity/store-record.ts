@@ -1,0 +1,67 @@
+/**
+ * The engine's record from version 4 of the rules on:
+ *
+ *   state record · watermark · number of keys per tree · length of the state record (4) · CRC-32C of all that (4) · magic (8)
+ *
+ * The state record comes first and names its rules, so older programs reject it with `UnsupportedRules`. Both the rules at the
+ * start and the magic at the end announce the checksum, so damage to one of them cannot pass for the older format.
+ */
+import { ByteReader, ByteWriter, EMPTY_BYTES, equalBytes, utf8 } from '../../base/bytes.ts';
+import { crc32c } from '../../base/crc32c.ts';
+
+const MAGIC = utf8('PLDR-SUM');
+const TRAILER_BYTES = 8 + MAGIC.length;
+
+/** A position in the sequence of all trees. Entries before it have checksums, and the others have none. */
+export interface Watermark {
+  /** Index of a tree; the number of trees: all entries have checksums. */
+  readonly tree: number;
+  readonly key: Uint8Array;
+}
+
+export const NO_CHECKSUMS: Watermark = { tree: 0, key: EMPTY_BYTES };
+
+export interface StoreRecord {
+  readonly state: Uint8Array;
+  readonly watermark: Watermark;
+  /** Number of keys in each tree. */
+  readonly sizes: readonly number[];
+}
+
+export function encodeRecord({ state, watermark, sizes }: StoreRecord): Uint8Array {
+  const writer = new ByteWriter(state.length + watermark.key.length + 64);
+  writer.raw(state);
+  writeWatermark(writer, watermark);
+  for (const size of sizes) writer.varint(size);
+  writer.u32(state.length);
+  writer.u32(crc32c(writer.finish()));
+  writer.raw(MAGIC);
+  return writer.finish();
+}
+
+export function hasTrailer(record: Uint8Array): boolean {
+  return record.length >= TRAILER_BYTES && equalBytes(record.subarray(-MAGIC.length), MAGIC);
+}
+
+/** Returns null if the record is damaged. */
+export function decodeRecord(record: Uint8Array): StoreRecord | null {
+  if (!hasTrailer(record)) return null;
+  const end = record.length - TRAILER_BYTES;
+  const trailer = new ByteReader(record.subarray(end));
+  const stateBytes = trailer.u32();
+  if (trailer.u32() !== crc32c(record, 0, end + 4)) return null;
+  const reader = new ByteReader(record.subarray(stateBytes, end));
+  const watermark = readWatermark(reader);
+  const sizes: number[] = [];
+  while (reader.remaining > 0) sizes.push(reader.varint());
+  return { state: record.subarray(0, stateBytes), watermark, sizes };
+}
+
+export function writeWatermark(writer: ByteWriter, { tree, key }: Watermark): void {
+  writer.varint(tree);
+  writer.bytes(key);
+}
+
+export function readWatermark(reader: ByteReader): Watermark {
+  return { tree: reader.varint(), key: reader.bytes() };
+}
