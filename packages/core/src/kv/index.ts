@@ -24,7 +24,7 @@ export { LEASE_BYTES } from './lease/lease-table.ts';
 export { type LeaseCounts, Lessor } from './lease/lessor.ts';
 export { EMPTY_TREE } from './memory-engine.ts';
 export { MemoryStore } from './memory-store.ts';
-export { KV_TREES, LARGE_VALUES_TREE, type OpenStore } from './open-store.ts';
+export { KV_TREES, LARGE_VALUES_TREE, OpenStore } from './open-store.ts';
 export { checkOrderedStore, MAX_CONFORMANCE_KEY_BYTES } from './ordered-store.conformance.ts';
 export type { OrderedStore, Visit } from './ordered-store.ts';
 export { OverlayStore, type ValueCodec } from './overlay-store.ts';

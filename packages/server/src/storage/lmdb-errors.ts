@@ -2,6 +2,8 @@
 import { statfs } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { type DiskResult, PolderError } from '@polder/core';
+import { corruptStore, isCorruptStore } from '@polder/core/kv';
+import { aborted, OperationError } from '../base/errors.ts';
 
 /**
  * With less free space than this, a failed write counts as "disk full", because LMDB reports an incomplete write as an
@@ -13,12 +15,14 @@ const NEW_STORE_BYTES = 256 * 1024;
 const MDB_INVALID = -30_793;
 const MDB_VERSION_MISMATCH = -30_794;
 const MDB_MAP_FULL = -30_792;
+/** The errors by which LMDB reports damage: MDB_PAGE_NOTFOUND, MDB_CORRUPTED, MDB_CURSOR_FULL and MDB_PAGE_FULL. */
+const MDB_DAMAGE = [-30_797, -30_796, -30_787, -30_786];
 const ENOSPC = 28;
 const EDQUOT = 122;
 
 /**
  * Returns `ENOSPC` if nothing was changed and there may be space later, and `EIO` if the content of the disk is
- * unknown. `wasNearlyFull`: when the transaction began, because space may have been freed since.
+ * unknown, or `CorruptStore`. `wasNearlyFull`: when the transaction began, because space may have been freed since.
  */
 export async function commitFailure(
   path: string,
@@ -26,6 +30,8 @@ export async function commitFailure(
   wasNearlyFull: boolean,
 ): Promise<Extract<DiskResult, { type: 'error' }>> {
   const cause = await causeOf(error);
+  const damage = readFailure(path, cause);
+  if (isCorruptStore(damage)) return { type: 'error', code: damage.code, message: damage.message };
   const isFull = wasNearlyFull || [ENOSPC, EDQUOT, MDB_MAP_FULL].includes(codeOf(cause)) || (await isNearlyFull(path));
   return {
     type: 'error',
@@ -38,6 +44,7 @@ export async function openFailure(path: string, error: unknown): Promise<unknown
   if (error instanceof PolderError) return error;
   const cause = await causeOf(error);
   const code = codeOf(cause);
+  if (MDB_DAMAGE.includes(code)) return readFailure(path, cause);
   if (code === MDB_INVALID || cause.message.includes('MDB_INVALID')) {
     return new PolderError('ForeignStore', `${path} is not one of Polder’s stores. ${AWAY}`, { cause });
   }
@@ -50,6 +57,38 @@ export async function openFailure(path: string, error: unknown): Promise<unknown
   return new PolderError('DiskError', `Cannot open ${path}: ${cause.message}. Check the disk and its permissions.`, {
     cause,
   });
+}
+
+/** Returns `CorruptStore` if LMDB has found damage, and any other error as it is. */
+export function readFailure(path: string, error: unknown): unknown {
+  const isDamage = error instanceof Error && MDB_DAMAGE.includes(codeOf(error));
+  return isDamage ? corruptStore(path, `LMDB reports "${error.message}"`, error) : error;
+}
+
+export function stateReplaced(): PolderError {
+  const message =
+    'The state that was being read is gone: a newer one has replaced it, or the member has stopped. Start again.';
+  return new PolderError('StateReplaced', message);
+}
+
+/** Throws `NoSpace` unless `bytes` more fit on the disk and leave some for the log. */
+export async function checkRoomToCopy(path: string, bytes: number): Promise<void> {
+  if (await isNearlyFull(path, bytes + FULL_BELOW_BYTES)) throw noSpaceToCopy(path);
+}
+
+function noSpaceToCopy(path: string, options?: ErrorOptions): PolderError {
+  const message = `The disk has no space for a defragmented copy of ${path}, so nothing was changed. Free some space and retry.`;
+  return new OperationError('NoSpace', 'notApplied', message, options);
+}
+
+/** Explains why a defragmentation has failed. */
+export async function copyFailure(path: string, error: unknown, signal: AbortSignal): Promise<unknown> {
+  const cause = await causeOf(error);
+  const known = readFailure(path, cause);
+  if (known instanceof PolderError) return known;
+  if (signal.aborted) return aborted(signal, false);
+  if ([ENOSPC, EDQUOT].includes(codeOf(cause))) return noSpaceToCopy(path, { cause });
+  return new PolderError('DiskError', `Cannot defragment ${path}: ${cause.message}. Check the disk.`, { cause });
 }
 
 function noSpaceFor(path: string, options?: ErrorOptions): PolderError {

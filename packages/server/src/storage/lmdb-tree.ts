@@ -1,16 +1,10 @@
 import { compareBytes } from '@polder/core';
-import type { Tree, Visit } from '@polder/core/kv';
-import type { Database } from 'lmdb';
-import { boundBehind, inLevel, LINK_BYTES, levelBehind, placeOf, TOP } from './piece.ts';
+import { corruptStore, type Tree, type Visit } from '@polder/core/kv';
+import { verifyLink } from './link-counts.ts';
+import { readFailure } from './lmdb-errors.ts';
+import { type Table, tablesOf } from './lmdb-file.ts';
+import { afterLevel, boundBehind, inLevel, LINK_BYTES, levelBehind, placeOf, TOP } from './piece.ts';
 import type { ReadView } from './read-view.ts';
-
-export type Table = Database<Uint8Array, Uint8Array>;
-
-/** The two LMDB tables of one tree. */
-export interface Tables {
-  readonly keys: Table;
-  readonly longKeys: Table;
-}
 
 export interface TreeSize {
   readonly keys: number;
@@ -34,12 +28,14 @@ const LAST_PIECE = new Uint8Array(LINK_BYTES + 1).fill(0xff);
 
 /** A tree as one read transaction sees it. */
 export class LmdbTree implements Tree {
-  readonly #tables: Tables;
+  readonly #name: string;
+  readonly #tables: readonly [string, string];
   readonly #view: ReadView;
   readonly #size: TreeSize;
 
-  constructor(tables: Tables, view: ReadView, size: TreeSize) {
-    this.#tables = tables;
+  constructor(name: string, view: ReadView, size: TreeSize) {
+    this.#name = name;
+    this.#tables = tablesOf(name);
     this.#view = view.share();
     this.#size = size;
   }
@@ -50,20 +46,26 @@ export class LmdbTree implements Tree {
 
   get(key: Uint8Array): Uint8Array | undefined {
     const { level, piece } = placeOf(key);
-    return this.#table(level).get(inLevel(level, piece), this.#view.options);
+    try {
+      return this.#table(level).get(inLevel(level, piece), this.#view.options);
+    } catch (error) {
+      throw readFailure(this.#view.path, error);
+    }
   }
 
   has(key: Uint8Array): boolean {
     const { level, piece } = placeOf(key);
-    return this.#table(level).doesExist(inLevel(level, piece), ANY, this.#view.options);
+    return this.#read(() => this.#table(level).doesExist(inLevel(level, piece), ANY, this.#view.options));
   }
 
   scan(from: Uint8Array, to: Uint8Array | null, visit: Visit<Uint8Array>): void {
-    if (to === null || compareBytes(from, to) < 0) this.#walk(TOP, [], { from, to, direction: 'ascending' }, visit);
+    if (to !== null && compareBytes(from, to) >= 0) return;
+    this.#read(() => this.#walk(TOP, [], { from, to, direction: 'ascending' }, visit));
   }
 
   scanBackward(from: Uint8Array, to: Uint8Array | null, visit: Visit<Uint8Array>): void {
-    if (to === null || compareBytes(from, to) < 0) this.#walk(TOP, [], { from, to, direction: 'descending' }, visit);
+    if (to !== null && compareBytes(from, to) >= 0) return;
+    this.#read(() => this.#walk(TOP, [], { from, to, direction: 'descending' }, visit));
   }
 
   /**
@@ -73,7 +75,7 @@ export class LmdbTree implements Tree {
   count(from: Uint8Array, to: Uint8Array | null): number {
     if (to !== null && compareBytes(from, to) >= 0) return 0;
     if (this.#size.longKeys === 0) {
-      return this.#tables.keys.getKeysCount({ ...shortRange(from, to), ...this.#view.options });
+      return this.#read(() => this.#table(TOP).getKeysCount({ ...shortRange(from, to), ...this.#view.options }));
     }
     let count = 0;
     this.scan(from, to, () => {
@@ -88,8 +90,7 @@ export class LmdbTree implements Tree {
     let next: Uint8Array | null = null;
     if (this.#size.longKeys === 0) {
       const range = { ...shortRange(from, to), ...this.#view.options };
-      for (const key of this.#tables.keys.getKeys({ ...range, offset: keys, limit: 1 })) next = key;
-      return next;
+      return this.#read(() => [...this.#table(TOP).getKeys({ ...range, offset: keys, limit: 1 })][0] ?? null);
     }
     let left = keys;
     this.scan(from, to, (key) => {
@@ -100,7 +101,7 @@ export class LmdbTree implements Tree {
   }
 
   snapshot(): Tree {
-    return new LmdbTree(this.#tables, this.#view, this.#size);
+    return new LmdbTree(this.#name, this.#view, this.#size);
   }
 
   close(): void {
@@ -108,7 +109,15 @@ export class LmdbTree implements Tree {
   }
 
   #table(level: Uint8Array): Table {
-    return level === TOP ? this.#tables.keys : this.#tables.longKeys;
+    return this.#view.file.table(this.#tables[level === TOP ? 0 : 1]);
+  }
+
+  #read<Result>(read: () => Result): Result {
+    try {
+      return read();
+    } catch (error) {
+      throw readFailure(this.#view.path, error);
+    }
   }
 
   /**
@@ -122,7 +131,17 @@ export class LmdbTree implements Tree {
     visit: Visit<Uint8Array>,
   ): boolean {
     const { from, to, direction } = range;
-    for (const { key, value } of this.#table(level).getRange({ ...walkFrom(level, range), ...this.#view.options })) {
+    const start = walkFrom(level, range);
+    let unchecked = start.start;
+    for (const { key, value } of this.#table(level).getRange({
+      ...start,
+      transaction: this.#view.options.transaction,
+    })) {
+      // A damaged key in a branch page leads a search to the wrong leaf.
+      if (unchecked !== undefined && compareBytes(key, unchecked) * (direction === 'ascending' ? 1 : -1) < 0) {
+        throw corruptStore(this.#view.path, `keys are out of order in the tree "${this.#name}"`);
+      }
+      unchecked = undefined;
       const piece = level === TOP ? key : key.subarray(level.length);
       if (piece.length < LINK_BYTES) {
         const ends = direction === 'ascending' ? isBeyond(piece, to) : compareBytes(piece, from) < 0;
@@ -131,6 +150,8 @@ export class LmdbTree implements Tree {
         if (!visit(leading.length === 0 ? piece : joined([...leading, piece]), value)) return false;
         continue;
       }
+      const behind = levelBehind(level, piece);
+      verifyLink(this.#view, this.#tables[1], behind, value);
       const above = to === null ? 'above' : boundBehind(to, piece);
       const below = boundBehind(from, piece);
       if (above === 'below' || below === 'above') {
@@ -143,7 +164,7 @@ export class LmdbTree implements Tree {
         direction,
       };
       leading.push(piece);
-      if (!this.#walk(levelBehind(level, piece), leading, inner, visit)) return false;
+      if (!this.#walk(behind, leading, inner, visit)) return false;
       leading.pop();
     }
     return true;
@@ -177,20 +198,11 @@ function walkFrom(
 ): { start?: Uint8Array; end?: Uint8Array; reverse?: boolean } {
   if (direction === 'ascending') {
     const start = inLevel(level, from.subarray(0, LINK_BYTES));
-    return { start: start.length === 0 ? FIRST_KEY : start, ...(level === TOP ? {} : { end: after(level) }) };
+    return { start: start.length === 0 ? FIRST_KEY : start, ...(level === TOP ? {} : { end: afterLevel(level) }) };
   }
-  const start = to === null ? (level === TOP ? null : after(level)) : inLevel(level, to.subarray(0, LINK_BYTES));
+  const start = to === null ? (level === TOP ? null : afterLevel(level)) : inLevel(level, to.subarray(0, LINK_BYTES));
   const end = level === TOP ? NO_END : { end: before(level) };
   return { reverse: true, ...(start === null ? {} : { start }), ...end };
-}
-
-/** Returns the first position after this level. A level is a hash, which never consists of ones only. */
-function after(level: Uint8Array): Uint8Array {
-  const next = level.slice();
-  let at = next.length - 1;
-  while (next[at] === 0xff) next[at--] = 0;
-  next[at] = (next[at] as number) + 1;
-  return next;
 }
 
 /** Returns a position before the level's first key and after all earlier levels. */

@@ -57,3 +57,12 @@ export function boundBehind(bound: Uint8Array, link: Uint8Array): Uint8Array | '
   }
   return bound.length < LINK_BYTES ? 'below' : bound.subarray(LINK_BYTES);
 }
+
+/** Returns the first position after this level. A level is a hash, which never consists of ones only. */
+export function afterLevel(level: Uint8Array): Uint8Array {
+  const next = level.slice();
+  let at = next.length - 1;
+  while (next[at] === 0xff) next[at--] = 0;
+  next[at] = (next[at] as number) + 1;
+  return next;
+}

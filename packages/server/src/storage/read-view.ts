@@ -1,25 +1,45 @@
-import { assert, PolderError } from '@polder/core';
+import { assert } from '@polder/core';
 import type { Transaction } from 'lmdb';
+import { stateReplaced } from './lmdb-errors.ts';
+import type { LmdbFile } from './lmdb-file.ts';
 
 /**
  * A read transaction that several trees share. It ends when the last of them is closed, so that LMDB can reuse its
  * pages.
  */
 export class ReadView {
-  readonly #options: { readonly transaction: Transaction };
+  /** The store's path, for errors. */
+  readonly path: string;
+  readonly #onEnd: () => void;
+  #file: LmdbFile;
+  #options: { readonly transaction: Transaction };
   #sharers = 1;
   #ended = false;
 
-  constructor(transaction: Transaction) {
-    this.#options = { transaction };
+  /** Shows the last finished transaction of `file`. */
+  constructor(path: string, file: LmdbFile, onEnd: () => void) {
+    this.path = path;
+    this.#onEnd = onEnd;
+    this.#file = file;
+    this.#options = beginRead(file);
+  }
+
+  get file(): LmdbFile {
+    return this.#file;
   }
 
   /** Options for each read. Throws `StateReplaced` if the store was closed because a newer state replaced it. */
   get options(): { readonly transaction: Transaction } {
     if (!this.#ended) return this.#options;
-    const message =
-      'The state that was being read is gone: a newer one has replaced it, or the member has stopped. Start again.';
-    throw new PolderError('StateReplaced', message);
+    throw stateReplaced();
+  }
+
+  /** Continues in a file that has the same contents. */
+  moveTo(file: LmdbFile): void {
+    const { transaction } = this.options;
+    this.#options = beginRead(file);
+    this.#file = file;
+    transaction.done();
   }
 
   share(): ReadView {
@@ -38,9 +58,15 @@ export class ReadView {
     if (this.#ended) return;
     this.#ended = true;
     this.#options.transaction.done();
+    this.#onEnd();
   }
 
   get ended(): boolean {
     return this.#ended;
   }
+}
+
+function beginRead({ root }: LmdbFile): { readonly transaction: Transaction } {
+  root.resetReadTxn();
+  return { transaction: root.useReadTransaction() };
 }

@@ -1,13 +1,12 @@
 /** Encodes the records beside a store's trees: its owner, and what each transaction stores with its data. */
 import { ByteReader, ByteWriter, equalBytes, PolderError, utf8 } from '@polder/core';
+import { corruptStore } from '@polder/core/kv';
 import { AWAY } from './lmdb-errors.ts';
 import type { TreeSize } from './lmdb-tree.ts';
 import { unknownFormat } from './unknown-format.ts';
 
 const MAGIC = 'polder store';
 const FORMAT = 1;
-const LMDB_MAGIC = 0xbeefc0de;
-const MAGIC_AT = 24;
 
 export interface State {
   /** null: there was no transaction yet. */
@@ -25,8 +24,13 @@ export function encodeOwner(owner: string): Uint8Array {
   return writer.finish();
 }
 
-/** Throws `ForeignStore` or `UnknownFormat`. */
+/**
+ * Throws `CorruptStore`, `ForeignStore` or `UnknownFormat`. The record's checksum is the owner itself, which the data directory names
+ * too. Another member's differs in a random number, so not in a single bit.
+ */
 export function checkOwner(path: string, owner: string, bytes: Uint8Array | undefined): void {
+  if (bytes !== undefined && isDamagedOwner(bytes, encodeOwner(owner)))
+    throw corruptStore(path, 'its owner record is invalid');
   let found: string | null = null;
   try {
     const reader = new ByteReader(bytes ?? utf8(''));
@@ -41,6 +45,17 @@ export function checkOwner(path: string, owner: string, bytes: Uint8Array | unde
   if (found === owner) return;
   const whose = found === null ? 'is not one of Polder’s stores' : `belongs to ${found}, not to ${owner}`;
   throw new PolderError('ForeignStore', `${path} ${whose}. ${AWAY}`);
+}
+
+function isDamagedOwner(stored: Uint8Array, expected: Uint8Array): boolean {
+  const isCut = stored.length < expected.length && equalBytes(stored, expected.subarray(0, stored.length));
+  return isCut || differInOneBit(stored, expected);
+}
+
+export function differInOneBit(a: Uint8Array, b: Uint8Array): boolean {
+  if (a.length !== b.length) return false;
+  const [only = 0, ...more] = a.map((byte, i) => byte ^ (b[i] as number)).filter((bits) => bits !== 0);
+  return only !== 0 && (only & (only - 1)) === 0 && more.length === 0;
 }
 
 export function encodeState({ record, sizes }: State): Uint8Array {
@@ -71,12 +86,22 @@ export function encodeCount(count: number): Uint8Array {
   return writer.finish();
 }
 
-/** LMDB adds a zero byte to a table's name. */
-export function isNameAmong(bytes: Uint8Array, names: readonly string[]): boolean {
-  return names.some((name) => equalBytes(bytes, utf8(`${name}\0`)));
+/** Returns NaN if the bytes are not a count. */
+export function decodeCount(bytes: Uint8Array): number {
+  try {
+    const reader = new ByteReader(bytes);
+    const count = reader.varint();
+    return reader.remaining === 0 && count > 0 ? count : Number.NaN;
+  } catch {
+    return Number.NaN;
+  }
 }
 
-/** Checks for LMDB's mark in the first page's header, because LMDB crashes on some files without it. */
-export function hasLmdbMagic(firstBytes: Uint8Array): boolean {
-  return firstBytes.length >= MAGIC_AT + 4 && new ByteReader(firstBytes.subarray(MAGIC_AT)).u32() === LMDB_MAGIC;
+/** LMDB adds a zero byte to a table's name. */
+export function tableKeyOf(name: string): Uint8Array {
+  return utf8(`${name}\0`);
+}
+
+export function isNameAmong(bytes: Uint8Array, names: readonly string[]): boolean {
+  return names.some((name) => equalBytes(bytes, tableKeyOf(name)));
 }

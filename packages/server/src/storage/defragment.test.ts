@@ -1,0 +1,91 @@
+import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { utf8 } from '@polder/core';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { expect, test } from 'vitest';
+import { fillStore, TestStore } from './test-store.test-support.ts';
+
+const NEVER = new AbortController().signal;
+const FILES = ['store-0-0', 'store-0-0-lock'];
+
+async function filled(): Promise<{ path: string; store: TestStore }> {
+  const path = join(temporaryDirectory(), 'store-0-0');
+  const store = await TestStore.open(path);
+  await fillStore(store, 1, 4);
+  return { path, store };
+}
+
+async function putMegabytes(store: TestStore, count: number): Promise<void> {
+  for (let i = 0; i < count * 10; i++)
+    store.apply({ type: 'put', key: utf8(`big/${i}`), value: new Uint8Array(100_000).fill(i) });
+  await store.checkpoint();
+}
+
+test('shrinks the file, also a second time, while an open snapshot keeps its data (T12)', async () => {
+  const { path, store } = await filled();
+  const { machine } = store.store;
+  for (let time = 0; time < 2; time++) {
+    await putMegabytes(store, 5);
+    const snapshot = machine.openSnapshot();
+    const bytes = Buffer.from(snapshot.rest());
+    store.apply({ type: 'deleteRange', key: utf8('big/'), rangeEnd: utf8('big0') });
+    store.apply({ type: 'compact', revision: machine.revision() });
+    const digest = store.digest();
+    await store.checkpoint();
+    expect(statSync(path).size).toBeGreaterThan(5_000_000);
+    await store.engine.defragment(NEVER);
+    expect(Math.max(statSync(path).size, store.engine.sizeBytes)).toBeLessThan(500_000);
+    expect([store.digest(), bytes.equals(snapshot.rest())]).toEqual([digest, true]);
+    snapshot.close();
+  }
+  await store.close();
+  expect(readdirSync(dirname(path)).sort()).toEqual(FILES);
+});
+
+test('keeps every change that is committed meanwhile (T12)', async () => {
+  const [{ path, store }, { store: model }] = [await filled(), await filled()];
+  for (const each of [store, model]) await putMegabytes(each, 20);
+  let isDone = false;
+  const done = Promise.all([store.engine.defragment(NEVER), store.engine.defragment(NEVER)]).finally(() => {
+    isDone = true;
+  });
+  let rounds = 0;
+  while (!isDone) await fillStore(store, 10 + rounds++, 1);
+  await done;
+  for (let round = 0; round < rounds; round++) await fillStore(model, 10 + round, 1);
+  await store.close();
+  const reopened = await TestStore.open(path);
+  reopened.scrub();
+  expect([rounds > 1, reopened.digest()]).toEqual([true, model.digest()]);
+  await Promise.all([reopened.close(), model.close()]);
+});
+
+test('does not give a damaged value a valid checksum (T12)', async () => {
+  const { path, store } = await filled();
+  store.apply({ type: 'put', key: utf8('balance'), value: utf8('amount=1000') });
+  await store.checkpoint();
+  await store.close();
+  const bytes = readFileSync(path);
+  bytes.write('amount=9000', bytes.indexOf('amount=1000'));
+  writeFileSync(path, bytes);
+  const damaged = await TestStore.open(path);
+  await damaged.engine.defragment(NEVER);
+  expect(() => damaged.store.machine.versions.get(utf8('balance'))).toThrow(
+    expect.objectContaining({ code: 'CorruptStore' }),
+  );
+  await damaged.close();
+});
+
+test('leaves no copy behind when it is aborted, when the store closes, or after a crash (T12)', async () => {
+  const { path, store } = await filled();
+  const digest = store.digest();
+  await expect(store.engine.defragment(AbortSignal.abort())).rejects.toMatchObject({ code: 'Aborted' });
+  const interrupted = store.engine.defragment(NEVER).catch((error: unknown) => error);
+  await store.close();
+  expect(await interrupted).toMatchObject({ code: 'StateReplaced' });
+  expect(readdirSync(dirname(path)).sort()).toEqual(FILES);
+  writeFileSync(`${path}.defrag`, 'half of a copy');
+  const reopened = await TestStore.open(path);
+  expect([reopened.digest(), readdirSync(dirname(path)).sort()]).toEqual([digest, FILES]);
+  await reopened.close();
+});

@@ -1,0 +1,128 @@
+/** One open LMDB file with its tables. */
+import { defined, PolderError, utf8 } from '@polder/core';
+import { corruptStore } from '@polder/core/kv';
+import { type Database, open, type RootDatabase } from 'lmdb';
+import { FILE_MODE } from './disk/file-system.ts';
+import { BYTES } from './lmdb-bytes.ts';
+import { AWAY } from './lmdb-errors.ts';
+import { LmdbWriter, QUEUE_OPTIONS } from './lmdb-writer.ts';
+import { checkOwner, differInOneBit, encodeOwner, isNameAmong, type State, tableKeyOf } from './store-state.ts';
+
+export type Table = Database<Uint8Array, Uint8Array>;
+
+export const META = 'meta';
+export const STATE_KEY = utf8('state');
+const OWNER_KEY = utf8('owner');
+/** Address space that is reserved at first. LMDB extends it when needed. */
+const MAP_BYTES = 1024 * 1024 * 1024;
+/** Each state that a long read or a backup still shows needs one. The default of 126 can be used up by slow clients. */
+const MAX_READERS = 4_096;
+/** LMDB's own pages at the start of the file. */
+const META_PAGES = 2;
+
+interface TableStats {
+  readonly pageSize: number;
+  readonly treeBranchPageCount: number;
+  readonly treeLeafPageCount: number;
+  readonly overflowPages: number;
+  readonly entryCount: number;
+}
+
+/** Returns the names of a tree's two tables: for its keys, and for the rest of its long keys (piece.ts). */
+export function tablesOf(tree: string): readonly [keys: string, longKeys: string] {
+  return [tree, `${tree} long`];
+}
+
+export class LmdbFile {
+  readonly root: RootDatabase<Uint8Array, Uint8Array>;
+  readonly writer: LmdbWriter;
+  /** The open tables by name. */
+  readonly tables = new Map<string, Table>();
+
+  /** Creates the file if needed. */
+  constructor(path: string, trees: readonly string[]) {
+    // LMDB supports the file mode, but its types lack it.
+    const access: object = { permissionsMode: FILE_MODE };
+    this.root = open<Uint8Array, Uint8Array>({
+      ...access,
+      path,
+      noSubdir: true,
+      keyEncoding: 'binary',
+      encoding: 'binary',
+      maxDbs: 1 + 2 * trees.length,
+      mapSize: MAP_BYTES,
+      maxReaders: MAX_READERS,
+      // Reports a commit only when it is durable.
+      overlappingSync: false,
+      ...QUEUE_OPTIONS,
+    });
+    this.writer = new LmdbWriter(this.root, META);
+  }
+
+  /** Claims a new file for `owner`. Returns the trees that the file has. Throws `CorruptStore`, `ForeignStore` or `UnknownFormat`. */
+  async claim(path: string, owner: string, trees: readonly string[]): Promise<string[]> {
+    const names = [META, ...trees.flatMap(tablesOf)];
+    const existing = [...this.root.getKeys({ start: new Uint8Array(1) })];
+    const unknown = existing.find((name) => !isNameAmong(name, names));
+    if (unknown !== undefined) {
+      const isDamaged = names.some((name) => differInOneBit(unknown, tableKeyOf(name)));
+      if (isDamaged) throw corruptStore(path, 'the name of a table is invalid');
+      throw new PolderError('ForeignStore', `${path} contains tables that are not Polder’s. ${AWAY}`);
+    }
+    this.openTables([META]);
+    const meta = this.table(META);
+    // If a member died while creating its store, the file has at most one table.
+    if (existing.length <= 1 && meta.get(OWNER_KEY) === undefined) await meta.put(OWNER_KEY, encodeOwner(owner));
+    const stored = meta.get(OWNER_KEY);
+    if (stored === undefined) throw corruptStore(path, 'its owner record is missing');
+    checkOwner(path, owner, stored);
+    return trees.filter((tree) => existing.some((name) => isNameAmong(name, [tree])));
+  }
+
+  /** Opens or creates tables. In one transaction, because LMDB waits for the disk after each. */
+  openTables(names: readonly string[]): void {
+    const missing = names.filter((name) => !this.tables.has(name));
+    if (missing.length === 0) return;
+    // Opening a table ends LMDB's current read transaction, even if it is in use. After a reset, ours is no longer the current one.
+    this.root.resetReadTxn();
+    const openTable = (name: string) => [name, this.root.openDB<Uint8Array, Uint8Array>(name, { ...BYTES })] as const;
+    for (const [name, table] of this.root.transactionSync(() => missing.map(openTable))) this.tables.set(name, table);
+  }
+
+  table(name: string): Table {
+    return defined(this.tables.get(name), 'the table is open');
+  }
+
+  entriesOf(name: string): number {
+    return (this.tables.get(name)?.getStats() as TableStats | undefined)?.entryCount ?? 0;
+  }
+
+  /** Whether LMDB's own counts fit the stored state. They differ if the state is damaged, or if a write has missed its key. */
+  matches({ record, sizes }: State, trees: readonly string[]): boolean {
+    if (this.entriesOf(META) !== (record === null ? 1 : 2)) return false;
+    if ([...sizes.keys()].some((tree) => !trees.includes(tree))) return false;
+    return trees.every((tree) => {
+      const { keys, longKeys } = sizes.get(tree) ?? { keys: 0, longKeys: 0 };
+      const [top = 0, deeper = 0] = tablesOf(tree).map((name) => this.entriesOf(name));
+      const links = top - (keys - longKeys);
+      return longKeys === 0 ? links === 0 && deeper === 0 : links > 0 && links <= longKeys && deeper >= longKeys;
+    });
+  }
+
+  /** Size of all pages, with data or free for reuse. */
+  get sizeBytes(): number {
+    const { lastPageNumber, pageSize } = this.root.getStats() as { lastPageNumber: number; pageSize: number };
+    return (lastPageNumber + 1) * pageSize;
+  }
+
+  /** Size of the pages with data. */
+  get usedBytes(): number {
+    const { pageSize, root, free } = this.root.getStats() as TableStats & { root: TableStats; free: TableStats };
+    const all = [root, free, ...[...this.tables.values()].map((table) => table.getStats() as TableStats)];
+    return (META_PAGES + all.reduce((sum, stats) => sum + pagesOf(stats), 0)) * pageSize;
+  }
+}
+
+function pagesOf({ treeBranchPageCount, treeLeafPageCount, overflowPages }: TableStats): number {
+  return treeBranchPageCount + treeLeafPageCount + overflowPages;
+}

@@ -1,0 +1,266 @@
+/**
+ * Verifies the structure of an LMDB file with ordinary reads and bounds checks. LMDB trusts its pages, so a wrong offset or size
+ * kills the process by a signal or an assertion. The layout is that of lmdb-js 3 on 64-bit little-endian machines (mdb.c).
+ */
+import { fstatSync, readSync } from 'node:fs';
+import { endianness } from 'node:os';
+import { compareBytes, PolderError } from '@polder/core';
+import { corruptStore } from '@polder/core/kv';
+import { AWAY } from './lmdb-errors.ts';
+
+const MAGIC = 0xbeefc0de;
+const VERSION = 2;
+const PAGE_SIZES = [4_096, 8_192, 16_384, 32_768, 65_536];
+const META_PAGES = 2;
+/** Offsets of the fields of `MDB_page`, `MDB_meta`, `MDB_db`, `MDB_node` and `MDB_ovpage`, and their sizes. */
+const PAGE = { number: 0, txn: 8, flags: 18, lower: 20, upper: 22, pages: 20, bytes: 24 } as const;
+const META = { magic: 24, version: 28, mapSize: 40, free: 48, main: 96, lastPage: 144, txn: 152, bytes: 160 } as const;
+const TABLE = { pad: 0, flags: 4, depth: 6, entries: 32, root: 40, bytes: 48 } as const;
+const NODE = { flags: 4, keySize: 6, bytes: 8 } as const;
+const OVERFLOW = { page: 0, txn: 8, pages: 16, bytes: 24 } as const;
+const PAGE_TYPE = { branch: 1, leaf: 2, overflow: 4, meta: 8 } as const;
+const NODE_TYPE = { inline: 0, overflow: 1, table: 2 } as const;
+/** The flags of a table that change how LMDB reads it, and the one of them that the free list has. */
+const TABLE_FLAGS = 0x7e;
+const INTEGER_KEYS = 0x08;
+const MAX_DEPTH = 32;
+const MAX_KEY_BYTES = 4_026;
+const MAX_MAP_BYTES = 2 ** 44;
+/** Free pages at the end need not have been written, so the file may be shorter than its last page. */
+const MAX_UNWRITTEN_BYTES = 2 ** 32;
+const HAS_KNOWN_LAYOUT = endianness() === 'LE' && process.arch.includes('64');
+
+type TableKind = 'main' | 'data' | 'free';
+
+interface Walk {
+  readonly kind: TableKind;
+  entries: number;
+}
+
+/** The keys that a page may have: [low, high). null: no bound. */
+interface Bounds {
+  readonly low: Buffer | null;
+  readonly high: Buffer | null;
+}
+
+/**
+ * Verifies the meta pages immediately, and returns steps that each verify one page of the newest transaction. While LMDB has the file
+ * open, a read transaction must keep those pages. Both throw `CorruptStore`; the call also `ForeignStore` and `UnknownFormat`.
+ */
+export function verifyPages(path: string, fd: number, scope: 'catalog' | 'all'): Iterable<void> {
+  return HAS_KNOWN_LAYOUT ? new PageVerifier(path, fd).steps(scope) : [];
+}
+
+class PageVerifier {
+  readonly #path: string;
+  readonly #fd: number;
+  readonly #fileBytes: number;
+  readonly #pageSize: number;
+  readonly #meta: Buffer;
+  readonly #lastPage: number;
+  readonly #txn: number;
+  /** One bit for each page that a table uses. */
+  readonly #used: Uint8Array;
+  /** A page for each height in a tree. */
+  readonly #buffers: Buffer[] = [];
+  readonly #tables: Buffer[] = [];
+  readonly #freeLists: Buffer[] = [];
+
+  constructor(path: string, fd: number) {
+    this.#path = path;
+    this.#fd = fd;
+    this.#fileBytes = fstatSync(fd).size;
+    const first = this.#readPadded(0);
+    this.#checkIsLmdb(first);
+    this.#pageSize = first.readUInt32LE(META.free + TABLE.pad);
+    this.#expect(PAGE_SIZES.includes(this.#pageSize) && this.#fileBytes >= META_PAGES * this.#pageSize, 0);
+    this.#meta = this.#newestMeta(first, this.#readPadded(this.#pageSize));
+    this.#lastPage = u64(this.#meta, META.lastPage);
+    this.#txn = u64(this.#meta, META.txn);
+    this.#expect(this.#lastPage >= 1 && this.#lastPage * this.#pageSize <= this.#fileBytes + MAX_UNWRITTEN_BYTES, 0);
+    this.#used = new Uint8Array((this.#lastPage >>> 3) + 1);
+  }
+
+  *steps(scope: 'catalog' | 'all'): Generator<void> {
+    yield* this.#table(this.#meta.subarray(META.main), 'main');
+    if (scope === 'catalog') return;
+    for (const table of this.#tables) yield* this.#table(table, 'data');
+    yield* this.#table(this.#meta.subarray(META.free), 'free');
+    for (const list of this.#freeLists) yield this.#checkFreeList(list);
+  }
+
+  /** A file is somebody else's only if neither meta page has the magic, and it does not begin with zeros as a wiped one does. */
+  #checkIsLmdb(first: Buffer): void {
+    if (hasMagic(first) || first.subarray(0, META.magic).every((byte) => byte === 0)) return;
+    if (first.readUInt16LE(PAGE.flags) === PAGE_TYPE.meta && u64(first, PAGE.number) === 0) return;
+    if (PAGE_SIZES.some((size) => hasMagic(this.#readPadded(size)))) return;
+    throw new PolderError('ForeignStore', `${this.#path} is not one of Polder’s stores. ${AWAY}`);
+  }
+
+  #newestMeta(first: Buffer, second: Buffer): Buffer {
+    const versionOf = (meta: Buffer): number => meta.readUInt16LE(META.version);
+    if (hasMagic(first) && versionOf(first) !== VERSION && versionOf(first) === versionOf(second)) {
+      throw new PolderError('UnknownFormat', `${this.#path} was written by another version of LMDB. Use that version.`);
+    }
+    for (const [page, meta] of [first, second].entries()) {
+      const isMeta = hasMagic(meta) && meta.readUInt16LE(PAGE.flags) === PAGE_TYPE.meta && versionOf(meta) === VERSION;
+      const hasSizes = meta.readUInt32LE(META.free) === this.#pageSize && u64(meta, META.mapSize) <= MAX_MAP_BYTES;
+      this.#expect(isMeta && hasSizes, page);
+    }
+    // Transactions write the two pages in turn.
+    const [even, odd] = [u64(first, META.txn), u64(second, META.txn)];
+    this.#expect(even % 2 === 0 && (Math.abs(even - odd) === 1 || even + odd === 0), 0);
+    return odd > even ? second : first;
+  }
+
+  *#table(table: Buffer, kind: TableKind): Generator<void> {
+    const depth = table.readUInt16LE(TABLE.depth);
+    const isEmpty = table.readBigInt64LE(TABLE.root) === -1n;
+    // The free list's field also holds the flags of the whole file.
+    const flags = table.readUInt16LE(TABLE.flags) & (kind === 'free' ? TABLE_FLAGS : 0xffff);
+    const isValid = flags === (kind === 'free' ? INTEGER_KEYS : 0) && depth <= MAX_DEPTH && isEmpty === (depth === 0);
+    if (!isValid) throw corruptStore(this.#path, 'the header of a table is invalid');
+    const walk = { kind, entries: 0 };
+    if (!isEmpty) yield* this.#page(u64(table, TABLE.root), depth - 1, { low: null, high: null }, walk);
+    if (walk.entries === u64(table, TABLE.entries)) return;
+    throw corruptStore(this.#path, `a table has ${walk.entries} entries instead of ${u64(table, TABLE.entries)}`);
+  }
+
+  *#page(number: number, height: number, bounds: Bounds, walk: Walk): Generator<void> {
+    this.#claim(number, 1);
+    const page = this.#buffers[height] ?? Buffer.alloc(this.#pageSize);
+    this.#buffers[height] = page;
+    readSync(this.#fd, page, 0, page.length, number * this.#pageSize);
+    this.#checkHeader(page, number, height === 0 ? PAGE_TYPE.leaf : PAGE_TYPE.branch);
+    const nodes = this.#nodesOf(page, number, height === 0);
+    // A branch's first key is implied by its parent.
+    this.#expect(isOrdered(page, height === 0 ? nodes : nodes.slice(1), bounds, walk.kind), number);
+    yield;
+    for (const [i, node] of nodes.entries()) {
+      if (height === 0) {
+        this.#checkEntry(page, number, node, walk);
+        continue;
+      }
+      const next = nodes[i + 1];
+      const low = i === 0 ? bounds.low : keyOf(page, node);
+      const high = next === undefined ? bounds.high : keyOf(page, next);
+      yield* this.#page(page.readUIntLE(node, 6), height - 1, { low, high }, walk);
+    }
+  }
+
+  /** Returns the offsets of a page's nodes, which must fill the page from `upper` to its end. */
+  #nodesOf(page: Buffer, number: number, isLeaf: boolean): number[] {
+    const [lower, upper] = [page.readUInt16LE(PAGE.lower), page.readUInt16LE(PAGE.upper)];
+    this.#expect(lower > 0 && lower % 2 === 0 && lower <= upper && PAGE.bytes + upper <= page.length, number);
+    const nodes: number[] = [];
+    for (let at = 0; at < lower; at += 2) nodes.push(PAGE.bytes + page.readUInt16LE(PAGE.bytes + at));
+    let end = PAGE.bytes + upper;
+    for (const node of Uint32Array.from(nodes).sort()) {
+      this.#expect(node === end && node + NODE.bytes <= page.length, number);
+      const keyBytes = page.readUInt16LE(node + NODE.keySize);
+      this.#expect(keyBytes <= MAX_KEY_BYTES, number);
+      const isOverflow = page.readUInt16LE(node + NODE.flags) === NODE_TYPE.overflow;
+      const dataBytes = isOverflow ? OVERFLOW.bytes : page.readUInt32LE(node);
+      const bytes = NODE.bytes + keyBytes + (isLeaf ? dataBytes : 0);
+      end += bytes + (bytes % 2);
+    }
+    this.#expect(end === page.length, number);
+    return nodes;
+  }
+
+  #checkEntry(page: Buffer, number: number, node: number, walk: Walk): void {
+    walk.entries++;
+    const type = page.readUInt16LE(node + NODE.flags);
+    if (type === NODE_TYPE.inline && walk.kind !== 'free') return;
+    const size = page.readUInt32LE(node);
+    const at = node + NODE.bytes + page.readUInt16LE(node + NODE.keySize);
+    if (type === NODE_TYPE.inline) {
+      this.#freeLists.push(Buffer.from(page.subarray(at, at + size)));
+    } else if (type === NODE_TYPE.table) {
+      this.#expect(walk.kind === 'main' && size === TABLE.bytes, number);
+      this.#tables.push(Buffer.from(page.subarray(at, at + size)));
+    } else {
+      this.#expect(type === NODE_TYPE.overflow && u64(page, at + OVERFLOW.txn) <= this.#txn, number);
+      this.#checkOverflow(u64(page, at + OVERFLOW.page), u64(page, at + OVERFLOW.pages), size, walk.kind);
+    }
+  }
+
+  #checkOverflow(number: number, pages: number, size: number, kind: TableKind): void {
+    this.#expect(PAGE.bytes + size <= pages * this.#pageSize, number);
+    this.#claim(number, pages);
+    const bytes = Buffer.allocUnsafe(PAGE.bytes + (kind === 'free' ? size : 0));
+    readSync(this.#fd, bytes, 0, bytes.length, number * this.#pageSize);
+    this.#checkHeader(bytes, number, PAGE_TYPE.overflow);
+    this.#expect(bytes.readUInt32LE(PAGE.pages) === pages, number);
+    if (kind === 'free') this.#freeLists.push(bytes.subarray(PAGE.bytes));
+  }
+
+  /** LMDB would write in place to a page from a future transaction, through its read-only map. */
+  #checkHeader(page: Buffer, number: number, type: number): void {
+    const isValid = u64(page, PAGE.number) === number && page.readUInt16LE(PAGE.flags) === type;
+    this.#expect(isValid && u64(page, PAGE.txn) <= this.#txn, number);
+  }
+
+  /** A list has its length, then page numbers. Zeros are padding, and -n makes the next number the start of n pages. */
+  #checkFreeList(list: Buffer): void {
+    const invalid = (): Error => corruptStore(this.#path, 'its list of free pages is invalid');
+    if (list.length < 8 || 8 * (u64(list, 0) + 1) > list.length) throw invalid();
+    let pages = 1;
+    for (let i = 1, length = u64(list, 0); i <= length; i++) {
+      const entry = Number(list.readBigInt64LE(8 * i));
+      if (entry > 0 && (entry < META_PAGES || entry + pages - 1 > this.#lastPage)) throw invalid();
+      for (let page = entry; entry > 0 && page < entry + pages; page++) if (this.#isUsed(page)) throw invalid();
+      pages = entry < 0 ? -entry : 1;
+    }
+  }
+
+  #claim(first: number, pages: number): void {
+    const end = first + pages;
+    this.#expect(first >= META_PAGES && end - 1 <= this.#lastPage, first);
+    if (end * this.#pageSize > this.#fileBytes) throw corruptStore(this.#path, `the file ends before page ${end - 1}`);
+    for (let page = first; page < end; page++) {
+      this.#expect(!this.#isUsed(page), page);
+      this.#used[page >>> 3] = (this.#used[page >>> 3] as number) | (1 << (page & 7));
+    }
+  }
+
+  #isUsed(page: number): boolean {
+    return ((this.#used[page >>> 3] as number) & (1 << (page & 7))) !== 0;
+  }
+
+  /** Reads a meta page. Bytes after the end of the file are zeros. */
+  #readPadded(position: number): Buffer {
+    const bytes = Buffer.alloc(META.bytes);
+    readSync(this.#fd, bytes, 0, bytes.length, position);
+    return bytes;
+  }
+
+  #expect(isValid: boolean, page: number): void {
+    if (!isValid) throw corruptStore(this.#path, `page ${page} is invalid`);
+  }
+}
+
+function hasMagic(meta: Buffer): boolean {
+  return meta.readUInt32LE(META.magic) === MAGIC;
+}
+
+function u64(bytes: Buffer, at: number): number {
+  return bytes.readUInt32LE(at) + bytes.readUInt32LE(at + 4) * 2 ** 32;
+}
+
+function keyOf(page: Buffer, node: number): Buffer {
+  return page.subarray(node + NODE.bytes, node + NODE.bytes + page.readUInt16LE(node + NODE.keySize));
+}
+
+function isOrdered(page: Buffer, nodes: readonly number[], { low, high }: Bounds, kind: TableKind): boolean {
+  const compare = (a: Buffer, b: Buffer): number => (kind === 'free' ? u64(a, 0) - u64(b, 0) : compareBytes(a, b));
+  let previous = low;
+  for (const [i, node] of nodes.entries()) {
+    const key = keyOf(page, node);
+    if (kind === 'free' ? key.length !== 8 : key.length === 0) return false;
+    const order = previous === null ? -1 : compare(previous, key);
+    if (order > 0 || (order === 0 && i > 0)) return false;
+    previous = key;
+  }
+  return nodes.length === 0 || previous === null || high === null || compare(previous, high) < 0;
+}

@@ -1,0 +1,103 @@
+/**
+ * Decides how much of a store's structure is verified before LMDB maps the file. A small file is always verified. For a large one
+ * that would slow down the start, so a marker in its directory says how the last process ended:
+ *
+ *   closed ──► only the catalog is verified
+ *   no marker: killed, perhaps by damage ──► `checking`, and verified in the background ── passed ──► no marker
+ *   checking: killed again before that check had passed, or it had found damage ──► verified before it is opened
+ */
+import { type FileHandle, open, readFile, rm, writeFile } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
+import { performance } from 'node:perf_hooks';
+import { setTimeout } from 'node:timers/promises';
+import { nextTurn } from '../base/next-turn.ts';
+import { FILE_MODE } from './disk/file-system.ts';
+import { checkRoomFor } from './lmdb-errors.ts';
+import { verifyPages } from './lmdb-pages.ts';
+
+const MARKER_FILE = 'page-check';
+const SMALL_FILE_BYTES = 32 * 1024 * 1024;
+const STEP_MS = 2;
+
+export class PageCheck {
+  readonly #path: string;
+  readonly #smallBytes: number;
+  #isPending = false;
+
+  constructor(path: string, smallBytes = SMALL_FILE_BYTES) {
+    this.#path = path;
+    this.#smallBytes = smallBytes;
+  }
+
+  /** Whether `inBackground` has yet to pass. */
+  get isPending(): boolean {
+    return this.#isPending;
+  }
+
+  /** Throws `CorruptStore`, `ForeignStore`, `UnknownFormat`, or `DiskFull` if a new file would not fit on the disk. */
+  async beforeOpen(): Promise<void> {
+    let file: FileHandle;
+    try {
+      file = await open(this.#path, 'r');
+    } catch (error) {
+      if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return checkRoomFor(this.#path);
+      throw error;
+    }
+    try {
+      const { size } = await file.stat();
+      // The file is empty if the member died while creating it.
+      if (size === 0) return;
+      const marker = await readFile(this.#markerPath, 'utf8').catch(() => '');
+      const isWhole = size <= this.#smallBytes || marker === this.#markerOf('checking');
+      await runSteps(verifyPages(this.#path, file.fd, isWhole ? 'all' : 'catalog'), nextTurn);
+      this.#isPending = !isWhole && marker !== this.#markerOf('closed');
+      if (this.#isPending || marker !== '') await this.#mark(this.#isPending ? 'checking' : null);
+    } finally {
+      await file.close();
+    }
+  }
+
+  /** The caller holds a read transaction until this settles, and starts no write before the call returns. Throws `CorruptStore`. */
+  async inBackground(file: FileHandle, signal: AbortSignal): Promise<void> {
+    const steps = verifyPages(this.#path, file.fd, 'all');
+    await runSteps(steps, () => setTimeout(STEP_MS, undefined, { signal, ref: false }));
+    this.#isPending = false;
+    await this.#mark(null);
+  }
+
+  /** Makes the next start verify the whole file. */
+  onDamage(): Promise<void> {
+    return this.#mark('checking');
+  }
+
+  /** A check that was cut short leaves no marker, so the next start repeats it in the background. */
+  async onClosed(sizeBytes: number): Promise<void> {
+    if (this.#isPending) await this.#mark(null);
+    else if (sizeBytes > this.#smallBytes) await this.#mark('closed');
+  }
+
+  /** The marker is not synced, and failures are ignored: without it a start only verifies in the background. */
+  async #mark(state: 'closed' | 'checking' | null): Promise<void> {
+    const path = this.#markerPath;
+    const done =
+      state === null ? rm(path, { force: true }) : writeFile(path, this.#markerOf(state), { mode: FILE_MODE });
+    await done.catch(() => undefined);
+  }
+
+  get #markerPath(): string {
+    return join(dirname(this.#path), MARKER_FILE);
+  }
+
+  #markerOf(state: 'closed' | 'checking'): string {
+    return `${basename(this.#path)} ${state}\n`;
+  }
+}
+
+async function runSteps(steps: Iterable<void>, pause: () => Promise<void>): Promise<void> {
+  let endMs = performance.now() + STEP_MS;
+  for (const _ of steps) {
+    if (performance.now() < endMs) continue;
+    await pause();
+    endMs = performance.now() + STEP_MS;
+  }
+}

@@ -1,0 +1,104 @@
+/**
+ * Copies a store into a new file without free pages, while the store keeps changing. Entries are copied as they are, with their
+ * checksums, so damage stays detectable. Each round copies the next entries in order, and again those that have changed since.
+ */
+import { rm } from 'node:fs/promises';
+import { compareBytes } from '@polder/core';
+import { corruptStore } from '@polder/core/kv';
+import { checkRoomToCopy } from './lmdb-errors.ts';
+import { LmdbFile, type Table } from './lmdb-file.ts';
+import type { ReadView } from './read-view.ts';
+
+const ROUND_BYTES = 8 * 1024 * 1024;
+/** Size that is counted for each entry besides its key and value. */
+const ENTRY_BYTES = 200;
+/** The lowest key. LMDB accepts no empty one. */
+const FIRST_KEY = new Uint8Array(1);
+
+export function copyPathOf(path: string): string {
+  return `${path}.defrag`;
+}
+
+export async function removeCopy(path: string): Promise<void> {
+  for (const suffix of ['', '-lock']) await rm(`${copyPathOf(path)}${suffix}`, { force: true });
+}
+
+type Location = readonly [table: string, key: Uint8Array];
+
+export class StoreCopy {
+  readonly file: LmdbFile;
+  readonly #path: string;
+  /** The last copied key of each table that is begun; null: the table is complete. */
+  readonly #cursors = new Map<string, Uint8Array | null>();
+  /** Entries that the transaction in progress writes. */
+  #unsettled: Location[] = [];
+  /** Entries that settled transactions have written since the last round began. */
+  #changed: Location[] = [];
+
+  /** `path`: of the original. */
+  constructor(path: string, trees: readonly string[]) {
+    this.#path = path;
+    this.file = new LmdbFile(copyPathOf(path), trees);
+  }
+
+  onWrite(table: string, key: Uint8Array): void {
+    this.#unsettled.push([table, key]);
+  }
+
+  onSettled(): void {
+    this.#changed = this.#changed.concat(this.#unsettled);
+    this.#unsettled = [];
+  }
+
+  /** Whether only changes remain to be copied. */
+  hasPassed(tables: readonly string[]): boolean {
+    return tables.every((table) => this.#cursors.get(table) === null);
+  }
+
+  /** `view` shows the last settled transaction, which has `tables`. Throws `CorruptStore`, `NoSpace` or LMDB's errors. */
+  async copyRound(view: ReadView, tables: readonly string[]): Promise<void> {
+    const changed = this.#changed;
+    this.#changed = [];
+    view.share();
+    try {
+      await checkRoomToCopy(this.#path, ROUND_BYTES);
+      this.file.openTables(tables);
+      await this.file.writer.write(this.#operations(view, tables, changed));
+    } finally {
+      view.release();
+    }
+  }
+
+  *#operations(view: ReadView, tables: readonly string[], changed: readonly Location[]): Generator<void> {
+    for (const [name, key] of changed) {
+      const cursor = this.#cursors.get(name);
+      if (cursor === undefined || (cursor !== null && compareBytes(key, cursor) > 0)) continue;
+      const value = view.file.table(name).get(key, view.options);
+      const target = this.file.table(name);
+      yield void (value === undefined ? target.remove(key) : target.put(key, value));
+    }
+    let leftBytes = ROUND_BYTES;
+    for (const name of tables) {
+      if (leftBytes > 0 && this.#cursors.get(name) !== null) leftBytes = yield* this.#append(view, name, leftBytes);
+    }
+  }
+
+  /** Copies about `maxBytes` of a table. Returns how many of them are left. */
+  *#append(view: ReadView, name: string, maxBytes: number): Generator<void, number> {
+    const target: Table = this.file.table(name);
+    let last = this.#cursors.get(name) ?? null;
+    let leftBytes = maxBytes;
+    const range = { start: last ?? FIRST_KEY, exclusiveStart: last !== null, ...view.options };
+    for (const { key, value } of view.file.table(name).getRange(range)) {
+      // The copy would sort a damaged key in elsewhere, where reads of its true place could not notice it.
+      if (last !== null && compareBytes(last, key) >= 0) throw corruptStore(this.#path, 'keys are out of order');
+      last = key;
+      // LMDB fills its pages completely when keys arrive in ascending order.
+      yield void target.put(key, value);
+      leftBytes -= ENTRY_BYTES + key.length + value.length;
+      if (leftBytes <= 0) break;
+    }
+    this.#cursors.set(name, leftBytes <= 0 ? last : null);
+    return leftBytes;
+  }
+}

@@ -1,0 +1,56 @@
+/**
+ * Damages copies of a real store at random, and prints what each one gives. It runs as a process of its own, because a mistake
+ * kills it. Arguments: an empty directory, the first seed, and the number of seeds.
+ */
+import { readFileSync, rmSync, writeFileSync, writeSync } from 'node:fs';
+import { join } from 'node:path';
+import { PolderError } from '@polder/core';
+import { fillStore, randomOf, TestStore } from './test-store.test-support.ts';
+
+const PAGE_BYTES = 4_096;
+const [directory = '', firstSeed = '0', seeds = '0'] = process.argv.slice(2);
+const path = join(directory, 'store-0-0');
+
+function damage(original: Buffer, random: (below: number) => number): Buffer {
+  const bytes = Buffer.from(original);
+  const page = random(bytes.length / PAGE_BYTES) * PAGE_BYTES;
+  const flip = (at: number): Buffer => bytes.fill(bytes.readUInt8(at) ^ (1 << random(8)), at, at + 1);
+  const kind = random(12);
+  if (kind === 0) return bytes.subarray(0, 1 + random(bytes.length - 1));
+  if (kind === 1) return bytes.fill(0, page, page + PAGE_BYTES);
+  if (kind === 2) return flip(random(2) * PAGE_BYTES + random(168));
+  if (kind <= 5) return flip(page + random(64));
+  if (kind === 6)
+    return flip(bytes.lastIndexOf(['polder store', 'meta', 'leased', 'state'][random(4)] ?? '') + random(24));
+  return flip(page + PAGE_BYTES - 1 - random(1 + random(PAGE_BYTES)));
+}
+
+/** Reads, writes and reads again. A start with the previous transaction is as good as one after a crash: the log has the rest. */
+async function use(): Promise<string> {
+  const store = await TestStore.open(path);
+  try {
+    const before = store.digest();
+    store.scrub();
+    await fillStore(store, 2, 2);
+    return `${before} ${store.digest()}`;
+  } finally {
+    await store.close();
+  }
+}
+
+const store = await TestStore.open(path);
+await fillStore(store, 1, 6);
+await store.checkpoint();
+await store.close();
+const original = readFileSync(path);
+const expected = await use();
+for (let seed = Number(firstSeed); seed < Number(firstSeed) + Number(seeds); seed++) {
+  writeSync(1, `${seed} `);
+  for (const file of [path, `${path}-lock`]) rmSync(file, { force: true });
+  writeFileSync(path, damage(original, randomOf(seed)));
+  const outcome = await use().then(
+    (found) => (found === expected ? 'intact' : 'wrong data'),
+    (error: unknown) => (error instanceof PolderError && error.code === 'CorruptStore' ? error.code : String(error)),
+  );
+  writeSync(1, `${outcome}\n`);
+}

@@ -1,0 +1,98 @@
+import { spawnSync } from 'node:child_process';
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { describe, expect, test } from 'vitest';
+import { fillStore, TestStore } from './test-store.test-support.ts';
+
+const corrupt = { code: 'CorruptStore' };
+
+async function filledFile(options = {}): Promise<string> {
+  const path = join(temporaryDirectory(), 'store-0-0');
+  const store = await TestStore.open(path, options);
+  await fillStore(store, 1, 3);
+  await store.close();
+  return path;
+}
+
+function flipAll(path: string, text: string, offset: number, bit = 1): void {
+  const bytes = readFileSync(path);
+  expect(bytes.includes(text)).toBe(true);
+  const places: number[] = [];
+  for (let at = bytes.indexOf(text); at >= 0; at = bytes.indexOf(text, at + text.length)) places.push(at + offset);
+  for (const at of places) bytes.writeUInt8(bytes.readUInt8(at) ^ bit, at);
+  writeFileSync(path, bytes);
+}
+
+test('flipped bits, zeroed pages and truncation give the right data or CorruptStore, and kill no process (T10)', () => {
+  const fixture = join(import.meta.dirname, 'store-damage.test-support.ts');
+  const args = ['--experimental-strip-types', fixture, temporaryDirectory(), '0', '150'];
+  const { stdout, stderr, status } = spawnSync(process.execPath, args, { encoding: 'utf8', timeout: 110_000 });
+  const lines = stdout.trimEnd().split('\n');
+  expect(
+    lines.filter((line) => !/^\d+ (intact|CorruptStore)$/.test(line)),
+    stderr,
+  ).toEqual([]);
+  expect([status, lines.length]).toEqual([0, 150]);
+  expect(lines.filter((line) => line.endsWith('CorruptStore')).length).toBeGreaterThan(30);
+}, 120_000);
+
+test.each([
+  ['the magic of the owner record', 'polder store', 3],
+  ['the format of the owner record', 'polder store', 12],
+  ['the name of the owner', 'test/m1#', 6],
+  ['the key of the state record', 'state', 4],
+  ['the name of a table', 'leased long', 10],
+])('a flipped bit in %s is damage, not somebody else’s store (T7 T10)', async (_, text, offset) => {
+  const path = await filledFile();
+  flipAll(path, text, offset);
+  await expect(TestStore.open(path)).rejects.toMatchObject(corrupt);
+});
+
+test('a flipped bit in the link of a long key does not hide the keys behind it (T10)', async () => {
+  const path = await filledFile();
+  flipAll(path, '0/xxxxxxxx', 100);
+  const store = await TestStore.open(path);
+  expect(() => store.digest()).toThrow(expect.objectContaining(corrupt));
+  await store.close();
+});
+
+test('an intact store passes the check of its pages after any number of transactions (T10)', async () => {
+  const path = join(temporaryDirectory(), 'store-0-0');
+  for (let seed = 0; seed < 12; seed++) {
+    const store = await TestStore.open(path);
+    const snapshot = store.store.machine.openSnapshot();
+    await fillStore(store, seed, 1 + seed);
+    snapshot.close();
+    await fillStore(store, seed + 100, 4);
+    store.scrub();
+    expect(store.engine.damage).toBeNull();
+    await store.close();
+  }
+});
+
+describe('a file that is too large to verify at every start', () => {
+  const large = { smallFileBytes: 0 };
+  const markerOf = (path: string): string => join(dirname(path), 'page-check');
+
+  test('has invalid pages found in the background after a kill, and before it is opened from then on (T11)', async () => {
+    const path = await filledFile(large);
+    flipAll(path, 'key/015/', 4, 0x40);
+    await (await TestStore.open(path, large)).close();
+    rmSync(markerOf(path));
+    const store = await TestStore.open(path, large);
+    await expect.poll(() => store.engine.damage).toMatchObject(corrupt);
+    await store.close();
+    await expect(TestStore.open(path, large)).rejects.toMatchObject(corrupt);
+  });
+
+  test('is not called damaged after a kill, while it is written during the check (T11)', async () => {
+    const path = await filledFile(large);
+    rmSync(markerOf(path));
+    const store = await TestStore.open(path, large);
+    await fillStore(store, 2, 8);
+    await expect.poll(() => existsSync(markerOf(path))).toBe(false);
+    expect(store.engine.damage).toBeNull();
+    await store.close();
+  });
+});

@@ -1,0 +1,68 @@
+import { type Change, corruptStore } from '@polder/core/kv';
+import { verifyLink } from './link-counts.ts';
+import { tablesOf } from './lmdb-file.ts';
+import type { TreeSize } from './lmdb-tree.ts';
+import { inLevel, levelBehind, placeOf, TOP } from './piece.ts';
+import type { ReadView } from './read-view.ts';
+import { decodeCount, encodeCount } from './store-state.ts';
+
+/** Queues one operation of a transaction. `bytes` null: the key is removed. */
+export type WriteEntry = (table: string, key: Uint8Array, bytes: Uint8Array | null) => void;
+
+/** Adds the changes of one tree to the current batch and counts its keys. */
+export class TreeWriter {
+  readonly #tables: readonly [string, string];
+  readonly #view: ReadView;
+  readonly #write: WriteEntry;
+  readonly #links = new Map<string, { readonly level: Uint8Array; readonly piece: Uint8Array; more: number }>();
+  #keys: number;
+  #longKeys: number;
+
+  constructor(tree: string, view: ReadView, size: TreeSize, write: WriteEntry) {
+    this.#tables = tablesOf(tree);
+    this.#view = view;
+    this.#write = write;
+    this.#keys = size.keys;
+    this.#longKeys = size.longKeys;
+  }
+
+  write({ key, bytes, existed }: Change): void {
+    const { level, piece, links } = placeOf(key);
+    this.#write(this.#table(level), inLevel(level, piece), bytes);
+    const more = bytes === null ? (existed ? -1 : 0) : existed ? 0 : 1;
+    this.#keys += more;
+    if (links.length === 0 || more === 0) return;
+    this.#longKeys += more;
+    for (const link of links) this.#count(link.level, link.piece, more);
+  }
+
+  get size(): TreeSize {
+    return { keys: this.#keys, longKeys: this.#longKeys };
+  }
+
+  /** Call it after all changes. Throws `CorruptStore`. */
+  *writeLinks(): Generator<void> {
+    const view = this.#view;
+    for (const { level, piece, more } of this.#links.values()) {
+      const [table, key] = [this.#table(level), inLevel(level, piece)];
+      const old = view.file.table(table).get(key, view.options);
+      const count = (old === undefined ? 0 : decodeCount(old)) + more;
+      if (!(count >= 0)) throw corruptStore(view.path, 'the link of a long key has a wrong count');
+      // A count that is too low would remove the link while keys remain behind it.
+      if (count === 0 && old !== undefined) verifyLink(view, this.#tables[1], levelBehind(level, piece), old);
+      this.#write(table, key, count === 0 ? null : encodeCount(count));
+      yield;
+    }
+  }
+
+  #table(level: Uint8Array): string {
+    return this.#tables[level === TOP ? 0 : 1];
+  }
+
+  #count(level: Uint8Array, piece: Uint8Array, more: number): void {
+    const name = Buffer.from(inLevel(level, piece)).toString('latin1');
+    const link = this.#links.get(name);
+    if (link === undefined) this.#links.set(name, { level, piece, more });
+    else link.more += more;
+  }
+}
