@@ -41,7 +41,7 @@ export { KvStateMachine } from './state-machine.ts';
 export type { Storage } from './storage.ts';
 export type { Version } from './version.ts';
 export type { OperationCounts, VersionsView } from './versioned-store.ts';
-export { VersionsHash } from './versions-hash.ts';
+export { canHashAt, VersionsHash } from './versions-hash.ts';
 export {
   sizeOfEvent,
   type Watch,

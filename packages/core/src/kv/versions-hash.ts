@@ -7,6 +7,7 @@ import { ByteWriter, EMPTY_BYTES } from '../base/bytes.ts';
 import { crc32c } from '../base/crc32c.ts';
 import { mix } from '../base/random.ts';
 import { successor } from './bounds.ts';
+import { corruptStore } from './integrity/damage.ts';
 import { writeLeaseId } from './lease/lease.ts';
 import { isCompacted, type Version } from './version.ts';
 import type { VersionsView } from './versioned-store.ts';
@@ -17,11 +18,21 @@ const VERSION_BYTES = 64;
 /** Reused for every version. */
 const writer = new ByteWriter(4 * 1024);
 
+/** Whether a member has every version that the hash at a revision and a compaction covers. Otherwise a mismatch would mean nothing. */
+export function canHashAt(
+  own: Pick<VersionsView, 'revision' | 'compacted'>,
+  wanted: Pick<VersionsView, 'revision' | 'compacted'>,
+): boolean {
+  return own.revision >= wanted.revision && own.compacted <= wanted.compacted;
+}
+
 export class VersionsHash {
   readonly #view: VersionsView;
   readonly #revision: number;
   #section = 0;
   #last: Uint8Array = EMPTY_BYTES;
+  /** Number of versions that were read in the section. */
+  #versions = 0;
   /** The checksum of the versions read so far, in 32 bits. */
   value = 0;
 
@@ -30,7 +41,7 @@ export class VersionsHash {
     this.#revision = revision;
   }
 
-  /** Reads about `bytesMax` bytes more. Returns false at the end. */
+  /** Reads about `bytesMax` bytes more. Returns false at the end. Throws `CorruptStore`. */
   read(bytesMax: number): boolean {
     const section = SECTIONS[this.#section];
     if (section === undefined) return false;
@@ -39,10 +50,16 @@ export class VersionsHash {
       const counts = version.modRevision <= this.#revision && !isCompacted(version, this.#view.compacted);
       if (counts) this.value = (this.value + hashOf(version)) >>> 0;
       this.#last = key;
+      this.#versions++;
       left -= VERSION_BYTES + key.length + (version.value?.length ?? 0);
       return left > 0;
     });
     if (left > 0) {
+      // A member that has lost keys must find that out itself, before its hash stops the cluster.
+      const { size } = this.#view[section];
+      if (this.#versions !== size)
+        throw corruptStore('The store', `the tree "${section}" has ${this.#versions} keys instead of ${size}`);
+      this.#versions = 0;
       this.#section++;
       this.#last = EMPTY_BYTES;
     }

@@ -29,12 +29,13 @@ import {
   schemeOf,
 } from '../host/options.ts';
 import type { SessionToken } from '../host/session.ts';
-import type { MetricSource } from '../metrics/exposition.ts';
+import type { Exposition, MetricSource } from '../metrics/exposition.ts';
 import { RegistersClient } from '../registers/registers-client.ts';
 import { firstMembers, RegistersService } from '../registers/registers-service.ts';
 import { checkRegistersSettings, type RegistersSettings } from '../registers/settings.ts';
 import { LmdbStorage } from '../storage/lmdb-storage.ts';
 import { QUOTA_BYTES, SpaceMonitor } from '../storage/space-monitor.ts';
+import { IntegrityMonitor, isDamaged } from '../store/integrity/integrity-monitor.ts';
 import { LeaseKeeper } from '../store/lease/lease-keeper.ts';
 import { writeLeaseMetrics } from '../store/lease/metrics.ts';
 import { ClientLimits, type LimitOptions } from '../store/limits.ts';
@@ -164,7 +165,7 @@ export class Member extends StoreClient {
  *
  * Throws `InvalidOptions`, `UnknownMember`, `InvalidMembers`, `InvalidRegisters`, `NoPeerAddress`, `NotBreakable`,
  * `InvalidCertificate`, `PortInUse`, `ListenFailed`, `CannotListen`, the errors of `FileDisk.open`, `CorruptLog`,
- * `CorruptSnapshot`, `DiskError`, and any error that stops the member immediately.
+ * `CorruptSnapshot`, `CorruptStore`, `DiskError`, and any error that stops the member immediately.
  */
 export async function startMember(options: MemberOptions = {}, environment: MemberEnvironment = {}): Promise<Member> {
   const resolved = resolveOptions(options, MEMBER_OPTIONS);
@@ -181,7 +182,11 @@ export async function startMember(options: MemberOptions = {}, environment: Memb
   );
   const leases = new LeaseKeeper(host, lessor);
   let service: RegistersService | null = null;
-  const alarms: AlarmBoard = new AlarmBoard(host, () => space.shortage !== null);
+  const alarms: AlarmBoard = new AlarmBoard(host, {
+    lacksRoom: () => space.shortage !== null,
+    isDamaged: () => isDamaged(host),
+  });
+  const integrity = new IntegrityMonitor(host, alarms.corruption);
   const space: SpaceMonitor = spaceMonitorOf(host, options, environment, {
     registersBytes: () => service?.sizeBytes ?? 0,
     isAlarmed: () => alarms.isRaised,
@@ -207,11 +212,8 @@ export async function startMember(options: MemberOptions = {}, environment: Memb
         (out) => writeLeaseMetrics(host.machine.leaseCount(), lessor.counts, out),
         (out) => service?.write(out),
         (out) => writeCertificateMetrics(certificates, out),
-        (out) => writeOperationMetrics(host.machine.versions.operations, out),
-        (out) => {
-          const { agreed } = host.machine.rules;
-          out.gauge('polder_rules_version', 'The version of the rules that the cluster has agreed on.', agreed);
-        },
+        (out) => writeMachineMetrics(host.machine, out),
+        (out) => integrity.write(out),
       ],
       breakable: options.breakable ?? false,
       maxConnections: options.maxConnections,
@@ -234,6 +236,11 @@ export async function startMember(options: MemberOptions = {}, environment: Memb
     // Components fail when their member stops, so its error is the cause.
     throw (await host.stopped) ?? error;
   }
+}
+
+function writeMachineMetrics({ versions, rules }: KvMachine, out: Exposition): void {
+  writeOperationMetrics(versions.operations, out);
+  out.gauge('polder_rules_version', 'The version of the rules that the cluster has agreed on.', rules.agreed);
 }
 
 /** Starts the registers. A member that joined the cluster later has them once the cluster has agreed on that. */

@@ -41,6 +41,12 @@ export interface LmdbEngineOptions {
   readonly smallFileBytes?: number;
 }
 
+/** The size of the file before and after a defragmentation. */
+export interface Defragmented {
+  readonly beforeBytes: number;
+  readonly afterBytes: number;
+}
+
 /** Enough for most transactions. Larger ones use more, which is released. The system provides only what is written to. */
 const MEMORY_BYTES = 32 * 1024 * 1024;
 
@@ -187,17 +193,18 @@ export class LmdbEngine implements Engine {
    * Rewrites the file without its free pages. Transactions wait only for the last round, and open snapshots keep the old file.
    * Calls run one after the other. Throws `NoSpace`, `CorruptStore`, `StateReplaced`, `Aborted` or `DiskError`, and then keeps the old file.
    */
-  defragment(signal: AbortSignal): Promise<void> {
+  defragment(signal: AbortSignal): Promise<Defragmented> {
     const either = AbortSignal.any([signal, this.#closing.signal]);
     const done = this.#background.then(() => this.#defragment(either));
     this.#background = done.catch(() => undefined);
     return done;
   }
 
-  async #defragment(signal: AbortSignal): Promise<void> {
+  async #defragment(signal: AbortSignal): Promise<Defragmented> {
     const { path, trees } = this.#options;
     try {
       signal.throwIfAborted();
+      const beforeBytes = this.sizeBytes;
       await checkRoomToCopy(path, this.usedBytes);
       await removeCopy(path);
       const copy = new StoreCopy(path, trees);
@@ -209,6 +216,7 @@ export class LmdbEngine implements Engine {
         while (!copy.hasPassed(this.#tableNames));
         await this.#replaceFile(copy.file);
       });
+      return { beforeBytes, afterBytes: this.sizeBytes };
     } catch (error) {
       const copy = this.#copy;
       this.#copy = null;

@@ -2,16 +2,20 @@
  * Knows etcd's alarms of all members. Members exchange alarms directly, not through the log. So even a minority, which
  * cannot write, shows its alarms, and members of earlier versions are not affected.
  *
- * A member has an alarm while it lacks disk space. A client can also raise an alarm, which stops all writes in the
- * cluster until it is disarmed.
+ * A member has NOSPACE while it lacks disk space, and CORRUPT while its own store is damaged. Neither stops the others. An alarm that
+ * a client or a comparison of hashes raises stops all writes in the cluster until it is disarmed.
  */
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type Network, utf8 } from '@polder/core';
+import { type Network, protocolOf, utf8 } from '@polder/core';
 import { unicode } from '../../base/unicode.ts';
 import type { Host } from '../../host/host.ts';
 import { memberId64 } from '../../host/membership/cluster-members.ts';
+import { FILE_MODE } from '../../storage/disk/file-system.ts';
+import { type CorruptionAlarms, HASHES_DIFFER } from '../../store/integrity/alarms.ts';
 import type { Alarms } from '../../store/store.ts';
+import { syncDirectory } from '../auth/auth-note.ts';
+import { mergeRaised, NONE_RAISED, parseRaised, type Raised, withAlarm, withoutAlarm } from './raised-alarms.ts';
 
 /**
  * Channel number of frames with alarms. The replica, registers, clocks, leases, membership and greetings use 0 to 5.
@@ -21,20 +25,15 @@ const FILE = 'alarms.json';
 const SEND_EVERY_MS = 1_000;
 /** Without news for this long, another member's lack of space is no longer assumed. */
 const FORGET_MS = 5_000;
-const MAX_RAISED = 64;
 
-/**
- * Alarms that clients raised. The higher version is right. If two versions are equal, both sets count, so that no alarm
- * is lost.
- */
-interface Raised {
-  readonly version: number;
-  /** etcd ids of the members with an alarm. Clients may name any id. */
-  readonly ids: readonly string[];
-}
-
-interface News extends Raised {
+interface News {
+  readonly noSpace: Raised;
+  /** null: the sender runs an older program. */
+  readonly corrupt: Raised | null;
   readonly lacksRoom: boolean;
+  readonly isDamaged: boolean;
+  /** Whether the sender still lists the receiver as damaged. */
+  readonly listsYou: boolean;
 }
 
 export type AlarmHost = Pick<
@@ -42,114 +41,159 @@ export type AlarmHost = Pick<
   'options' | 'openChannel' | 'onClose' | 'reachable' | 'clusterMembers'
 >;
 
+/** The conditions under which a member has an alarm of its own. */
+export interface OwnConditions {
+  readonly lacksRoom: () => boolean;
+  readonly isDamaged: () => boolean;
+}
+
 export class AlarmBoard implements Alarms {
+  readonly corruption: CorruptionAlarms;
   readonly #host: AlarmHost;
-  readonly #lacksRoom: () => boolean;
+  readonly #own: OwnConditions;
   readonly #network: Network;
   /** When each other member last reported a lack of space. */
   readonly #without = new Map<number, number>();
-  #raised: Raised;
+  /** Other members that have reported damage. Silence does not end that, because such a member may have stopped. */
+  readonly #damaged = new Set<number>();
+  #noSpace: Raised;
+  #corrupt: Raised;
 
-  constructor(host: AlarmHost, lacksRoom: () => boolean) {
+  constructor(host: AlarmHost, own: OwnConditions) {
     this.#host = host;
-    this.#lacksRoom = lacksRoom;
-    this.#raised = this.#stored();
+    this.#own = own;
+    const stored = this.#stored();
+    this.#noSpace = stored?.noSpace ?? NONE_RAISED;
+    this.#corrupt = stored?.corrupt ?? NONE_RAISED;
+    this.corruption = this.#newCorruption();
     this.#network = host.openChannel(CHANNEL, (from, _, frame) => this.#onFrame(from, frame));
     const timer = setInterval(() => {
-      if (this.isRaised || this.#lacksRoom()) this.#sendToAll();
+      if (this.isRaised || own.lacksRoom() || this.#listCorrupt().length > 0) this.#sendToAll();
     }, SEND_EVERY_MS);
     timer.unref();
-    host.onClose(async () => clearInterval(timer));
+    host.onClose(async () => {
+      clearInterval(timer);
+      if (own.isDamaged()) this.#sendToAll();
+    });
   }
 
-  /** Whether a client has stopped the cluster's writes. */
+  /** Whether a client has stopped the cluster's writes with NOSPACE. */
   get isRaised(): boolean {
-    return this.#raised.ids.length > 0;
+    return this.#noSpace.ids.length > 0;
   }
 
   list(): readonly bigint[] {
-    const { options, clusterMembers } = this.#host;
     const since = performance.now() - FORGET_MS;
-    const without = clusterMembers.members
-      .map(({ id }) => id)
-      .filter((id) =>
-        id === options.self.id ? this.#lacksRoom() : (this.#without.get(id) ?? Number.NEGATIVE_INFINITY) > since,
-      );
-    const ids = [...this.#raised.ids.map(BigInt), ...without.map((id) => memberId64(options.cluster, id))];
-    return [...new Set(ids)];
+    const isWithout = (id: number): boolean => (this.#without.get(id) ?? Number.NEGATIVE_INFINITY) > since;
+    return this.#listOf(this.#noSpace, this.#own.lacksRoom(), isWithout);
   }
 
   raise(id: bigint): void {
-    const { ids } = this.#raised;
-    if (!ids.includes(`${id}`) && ids.length < MAX_RAISED) this.#change([...ids, `${id}`]);
+    this.#change(withAlarm(this.#noSpace, id), this.#corrupt);
   }
 
   disarm(id: bigint): boolean {
-    const { ids } = this.#raised;
-    if (!ids.includes(`${id}`)) return false;
-    this.#change(ids.filter((each) => each !== `${id}`));
-    return true;
+    return this.#change(withoutAlarm(this.#noSpace, id), this.#corrupt);
   }
 
-  #change(ids: readonly string[]): void {
-    // Use the current time, so that the change of a new member wins even if it has missed earlier changes.
-    this.#adopt({ version: Math.max(this.#raised.version + 1, Date.now()), ids });
-    this.#sendToAll();
+  #newCorruption(): CorruptionAlarms {
+    const stopsWrites = (): boolean => this.#corrupt.ids.length > 0;
+    const { isDamaged } = this.#own;
+    return {
+      list: () => this.#listCorrupt(),
+      raise: (id) => void this.#change(this.#noSpace, withAlarm(this.#corrupt, id)),
+      disarm: (id) => this.#change(this.#noSpace, withoutAlarm(this.#corrupt, id)),
+      get stopsWrites() {
+        return stopsWrites();
+      },
+      get reason() {
+        if (isDamaged()) return 'this member’s store is damaged';
+        return stopsWrites() ? HASHES_DIFFER : null;
+      },
+    };
   }
 
-  #adopt(raised: Raised): void {
+  #listCorrupt(): readonly bigint[] {
+    return this.#listOf(this.#corrupt, this.#own.isDamaged(), (id) => this.#damaged.has(id));
+  }
+
+  #listOf(raised: Raised, hasOwn: boolean, hasAlarm: (peer: number) => boolean): readonly bigint[] {
+    const { options, clusterMembers } = this.#host;
+    const members = clusterMembers.members.filter(({ id }) => (id === options.self.id ? hasOwn : hasAlarm(id)));
+    return [...new Set([...raised.ids.map(BigInt), ...members.map(({ id }) => memberId64(options.cluster, id))])];
+  }
+
+  #change(noSpace: Raised, corrupt: Raised): boolean {
+    const isChanged = this.#adopt(noSpace, corrupt);
+    if (isChanged) this.#sendToAll();
+    return isChanged;
+  }
+
+  /** Returns whether anything has changed. */
+  #adopt(noSpace: Raised, corrupt: Raised): boolean {
+    if (noSpace === this.#noSpace && corrupt === this.#corrupt) return false;
     const { logger, dataDirectory } = this.#host.options;
-    this.#raised = raised;
-    if (dataDirectory === undefined) return;
+    this.#noSpace = noSpace;
+    this.#corrupt = corrupt;
+    if (dataDirectory === undefined) return true;
     const path = join(dataDirectory, FILE);
     try {
-      writeFileSync(`${path}.new`, JSON.stringify(raised), { mode: 0o600 });
+      writeFileSync(`${path}.new`, JSON.stringify({ ...noSpace, corrupt }), { mode: FILE_MODE, flush: true });
       renameSync(`${path}.new`, path);
+      syncDirectory(dataDirectory);
     } catch (error) {
       logger.warn({ err: error }, 'cannot store the alarms; after a restart this member will ask the others');
     }
+    return true;
   }
 
-  #stored(): Raised {
+  #stored(): News | null {
     const { dataDirectory } = this.#host.options;
     try {
-      if (dataDirectory !== undefined) return parsed(readFileSync(join(dataDirectory, FILE), 'utf8')) ?? NONE;
+      return dataDirectory === undefined ? null : parseNews(readFileSync(join(dataDirectory, FILE), 'utf8'));
     } catch {
       // No alarm was ever raised here.
+      return null;
     }
-    return NONE;
   }
 
   #sendToAll(): void {
     for (const { id } of this.#host.reachable()) this.#sendTo(id);
   }
 
+  /** NOSPACE stands at the top level, where older programs read it. */
   #sendTo(to: number): void {
-    const news: News = { ...this.#raised, lacksRoom: this.#lacksRoom() };
+    const own = { lacksRoom: this.#own.lacksRoom(), isDamaged: this.#own.isDamaged() };
+    const news = { ...this.#noSpace, corrupt: this.#corrupt, ...own, listsYou: this.#damaged.has(to) };
     this.#network.send(to, utf8(JSON.stringify(news)));
   }
 
   #onFrame(from: number, frame: Uint8Array): void {
-    const news = parsed(unicode(frame) ?? '');
+    const news = parseNews(unicode(frame) ?? '');
     if (news === null || this.#host.clusterMembers.byId(from) === undefined) return;
     if (news.lacksRoom) this.#without.set(from, performance.now());
     else this.#without.delete(from);
-    const { version, ids } = this.#raised;
-    if (news.version < version) return this.#sendTo(from);
-    const all = news.version > version ? news.ids : [...new Set([...ids, ...news.ids])].slice(0, MAX_RAISED);
-    if (news.version > version || all.length > ids.length) this.#adopt({ version: news.version, ids: all });
+    if (news.isDamaged) this.#damaged.add(from);
+    else this.#damaged.delete(from);
+    // One Byzantine member must not be able to declare the cluster corrupt.
+    const corrupt = (protocolOf(this.#host.options.consensus).signs ? null : news.corrupt) ?? this.#corrupt;
+    this.#adopt(mergeRaised(this.#noSpace, news.noSpace), mergeRaised(this.#corrupt, corrupt));
+    const isBehind = news.noSpace.version < this.#noSpace.version || corrupt.version < this.#corrupt.version;
+    if (isBehind || (news.listsYou && !this.#own.isDamaged())) this.#sendTo(from);
   }
 }
 
-const NONE: Raised = { version: 0, ids: [] };
-
-/** Returns null if the file is damaged or was written by another version. */
-function parsed(json: string): News | null {
+/** Returns null if the text is damaged or was written by another version. */
+function parseNews(json: string): News | null {
   try {
-    const { version, ids, lacksRoom = false } = Object(JSON.parse(json)) as Partial<News>;
-    const isWhole = Number.isSafeInteger(version) && Array.isArray(ids) && ids.length <= MAX_RAISED;
-    if (!isWhole || !ids.every((id) => /^\d{1,20}$/.test(String(id)))) return null;
-    return { version: Number(version), ids: ids.map(String), lacksRoom: lacksRoom === true };
+    const fields = Object(JSON.parse(json)) as Partial<Record<keyof News, unknown>>;
+    const noSpace = parseRaised(fields);
+    const flags = {
+      lacksRoom: fields.lacksRoom === true,
+      isDamaged: fields.isDamaged === true,
+      listsYou: fields.listsYou === true,
+    };
+    return noSpace === null ? null : { noSpace, corrupt: parseRaised(fields.corrupt), ...flags };
   } catch {
     return null;
   }

@@ -26,10 +26,10 @@ const PIECE_BYTES = 32 * 1024;
 export function maintenanceMethods(store: Store): [string, GrpcMethod][] {
   const readings = new Readings();
   return [
-    // LMDB reuses free pages itself and never returns them to the system, so there is nothing to do.
-    unary('/etcdserverpb.Maintenance/Defragment', DefragmentRequest, DefragmentResponse, async () => ({
-      header: undefined,
-    })),
+    unary('/etcdserverpb.Maintenance/Defragment', DefragmentRequest, DefragmentResponse, async (_, signal) => {
+      await store.defragment(signal);
+      return { header: undefined };
+    }),
     unary('/etcdserverpb.Maintenance/Hash', HashRequest, HashResponse, (_, signal) =>
       readings.run(() => hash(store, signal), signal),
     ),

@@ -1,0 +1,76 @@
+import { utf8 } from '@polder/core';
+import { afterEach, expect, test } from 'vitest';
+import { memberId64 } from '../../host/membership/cluster-members.ts';
+import { AlarmBoard, type AlarmHost } from './alarm-board.ts';
+
+type OnFrame = (from: number, directory: number, frame: Uint8Array) => void;
+
+const running = new Map<number, { onFrame: OnFrame; close: () => Promise<void> }>();
+let configuration = [1, 2, 3];
+
+afterEach(async () => {
+  for (const id of [...running.keys()]) await stop(id);
+  configuration = [1, 2, 3];
+});
+
+function start(id: number, { isDamaged = false, consensus = 'raft' } = {}): AlarmBoard {
+  const member = { onFrame: (() => undefined) as OnFrame, close: async (): Promise<void> => undefined };
+  const host = {
+    options: { cluster: 'test', self: { id }, consensus },
+    openChannel: (_: number, onFrame: OnFrame) => {
+      member.onFrame = onFrame;
+      return { send: (to: number, frame: Uint8Array) => running.get(to)?.onFrame(id, 0, frame) };
+    },
+    onClose: (close: () => Promise<void>) => void (member.close = close),
+    reachable: () => [...running.keys()].filter((other) => other !== id).map((other) => ({ id: other })),
+    clusterMembers: {
+      byId: (other: number) => configuration.find((each) => each === other),
+      get members() {
+        return configuration.map((each) => ({ id: each }));
+      },
+    },
+  };
+  running.set(id, member);
+  return new AlarmBoard(host as unknown as AlarmHost, { lacksRoom: () => false, isDamaged: () => isDamaged });
+}
+
+async function stop(id: number): Promise<void> {
+  await running.get(id)?.close();
+  running.delete(id);
+}
+
+test('a member that stops with a damaged store leaves an alarm that stops nobody, until it is repaired (I7)', async () => {
+  const { corruption } = start(1);
+  expect(start(3, { isDamaged: true }).corruption.reason).toContain('damaged');
+  await stop(3);
+  expect([corruption.list(), corruption.stopsWrites, corruption.reason]).toEqual([
+    [memberId64('test', 3)],
+    false,
+    null,
+  ]);
+  start(3);
+  await expect.poll(() => corruption.list()).toEqual([]);
+});
+
+test('the alarm of a damaged member ends when the member is replaced (I7)', async () => {
+  const { corruption } = start(1);
+  start(3, { isDamaged: true });
+  await expect.poll(() => corruption.list()).toHaveLength(1);
+  configuration = [1, 2, 4];
+  expect(corruption.list()).toEqual([]);
+});
+
+test('a raised alarm reaches a member that was away, and an older program does not disarm it (I6)', async () => {
+  const { corruption } = start(1);
+  corruption.raise(0n);
+  running.get(1)?.onFrame(3, 0, utf8(JSON.stringify({ version: Date.now() + 1_000, ids: [] })));
+  const late = start(2);
+  await expect.poll(() => late.corruption.stopsWrites).toBe(true);
+  expect([late.isRaised, late.corruption.disarm(0n), corruption.stopsWrites]).toEqual([false, true, false]);
+});
+
+test('with PBFT, no member can stop the others by calling the cluster corrupt (I6)', () => {
+  const honest = start(1, { consensus: 'pbft' });
+  start(2, { consensus: 'pbft' }).corruption.raise(0n);
+  expect(honest.corruption.stopsWrites).toBe(false);
+});

@@ -1,0 +1,25 @@
+import type { KvRequest } from '@polder/core/kv';
+import { OperationError } from '../../base/errors.ts';
+
+/** The members with etcd's alarm CORRUPT, by their etcd ids. */
+export interface CorruptionAlarms {
+  list(): readonly bigint[];
+  /** Whether hashes have differed, or a client has raised the alarm. A member's own damage does not count. */
+  readonly stopsWrites: boolean;
+  /** Why this member is unhealthy; null: no alarm concerns it. */
+  readonly reason: string | null;
+  /** Stops the writes of the whole cluster. 0: it is unknown which member is wrong. */
+  raise(id: bigint): void;
+  /** Returns false if there is no such alarm. */
+  disarm(id: bigint): boolean;
+}
+
+export const HASHES_DIFFER =
+  'the members’ data may differ, so the cluster rejects writes. Compare "etcdctl endpoint hashkv --cluster", ' +
+  'replace the wrong members, then run "etcdctl alarm disarm"';
+
+/** Throws `CorruptCluster` for the requests that etcd rejects during the alarm. Logins still work, so that root can disarm it. */
+export function checkNotCorrupt({ stopsWrites }: CorruptionAlarms, request: KvRequest): void {
+  if (!stopsWrites || (request.type === 'client' ? request.request : request).type === 'auth') return;
+  throw new OperationError('CorruptCluster', 'notApplied', `The alarm CORRUPT is raised: ${HASHES_DIFFER}.`);
+}

@@ -1,0 +1,37 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { DurableKvStateMachine, isCorruptStore, type OpenStore } from '@polder/core/kv';
+import { LmdbEngine } from '../../storage/lmdb-engine.ts';
+import type { KvHost } from '../member-store.ts';
+
+const POLL_MS = 20;
+/** After this long the file is rewritten even if a compaction is not on disk yet. */
+const SETTLE_MS = 60_000;
+
+/** Rewrites the member's file, if it has one. Throws the errors of `LmdbEngine.defragment`. */
+export async function defragmentStore({ machine, options }: KvHost, signal: AbortSignal): Promise<void> {
+  const store = machine instanceof DurableKvStateMachine ? machine.openStore : null;
+  if (store === null || !(store.engine instanceof LmdbEngine)) return;
+  const { engine } = store;
+  await untilCompactionIsDurable(store, AbortSignal.any([signal, AbortSignal.timeout(SETTLE_MS)]));
+  try {
+    if (store.damage !== null) throw store.damage;
+    const { beforeBytes, afterBytes } = await engine.defragment(signal);
+    options.logger.info({ store: store.name, beforeBytes, afterBytes }, 'defragmented the store');
+  } catch (error) {
+    if (isCorruptStore(error)) store.reportDamage(error);
+    throw error;
+  }
+}
+
+/** Operators compact and then defragment immediately, when the removed versions are still in the file. */
+async function untilCompactionIsDurable(store: OpenStore, signal: AbortSignal): Promise<void> {
+  const until = async (isOver: () => boolean): Promise<void> => {
+    while (!isOver() && !signal.aborted && store.damage === null) await sleep(POLL_MS, undefined, { ref: false });
+  };
+  await until(() => !store.machine.versions.isCompacting);
+  // The checkpoint in progress may have begun too early.
+  for (let checkpoints = 0; checkpoints < 2; checkpoints++) {
+    const { durable } = store;
+    await until(() => store.overlayBytes === 0 || store.durable !== durable);
+  }
+}

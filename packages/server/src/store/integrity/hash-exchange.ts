@@ -1,0 +1,168 @@
+/**
+ * Collects the members' hashes of all versions up to one revision. The request also names the compacted revision, so the hashes
+ * are comparable however far each member has applied the log or compacted. A member that cannot compute exactly that hash declines.
+ */
+import { performance } from 'node:perf_hooks';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { ByteReader, ByteWriter, type Network, PolderError } from '@polder/core';
+import { canHashAt, VersionsHash, type VersionsView } from '@polder/core/kv';
+
+const CHANNEL = 7;
+/** Hashing this much takes about a millisecond if the keys are small. */
+const STEP_BYTES = 64 * 1024;
+const PAUSE_MS = 2;
+/** Time for a lagging member to reach the revision. */
+const CATCH_UP_MS = 5_000;
+/** Peers get this long, plus a multiple of this member's own time for the hash. */
+const RESPONSE_MS = 2 * CATCH_UP_MS;
+const SLOWEST_PEER = 5;
+/** A request may be lost, or reach a peer that is still starting or busy with an earlier one. */
+const RETRANSMIT_MS = 1_000;
+const MESSAGE = { request: 0, hash: 1, declined: 2 } as const;
+
+export interface HashExchangeOptions {
+  readonly self: number;
+  readonly openChannel: (
+    channel: number,
+    onFrame: (from: number, directory: number, frame: Uint8Array) => void,
+  ) => Network;
+  readonly isMember: (id: number) => boolean;
+  /** Opens this member's versions; null: they must not be read now. */
+  readonly openView: () => VersionsView | null;
+  /** Resolves when this member has reached a revision. */
+  readonly untilRevision: (revision: number, signal: AbortSignal) => Promise<void>;
+  readonly onRequest: (from: number) => void;
+  /** Called if hashing for a peer fails. */
+  readonly onError: (error: unknown) => void;
+  /** Aborts when the member stops. */
+  readonly signal: AbortSignal;
+}
+
+interface Target {
+  readonly revision: number;
+  /** -1: never compacted. */
+  readonly compacted: number;
+}
+
+export interface CollectedHashes extends Target {
+  /** By member. Those that have declined or not responded are missing. */
+  readonly hashes: ReadonlyMap<number, number>;
+}
+
+interface Round extends Target {
+  readonly hashes: Map<number, number>;
+  readonly awaited: Set<number>;
+  readonly onComplete: () => void;
+}
+
+export class HashExchange {
+  readonly #options: HashExchangeOptions;
+  readonly #network: Network;
+  /** Peers for which a hash is being computed, at most one each. */
+  readonly #serving = new Set<number>();
+  #round: Round | null = null;
+
+  constructor(options: HashExchangeOptions) {
+    this.#options = options;
+    this.#network = options.openChannel(CHANNEL, (from, _, frame) => this.#onFrame(from, frame));
+  }
+
+  /** One call at a time. Resolves with null if this member cannot be read now. Throws the errors of reading its store. */
+  async collect(peers: readonly number[]): Promise<CollectedHashes | null> {
+    const { self, openView, signal } = this.#options;
+    const view = openView();
+    if (view === null) return null;
+    const { revision, compacted } = view;
+    const complete = new AbortController();
+    const round = {
+      revision,
+      compacted,
+      hashes: new Map<number, number>(),
+      awaited: new Set(peers),
+      onComplete: () => complete.abort(),
+    };
+    this.#round = round;
+    const request = (): void => {
+      for (const peer of round.awaited) this.#send(peer, MESSAGE.request, round, 0);
+    };
+    const retransmission = setInterval(request, RETRANSMIT_MS).unref();
+    try {
+      request();
+      const startMs = performance.now();
+      round.hashes.set(self, await hashAndClose(view, round, signal));
+      const limitMs = RESPONSE_MS + SLOWEST_PEER * (performance.now() - startMs);
+      const options = { signal: AbortSignal.any([signal, complete.signal]), ref: false };
+      if (round.awaited.size > 0) await sleep(limitMs, undefined, options).catch(() => undefined);
+      return round;
+    } finally {
+      clearInterval(retransmission);
+      this.#round = null;
+    }
+  }
+
+  #send(to: number, type: number, { revision, compacted }: Target, hash: number): void {
+    const writer = new ByteWriter();
+    for (const field of [type, revision, compacted + 1, hash]) writer.varint(field);
+    this.#network.send(to, writer.finish());
+  }
+
+  /** A response to an earlier round is as good as a new one if it has the same target. */
+  #onFrame(from: number, frame: Uint8Array): void {
+    const message = decode(frame);
+    if (message === null || !this.#options.isMember(from)) return;
+    if (message.type === MESSAGE.request) return void this.#serve(from, message);
+    const round = this.#round;
+    if (round?.revision !== message.revision || round.compacted !== message.compacted) return;
+    if (!round.awaited.delete(from)) return;
+    if (message.type === MESSAGE.hash) round.hashes.set(from, message.hash);
+    if (round.awaited.size === 0) round.onComplete();
+  }
+
+  async #serve(peer: number, target: Target): Promise<void> {
+    if (this.#serving.has(peer)) return;
+    this.#serving.add(peer);
+    this.#options.onRequest(peer);
+    const hash = await this.#hashAt(target).catch((error: unknown) => {
+      this.#options.onError(error);
+      return null;
+    });
+    this.#serving.delete(peer);
+    if (!this.#options.signal.aborted)
+      this.#send(peer, hash === null ? MESSAGE.declined : MESSAGE.hash, target, hash ?? 0);
+  }
+
+  async #hashAt(target: Target): Promise<number | null> {
+    const { openView, untilRevision, signal } = this.#options;
+    await untilRevision(target.revision, AbortSignal.timeout(CATCH_UP_MS)).catch(() => undefined);
+    const view = openView();
+    if (view === null) return null;
+    if (canHashAt(view, target)) return hashAndClose(view, target, signal);
+    close(view);
+    return null;
+  }
+}
+
+async function hashAndClose(view: VersionsView, { revision, compacted }: Target, signal: AbortSignal): Promise<number> {
+  try {
+    const hash = new VersionsHash({ ...view, compacted }, revision);
+    while (hash.read(STEP_BYTES)) await sleep(PAUSE_MS, undefined, { signal, ref: false });
+    return hash.value;
+  } finally {
+    close(view);
+  }
+}
+
+function close({ current, past }: VersionsView): void {
+  current.close();
+  past.close();
+}
+
+function decode(frame: Uint8Array): (Target & { readonly type: number; readonly hash: number }) | null {
+  try {
+    const reader = new ByteReader(frame);
+    return { type: reader.varint(), revision: reader.varint(), compacted: reader.varint() - 1, hash: reader.varint() };
+  } catch (error) {
+    if (error instanceof PolderError) return null;
+    throw error;
+  }
+}

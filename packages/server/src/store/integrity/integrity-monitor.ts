@@ -1,0 +1,238 @@
+/**
+ * Paces the background work that protects a member's data: the scrub, the comparison of hashes, and the backfill of checksums.
+ * The leader compares regularly. A member whose store has no checksums yet compares for itself, and begins the backfill only if
+ * all members agree.
+ */
+import { performance } from 'node:perf_hooks';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { isUnclaimed, PolderError, protocolOf } from '@polder/core';
+import {
+  CHECKSUM_RULES,
+  corruptStore,
+  DurableKvStateMachine,
+  type HashVerdict,
+  isCorruptStore,
+  judgeHashes,
+  type OpenStore,
+} from '@polder/core/kv';
+import { memberId64 } from '../../host/membership/cluster-members.ts';
+import type { Exposition } from '../../metrics/exposition.ts';
+import type { KvHost } from '../member-store.ts';
+import { type CorruptionAlarms, HASHES_DIFFER } from './alarms.ts';
+import { type CollectedHashes, HashExchange } from './hash-exchange.ts';
+
+const IDLE_MS = 1_000;
+/** A step takes less than a millisecond. The start of the first pass is fast, so that a small store is checked in seconds. */
+const SCRUB = { stepBytes: 32 * 1024, pauseMs: 100, fastBytes: 8 * 1024 * 1024, fastPauseMs: 10 } as const;
+/** The pause between two passes is a multiple of a pass's duration. */
+const SCRUB_REST = { minMs: 10_000, factor: 4 } as const;
+const BACKFILL = { stepBytes: 64 * 1024, pauseMs: 2, waitMs: 50 } as const;
+/** The first comparison waits longer for a large store, so that it does not slow down a rolling restart. */
+const COMPARE = { firstMs: 3_000, firstMsPerByte: 1e-3, everyMs: 300_000, restFactor: 50, retryMs: 1_000 } as const;
+/** Errors that only mean that the store was replaced or closed during a step. */
+const INTERRUPTIONS: readonly unknown[] = ['StateReplaced', 'ABORT_ERR'];
+
+/** Whether the member has evidence that its own store is damaged, or is replacing that store. */
+export function isDamaged(host: KvHost): boolean {
+  const status = host.status();
+  if ('isRepairing' in status && status.isRepairing === true) return true;
+  return host.machine instanceof DurableKvStateMachine && host.machine.damage !== null;
+}
+
+export class IntegrityMonitor {
+  readonly #host: KvHost;
+  readonly #alarms: CorruptionAlarms;
+  readonly #stopped = new AbortController();
+  readonly #exchange: HashExchange;
+  readonly #comparisons: Record<HashVerdict['type'], number> = { agreed: 0, incomplete: 0, mismatch: 0 };
+  #scrubbedBytes = 0;
+  #scrubPasses = 0;
+  #passStartMs: number | null = null;
+  #nextPassMs = 0;
+  /** The store that may get checksums, because the hashes have agreed. */
+  #cleared: OpenStore | null = null;
+  #isBackfilling = false;
+  #nextComparisonMs: number;
+  /** When a comparison that was not conclusive may be retried. */
+  #retryMs = 0;
+  #retries = 0;
+  #hasDiffered = false;
+
+  constructor(host: KvHost, alarms: CorruptionAlarms) {
+    this.#host = host;
+    this.#alarms = alarms;
+    const delayMs = COMPARE.firstMs + host.machine.sizeBytes() * COMPARE.firstMsPerByte;
+    this.#nextComparisonMs = performance.now() + Math.min(delayMs, COMPARE.everyMs);
+    this.#exchange = new HashExchange({
+      self: host.options.self.id,
+      openChannel: (...channel) => host.openChannel(...channel),
+      isMember: (id) => host.clusterMembers.byId(id) !== undefined,
+      openView: () => (this.#mayCompare ? host.machine.versions.view() : null),
+      untilRevision: (revision, signal) => host.until(() => host.machine.revision() >= revision, { signal }),
+      onRequest: (from) => {
+        if (from === host.status().leader) this.#nextComparisonMs = performance.now() + COMPARE.everyMs;
+      },
+      onError: (error) => this.#onError(error, null),
+      signal: this.#stopped.signal,
+    });
+    host.onClose(async () => this.#stopped.abort());
+    void this.#repeat(() => this.#stepStore());
+    void this.#repeat(() => this.#compareIfDue());
+  }
+
+  write(out: Exposition): void {
+    const { stopsWrites } = this.#alarms;
+    const hasChecksums = this.#store?.checksums.state === 'complete';
+    const comparisons = Object.entries(this.#comparisons).map(([result, count]) => [{ result }, count] as const);
+    out.gauge(
+      'polder_store_checksums_complete',
+      '1 if all data in the store on disk has checksums.',
+      Number(hasChecksums),
+    );
+    out.counter('polder_scrub_bytes_total', 'Bytes that the background scrub has verified.', this.#scrubbedBytes);
+    out.counter('polder_scrub_passes_total', 'Complete passes of the scrub that found no damage.', this.#scrubPasses);
+    out.counter(
+      'polder_hash_comparisons_total',
+      'Comparisons of the members’ hashes that this member has made.',
+      comparisons,
+    );
+    out.gauge(
+      'polder_corrupt_alarms',
+      'Members with the alarm CORRUPT, as this member knows them.',
+      this.#alarms.list().length,
+    );
+    out.gauge('polder_corrupt_cluster', '1 if the alarm CORRUPT stops the writes of the cluster.', Number(stopsWrites));
+  }
+
+  /** null: the data is in memory. */
+  get #store(): OpenStore | null {
+    const { machine } = this.#host;
+    return machine instanceof DurableKvStateMachine ? machine.openStore : null;
+  }
+
+  /** Older programs do not respond. PBFT compares digests in its own checkpoints, and a Byzantine member could fake a mismatch. */
+  get #mayCompare(): boolean {
+    const host = this.#host;
+    if (this.#stopped.signal.aborted || protocolOf(host.options.consensus).signs) return false;
+    return host.machine.rules.agreed >= CHECKSUM_RULES && !isDamaged(host);
+  }
+
+  /** `step` returns the pause before the next one. */
+  async #repeat(step: () => number | Promise<number>): Promise<void> {
+    const { signal } = this.#stopped;
+    for (let pauseMs: number = SCRUB.pauseMs; ; ) {
+      await sleep(pauseMs, undefined, { signal, ref: false }).catch(() => undefined);
+      if (signal.aborted) return;
+      const store = this.#store;
+      try {
+        pauseMs = await step();
+      } catch (error) {
+        this.#onError(error, store);
+        pauseMs = SCRUB_REST.minMs;
+      }
+    }
+  }
+
+  /** `store`: the one that was read, if it is known. A read reports its own damage, but not a wrong count or a malformed entry. */
+  #onError(error: unknown, store: OpenStore | null): void {
+    if (this.#stopped.signal.aborted || INTERRUPTIONS.includes((error as { code?: unknown }).code)) return;
+    const isMalformed = error instanceof PolderError && error.code === 'MalformedBytes';
+    const damage = isMalformed && store !== null ? corruptStore(store.name, 'an entry is malformed', error) : error;
+    if (isCorruptStore(damage)) store?.reportDamage(damage);
+    const message = isCorruptStore(damage)
+      ? 'a background check has found damage'
+      : 'a background check of the store has failed';
+    this.#host.options.logger.error({ err: damage }, message);
+  }
+
+  #stepStore(): number {
+    const store = this.#store;
+    if (store === null || isDamaged(this.#host)) return IDLE_MS;
+    const { damage = null } = store.engine;
+    if (damage !== null) throw damage;
+    return this.#backfill(store) ?? this.#scrub(store);
+  }
+
+  /** Returns null if there is nothing to do. */
+  #backfill(store: OpenStore): number | null {
+    const { state } = store.checksums;
+    const isBackfilling = state === 'partial' || (state === 'none' && this.#cleared === store);
+    if (isBackfilling !== this.#isBackfilling) {
+      const message = isBackfilling ? 'adding checksums to the existing data' : 'all data in the store has checksums';
+      this.#host.options.logger.info({ store: store.name }, message);
+    }
+    this.#isBackfilling = isBackfilling;
+    if (!isBackfilling) return null;
+    return store.addChecksums(BACKFILL.stepBytes) ? BACKFILL.pauseMs : BACKFILL.waitMs;
+  }
+
+  #scrub(store: OpenStore): number {
+    const nowMs = performance.now();
+    if (nowMs < this.#nextPassMs) return IDLE_MS;
+    this.#passStartMs ??= nowMs;
+    const { sizeBytes, isPassComplete } = store.checksums.scrub(SCRUB.stepBytes);
+    this.#scrubbedBytes += sizeBytes;
+    if (!isPassComplete) return this.#scrubbedBytes < SCRUB.fastBytes ? SCRUB.fastPauseMs : SCRUB.pauseMs;
+    const durationMs = Math.round(nowMs - this.#passStartMs);
+    this.#passStartMs = null;
+    this.#nextPassMs = nowMs + Math.max(SCRUB_REST.minMs, SCRUB_REST.factor * durationMs);
+    const level = this.#scrubPasses++ === 0 ? 'info' : 'debug';
+    this.#host.options.logger[level]({ store: store.name, durationMs }, 'the scrub has found no damage');
+    return IDLE_MS;
+  }
+
+  async #compareIfDue(): Promise<number> {
+    const host = this.#host;
+    const store = this.#store;
+    const startMs = performance.now();
+    if (!this.#mayCompare || startMs < this.#retryMs) return IDLE_MS;
+    const awaitsChecksums = store?.awaitsChecksums === true && this.#cleared !== store;
+    const isDue = host.status().role === 'leader' && startMs >= this.#nextComparisonMs;
+    const members = host.clusterMembers.members.filter((member) => !isUnclaimed(member)).map(({ id }) => id);
+    if (!awaitsChecksums && !(isDue && members.length > 1)) return IDLE_MS;
+    const collected = await this.#exchange.collect(
+      host
+        .reachable()
+        .map(({ id }) => id)
+        .filter((id) => members.includes(id)),
+    );
+    if (collected === null || !this.#mayCompare) return IDLE_MS;
+    const verdict = judgeHashes(members, collected.hashes);
+    this.#onVerdict(verdict, collected);
+    const endMs = performance.now();
+    const restMs = Math.max(COMPARE.everyMs, COMPARE.restFactor * (endMs - startMs));
+    if (verdict.type === 'agreed') {
+      this.#cleared = store;
+      this.#retries = 0;
+      this.#nextComparisonMs = endMs + restMs;
+    } else {
+      this.#retryMs = endMs + Math.min(restMs, Math.max(COMPARE.retryMs, endMs - startMs) * 2 ** this.#retries++);
+    }
+    return SCRUB.pauseMs;
+  }
+
+  /** The alarm stops the cluster, so it needs two mismatches without an agreement in between. */
+  #onVerdict(verdict: HashVerdict, { revision, compacted, hashes }: CollectedHashes): void {
+    const { cluster, logger } = this.#host.options;
+    this.#comparisons[verdict.type]++;
+    const named = [...hashes].map(([id, hash]) => [this.#host.addressesOf(id)?.name ?? id, hash] as const);
+    const fields = { revision, compactRevision: compacted, hashes: Object.fromEntries(named) };
+    if (verdict.type === 'agreed') this.#hasDiffered = false;
+    if (verdict.type !== 'mismatch') {
+      logger.info(
+        fields,
+        verdict.type === 'agreed' ? 'the members’ hashes agree' : 'not all members have sent their hash',
+      );
+      return;
+    }
+    if (!this.#hasDiffered) {
+      this.#hasDiffered = true;
+      this.#retries = 0;
+      logger.warn(fields, 'the members’ hashes differ; comparing them again');
+      return;
+    }
+    logger.error({ ...fields, code: 'CorruptCluster' }, `raising the alarm CORRUPT: ${HASHES_DIFFER}`);
+    const ids = verdict.outliers.map((id) => memberId64(cluster, id));
+    for (const id of ids.length === 0 ? [0n] : ids) this.#alarms.raise(id);
+  }
+}

@@ -1,0 +1,180 @@
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { gunzipSync } from 'node:zlib';
+import { text } from '@polder/core';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { LocalNetwork, type Member, type MemberOptions, startMember } from '../../index.ts';
+
+const MEMBERS = ['m1', 'm2', 'm3'].map((name, index) => ({ name, id: index + 1, clientPort: 0 }));
+const TIMING = { electionTimeoutUs: 300_000, heartbeatUs: 20_000, proposalTimeoutUs: 30_000_000 };
+
+let directory = '';
+let network = new LocalNetwork();
+let members: Member[] = [];
+
+beforeEach(() => {
+  directory = temporaryDirectory();
+  network = new LocalNetwork();
+});
+
+afterEach(stopAll);
+
+function start(name: string, more: Pick<MemberOptions, 'consensus'> = {}): Promise<Member> {
+  return startMember({
+    name,
+    members: MEMBERS,
+    network,
+    timing: TIMING,
+    dataDirectory: join(directory, name),
+    ...more,
+  });
+}
+
+async function startAll(more: Pick<MemberOptions, 'consensus'> = {}): Promise<[Member, Member, Member]> {
+  const started = await Promise.all([start('m1', more), start('m2', more), start('m3', more)]);
+  members = started;
+  await started[0].get('any');
+  return started;
+}
+
+async function stopAll(): Promise<void> {
+  await Promise.all(members.map((member) => member.close()));
+  members = [];
+}
+
+async function post<Answer>(member: Member, path: string, body: object = {}): Promise<Answer> {
+  const response = await fetch(`${member.clientUrl}/v3/${path}`, { method: 'POST', body: JSON.stringify(body) });
+  return (await response.json()) as Answer;
+}
+
+async function alarmsOf(member: Member): Promise<object[]> {
+  return (await post<{ alarms?: object[] }>(member, 'maintenance/alarm')).alarms ?? [];
+}
+
+async function corruptAlarmOf(member: Member): Promise<object> {
+  const { header } = await post<{ header: { member_id: string } }>(member, 'maintenance/status');
+  return { memberID: header.member_id, alarm: 'CORRUPT' };
+}
+
+async function metric(member: Member, series: string): Promise<number> {
+  const lines = (await (await fetch(`${member.clientUrl}/metrics`)).text()).split('\n');
+  return Number(lines.find((line) => line.startsWith(`${series} `))?.slice(series.length));
+}
+
+const ofAll = (series: string) => (): Promise<number[]> => Promise.all(members.map((member) => metric(member, series)));
+const checksums = ofAll('polder_store_checksums_complete');
+const comparisons = async (result: string): Promise<number> =>
+  (await ofAll(`polder_hash_comparisons_total{result="${result}"}`)()).reduce((sum, count) => sum + count);
+const statusOf = async (member: Member, path: string): Promise<number> =>
+  (await fetch(`${member.clientUrl}${path}`)).status;
+const balanceOf = async (member: Member): Promise<string> =>
+  text((await member.get('balance'))?.value ?? new Uint8Array());
+
+function flipBalance(name: string): void {
+  const path = join(directory, name, 'store-0-0');
+  const bytes = readFileSync(path, 'latin1');
+  expect(bytes).toContain('amount=1000');
+  writeFileSync(path, bytes.replaceAll('amount=1000', 'amount=9000'), 'latin1');
+}
+
+describe('a cluster from a program without checksums', () => {
+  /** The directories of three members, with 200 keys, a large value, a long key, a lease and history. */
+  beforeEach(() => {
+    const packed = readFileSync(join(import.meta.dirname, 'rules-3-cluster.fixture.json.gz'));
+    for (const [path, base64] of Object.entries(JSON.parse(gunzipSync(packed).toString()) as Record<string, string>)) {
+      mkdirSync(join(directory, path, '..'), { recursive: true });
+      writeFileSync(join(directory, path), base64, 'base64');
+    }
+  });
+
+  test('gets checksums in the background, and keeps its data (I4)', async () => {
+    await startAll();
+    await expect.poll(checksums).toEqual([1, 1, 1]);
+    await stopAll();
+    for (const member of await startAll()) {
+      const { kvs } = await member.range({ prefix: 'key/' });
+      expect([kvs.length, await balanceOf(member)]).toEqual([200, 'amount=1000']);
+      expect((await member.get('large'))?.value).toEqual(new Uint8Array(5_000).fill(0x76));
+      expect(text((await member.get('k'.repeat(4_000)))?.value ?? new Uint8Array())).toBe('long key');
+      await expect.poll(() => metric(member, 'polder_scrub_passes_total')).toBeGreaterThan(0);
+    }
+  });
+
+  test('raises CORRUPT if a value differs, adds no checksums and overwrites nothing (I6)', async () => {
+    flipBalance('m3');
+    const [m1, m2, m3] = await startAll();
+    const alarm = await corruptAlarmOf(m3);
+    for (const member of members) await expect.poll(() => alarmsOf(member)).toEqual([alarm]);
+    await expect(m1.put('k', 'v')).rejects.toMatchObject({ code: 'CorruptCluster', outcome: 'notApplied' });
+    expect(await post(m2, 'kv/put', { key: 'aw==' })).toMatchObject({
+      code: 15,
+      message: 'etcdserver: corrupt cluster',
+    });
+    expect(await post(m2, 'maintenance/status')).toMatchObject({ errors: [expect.stringContaining('alarm:CORRUPT')] });
+    const probes = ['/health', '/health?exclude=CORRUPT', '/readyz', '/livez'].map((path) => statusOf(m1, path));
+    expect(await Promise.all(probes)).toEqual([503, 200, 503, 200]);
+    expect(await Promise.all(members.map(balanceOf))).toEqual(['amount=1000', 'amount=1000', 'amount=9000']);
+    expect(await checksums()).toEqual([0, 0, 0]);
+
+    await stopAll();
+    const path = join(directory, 'm3', 'store-0-0');
+    writeFileSync(path, readFileSync(path, 'latin1').replaceAll('amount=9000', 'amount=1000'), 'latin1');
+    const [again] = await startAll();
+    expect(await post(again, 'maintenance/alarm', { action: 'DEACTIVATE', ...alarm })).toMatchObject({
+      alarms: [alarm],
+    });
+    for (const member of members) await expect.poll(() => alarmsOf(member)).toEqual([]);
+    await again.put('k', 'v');
+    await expect.poll(checksums).toEqual([1, 1, 1]);
+  });
+});
+
+test('a new cluster has checksums from its first checkpoint, and a flipped bit reaches no client (I1 I4)', async () => {
+  const [m1, m2, m3] = await startAll();
+  await m1.put('balance', 'amount=1000');
+  await m3.get('balance');
+  // Defragment waits for a checkpoint.
+  await post(m3, 'maintenance/defragment');
+  expect(await metric(m3, 'polder_store_checksums_complete')).toBe(1);
+  await m3.close();
+  flipBalance('m3');
+  const damaged = await start('m3');
+  members = [m1, m2, damaged];
+  expect(await balanceOf(damaged).catch(() => 'rejected')).toMatch(/^(amount=1000|rejected)$/);
+  await m2.put('k', 'v');
+  expect([await balanceOf(m1), await statusOf(m1, '/health')]).toEqual(['amount=1000', 200]);
+});
+
+test.each(['raft', 'paxos'] as const)(
+  'with %s, hashes agree during writes, compactions and a restart (I6)',
+  async (consensus) => {
+    const [m1, m2, m3] = await startAll({ consensus });
+    await m3.close();
+    for (let i = 0; i < 50; i++) await m1.put(`key/${i % 7}`, `${i}`);
+    members = [m1, m2, await start('m3', { consensus })];
+    for (let i = 0; (await comparisons('agreed')) === 0; i++) {
+      await Promise.all([m1.put(`key/${i % 7}`, `${i}`), m2.delete(`key/${i % 5}`)]);
+      if (i % 3 === 0) await m1.compact(m1.status().revision);
+    }
+    expect([await comparisons('mismatch'), await alarmsOf(m1)]).toEqual([0, []]);
+  },
+);
+
+test('Defragment after a compaction lowers dbSize, and the data survives a restart (T12)', async () => {
+  const options = { dataDirectory: directory, name: 'm1', members: MEMBERS.slice(0, 1) };
+  const member = await startMember(options);
+  members = [member];
+  for (let i = 0; i < 50; i++) await member.put('large', new Uint8Array(100_000).fill(i));
+  const dbSize = async (): Promise<number> =>
+    Number((await post<{ dbSize: string }>(member, 'maintenance/status')).dbSize);
+  await expect.poll(dbSize).toBeGreaterThan(5_000_000);
+  await member.compact(member.status().revision);
+  expect(await post(member, 'maintenance/defragment')).toEqual({});
+  expect(await dbSize()).toBeLessThan(500_000);
+  await member.put('after', 'v');
+  await stopAll();
+  const again = await startMember(options);
+  members = [again];
+  expect([(await again.get('large'))?.value[0], (await again.get('after'))?.value]).toEqual([49, Uint8Array.of(0x76)]);
+});
