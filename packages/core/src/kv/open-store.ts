@@ -66,6 +66,7 @@ export class OpenStore {
       store: name,
       trees: KV_TREES,
       referencedTree: LARGE_VALUES_TREE,
+      searchedTrees: ['current', 'leases', 'leased'],
       claimsChecksums,
       rules,
       onDamage: (error) => this.reportDamage(error),

@@ -38,6 +38,8 @@ export interface ChecksummedEngineOptions {
   readonly trees: readonly string[];
   /** The tree whose keys are looked up only because another tree refers to them. */
   readonly referencedTree: string;
+  /** The trees in which absent keys are searched often. */
+  readonly searchedTrees: readonly string[];
   /** Whether the start of a record says that it has a checksum. */
   readonly claimsChecksums: (record: Uint8Array) => boolean;
   readonly rules: IntegrityRules;
@@ -55,6 +57,8 @@ export class ChecksummedEngine {
   #planned: Watermark;
   #plannedBytes = 0;
   #isCommitting = false;
+  /** Number of transactions that this object has made durable. */
+  #commits = 0;
 
   /** Throws `CorruptStore`. */
   constructor(engine: Engine, options: ChecksummedEngineOptions) {
@@ -62,6 +66,7 @@ export class ChecksummedEngine {
     this.#options = options;
     this.#scrub = new Scrub({
       trees: options.trees,
+      searchedTrees: options.searchedTrees,
       open: (name) => this.tree(name),
       fail: (evidence) => this.#report(corruptStore(options.store, evidence)),
     });
@@ -88,12 +93,15 @@ export class ChecksummedEngine {
 
   tree(name: string): Tree {
     const { store, trees, referencedTree, rules, onDamage } = this.#options;
+    const [index, commits] = [trees.indexOf(name), this.#commits];
     return new VerifiedTree(this.#engine.tree(name), {
       store,
       name,
-      format: new EntryFormat(trees.indexOf(name), this.#watermark, this.#engine, rules),
+      format: new EntryFormat(index, this.#watermark, this.#engine, rules),
       verifiesNeighbours: rules.verifiesNeighbours,
       isReferenced: name === referencedTree,
+      // An older tree may have keys that a newer filter has forgotten.
+      rulesOut: (key) => commits === this.#commits && this.#scrub.rulesOut(index, key),
       onDamage,
     });
   }
@@ -125,15 +133,16 @@ export class ChecksummedEngine {
   /** `sizes`: the number of keys in each tree after the transaction; null: an older program may still have to read the store. */
   commit(token: number, transaction: NewTransaction, sizes: readonly number[] | null): void {
     const { trees } = this.#options;
-    const isNew = sizes !== null && trees.every((name) => this.#sizeOf(name) === 0);
+    const before = trees.map((name) => this.#sizeOf(name));
+    const isNew = sizes !== null && before.every((size) => size === 0);
     const watermark = isNew ? { tree: trees.length, key: EMPTY_BYTES } : this.#planned;
     this.#isCommitting = true;
-    this.#scrub.onCommit();
+    this.#scrub.onCommit(before);
     const changes = new Map<string, Iterable<Change>>();
     for (const [index, name] of trees.entries()) {
       const own = transaction.changes.get(name);
       const isPassed = this.#plannedBytes > 0 && index >= this.#watermark.tree && index <= watermark.tree;
-      const all = isPassed && this.#sizeOf(name) > 0 ? merge(own ?? [], this.#backfill(index, watermark)) : own;
+      const all = isPassed && before[index] !== 0 ? merge(own ?? [], this.#backfill(index, watermark)) : own;
       if (all !== undefined) changes.set(name, this.#encode(index, all, watermark));
     }
     const record = sizes === null ? transaction.record : encodeRecord({ state: transaction.record, watermark, sizes });
@@ -145,6 +154,7 @@ export class ChecksummedEngine {
     this.#isCommitting = false;
     this.#scrub.onSettled(outcome);
     if (outcome === 'error') return;
+    this.#commits++;
     const evidence = this.#readRecord();
     const damage = evidence === null ? (this.#engine.damage ?? null) : corruptStore(this.#options.store, evidence);
     if (damage !== null) this.#report(damage);

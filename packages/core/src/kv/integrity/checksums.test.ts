@@ -123,6 +123,24 @@ describe('a store with checksums', () => {
     );
   });
 
+  it('misses no damaged key that it has written or scrubbed itself, although its filter answers for absent ones (I2)', () => {
+    fc.assert(
+      fc.property(fc.nat(), fc.nat(23), fc.array(fc.nat(400)), (which, bit, scrubSteps) => {
+        const store = open(copyOf(intact));
+        const model = open(copyOf(intact));
+        for (const [i, maxBytes] of scrubSteps.entries()) {
+          store.checksums.scrub(1 + 5 * maxBytes);
+          for (const each of [store, model]) apply(each.machine, put(2 * (maxBytes % 40) + (i % 2)));
+          checkpoint(store);
+        }
+        const keys = arraysOf(store.engine as MemoryEngine, ['current']).filter((_, i) => i % 2 === 0);
+        const answers = QUERIES.map((query) => model.machine.query(query));
+        flip(keys[which % keys.length] as Uint8Array, bit);
+        expect(wrongAnswers(store, answers)).toEqual([]);
+      }),
+    );
+  });
+
   it('would miss a damaged key without verifying the neighbours of a gap (I2)', () => {
     const engine = copyOf(intact);
     flip(arraysOf(engine)[20] as Uint8Array, 16);

@@ -16,6 +16,8 @@ export interface TreeContext {
   readonly verifiesNeighbours: boolean;
   /** Whether `get` is called only for keys that another tree refers to, so that a miss is damage. */
   readonly isReferenced: boolean;
+  /** Whether the key is known to be absent without reading the disk. */
+  readonly rulesOut: (key: Uint8Array) => boolean;
   readonly onDamage: (error: PolderError) => void;
 }
 
@@ -48,7 +50,7 @@ export class VerifiedTree implements Tree {
       const stored = this.#tree.get(key);
       if (stored !== undefined) return this.#decode(key, stored);
       if (this.#context.isReferenced) throw this.#damage('a value is missing');
-      if (!this.#verifiesGaps) return undefined;
+      if (!this.#verifiesGaps || this.#context.rulesOut(key)) return undefined;
       const gap = this.#gapAt(key);
       if (!isInside(gap, key)) throw this.#damage('a search misses an existing key');
       this.#gap = gap;
