@@ -14,6 +14,12 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} knows no leader: it serves no writes and no linearizable reads"
+      - alert: PolderCorrupt
+        expr: polder_corrupt_alarms{job="polder"} > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} knows of {{ $value }} CORRUPT alarms: a store is damaged, or the members' hashes differ"
       - alert: PolderLeaderChanges
         expr: increase(etcd_server_leader_changes_seen_total{job="polder"}[15m]) > 4
         for: 5m

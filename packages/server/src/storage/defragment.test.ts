@@ -1,5 +1,8 @@
+import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { createInterface } from 'node:readline';
 import { utf8 } from '@polder/core';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, test } from 'vitest';
@@ -7,6 +10,7 @@ import { fillStore, TestStore } from './test-store.test-support.ts';
 
 const NEVER = new AbortController().signal;
 const FILES = ['store-0-0', 'store-0-0-lock'];
+const PROGRAM = join(import.meta.dirname, 'defragment.test-support.ts');
 
 async function filled(): Promise<{ path: string; store: TestStore }> {
   const path = join(temporaryDirectory(), 'store-0-0');
@@ -88,4 +92,33 @@ test('leaves no copy behind when it is aborted, when the store closes, or after 
   const reopened = await TestStore.open(path);
   expect([reopened.digest(), readdirSync(dirname(path)).sort()]).toEqual([digest, FILES]);
   await reopened.close();
+});
+
+test.each([3, 8, 14])('loses no transaction when its process is killed (T12)', async (count) => {
+  const path = join(temporaryDirectory(), 'store-0-0');
+  const child = spawn(process.execPath, ['--experimental-strip-types', PROGRAM, path, 'write'], { timeout: 100_000 });
+  const closed = once(child, 'close');
+  const durable: number[] = [];
+  for await (const line of createInterface(child.stdout))
+    if (durable.push(Number(line)) === count) child.kill('SIGKILL');
+  expect(await closed).toEqual([null, 'SIGKILL']);
+  const store = await TestStore.open(path);
+  store.scrub();
+  expect(store.store.machine.appliedIndex()).toBeGreaterThanOrEqual(Math.max(...durable));
+  await store.close();
+});
+
+test('fails with NoSpace if the copy does not fit, and changes nothing (T12)', ({ skip }) => {
+  const disk = temporaryDirectory();
+  const alone = ['--user', '--map-root-user', '--mount', 'sh', '-c'];
+  const mount = `mount -t tmpfs -o size=40m tmpfs ${disk}`;
+  if (spawnSync('unshare', [...alone, mount]).status !== 0)
+    skip('This system lets nobody mount a file system in a name space of their own');
+  const command = [
+    `${mount} && exec "$0" --experimental-strip-types "$1" ${disk}/store-0-0 fill`,
+    process.execPath,
+    PROGRAM,
+  ];
+  const { stdout, stderr } = spawnSync('unshare', [...alone, ...command], { encoding: 'utf8', timeout: 100_000 });
+  expect(stdout, stderr).toBe(`NoSpace ${FILES.join()}\n`);
 });

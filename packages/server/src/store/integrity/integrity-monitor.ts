@@ -22,8 +22,8 @@ import { type CorruptionAlarms, HASHES_DIFFER } from './alarms.ts';
 import { type CollectedHashes, HashExchange } from './hash-exchange.ts';
 
 const IDLE_MS = 1_000;
-/** A step takes less than a millisecond. The start of the first pass is fast, so that a small store is checked in seconds. */
-const SCRUB = { stepBytes: 32 * 1024, pauseMs: 100, fastBytes: 8 * 1024 * 1024, fastPauseMs: 10 } as const;
+/** A step takes about a millisecond. The start of the first pass is fast, so that a small store is checked in seconds. */
+const SCRUB = { stepBytes: 64 * 1024, pauseMs: 400, fastBytes: 8 * 1024 * 1024, fastPauseMs: 20 } as const;
 /** The pause between two passes is a multiple of a pass's duration. */
 const SCRUB_REST = { minMs: 10_000, factor: 4 } as const;
 const BACKFILL = { stepBytes: 64 * 1024, pauseMs: 2, waitMs: 50 } as const;

@@ -1,0 +1,33 @@
+/**
+ * Defragments a store in a process of its own. Arguments: the store's path, and `write` to print each durable index until the process
+ * is killed, or `fill` to print the outcome with 20 MB of data.
+ */
+import { readdirSync, writeSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { utf8 } from '@polder/core';
+import { fillStore, TestStore } from './test-store.test-support.ts';
+
+const [path = '', mode] = process.argv.slice(2);
+const NEVER = new AbortController().signal;
+const store = await TestStore.open(path);
+await fillStore(store, 0, 1);
+
+async function write(): Promise<never> {
+  for (let seed = 1; ; seed++) {
+    await fillStore(store, seed, 1);
+    writeSync(1, `${store.store.durable.index}\n`);
+  }
+}
+
+if (mode === 'write') {
+  void write();
+  for (;;) await store.engine.defragment(NEVER);
+}
+
+for (let i = 0; i < 200; i++) store.apply({ type: 'put', key: utf8(`big/${i}`), value: new Uint8Array(100_000) });
+await store.checkpoint();
+const outcome = await store.engine.defragment(NEVER).catch(({ code }: { code: string }) => code);
+await fillStore(store, 1, 1);
+store.scrub();
+await store.close();
+writeSync(1, `${typeof outcome === 'string' ? outcome : 'done'} ${readdirSync(dirname(path)).sort().join()}\n`);
