@@ -83,7 +83,12 @@ export class OpenStore {
     const current = new VersionsWithValues('current', this.#current, this.#values, mayStoreApart);
     const stores = { ...overlays, current, past: new VersionsWithValues('past', this.#past, this.#values) };
     // Keys and values can share the entries' memory, because the log keeps each entry until the engine has its changes.
-    this.machine = new KvStateMachine(() => stores, 'shared', supportedRules);
+    this.machine = new KvStateMachine(
+      () => stores,
+      'shared',
+      supportedRules,
+      (error) => this.reportDamage(error),
+    );
     if (engine.record !== null) this.#loadChecked(engine.record);
   }
 

@@ -8,6 +8,7 @@
  */
 import { assert } from '../base/assert.ts';
 import { ByteReader, ByteWriter, EMPTY_BYTES } from '../base/bytes.ts';
+import type { PolderError } from '../base/error.ts';
 import { orNull } from '../consensus/codecs.ts';
 import { type Membership, membershipCodec } from '../consensus/epochs.ts';
 import { readFormat, writeFormat } from '../consensus/rules-version.ts';
@@ -68,13 +69,15 @@ interface Position {
 export class KvSnapshotSource implements SnapshotSource {
   readonly index: number;
   readonly #view: KvView;
+  readonly #onDamage: (error: PolderError) => void;
   readonly #head: Uint8Array;
   readonly #reservedBytes: number;
   /** Reused for every block. Most blocks are only a little larger than `BLOCK_BYTES`. */
   readonly #content: ByteWriter;
   #at: Position;
 
-  constructor(scalars: KvScalars, view: KvView) {
+  constructor(scalars: KvScalars, view: KvView, onDamage: (error: PolderError) => void) {
+    this.#onDamage = onDamage;
     this.index = scalars.appliedIndex;
     this.#view = view;
     const { revision, compacted, leases, current, past } = view;
@@ -152,7 +155,9 @@ export class KvSnapshotSource implements SnapshotSource {
     });
     // Such a snapshot could never be loaded, and the owner of a backup would learn that too late.
     if (writer.length === 0 && at.items !== store.size) {
-      throw corruptStore('The store', `the tree "${at.section}" has ${at.items} keys instead of ${store.size}`);
+      const error = corruptStore('The store', `the tree "${at.section}" has ${at.items} keys instead of ${store.size}`);
+      this.#onDamage(error);
+      throw error;
     }
     return writer.finish();
   }

@@ -39,6 +39,7 @@ function inMemory(): KvStores {
 export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResult> {
   readonly #memory: 'copied' | 'shared';
   readonly #createStores: () => KvStores;
+  readonly #onDamage: (error: PolderError) => void;
   readonly #store: VersionedStore;
   readonly #leases: LeaseTable;
   readonly #auth = new AuthTable();
@@ -56,13 +57,16 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
   /**
    * `createStores` returns the first stores, and empty ones for each staged snapshot. Default: in memory. With `shared`
    * the stores get keys and values that share the entries' memory, and must release them before the log does. With
-   * `copied` they get copies, so that a small value does not keep a large message in memory.
+   * `copied` they get copies, so that a small value does not keep a large message in memory. `onDamage` is called if a snapshot
+   * finds that a store has lost keys.
    */
   constructor(
     createStores: () => KvStores = inMemory,
     memory: 'copied' | 'shared' = 'copied',
     supportedRules: number = KV_RULES,
+    onDamage: (error: PolderError) => void = () => {},
   ) {
+    this.#onDamage = onDamage;
     const rules = new RulesVersion(supportedRules);
     this.#rules = rules;
     this.#memory = memory;
@@ -234,7 +238,11 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
   openSnapshot(): SnapshotSource {
     if (this.#store.isCompacting) this.dropPrepared();
     while (this.#store.continueCompaction());
-    return new KvSnapshotSource(this.#scalars(), { ...this.#store.view(), leases: this.#leases.view() });
+    return new KvSnapshotSource(
+      this.#scalars(),
+      { ...this.#store.view(), leases: this.#leases.view() },
+      this.#onDamage,
+    );
   }
 
   stageSnapshot(): KvSnapshotStage {

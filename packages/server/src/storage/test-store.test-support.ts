@@ -25,7 +25,7 @@ export class TestStore {
   }
 
   static async open(path: string, more: Partial<LmdbEngineOptions> = {}): Promise<TestStore> {
-    const results = { deliver: (_: DiskResult): void => undefined };
+    const results: { deliver: (result: DiskResult) => void } = { deliver: () => undefined };
     const deliver = (_: number, result: DiskResult): void => results.deliver(result);
     const trees = { trees: KV_TREES, lateTrees: [LARGE_VALUES_TREE] };
     const engine = await LmdbEngine.open({ path, owner: 'test/m1#123456789', ...trees, deliver, ...more });

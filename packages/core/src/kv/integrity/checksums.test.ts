@@ -1,7 +1,7 @@
 import { crc32 as zlibCrc32 } from 'node:zlib';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { ByteReader, ByteWriter, EMPTY_BYTES, utf8 } from '../../base/bytes.ts';
+import { ByteReader, ByteWriter, EMPTY_BYTES, equalBytes, utf8 } from '../../base/bytes.ts';
 import { crc32 } from '../../base/crc32c.ts';
 import { encodeRaise } from '../../consensus/rules-version.ts';
 import { encodeKvRequest } from '../codec.ts';
@@ -9,6 +9,7 @@ import { MemoryEngine } from '../memory-engine.ts';
 import { KV_TREES, OpenStore } from '../open-store.ts';
 import type { KvRequest } from '../request.ts';
 import { KvStateMachine } from '../state-machine.ts';
+import { VersionsHash } from '../versions-hash.ts';
 import { judgeHashes } from './hash-verdict.ts';
 import { INTEGRITY_RULES } from './rules.ts';
 
@@ -168,6 +169,27 @@ describe('a store with checksums', () => {
     const engine = copyOf(intact);
     flip(arraysOf(engine, ['values'])[1] as Uint8Array, 999);
     expect(() => snapshotOf(open(engine).machine)).toThrow(corrupt);
+  });
+
+  it('finds a key that has vanished without a trace, in a scrub, a snapshot and a hash (I1 I5)', () => {
+    const openLossy = (): OpenStore => {
+      const engine = copyOf(intact);
+      const treeOf = engine.tree.bind(engine);
+      engine.tree = (name) => {
+        const tree = treeOf(name);
+        const scan = tree.scan.bind(tree);
+        tree.scan = (from, to, visit) =>
+          scan(from, to, (key, value) => equalBytes(key, keyOf(12)) || visit(key, value));
+        return tree;
+      };
+      return open(engine);
+    };
+    for (const read of [scrubAll, (store: OpenStore) => snapshotOf(store.machine)]) {
+      const store = openLossy();
+      expect(() => read(store)).toThrow(corrupt);
+      expect(store.damage).toEqual(corrupt);
+    }
+    expect(() => new VersionsHash(openLossy().machine.versions.view(), 1).read(1e9)).toThrow(corrupt);
   });
 
   it('is rejected by a program with older rules (I4)', () => {

@@ -20,6 +20,11 @@ const SLOWEST_PEER = 5;
 const RETRANSMIT_MS = 1_000;
 const MESSAGE = { request: 0, hash: 1, declined: 2 } as const;
 
+export interface HashedView extends VersionsView {
+  /** Called if reading this view fails. */
+  readonly onError: (error: unknown) => void;
+}
+
 export interface HashExchangeOptions {
   readonly self: number;
   readonly openChannel: (
@@ -28,12 +33,10 @@ export interface HashExchangeOptions {
   ) => Network;
   readonly isMember: (id: number) => boolean;
   /** Opens this member's versions; null: they must not be read now. */
-  readonly openView: () => VersionsView | null;
+  readonly openView: () => HashedView | null;
   /** Resolves when this member has reached a revision. */
   readonly untilRevision: (revision: number, signal: AbortSignal) => Promise<void>;
   readonly onRequest: (from: number) => void;
-  /** Called if hashing for a peer fails. */
-  readonly onError: (error: unknown) => void;
   /** Aborts when the member stops. */
   readonly signal: AbortSignal;
 }
@@ -67,7 +70,7 @@ export class HashExchange {
     this.#network = options.openChannel(CHANNEL, (from, _, frame) => this.#onFrame(from, frame));
   }
 
-  /** One call at a time. Resolves with null if this member cannot be read now. Throws the errors of reading its store. */
+  /** One call at a time. Resolves with null if this member cannot be read now. */
   async collect(peers: readonly number[]): Promise<CollectedHashes | null> {
     const { self, openView, signal } = this.#options;
     const view = openView();
@@ -89,7 +92,9 @@ export class HashExchange {
     try {
       request();
       const startMs = performance.now();
-      round.hashes.set(self, await hashAndClose(view, round, signal));
+      const own = await hashAndClose(view, round, signal);
+      if (own === null) return null;
+      round.hashes.set(self, own);
       const limitMs = RESPONSE_MS + SLOWEST_PEER * (performance.now() - startMs);
       const options = { signal: AbortSignal.any([signal, complete.signal]), ref: false };
       if (round.awaited.size > 0) await sleep(limitMs, undefined, options).catch(() => undefined);
@@ -122,10 +127,7 @@ export class HashExchange {
     if (this.#serving.has(peer)) return;
     this.#serving.add(peer);
     this.#options.onRequest(peer);
-    const hash = await this.#hashAt(target).catch((error: unknown) => {
-      this.#options.onError(error);
-      return null;
-    });
+    const hash = await this.#hashAt(target);
     this.#serving.delete(peer);
     if (!this.#options.signal.aborted)
       this.#send(peer, hash === null ? MESSAGE.declined : MESSAGE.hash, target, hash ?? 0);
@@ -142,11 +144,18 @@ export class HashExchange {
   }
 }
 
-async function hashAndClose(view: VersionsView, { revision, compacted }: Target, signal: AbortSignal): Promise<number> {
+async function hashAndClose(
+  view: HashedView,
+  { revision, compacted }: Target,
+  signal: AbortSignal,
+): Promise<number | null> {
   try {
     const hash = new VersionsHash({ ...view, compacted }, revision);
     while (hash.read(STEP_BYTES)) await sleep(PAUSE_MS, undefined, { signal, ref: false });
     return hash.value;
+  } catch (error) {
+    view.onError(error);
+    return null;
   } finally {
     close(view);
   }

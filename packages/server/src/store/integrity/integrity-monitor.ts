@@ -19,7 +19,7 @@ import { memberId64 } from '../../host/membership/cluster-members.ts';
 import type { Exposition } from '../../metrics/exposition.ts';
 import type { KvHost } from '../member-store.ts';
 import { type CorruptionAlarms, HASHES_DIFFER } from './alarms.ts';
-import { type CollectedHashes, HashExchange } from './hash-exchange.ts';
+import { type CollectedHashes, HashExchange, type HashedView } from './hash-exchange.ts';
 
 const IDLE_MS = 1_000;
 /** A step takes about a millisecond. The start of the first pass is fast, so that a small store is checked in seconds. */
@@ -67,12 +67,11 @@ export class IntegrityMonitor {
       self: host.options.self.id,
       openChannel: (...channel) => host.openChannel(...channel),
       isMember: (id) => host.clusterMembers.byId(id) !== undefined,
-      openView: () => (this.#mayCompare ? host.machine.versions.view() : null),
+      openView: () => this.#openView(),
       untilRevision: (revision, signal) => host.until(() => host.machine.revision() >= revision, { signal }),
       onRequest: (from) => {
         if (from === host.status().leader) this.#nextComparisonMs = performance.now() + COMPARE.everyMs;
       },
-      onError: (error) => this.#onError(error, null),
       signal: this.#stopped.signal,
     });
     host.onClose(async () => this.#stopped.abort());
@@ -117,6 +116,12 @@ export class IntegrityMonitor {
     return host.machine.rules.agreed >= CHECKSUM_RULES && !isDamaged(host);
   }
 
+  #openView(): HashedView | null {
+    if (!this.#mayCompare) return null;
+    const store = this.#store;
+    return { ...this.#host.machine.versions.view(), onError: (error) => this.#onError(error, store) };
+  }
+
   /** `step` returns the pause before the next one. */
   async #repeat(step: () => number | Promise<number>): Promise<void> {
     const { signal } = this.#stopped;
@@ -133,7 +138,7 @@ export class IntegrityMonitor {
     }
   }
 
-  /** `store`: the one that was read, if it is known. A read reports its own damage, but not a wrong count or a malformed entry. */
+  /** `store`: the one that was read. A read reports its own damage, but not a wrong count or a malformed entry. */
   #onError(error: unknown, store: OpenStore | null): void {
     if (this.#stopped.signal.aborted || INTERRUPTIONS.includes((error as { code?: unknown }).code)) return;
     const isMalformed = error instanceof PolderError && error.code === 'MalformedBytes';
