@@ -166,6 +166,12 @@ export class Proposals extends Archived {
     for (const { sequence } of unapplied) this.#context.reject(sequence, 'Unknown');
   }
 
+  /** Rejects every proposal, whether it is committed or not. */
+  abandon(): void {
+    this.expire(Number.POSITIVE_INFINITY);
+    for (const { sequence } of this.#committed.splice(0)) this.#context.reject(sequence, 'Unknown');
+  }
+
   /** A snapshot replaced the state. The proposals that it contains have happened, but their results are not known here. */
   onSnapshotInstalled(isContained: (sequence: number) => boolean): void {
     const unapplied = this.#committed.map(({ sequence }) => sequence);

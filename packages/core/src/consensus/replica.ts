@@ -3,6 +3,7 @@
  * timer or promise.
  */
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
+import type { Timing } from './timing.ts';
 
 /** Number of a `persist` effect in this run. Marks ascend and become durable in order. 0 means that there is nothing to wait for. */
 export type Mark = number;
@@ -106,7 +107,15 @@ export interface Recovered {
 export type ReplicaCommand =
   | { readonly type: 'transferLeadership'; readonly to: number }
   /** Rejects all requests that wait for the leader or a majority, as if their time was over. */
-  | { readonly type: 'giveUp' };
+  | { readonly type: 'giveUp' }
+  /** Rejects all proposals, including committed ones, because this member cannot apply them. */
+  | { readonly type: 'abandonProposals' };
+
+/**
+ * Whether a member can serve as the leader. Unless it is `sound`, it hands leadership over. An `impaired` one campaigns only if nobody
+ * else is elected, an `unable` one never. All of them vote and append.
+ */
+export type Fitness = 'sound' | 'impaired' | 'unable';
 
 export type ReplicaEvent<Message> =
   /** `configuration` is the newest one in the state machine, or empty if there is none. */
@@ -125,6 +134,7 @@ export type ReplicaEvent<Message> =
   /** Changes the membership. The answer is `changed` or `rejected`. Only the leader can do it. */
   | { readonly type: 'change'; readonly id: number; readonly changes: readonly MembershipChange[] }
   | { readonly type: 'tick' }
+  | { readonly type: 'fitness'; readonly fitness: Fitness }
   /** A peer's connection broke, so its process may have died. */
   | { readonly type: 'unreachable'; readonly peer: number }
   /** Ends a batch. Only now the replica sends the batch's proposals, so that one message carries many of them. */
@@ -257,6 +267,8 @@ export interface ReplicaStatus {
 }
 
 export interface Replica<Message> {
+  /** The driver derives its own time limits from this. Default: `DEFAULT_TIMING`. */
+  readonly timing?: Timing;
   step(nowUs: number, event: ReplicaEvent<Message>): void;
   /** The time at which the replica needs the next `tick`. */
   deadlineUs(): number;

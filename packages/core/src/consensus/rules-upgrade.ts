@@ -72,6 +72,10 @@ export class RulesUpgrade<Result, Query, Answer> implements Timekeeper<Result, Q
     this.#options.timekeeper?.onApplied(nowUs, result);
   }
 
+  onUnserved(nowUs: number, durationUs: number): void {
+    this.#options.timekeeper?.onUnserved?.(nowUs, durationUs);
+  }
+
   save(writer: ByteWriter): void {
     writer.varint(this.#againUs);
     this.#options.timekeeper?.save(writer);

@@ -97,6 +97,11 @@ export class Checkpoints extends Archived {
     return this.#job !== 'idle';
   }
 
+  /** Token of the checkpoint that is being written, or 0. */
+  get writing(): number {
+    return this.#job === 'writing' ? this.#awaited : 0;
+  }
+
   /** When to call `maybeBegin` again. */
   get dueUs(): number {
     return this.busy || this.hasPeer ? Number.POSITIVE_INFINITY : this.#dueUs;

@@ -9,19 +9,22 @@
  */
 import { assert, unreachable } from '../base/assert.ts';
 import { PolderError } from '../base/error.ts';
-import { type Archive, Archived, archivePart, list, map, oneOf, orNull, set, varint } from '../consensus/codecs.ts';
-import type { Codec, Effect, Mark, MembershipChange, Rejection, Replica, ReplicaEvent } from '../consensus/replica.ts';
+import { type Archive, Archived, archivePart, oneOf, orNull, varint } from '../consensus/codecs.ts';
+import type { Effect, Mark, MembershipChange, Replica, ReplicaEvent } from '../consensus/replica.ts';
 import type { DurableStateMachine } from '../consensus/state-machine.ts';
+import { DEFAULT_TIMING } from '../consensus/timing.ts';
 import { HeldFrames, Log } from '../log/index.ts';
 import type { DiskOperation, DiskResult } from '../world/world.ts';
 import { CHECKPOINT_RULES, type CheckpointProgress, Checkpoints, storeName } from './checkpoints.ts';
 import { decodeFrame, FrameWriter } from './frame.ts';
+import { Health } from './health.ts';
 import type { DriverOptions, DriverStatus } from './options.ts';
+import { PendingRequests } from './pending-requests.ts';
 import { Retention } from './retention.ts';
 import { diskError, type SnapshotName, snapshotFile } from './snapshot-file.ts';
 import { notStored, SNAPSHOT_RULES, type Stored } from './snapshot-install.ts';
 import { type OpenSnapshot, type Purpose, type SnapshotProgress, Snapshots } from './snapshots.ts';
-import { Applier, GROUP, type Group, type Input, READ, type ReadyRead, refuseEarly } from './waiting.ts';
+import { Applier, GROUP, type Group, type Input, refuseEarly } from './waiting.ts';
 
 const NEVER = Number.POSITIVE_INFINITY;
 /** Size of the pieces in which snapshots are read and written. */
@@ -55,10 +58,8 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
   #group: Group = { records: [], mark: 0, snapshot: null };
   #writing: Group | null = null;
   readonly #sends: HeldFrames;
-  #readyReads: ReadyRead[] = [];
-  #queries = new Map<number, Query | null>();
-  /** Membership changes that wait for their outcome. */
-  #changes = new Set<number>();
+  readonly #requests: PendingRequests<Result, Query, Answer>;
+  readonly #health: Health;
   #appliedTerm = 0;
   #snapshotIndex = 0;
   #malformed = 0;
@@ -83,6 +84,13 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
       rules: { ...SNAPSHOT_RULES, ...options.snapshotRules },
     });
     this.#replica = options.createReplica({ put: (effect) => this.#effects.push(effect) });
+    this.#requests = new PendingRequests(options.clients);
+    this.#health = new Health({
+      electionTimeoutUs: (this.#replica.timing ?? DEFAULT_TIMING).electionTimeoutUs,
+      rules: options.stallRules,
+      step: (event) => this.#step(event),
+      report: (event) => options.clients.onEvent?.(event),
+    });
   }
 
   /** Number of frames that could not be decoded. They are ignored. */
@@ -159,6 +167,8 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
       phase: this.#phase,
       appliedIndex: this.#options.stateMachine.appliedIndex(),
       storeIsFull: this.#checkpoints?.full ?? false,
+      isDiskStalled: this.#health.isDiskStalled,
+      isRepairing: false,
       snapshotIndex: this.#snapshotIndex,
       isTakingSnapshot: this.#isTakingSnapshot,
     };
@@ -182,9 +192,11 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
       this.#options.world.network.flush?.();
       this.#write();
       this.#apply();
-      this.#answerReads();
+      const { stateMachine } = this.#options;
+      this.#requests.answerReads(stateMachine.appliedIndex(), this.#appliedTerm, stateMachine);
       const isCompacting = this.#options.stateMachine.continueCompaction?.() === true;
       if (!isCompacting || this.#checkpoints !== null) this.#maybeSnapshot();
+      this.#checkHealth();
       const isBusy = isCompacting || this.#applier.hasMore;
       const dueUs = Math.min(this.#checkpoints?.dueUs ?? NEVER, this.#options.timekeeper?.dueUs ?? NEVER);
       this.#options.world.clock.wakeAt(isBusy ? 0 : Math.min(this.#replica.deadlineUs(), dueUs));
@@ -193,11 +205,35 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
     }
   }
 
+  #checkHealth(): void {
+    const { stateMachine, durable, world } = this.#options;
+    const appliedIndex = stateMachine.appliedIndex();
+    const waitsForStore = !this.#applier.isEmpty && durable?.mayApply === false;
+    const waits = {
+      log: this.#log.busy ? this.#health.logProgress : 0,
+      checkpoint: this.#checkpoints?.writing ?? 0,
+      apply: waitsForStore ? appliedIndex + 1 : 0,
+    };
+    const isStoreFull = this.#checkpoints?.full ?? false;
+    this.#health.observe(world.clock.monotonicUs(), {
+      waits,
+      replica: this.#replica.status(),
+      appliedIndex,
+      isStoreFull,
+    });
+    if (!this.#health.rejectsRequests) return;
+    this.#drain();
+    this.#requests.rejectReadyReads();
+  }
+
   /** Proposes the timekeeper's commands. No client waits for them, and the timekeeper sees their effect in the state. */
   #keepTime(): void {
     const { timekeeper, world, stateMachine } = this.#options;
     if (timekeeper === undefined) return;
-    const commands = timekeeper.onTurn(world.clock.monotonicUs(), this.#replica.status(), stateMachine);
+    const nowUs = world.clock.monotonicUs();
+    const unservedUs = this.#health.lag.takeUnservedUs(nowUs);
+    if (unservedUs > 0) timekeeper.onUnserved?.(nowUs, unservedUs);
+    const commands = timekeeper.onTurn(nowUs, this.#replica.status(), stateMachine);
     for (const command of commands) this.#step({ type: 'propose', id: this.#nextId++, command });
   }
 
@@ -211,13 +247,14 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
       case 'wake':
         return this.#step({ type: 'tick' });
       case 'propose':
+        if (this.#health.rejectsRequests) return refuseEarly(input, this.#options.clients);
         this.#options.observer?.onProposed(input.id);
         return this.#step({ type: 'propose', id: input.id, command: input.command });
       case 'read':
-        this.#queries.set(input.id, input.query);
+        this.#requests.addRead(input.id, input.query);
         return this.#step({ type: 'read', id: input.id });
       case 'change':
-        this.#changes.add(input.id);
+        this.#requests.addChange(input.id);
         return this.#step({ type: 'change', id: input.id, changes: input.changes });
       case 'unreachable':
       case 'control':
@@ -272,13 +309,11 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
         this.#options.observer?.onCommitted(effect.entry.index);
         return this.#applier.add(effect.entry, effect.after);
       case 'readReady':
-        this.#readyReads.push({ id: effect.id, index: effect.index });
-        return;
+        return this.#requests.onReadReady(effect.id, effect.index);
       case 'changed':
-        this.#changes.delete(effect.id);
-        return this.#options.clients.onChanged(effect.id, { type: 'changed', index: effect.index });
+        return this.#requests.onChanged(effect.id, effect.index);
       case 'rejected':
-        return this.#onRejected(effect.id, effect.reason);
+        return this.#requests.reject(effect.id, effect.reason);
       case 'readSnapshot':
         return this.#snapshots.read(effect, this.#replica.status().firstIndex - 1, () => this.openSnapshot());
       case 'closeSnapshot':
@@ -297,13 +332,6 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
       default:
         return unreachable(effect);
     }
-  }
-
-  #onRejected(id: number, reason: Rejection): void {
-    const { clients } = this.#options;
-    if (this.#changes.delete(id)) clients.onChanged(id, { type: 'rejected', reason });
-    else if (this.#queries.delete(id)) clients.onRead(id, { type: 'rejected', reason });
-    else clients.onProposed(id, { type: 'rejected', reason });
   }
 
   #apply(): void {
@@ -326,23 +354,6 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
     this.#step({ type: 'applied', index: stateMachine.appliedIndex() });
   }
 
-  #answerReads(): void {
-    if (this.#readyReads.length === 0) return;
-    const { stateMachine, clients } = this.#options;
-    const applied = stateMachine.appliedIndex();
-    this.#readyReads = this.#readyReads.filter(({ id, index }) => {
-      const query = this.#queries.get(id);
-      if (query === undefined || index > applied) return query !== undefined;
-      this.#queries.delete(id);
-      if (query === null) clients.onCurrent?.(id);
-      else {
-        const answer = stateMachine.query(query);
-        clients.onRead(id, { type: 'answer', index: applied, term: this.#appliedTerm, answer });
-      }
-      return false;
-    });
-  }
-
   // ── the log ───────────────────────────────────────────────────────────────────────────────────────────────
 
   #write(): void {
@@ -359,10 +370,12 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
     const progress = this.#snapshots.onDisk(token, result);
     if (progress !== null) return this.#onSnapshot(progress);
     if (!this.#log.onDisk(token, result)) {
-      // Only the removal of an old snapshot arrives here. A failure loses nothing, but shows that the disk is broken.
-      if (result.type === 'error') throw diskError(result.code, result.message);
+      // Only the removal of an old snapshot arrives here. A failure loses nothing, but shows that the disk is broken,
+      // unless the file is gone already.
+      if (result.type === 'error' && result.code !== 'ENOENT') throw diskError(result.code, result.message);
       return;
     }
+    this.#health.logProgress++;
     if (this.#log.failure !== null) throw this.#log.failure;
     if (this.#phase === 'opening') return this.#onLogProgress();
     if (this.#writing !== null && !this.#log.busy) this.#onGroupWritten(this.#writing);
@@ -564,11 +577,8 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
     this.#writing = field(orNull(GROUP), this.#writing);
     archivePart(field, this.#sends);
     archivePart(field, this.#applier);
-    this.#readyReads = field(list(READ), this.#readyReads);
-    this.#changes = field(set(varint), this.#changes);
-    const queries = [...this.#queries.values()];
-    assert(!queries.includes(null), 'a driver that is saved answers its reads itself');
-    this.#queries = field(map(varint, queryCodec as Codec<Query | null>), this.#queries);
+    this.#requests.archive(field, queryCodec);
+    this.#health.archive(field);
     for (const part of [this.#log, this.#snapshots, this.#replica, this.#retention]) archivePart(field, part);
     if (timekeeper !== undefined) archivePart(field, timekeeper);
     if (this.#checkpoints !== null) archivePart(field, this.#checkpoints);

@@ -12,6 +12,7 @@ export {
 export type {
   ChangeOutcome,
   ClientPort,
+  DriverEvent,
   DriverObserver,
   DriverOptions,
   DriverStatus,
@@ -32,3 +33,4 @@ export {
 export { BytesSource, type SnapshotName, SnapshotOpener, SnapshotSealer, snapshotFile } from './snapshot-file.ts';
 export { SNAPSHOT_RULES, type SnapshotRules } from './snapshot-install.ts';
 export type { OpenSnapshot } from './snapshots.ts';
+export { STALL_RULES, type StallRules } from './stall-detector.ts';

@@ -7,6 +7,7 @@ import type { World } from '../world/world.ts';
 import type { CheckpointOptions, CheckpointRules } from './checkpoints.ts';
 import type { RetentionOptions } from './retention.ts';
 import type { SnapshotRules } from './snapshot-install.ts';
+import type { StallRules } from './stall-detector.ts';
 
 export interface ClientPort<Result, Answer> {
   onProposed(id: number, outcome: ProposalOutcome<Result>): void;
@@ -19,9 +20,13 @@ export interface ClientPort<Result, Answer> {
   onWarning?(code: string, member: number, message: string): void;
   /** This member waits to be added to a cluster, as member `told` said. The lowest number that can be added is `number`. 0: not known. */
   onWaits?(told: number, number: number): void;
+  /** Reports an event for the log and for metrics. */
+  onEvent?(event: DriverEvent): void;
   /** The member has stopped, because its disk failed or one of its own checks did. */
   onStopped(error: Error): void;
 }
+
+export type DriverEvent = { readonly type: 'diskStalled' | 'diskResumed' };
 
 export type ProposalOutcome<Result> =
   | { readonly type: 'applied'; readonly index: number; readonly term: number; readonly result: Result }
@@ -62,6 +67,7 @@ export interface DriverOptions<Message, Result, Query, Answer> extends Retention
   readonly checkpointRules?: CheckpointRules;
   readonly observer?: DriverObserver<Message>;
   readonly snapshotRules?: Partial<SnapshotRules>;
+  readonly stallRules?: Partial<StallRules>;
 }
 
 export type DriverStatus = ReplicaStatus & {
@@ -69,6 +75,10 @@ export type DriverStatus = ReplicaStatus & {
   readonly appliedIndex: number;
   /** The disk has no space for the latest changes. The member tries again. */
   readonly storeIsFull: boolean;
+  /** A write to the log or the store has not completed for several election time-outs. */
+  readonly isDiskStalled: boolean;
+  /** The store is damaged and is being replaced. The state machine may be empty and must not be read. */
+  readonly isRepairing: boolean;
   /** The last entry in the newest snapshot, or in what the log says is on disk. 0: there is none. PBFT's members do not say it. */
   readonly snapshotIndex?: number;
   /** Whether that snapshot is not durable yet, or the driver is busy with another one. */

@@ -21,7 +21,7 @@ export type Input<Query> =
   | { readonly type: 'control'; readonly command: ReplicaCommand }
   | { readonly type: 'change'; readonly id: number; readonly changes: readonly MembershipChange[] };
 
-/** Rejects requests that arrive before the log is open. */
+/** Rejects a request that this member cannot take now, for example before its log is open. */
 export function refuseEarly<Query>(input: Input<Query>, clients: ClientPort<never, never>): void {
   if (input.type === 'propose') clients.onProposed(input.id, { type: 'rejected', reason: 'NoLeader' });
   if (input.type === 'change') clients.onChanged(input.id, { type: 'rejected', reason: 'NotLeader' });
@@ -42,14 +42,6 @@ const NAMED = converted<Group['snapshot'], [SnapshotName | null, Purpose]>(
   ([snapshot, purpose]) => (snapshot === null ? null : { snapshot, purpose }),
 );
 export const GROUP = record<Group>({ records: list(logRecordCodec), mark: varint, snapshot: NAMED });
-
-/** A read that can be answered once `index` is applied. */
-export interface ReadyRead {
-  readonly id: number;
-  readonly index: number;
-}
-
-export const READ = record<ReadyRead>({ id: varint, index: varint });
 
 /** Size of the commands that one turn applies. Each counts `ENTRY_BYTES` more. As transactions of small puts, they take about 20 ms. */
 const TURN_BYTES = 128 * 1024;

@@ -191,6 +191,11 @@ export class Journal extends Archived {
     return token;
   }
 
+  /** Whether a batch is being written and synced. */
+  get isWriting(): boolean {
+    return this.#log.busy;
+  }
+
   archive(field: Archive): void {
     archivePart(field, this.#log);
     this.#nextToken = field(varint, this.#nextToken);

@@ -342,13 +342,10 @@ export class Leadership extends Archived implements ReadLeader {
     }
   }
 
-  /** Returns the voter that has most, or 0. It leads next if this leader has no vote any more. */
-  successor(): number {
-    let best = { peer: 0, throughIndex: -1 };
-    for (const progress of this.#progress.values()) {
-      if (this.#options.membership.votes(progress.peer) && progress.throughIndex > best.throughIndex) best = progress;
-    }
-    return best.peer;
+  /** Returns the voting peers, those that have accepted most first. */
+  successors(): readonly number[] {
+    const voters = [...this.#progress.values()].filter(({ peer }) => this.#options.membership.votes(peer));
+    return voters.sort((a, b) => b.throughIndex - a.throughIndex).map(({ peer }) => peer);
   }
 
   // ── snapshots ─────────────────────────────────────────────────────────────────────────────────────────────

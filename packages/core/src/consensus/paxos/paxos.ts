@@ -16,6 +16,7 @@ import { Admission } from '../admission.ts';
 import { Affiliation, type Founding } from '../affiliation.ts';
 import { type Archive, Archived, bool, orNull, part, varint } from '../codecs.ts';
 import { encodeConfiguration, isConfiguration } from '../configuration.ts';
+import { Eligibility } from '../eligibility.ts';
 import { type Proposal, Proposals } from '../proposals.ts';
 import { Reads } from '../reads.ts';
 import { Registration } from '../registration.ts';
@@ -35,7 +36,7 @@ import { ReplicaContext } from '../replica-context.ts';
 import { SnapshotReceiver } from '../snapshot-receiver.ts';
 import { DEFAULT_SNAPSHOT_TRANSFER } from '../snapshot-transfer.ts';
 import { removedMember } from '../stopped-members.ts';
-import { DEFAULT_TIMING } from '../timing.ts';
+import { DEFAULT_TIMING, type Timing } from '../timing.ts';
 import { LASTING } from './ballots.ts';
 import type { Candidacy } from './candidacy.ts';
 import { Election } from './election.ts';
@@ -59,6 +60,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
   readonly #registration: Registration<ElectorateMessage>;
   readonly #admission: Admission<ElectorateMessage>;
   readonly #election: Election;
+  readonly #eligibility: Eligibility;
   readonly #snapshots: SnapshotReceiver<PaxosMessage>;
   readonly #membership: Membership;
   #started = false;
@@ -85,6 +87,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     this.#rules = options.rules ?? PAXOS_RULES;
     this.#proposals = new Proposals(context);
     this.#reads = new Reads(context);
+    this.#eligibility = new Eligibility(context);
     this.#membership = new Membership(context, options);
     this.#affiliation = new Affiliation(context, {
       directory,
@@ -112,7 +115,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
       handOver: 'takeOver',
     });
     this.#election = new Election(context, options, this.#slots, this.#membership, {
-      isReady: () => this.#registration.registered && !this.#snapshots.isInstalling,
+      isReady: () => this.#registration.registered && !this.#snapshots.isInstalling && this.#eligibility.mayCampaign,
       onCampaign: () => this.#waitForHeartbeat(),
       onElected: (candidacy) => this.#onElected(candidacy),
       onDeposed: () => this.#onDeposed(),
@@ -124,6 +127,10 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
       mayInstall: (index) => index > context.commitIndex,
       messageOf: (reply) => ({ type: 'snapshotReply', ballot: this.#election.promised, ...reply }),
     });
+  }
+
+  get timing(): Timing {
+    return this.#context.timing;
   }
 
   step(nowUs: number, event: ReplicaEvent<PaxosMessage>): void {
@@ -144,6 +151,8 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
         return this.#changeMembership(event.id, event.changes);
       case 'tick':
         return this.#onTick();
+      case 'fitness':
+        return this.#eligibility.setFitness(event.fitness);
       case 'unreachable':
         return this.#election.onUnreachable(event.peer);
       case 'flush':
@@ -168,6 +177,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
 
   #onCommand(command: ReplicaCommand): void {
     if (command.type === 'transferLeadership') return this.#handOver(command.to);
+    if (command.type === 'abandonProposals') return this.#proposals.abandon();
     this.#proposals.expire(Number.POSITIVE_INFINITY);
     this.#reads.expire(Number.POSITIVE_INFINITY);
   }
@@ -249,6 +259,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
       case 'promise':
         return this.#election.onPromise(from, cluster, message);
       case 'accept':
+        this.#eligibility.onLeaderHeard();
         return this.#onAccept(from, message, cluster);
       case 'accepted':
         if (message.ballot === this.#election.promised) this.#leadership?.onAccepted(from, message);
@@ -293,7 +304,11 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     this.#waitForHeartbeat();
     this.#registration.announce();
     this.#election.askAgain();
-    this.#leadership?.heartbeat();
+    const leadership = this.#leadership;
+    if (leadership === null) return;
+    leadership.heartbeat();
+    const successor = this.#eligibility.nextSuccessor(() => leadership.successors());
+    if (successor !== 0) this.#handOver(successor);
   }
 
   /** A leader that hears no majority steps down: nothing that it proposes can be chosen, and it keeps others from leading. */
@@ -478,7 +493,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     const { member } = this.#context;
     if (this.#leadership !== null && !this.#membership.votes(member)) {
       this.#leadership.replicate();
-      this.#handOver(this.#leadership.successor());
+      this.#handOver(this.#leadership.successors()[0] ?? 0);
       this.#election.stepDown();
     }
     if (this.#membership.isRemoved) this.#context.put(removedMember(member));
@@ -529,6 +544,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     this.#toldIndex = field(varint, this.#toldIndex);
     const shared = [this.#proposals, this.#reads, this.#registration, this.#snapshots, this.#affiliation];
     for (const each of [this.#context, this.#membership, this.#election, this.#slots, ...shared]) each.archive(field);
+    this.#eligibility.archive(field);
     this.#leadership = field(orNull(part(() => this.#newLeadership(this.#election.promised))), this.#leadership);
   }
 }

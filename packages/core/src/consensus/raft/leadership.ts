@@ -421,15 +421,18 @@ export class Leadership extends Archived implements ReadLeader {
   /** §6: a leader without a vote leads until that configuration is committed. It then asks the voter with the longest log to campaign. */
   #stepDownAsNonVoter(): void {
     this.replicate();
-    let best = { peer: 0, matchIndex: -1 };
-    for (const progress of this.#progress.values()) {
-      if (this.#membership.mayVote(progress.peer) && progress.matchIndex > best.matchIndex) best = progress;
-    }
-    if (best.peer !== 0) this.#context.send(best.peer, { type: 'timeoutNow', term: this.#term });
+    const [best] = this.successors();
+    if (best !== undefined) this.#context.send(best, { type: 'timeoutNow', term: this.#term });
     this.#options.election.stepDown();
   }
 
   // ── leadership transfer (dissertation §3.10) ──────────────────────────────────────────────────────────────
+
+  /** Returns the voting peers, those with the longest log first. */
+  successors(): readonly number[] {
+    const voters = [...this.#progress.values()].filter(({ peer }) => this.#membership.mayVote(peer));
+    return voters.sort((a, b) => b.matchIndex - a.matchIndex).map(({ peer }) => peer);
+  }
 
   /** Gives up after an election time-out. Does nothing if `to` is no voting peer. */
   transfer(to: number): void {

@@ -19,6 +19,7 @@ import { Admission } from '../admission.ts';
 import { Affiliation } from '../affiliation.ts';
 import { type Archive, Archived, bool, orNull, part, varint } from '../codecs.ts';
 import { encodeConfiguration, memberOf } from '../configuration.ts';
+import { Eligibility } from '../eligibility.ts';
 import { Proposals } from '../proposals.ts';
 import { Reads } from '../reads.ts';
 import { Registration } from '../registration.ts';
@@ -26,7 +27,7 @@ import type { Mark, Outbox, Recovered, Replica, ReplicaCommand, ReplicaEvent, Re
 import { ReplicaContext } from '../replica-context.ts';
 import { SnapshotReceiver } from '../snapshot-receiver.ts';
 import { removedMember } from '../stopped-members.ts';
-import { DEFAULT_TIMING } from '../timing.ts';
+import { DEFAULT_TIMING, type Timing } from '../timing.ts';
 import { AppendEntries } from './append-entries.ts';
 import { Election } from './election.ts';
 import { Leadership, type LeadershipOptions } from './leadership.ts';
@@ -49,6 +50,7 @@ export class Raft extends Archived implements Replica<RaftMessage> {
   readonly #admission: Admission<ElectorateMessage>;
   readonly #membership: Membership;
   readonly #election: Election;
+  readonly #eligibility: Eligibility;
   readonly #appendEntries: AppendEntries;
   readonly #leadershipOptions: LeadershipOptions;
   readonly #snapshots: SnapshotReceiver<RaftMessage>;
@@ -65,6 +67,7 @@ export class Raft extends Archived implements Replica<RaftMessage> {
     this.#context = context;
     this.#proposals = new Proposals(context);
     this.#reads = new Reads(context);
+    this.#eligibility = new Eligibility(context);
     this.#affiliation = new Affiliation(context, {
       directory,
       configuration: () => this.#membership.latest,
@@ -93,7 +96,7 @@ export class Raft extends Archived implements Replica<RaftMessage> {
     this.#log = new RaftLog(context, () => this.#affiliation.record());
     this.#membership = new Membership(context, options);
     this.#election = new Election(context, options, this.#log, this.#membership, {
-      isReady: () => this.#registration.registered && !this.#snapshots.isInstalling,
+      isReady: () => this.#registration.registered && !this.#snapshots.isInstalling && this.#eligibility.mayCampaign,
       onElected: () => this.#onElected(),
       onDeposed: () => this.#onDeposed(),
       onLeaderChanged: () => this.#onLeaderChanged(),
@@ -119,6 +122,10 @@ export class Raft extends Archived implements Replica<RaftMessage> {
     this.#leadershipOptions = { ...parts, commit: commitAsLeader, options };
   }
 
+  get timing(): Timing {
+    return this.#context.timing;
+  }
+
   step(nowUs: number, event: ReplicaEvent<RaftMessage>): void {
     assert(this.#started !== (event.type === 'start'), 'start comes first, and once');
     const context = this.#context;
@@ -139,6 +146,8 @@ export class Raft extends Archived implements Replica<RaftMessage> {
         return this.#leadership.changeMembership(event.id, event.changes);
       case 'tick':
         return this.#onTick();
+      case 'fitness':
+        return this.#eligibility.setFitness(event.fitness);
       case 'unreachable':
         return this.#election.onUnreachable(event.peer);
       case 'flush':
@@ -163,6 +172,7 @@ export class Raft extends Archived implements Replica<RaftMessage> {
 
   #onCommand(command: ReplicaCommand): void {
     if (command.type === 'transferLeadership') return this.#leadership?.transfer(command.to);
+    if (command.type === 'abandonProposals') return this.#proposals.abandon();
     this.#proposals.expire(Number.POSITIVE_INFINITY);
     this.#reads.expire(Number.POSITIVE_INFINITY);
   }
@@ -252,6 +262,7 @@ export class Raft extends Archived implements Replica<RaftMessage> {
       case 'voteReply':
         return this.#election.onVoteReply(from, message);
       case 'append':
+        this.#eligibility.onLeaderHeard();
         return this.#appendEntries.onAppend(from, message, cluster);
       case 'appended':
         return this.#leadership?.onAppended(from, message);
@@ -286,9 +297,17 @@ export class Raft extends Archived implements Replica<RaftMessage> {
       this.#heartbeatDeadlineUs = nowUs + timing.heartbeatUs;
       this.#registration.announce();
       this.#leadership?.heartbeat();
+      this.#handOverIfUnfit();
     }
     this.#leadership?.onTick();
     this.#election.onTick();
+  }
+
+  #handOverIfUnfit(): void {
+    const leadership = this.#leadership;
+    if (leadership === null) return;
+    const successor = this.#eligibility.nextSuccessor(() => leadership.successors());
+    if (successor !== 0) leadership.transfer(successor);
   }
 
   #onElected(): void {
@@ -386,6 +405,7 @@ export class Raft extends Archived implements Replica<RaftMessage> {
     const shared = [this.#context, this.#membership, this.#election, this.#log, this.#affiliation];
     for (const each of [...shared, this.#proposals, this.#reads, this.#registration, this.#snapshots])
       each.archive(field);
+    this.#eligibility.archive(field);
     this.#leadership = field(orNull(part(() => new Leadership(this.#leadershipOptions))), this.#leadership);
   }
 }

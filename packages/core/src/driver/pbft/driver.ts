@@ -26,6 +26,7 @@ import { DEFAULT_TIMING, type Timing } from '../../consensus/timing.ts';
 import type { DiskResult, Network } from '../../world/world.ts';
 import type { DriverOptions, DriverStatus } from '../options.ts';
 import type { OpenSnapshot } from '../snapshots.ts';
+import { StallDetector } from '../stall-detector.ts';
 import { Corruption, type PbftLie } from './corruption.ts';
 import { decodeReceipt, Executor } from './executor.ts';
 import { PbftHost, type PbftHostOptions, type PbftHostStatus } from './host.ts';
@@ -92,6 +93,9 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
   /** Orders that this member has not executed yet. */
   #answered: Answered[] = [];
   #stopped = false;
+  /** Only for the status, since the others replace a primary whose disk hangs. Not part of the saved state. */
+  readonly #stalls: StallDetector;
+  #diskResults = 0;
   /** null: this member is honest. */
   #corruption: Corruption | null = null;
 
@@ -101,6 +105,7 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
     const { proposalTimeoutUs: _, ...timing } = pbftTiming(options.timing ?? {});
     this.#options = options;
     this.#members = members;
+    this.#stalls = new StallDetector(timing.viewTimeoutUs);
     assert(
       members.length <= PLACES && members.every((id) => id < FIRST_CLIENT),
       'PBFT has few members with low numbers',
@@ -174,6 +179,7 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
   }
 
   onDisk(token: number, result: DiskResult): void {
+    this.#diskResults++;
     this.#host.onDisk(token, result);
   }
 
@@ -249,6 +255,8 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
       cluster: founded ? clusterOf(this.#members) : 0,
       phase: phase === 'failed' ? 'stopped' : phase,
       storeIsFull: false,
+      isDiskStalled: this.#stalls.log,
+      isRepairing: false,
     };
   }
 
@@ -287,6 +295,7 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
     this.#host.turn();
     if (this.#stopped) return;
     this.#start();
+    this.#watchDisk(nowUs);
     // A member that has just learned that it leads no more must not renew a lease in `#answer`.
     if (this.#boot > 0) this.#keepTime(nowUs);
     this.#answer();
@@ -298,6 +307,13 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
       this.#corruption?.deadlineUs ?? NEVER,
     );
     world.clock.wakeAt(isBusy ? 0 : dueUs);
+  }
+
+  #watchDisk(nowUs: number): void {
+    const wasStalled = this.#stalls.log;
+    this.#stalls.observe(nowUs, { log: this.#host.isWriting ? this.#diskResults : 0, checkpoint: 0, apply: 0 });
+    if (this.#stalls.log !== wasStalled)
+      this.#options.clients.onEvent?.({ type: wasStalled ? 'diskResumed' : 'diskStalled' });
   }
 
   #keepTime(nowUs: number): void {

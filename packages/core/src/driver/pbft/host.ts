@@ -78,6 +78,10 @@ export class PbftHost extends JournalHost<Event, PbftEffect, Hint> {
     return this.phase === 'running' ? this.#pbft.deadlineUs() : Number.POSITIVE_INFINITY;
   }
 
+  get isWriting(): boolean {
+    return this.journal.isWriting;
+  }
+
   status(): PbftHostStatus {
     const { phase, malformedFrames } = this;
     return { ...this.#pbft.status(), phase, boot: this.#boot, founded: this.#founded, malformedFrames };

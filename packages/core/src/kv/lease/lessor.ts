@@ -7,6 +7,7 @@
  *
  * A TTL is a minimum. A new leader does not know which keep-alives its predecessor has answered, so it restarts the
  * time of every lease. A revocation names the leader's term, so that an earlier leader's revocation has no effect.
+ * Time in which the leader cannot serve renewals does not count.
  */
 import { assert } from '../../base/assert.ts';
 import { type Archive, Archived, bool, mapBy, orNull, record, varint } from '../../consensus/codecs.ts';
@@ -31,6 +32,8 @@ export const LESSOR_RULES: LessorRules = {
  * Minimum time between two checks of all leases, so that 100,000 leases cost little. A lease can live this much longer.
  */
 const CHECK_US = 500_000;
+/** Minimum time between the end of a stall and the next check. */
+const SETTLE_US = 100_000;
 /** Maximum number of revocations per check, so that many expired leases do not delay other requests. */
 export const REVOCATIONS_MAX = 500;
 /** Time after which a revocation without effect is proposed again, because it was lost. */
@@ -67,6 +70,8 @@ export class Lessor extends Archived implements Timekeeper<KvResult, KvRequest, 
   #term = 0;
   #leases = new Map<LeaseId, Running>();
   #checkUs = NEVER;
+  /** Total time in which renewals could not be served. Deadlines and `#checkUs` are on a clock that is behind by this much. */
+  #unservedUs = 0;
 
   constructor(rules: LessorRules = LESSOR_RULES) {
     super();
@@ -79,13 +84,19 @@ export class Lessor extends Archived implements Timekeeper<KvResult, KvRequest, 
   }
 
   get dueUs(): number {
-    return this.#checkUs;
+    return this.#checkUs + this.#unservedUs;
   }
 
   onTurn(nowUs: number, { role, term }: Pick<ReplicaStatus, 'role' | 'term'>, state: State): readonly Uint8Array[] {
     const leads = role === 'leader' ? term : 0;
     if (leads !== this.#term) this.#onLeadershipChange(nowUs, leads, state);
-    return nowUs < this.#checkUs ? NOTHING : this.#check(nowUs);
+    return nowUs < this.dueUs ? NOTHING : this.#check(nowUs - this.#unservedUs);
+  }
+
+  onUnserved(nowUs: number, durationUs: number): void {
+    this.#unservedUs += durationUs;
+    // The renewals that have been waiting are served before the next check.
+    this.#checkUs = Math.max(this.#checkUs, nowUs - this.#unservedUs + SETTLE_US);
   }
 
   onApplied(nowUs: number, result: KvResult): void {
@@ -110,7 +121,7 @@ export class Lessor extends Archived implements Timekeeper<KvResult, KvRequest, 
   renew(nowUs: number, id: LeaseId): boolean {
     const running = this.#leases.get(id);
     if (running === undefined || running.hasExpired) return false;
-    running.deadlineUs = deadlineOf(nowUs, running.lease);
+    running.deadlineUs = deadlineOf(nowUs - this.#unservedUs, running.lease);
     this.counts.renewed++;
     return true;
   }
@@ -118,11 +129,12 @@ export class Lessor extends Archived implements Timekeeper<KvResult, KvRequest, 
   /** Returns the remaining time; 0: the lease has expired. */
   remainingUs(nowUs: number, id: LeaseId): number {
     const running = this.#leases.get(id);
-    return running === undefined || running.hasExpired ? 0 : Math.max(0, running.deadlineUs - nowUs);
+    return running === undefined || running.hasExpired ? 0 : Math.max(0, running.deadlineUs + this.#unservedUs - nowUs);
   }
 
   archive(field: Archive): void {
     this.#term = field(varint, this.#term);
+    this.#unservedUs = field(varint, this.#unservedUs);
     this.#leases = field(
       mapBy(({ lease }) => lease.id, RUNNING),
       this.#leases,
@@ -141,7 +153,7 @@ export class Lessor extends Archived implements Timekeeper<KvResult, KvRequest, 
   }
 
   #start(nowUs: number, lease: Lease): void {
-    const deadlineUs = deadlineOf(nowUs, lease);
+    const deadlineUs = deadlineOf(nowUs - this.#unservedUs, lease);
     this.#leases.set(lease.id, { lease, deadlineUs, hasExpired: false });
     this.#checkUs = Math.min(this.#checkUs, deadlineUs);
   }

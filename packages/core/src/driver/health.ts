@@ -1,0 +1,73 @@
+import { type Archive, Archived, bool, varint } from '../consensus/codecs.ts';
+import { FITNESS } from '../consensus/eligibility.ts';
+import type { Fitness, ReplicaEvent, ReplicaStatus } from '../consensus/replica.ts';
+import type { DriverEvent } from './options.ts';
+import { ApplyLagMeter, STALL_RULES, StallDetector, type StallRules, type Waits } from './stall-detector.ts';
+
+export interface HealthOptions {
+  readonly electionTimeoutUs: number;
+  readonly rules: Partial<StallRules> | undefined;
+  readonly step: (event: ReplicaEvent<never>) => void;
+  readonly report: (event: DriverEvent) => void;
+}
+
+export interface HealthSample {
+  readonly waits: Waits;
+  readonly replica: ReplicaStatus;
+  readonly appliedIndex: number;
+  readonly isStoreFull: boolean;
+}
+
+/** Decides whether a member may lead and take requests, and tells its replica. */
+export class Health extends Archived {
+  readonly #options: HealthOptions;
+  readonly #rules: StallRules;
+  readonly #stalls: StallDetector;
+  readonly lag: ApplyLagMeter;
+  #fitness: Fitness = 'sound';
+  isDiskStalled = false;
+  /** Whether requests that need an entry applied are rejected, so that their clients try another member. */
+  rejectsRequests = false;
+  /** Number of results of the log's disk operations, plus one. */
+  logProgress = 1;
+
+  constructor(options: HealthOptions) {
+    super();
+    this.#options = options;
+    this.#rules = { ...STALL_RULES, ...options.rules };
+    this.#stalls = new StallDetector(options.electionTimeoutUs);
+    this.lag = new ApplyLagMeter(this.#rules);
+  }
+
+  /** Called at the end of each turn. */
+  observe(nowUs: number, { waits, replica, appliedIndex, isStoreFull }: HealthSample): void {
+    const { step, report } = this.#options;
+    const stalls = this.#stalls;
+    stalls.observe(nowUs, waits);
+    this.lag.observe(nowUs, replica.role === 'leader' ? replica.lastIndex : 0, appliedIndex);
+
+    const fitness = this.#rules.fitness(stalls);
+    if (fitness !== this.#fitness) step({ type: 'fitness', fitness });
+    this.#fitness = fitness;
+
+    // A full store is no stalled disk: it has an alarm of its own, and a restart would not help.
+    const isBlocked = stalls.log || (stalls.apply && !isStoreFull);
+    const isDiskStalled = isBlocked || stalls.checkpoint;
+    if (isDiskStalled !== this.isDiskStalled) report({ type: isDiskStalled ? 'diskStalled' : 'diskResumed' });
+    this.isDiskStalled = isDiskStalled;
+
+    // The clients of a single member have nowhere else to go.
+    const rejectsRequests = isBlocked && replica.configuration.members.length > 1;
+    if (rejectsRequests && !this.rejectsRequests) step({ type: 'control', command: { type: 'abandonProposals' } });
+    this.rejectsRequests = rejectsRequests;
+  }
+
+  archive(field: Archive): void {
+    this.#stalls.archive(field);
+    this.lag.archive(field);
+    this.#fitness = field(FITNESS, this.#fitness);
+    this.isDiskStalled = field(bool, this.isDiskStalled);
+    this.rejectsRequests = field(bool, this.rejectsRequests);
+    this.logProgress = field(varint, this.logProgress);
+  }
+}

@@ -1,0 +1,72 @@
+import { assert } from '../base/assert.ts';
+import { type Archive, list, map, record, set, varint } from '../consensus/codecs.ts';
+import type { Codec, Rejection } from '../consensus/replica.ts';
+import type { ClientPort } from './options.ts';
+
+/** A read that can be answered once `index` is applied. */
+interface ReadyRead {
+  readonly id: number;
+  readonly index: number;
+}
+
+const READ = record<ReadyRead>({ id: varint, index: varint });
+
+/** The reads and membership changes that wait for their outcome. The replica keeps the proposals. */
+export class PendingRequests<Result, Query, Answer> {
+  readonly #clients: ClientPort<Result, Answer>;
+  #readyReads: ReadyRead[] = [];
+  #queries = new Map<number, Query | null>();
+  #changes = new Set<number>();
+
+  constructor(clients: ClientPort<Result, Answer>) {
+    this.#clients = clients;
+  }
+
+  addRead(id: number, query: Query | null): void {
+    this.#queries.set(id, query);
+  }
+
+  addChange(id: number): void {
+    this.#changes.add(id);
+  }
+
+  onReadReady(id: number, index: number): void {
+    this.#readyReads.push({ id, index });
+  }
+
+  onChanged(id: number, index: number): void {
+    this.#changes.delete(id);
+    this.#clients.onChanged(id, { type: 'changed', index });
+  }
+
+  reject(id: number, reason: Rejection): void {
+    if (this.#changes.delete(id)) this.#clients.onChanged(id, { type: 'rejected', reason });
+    else if (this.#queries.delete(id)) this.#clients.onRead(id, { type: 'rejected', reason });
+    else this.#clients.onProposed(id, { type: 'rejected', reason });
+  }
+
+  /** Answers the reads that need no entry after `applied`. If a query throws, its read stays pending. */
+  answerReads(applied: number, term: number, machine: { query(query: Query): Answer }): void {
+    if (this.#readyReads.length === 0) return;
+    this.#readyReads = this.#readyReads.filter(({ id, index }) => {
+      const query = this.#queries.get(id);
+      if (query === undefined || index > applied) return query !== undefined;
+      if (query === null) this.#clients.onCurrent?.(id);
+      else this.#clients.onRead(id, { type: 'answer', index: applied, term, answer: machine.query(query) });
+      this.#queries.delete(id);
+      return false;
+    });
+  }
+
+  /** Rejects the reads that wait for entries, because this member cannot apply any. */
+  rejectReadyReads(): void {
+    for (const { id } of this.#readyReads.splice(0)) if (this.#queries.has(id)) this.reject(id, 'NoLeader');
+  }
+
+  archive(field: Archive, queryCodec: Codec<Query>): void {
+    this.#readyReads = field(list(READ), this.#readyReads);
+    this.#changes = field(set(varint), this.#changes);
+    assert(![...this.#queries.values()].includes(null), 'a driver that is saved answers its reads itself');
+    this.#queries = field(map(varint, queryCodec as Codec<Query | null>), this.#queries);
+  }
+}

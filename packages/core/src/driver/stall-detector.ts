@@ -1,0 +1,152 @@
+/** Detects that a member makes no progress although its process runs. SPEC.md, "A stalled disk", explains the limits. */
+import { type Archive, Archived, varint } from '../consensus/codecs.ts';
+import type { Fitness } from '../consensus/replica.ts';
+
+/** Limits in election time-outs. A checkpoint writes much more than a batch of the log. */
+const LOG_TIMEOUTS = 3;
+const APPLY_TIMEOUTS = 3;
+const CHECKPOINT_TIMEOUTS = 5;
+/** A leader that applies an entry within this time counts as serving renewals of leases. */
+const SERVING_US = 250_000;
+
+export interface Stalls {
+  /** An operation of the log does not complete. */
+  readonly log: boolean;
+  /** A checkpoint of the store does not complete. */
+  readonly checkpoint: boolean;
+  /** Committed entries wait for the store, because it hangs or is full. */
+  readonly apply: boolean;
+}
+
+/** Only tests replace these rules, one at a time. */
+export interface StallRules {
+  /** Decides whether a member may lead. */
+  readonly fitness: (stalls: Stalls) => Fitness;
+  /** Returns the part of a leader's wait for an entry that does not count against leases. */
+  readonly unservedUs: (waitedUs: number) => number;
+}
+
+export const STALL_RULES: StallRules = {
+  fitness: ({ log, checkpoint, apply }) => {
+    if (log) return 'unable';
+    return checkpoint || apply ? 'impaired' : 'sound';
+  },
+  unservedUs: (waitedUs) => Math.max(0, waitedUs - SERVING_US),
+};
+
+/** Times one kind of wait. The limit is at least twice the previous wait, so a disk that is steadily slow counts as stalled only once. */
+class Watchdog extends Archived {
+  readonly #limitUs: number;
+  /** Identifies the present wait. 0: there is none. */
+  #id = 0;
+  #waitedUs = 0;
+  #previousUs = 0;
+
+  constructor(limitUs: number) {
+    super();
+    this.#limitUs = limitUs;
+  }
+
+  get isOverdue(): boolean {
+    return this.#waitedUs >= Math.max(this.#limitUs, 2 * this.#previousUs);
+  }
+
+  observe(id: number, elapsedUs: number): void {
+    if (this.#id !== 0) this.#waitedUs += elapsedUs;
+    if (id === this.#id) return;
+    if (this.#id !== 0) this.#previousUs = this.#waitedUs;
+    this.#id = id;
+    this.#waitedUs = 0;
+  }
+
+  archive(field: Archive): void {
+    this.#id = field(varint, this.#id);
+    this.#waitedUs = field(varint, this.#waitedUs);
+    this.#previousUs = field(varint, this.#previousUs);
+  }
+}
+
+/** For each kind of wait, a number that changes with every step of progress. 0: the member does not wait. */
+export type Waits = Readonly<Record<keyof Stalls, number>>;
+
+/** The driver calls `observe` at the end of each turn. It needs no wake-up of its own, because every replica has a deadline. */
+export class StallDetector extends Archived implements Stalls {
+  readonly #electionTimeoutUs: number;
+  readonly #log: Watchdog;
+  readonly #checkpoint: Watchdog;
+  readonly #apply: Watchdog;
+  #observedUs = 0;
+
+  constructor(electionTimeoutUs: number) {
+    super();
+    this.#electionTimeoutUs = electionTimeoutUs;
+    this.#log = new Watchdog(LOG_TIMEOUTS * electionTimeoutUs);
+    this.#checkpoint = new Watchdog(CHECKPOINT_TIMEOUTS * electionTimeoutUs);
+    this.#apply = new Watchdog(APPLY_TIMEOUTS * electionTimeoutUs);
+  }
+
+  get log(): boolean {
+    return this.#log.isOverdue;
+  }
+
+  get checkpoint(): boolean {
+    return this.#checkpoint.isOverdue;
+  }
+
+  get apply(): boolean {
+    return this.#apply.isOverdue;
+  }
+
+  /** A pause of the process counts as one election time-out, since the disk's result may be queued. */
+  observe(nowUs: number, { log, checkpoint, apply }: Waits): void {
+    const elapsedUs = Math.min(nowUs - this.#observedUs, this.#electionTimeoutUs);
+    this.#observedUs = nowUs;
+    this.#log.observe(log, elapsedUs);
+    this.#checkpoint.observe(checkpoint, elapsedUs);
+    this.#apply.observe(apply, elapsedUs);
+  }
+
+  archive(field: Archive): void {
+    this.#observedUs = field(varint, this.#observedUs);
+    for (const watchdog of [this.#log, this.#checkpoint, this.#apply]) watchdog.archive(field);
+  }
+}
+
+/**
+ * Measures the time in which a leader cannot serve renewals of leases. A renewal is a linearizable read, so it waits for the entries
+ * before it. The meter follows one entry at a time from the end of the log until it is applied.
+ */
+export class ApplyLagMeter extends Archived {
+  readonly #rules: StallRules;
+  /** The entry that is followed. 0: none. */
+  #index = 0;
+  #sinceUs = 0;
+  #reportedUs = 0;
+
+  constructor(rules: StallRules) {
+    super();
+    this.#rules = rules;
+  }
+
+  /** Called at the end of each turn. `lastIndex` is 0 unless this member leads. */
+  observe(nowUs: number, lastIndex: number, appliedIndex: number): void {
+    if (this.#index > appliedIndex && lastIndex > 0) return;
+    this.#index = lastIndex > appliedIndex ? lastIndex : 0;
+    this.#sinceUs = nowUs;
+    this.#reportedUs = 0;
+  }
+
+  /** Returns the unserved time since the last call. */
+  takeUnservedUs(nowUs: number): number {
+    if (this.#index === 0) return 0;
+    const before = this.#reportedUs;
+    this.#reportedUs = this.#rules.unservedUs(nowUs - this.#sinceUs);
+    return this.#reportedUs - before;
+  }
+
+  archive(field: Archive): void {
+    this.#index = field(varint, this.#index);
+    this.#sinceUs = field(varint, this.#sinceUs);
+    this.#reportedUs = field(varint, this.#reportedUs);
+  }
+}

@@ -1,0 +1,105 @@
+import { describe, expect, it } from 'vitest';
+import { utf8 } from '../base/bytes.ts';
+import { PaxosCluster } from '../study/paxos/study.ts';
+import { SimulatedCluster } from '../study/raft/study.ts';
+import { StallDetector } from './stall-detector.ts';
+
+const SECOND_US = 1_000_000;
+const PUT = { type: 'put', key: utf8('k'), value: utf8('v') } as const;
+const HANGS = 10_000;
+const diskSpeed = { minLatencyUs: 500, maxLatencyUs: 600 };
+
+describe.each([
+  ['Raft', SimulatedCluster],
+  ['Multi-Paxos', PaxosCluster],
+])('a stalled disk under %s', (_, Cluster) => {
+  function start(seed: number, members = 3) {
+    const cluster = new Cluster({ seed, members, diskSpeed });
+    cluster.run(SECOND_US);
+    const leader = cluster.leader();
+    return { cluster, leader, follower: (leader % members) + 1 };
+  }
+
+  it.each([1, 2, 3, 4])('costs a leader its role, but no lease that is being renewed (seed %i)', (seed) => {
+    const { cluster, leader, follower } = start(seed);
+    cluster.propose(follower, { type: 'leaseGrant', id: 7n, ttlSeconds: 1 });
+    cluster.run(100_000);
+    cluster.member(leader).world.setDiskSlowness(HANGS);
+    let renewal = 0;
+    for (let i = 0; i < 20; i++) {
+      cluster.propose(follower, PUT);
+      renewal = cluster.read(cluster.leader(), { type: 'leaseGet', id: 7n });
+      cluster.run(200_000);
+    }
+    expect(cluster.member(leader).status()).toMatchObject({ role: 'follower', isDiskStalled: true });
+    expect(cluster.outcome(renewal)).toMatchObject({ answer: { type: 'ok' } });
+
+    const requests = [cluster.propose(leader, PUT), cluster.read(leader, { type: 'range', key: PUT.key })];
+    cluster.run(50_000);
+    expect(requests.map((id) => cluster.outcome(id))).toMatchObject([{ reason: 'NoLeader' }, { reason: 'NoLeader' }]);
+
+    cluster.member(leader).world.setDiskSlowness(1);
+    cluster.run(10 * SECOND_US);
+    const id = cluster.propose(leader, PUT);
+    cluster.run(100_000);
+    expect(cluster.outcome(id).type).toBe('applied');
+  });
+
+  it('stops the clock of leases at a single member, which keeps leading', () => {
+    const { cluster } = start(1, 1);
+    cluster.propose(1, { type: 'leaseGrant', id: 7n, ttlSeconds: 1 });
+    cluster.run(100_000);
+    cluster.member(1).world.setDiskSlowness(HANGS);
+    const before = cluster.member(1).status()?.appliedIndex;
+    cluster.propose(1, PUT);
+    cluster.run(3 * SECOND_US);
+    expect(cluster.member(1).status()).toMatchObject({ role: 'leader', isDiskStalled: true });
+    cluster.member(1).world.setDiskSlowness(1);
+    cluster.runUntil(() => cluster.member(1).status()?.appliedIndex !== before, 15 * SECOND_US);
+    cluster.run(200_000);
+    const renewal = cluster.read(1, { type: 'leaseGet', id: 7n });
+    cluster.run(2 * SECOND_US);
+    const late = cluster.read(1, { type: 'leaseGet', id: 7n });
+    cluster.run(50_000);
+    expect([renewal, late].map((id) => cluster.outcome(id))).toMatchObject([
+      { answer: { type: 'ok' } },
+      { answer: { type: 'error' } },
+    ]);
+  });
+
+  it('is not assumed if all disks are slow but make progress', () => {
+    const { cluster, leader, follower } = start(1);
+    const term = cluster.member(leader).status()?.term;
+    for (const id of cluster.ids) cluster.member(id).world.setDiskSlowness(30);
+    const writes = Array.from({ length: 40 }, () => {
+      cluster.run(50_000);
+      return cluster.propose(follower, PUT);
+    });
+    cluster.run(SECOND_US);
+    expect(new Set(writes.map((id) => cluster.outcome(id).type))).toEqual(new Set(['applied']));
+    expect(cluster.member(leader).status()).toMatchObject({ role: 'leader', term });
+  });
+});
+
+describe('the stall detector', () => {
+  const wait = (detector: StallDetector, fromSeconds: number, toSeconds: number, checkpoint: number): void => {
+    for (let at = fromSeconds; at <= toSeconds; at++)
+      detector.observe(at * SECOND_US, { log: 0, checkpoint, apply: 0 });
+  };
+
+  it('does not take a pause of the process for a stall', () => {
+    const detector = new StallDetector(SECOND_US);
+    for (const nowUs of [0, 60 * SECOND_US]) detector.observe(nowUs, { log: 1, checkpoint: 0, apply: 0 });
+    expect(detector.log).toBe(false);
+  });
+
+  it('reports a steadily slow store only once, and a hanging one again', () => {
+    const detector = new StallDetector(SECOND_US);
+    wait(detector, 0, 7, 1);
+    expect(detector.checkpoint).toBe(true);
+    wait(detector, 8, 16, 2);
+    expect(detector.checkpoint).toBe(false);
+    wait(detector, 17, 30, 2);
+    expect(detector.checkpoint).toBe(true);
+  });
+});
