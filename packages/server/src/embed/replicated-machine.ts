@@ -16,6 +16,7 @@ import {
 import { ownCopy } from '../base/own-copy.ts';
 import { collected, encodingOf } from './codec.ts';
 import { applyTwice, type Encoding } from './determinism.ts';
+import { estimateBytes } from './estimate-size.ts';
 import { type Applied, Execution, type ExecutionRecord, failed, isThenable } from './execution.ts';
 import type { StateEncoding } from './json-encoding.ts';
 import type { ApplyContext, ReplicatedStateMachine } from './state-machine.ts';
@@ -88,8 +89,18 @@ export class ReplicatedMachine<Command, Result, State, View> implements StateMac
     return this.#execution.appliedIndex;
   }
 
-  get stateBytes(): number {
-    return this.#stateBytes;
+  /** Before the state was first encoded, its size is estimated from the fields of the machine and from its view. */
+  isLargerThan(maxBytes: number): boolean {
+    if (this.#stateBytes > 0 || maxBytes === Number.POSITIVE_INFINITY) return this.#stateBytes > maxBytes;
+    try {
+      const roots = [this.#machine, { view: this.#machine.view() }];
+      const bytes = Math.max(...roots.map((root) => estimateBytes(root, maxBytes)));
+      if (bytes > maxBytes) this.#stateBytes = bytes;
+      return bytes > maxBytes;
+    } catch {
+      // The user's getters may throw. Encoding the state then tells its size.
+      return false;
+    }
   }
 
   /** Whether states that members compare are equal for certain if they have the same bytes, and differ if not. */

@@ -36,8 +36,7 @@ interface Comparable {
   readonly rules: { readonly supported: number };
   /** Whether different bytes prove that two states differ. */
   readonly isComparable: boolean;
-  /** Size of the state when it was last encoded; 0: never. */
-  readonly stateBytes: number;
+  isLargerThan(maxBytes: number): boolean;
   /**
    * Calls `tell` immediately after that entry is applied, but not if it was applied before. `state` begins to encode
    * the state of that moment, which must be copied before `tell` returns.
@@ -88,7 +87,7 @@ export class StateComparison {
   #ask(): void {
     const { role, appliedIndex, lastIndex } = this.#host.status();
     if (role !== 'leader' || appliedIndex <= this.#index || performance.now() < this.#notBeforeMs) return;
-    if (this.#host.clusterMembers.members.length < 2 || this.#machine.stateBytes > this.#stateBytesMax) return;
+    if (this.#host.clusterMembers.members.length < 2 || this.#machine.isLargerThan(this.#stateBytesMax)) return;
     this.#send({ index: lastIndex + 1, digest: null });
     this.#await(lastIndex + 1);
     this.#host.propose(WITHOUT_EFFECT).catch(() => undefined);
@@ -103,7 +102,7 @@ export class StateComparison {
   }
 
   #tell(index: number, state: () => StateEncoding): void {
-    if (this.#machine.stateBytes > this.#stateBytesMax) return;
+    if (this.#machine.isLargerThan(this.#stateBytesMax)) return;
     const startMs = performance.now();
     const hash = createHash('sha256');
     let encoding: StateEncoding;

@@ -8,6 +8,7 @@ import {
   type ChangeOutcome,
   type ClientPort,
   corrupt,
+  type DriverEvent,
   type DriverStatus,
   type Network,
   type PbftLie,
@@ -15,7 +16,6 @@ import {
   protocolOf,
   type ReadOutcome,
   type Rejection,
-  RulesUpgrade,
   SnapshotSealer,
   type StateMachine,
 } from '@polder/core';
@@ -46,16 +46,19 @@ import { type CloseOptions, handOver, type LeadershipHost, transferLeadership } 
 import { type MemberTransport, NO_PEERS } from './local-network.ts';
 import { MemberEventEmitter, type MemberEventMap, type MemberEvents } from './member-event-emitter.ts';
 import { Admission, clusterIn } from './membership/admission.ts';
-import { ClusterMembers, contextOf, withOwnNumber } from './membership/cluster-members.ts';
+import { ClusterMembers, withOwnNumber } from './membership/cluster-members.ts';
 import { MembershipService } from './membership/membership-service.ts';
 import { MembershipClient, viewOf } from './membership-client.ts';
+import { newDriver } from './new-driver.ts';
 import { newTelemetry } from './new-telemetry.ts';
 import { newTransport } from './new-transport.ts';
+import { diskStalled } from './not-serving.ts';
 import { openDisk } from './open-disk.ts';
 import { type HostOptions, type MemberEnvironment, schemeOf, whole } from './options.ts';
 import { Recovery } from './recovery.ts';
+import { releaseAll } from './release.ts';
 import type { MemberTelemetry } from './telemetry.ts';
-import { RealRandom, RealWorld } from './world/real-world.ts';
+import { RealWorld } from './world/real-world.ts';
 
 export type { ProposeOptions };
 
@@ -149,7 +152,17 @@ export class Host<Result, Query, Answer, Machine extends StateMachine<Result, Qu
     this.changes = this.#newChanges();
     this.membership = new MembershipClient(this);
     this.#world = new RealWorld({ network, disk, onFailure: (error) => this.#fail(asError(error)) });
-    this.#driver = this.#newDriver(sizes);
+    this.#driver = newDriver(this.options, {
+      directory: disk.identity.directory,
+      world: this.#world,
+      transport: this.#transport,
+      admission: this.#admission,
+      recovery: this.#recovery,
+      hosted: this.#hosted,
+      clients: this,
+      observer: telemetry.progress,
+      sizes,
+    });
     this.#contact = this.#newContact();
     this.catchUp = new CatchUp(this, {
       isAlone: () => this.#contact.isAlone,
@@ -272,30 +285,6 @@ export class Host<Result, Query, Answer, Machine extends StateMachine<Result, Qu
       logger: this.options.logger,
       mayChange: () => protocolOf(this.options.consensus).changesMembers(this.machine.rules ?? {}),
     });
-  }
-
-  #newDriver(sizes: NonNullable<MemberEnvironment['sizes']>): AnyDriver<Result, Query, Answer> {
-    const { self, members, timing = {}, join = false, leaseReads = false, consensus } = this.options;
-    const { directory } = this.#disk.identity;
-    // A joining member learns from its peers who the members are.
-    const first = { members: join ? [] : members.map(({ id }) => id), contextOf: contextOf(members.map(whole)) };
-    const reaches = (member: number) => this.#transport.reachable().includes(member);
-    const own = { member: self.id, directory, leaseReads, timing, reaches, random: new RealRandom() };
-    const replica = { ...own, ...first, ...this.#recovery.options };
-    const { machine: stateMachine, timekeeper } = this.#hosted;
-    const common = {
-      member: self.id,
-      directory,
-      readsCluster: (peer: number) => this.#admission.readsCluster(peer),
-      world: this.#world,
-      stateMachine,
-      ...(this.#hosted.durable === undefined ? {} : { durable: this.#hosted.durable }),
-      timekeeper: new RulesUpgrade({ stateMachine, peers: this.#admission, timekeeper }),
-      ...sizes,
-      clients: this,
-      observer: this.telemetry.progress,
-    };
-    return protocolOf(consensus).newDriver(common, replica, this.options.seals);
   }
 
   // ── requests ───────────────────────────────────────────────────────────────────────────────────────
@@ -469,6 +458,7 @@ export class Host<Result, Query, Answer, Machine extends StateMachine<Result, Qu
   }
 
   #rejected(reason: Rejection): OperationError {
+    if (reason === 'NoLeader' && this.status().isDiskStalled) return diskStalled();
     return this.clusterMembers.explained(rejected(reason, this.leader()));
   }
 
@@ -492,6 +482,10 @@ export class Host<Result, Query, Answer, Machine extends StateMachine<Result, Qu
 
   onWarning(code: string, member: number, message: string): void {
     this.options.logger.warn({ code, about: this.addressesOf(member)?.name ?? member }, message);
+  }
+
+  onEvent(event: DriverEvent): void {
+    this.telemetry.events.record(event);
   }
 
   onWaits(told: number, number: number): void {
@@ -579,20 +573,11 @@ export class Host<Result, Query, Answer, Machine extends StateMachine<Result, Qu
     return this.#released;
   }
 
-  /** Releases everything even if parts of it fail. Throws the first error. */
   async #releaseEach(): Promise<void> {
     this.#world.stop();
     this.telemetry.stop();
     this.#eventLog?.close();
     const rest = [() => this.#transport.close(), () => this.#hosted.close?.(), () => this.#disk.close()];
-    const failures: Error[] = [];
-    for (const close of [...this.#onClose, ...rest]) {
-      try {
-        await close();
-      } catch (error) {
-        failures.push(asError(error));
-      }
-    }
-    if (failures[0] !== undefined) throw failures[0];
+    await releaseAll([...this.#onClose, ...rest], this.status().isDiskStalled);
   }
 }

@@ -9,6 +9,8 @@ const LOG = /\.wal$/;
 export class DiskMeter {
   readonly logSyncSeconds = new Histogram(DISK_SECONDS);
   logBytesWritten = 0;
+  /** Whether the last write to the log failed for lack of space. */
+  isFull = false;
   readonly #nowUs: () => number;
 
   constructor(nowUs: () => number) {
@@ -34,7 +36,11 @@ export class DiskMeter {
         return written;
       },
       write: async (bytes, offset, length) => {
-        const written = await file.write(bytes, offset, length);
+        const written = await file.write(bytes, offset, length).catch((error: NodeJS.ErrnoException) => {
+          this.isFull = error.code === 'ENOSPC' || error.code === 'EDQUOT';
+          throw error;
+        });
+        this.isFull = false;
         this.logBytesWritten += written.bytesWritten;
         return written;
       },

@@ -5,6 +5,7 @@
 import { performance } from 'node:perf_hooks';
 import type { Configuration, DriverStatus } from '@polder/core';
 import type { Logger } from 'pino';
+import { DriverEvents } from '../metrics/driver-events.ts';
 import type { Exposition } from '../metrics/exposition.ts';
 import { DISK_SECONDS, Histogram } from '../metrics/histogram.ts';
 import { PeerProbe, type ProbedPeer } from '../metrics/peer-probe.ts';
@@ -24,7 +25,7 @@ export interface MemberTelemetryOptions {
   readonly peers: () => readonly ProbedPeer[];
   /** Returns the 64-bit id that etcd's clients see for a member's number. */
   readonly idOf: (member: number) => bigint;
-  readonly logger: Pick<Logger, 'warn'>;
+  readonly logger: Pick<Logger, 'info' | 'warn' | 'error'>;
   /** Log requests that take longer than this, with the time that each phase took. Default: 500; Infinity: log none. */
   readonly slowRequestMs?: number | undefined;
 }
@@ -35,6 +36,7 @@ export class MemberTelemetry {
   /** Observer for the driver. */
   readonly progress: Progress;
   readonly requests: Requests;
+  readonly events: DriverEvents;
   /** Provides the measured file system for the disk. */
   readonly disk: DiskMeter;
   readonly #options: MemberTelemetryOptions;
@@ -47,6 +49,7 @@ export class MemberTelemetry {
     const { member, name, logger, status, peers, slowRequestMs = SLOW_REQUEST_MS } = options;
     const configuration = (): Configuration => status().configuration;
     this.progress = new Progress({ member, nowUs: monotonicUs, configuration });
+    this.events = new DriverEvents(logger);
     this.disk = new DiskMeter(monotonicUs);
     this.requests = new Requests({
       member: name,
@@ -110,6 +113,7 @@ export class MemberTelemetry {
       [{ kind: 'proposal' }, seconds.proposal],
       [{ kind: 'read' }, seconds.read],
     ]);
+    this.events.write(out, this.#options.status());
     processMetrics(out);
   }
 

@@ -232,6 +232,8 @@ export class MemberStore implements Store {
       term,
       leader: isCutOff ? 0 : leader,
       isCutOff,
+      isDiskStalled: host.status().isDiskStalled,
+      isDiskFull: host.telemetry.disk.isFull,
       catchUp: host.catchUp.state,
       commitIndex,
       appliedIndex,

@@ -51,6 +51,10 @@ export interface StoreStatus {
   readonly leader: number;
   /** Whether this member does not reach the majority, and refuses requests that need it. */
   readonly isCutOff: boolean;
+  /** Whether a write to the log or the store is overdue. */
+  readonly isDiskStalled: boolean;
+  /** Whether the last write to the log failed for lack of space. */
+  readonly isDiskFull: boolean;
   /** Whether this member has its data back after its start. Unless that is `done`, its state may be as old as its last stop. */
   readonly catchUp: CatchUpState;
   readonly commitIndex: number;

@@ -1,6 +1,7 @@
 /** Answers whether the member is alive, ready and healthy, and what its state is. */
 import { PolderError } from '@polder/core';
 import { FOR_USERS } from '@polder/core/kv';
+import { DISK_STALLED } from '../../host/not-serving.ts';
 import type { Exposition } from '../../metrics/exposition.ts';
 import type { RegistersClient } from '../../registers/registers-client.ts';
 import { KvError } from '../../store/kv-errors.ts';
@@ -34,7 +35,7 @@ export async function health({ url = '' }: HttpRequest, response: HttpResponse, 
   const query = new URLSearchParams(url.split('?')[1]);
   const alarm = query.getAll('exclude').includes('NOSPACE') ? null : alarmOf(context);
   const check = query.get('serializable') === 'true' ? whyUnreadable : whyUnready;
-  const reason = (await check(context)) ?? alarm;
+  const reason = (await whyStalled(context)) ?? (await check(context)) ?? alarm;
   if (reason === null) context.health.successes++;
   else context.health.failures++;
   if (reason === null) sendJson(response, 200, { health: 'true', reason: aside(context) });
@@ -49,11 +50,11 @@ export function writeHealth({ successes, failures }: HealthContext['health'], ou
 /** One part of the answer to a probe. Resolves with what is wrong, or null. */
 type Check = (context: HealthContext) => Promise<string | null>;
 
-/** The probes and their checks, with etcd's names. */
+/** The probes and their checks, with etcd's names. `disk` is Polder's own. */
 const PROBES: Readonly<Record<string, Readonly<Record<string, Check>>>> = {
   // Without a majority a member is alive: a restart cures no partition.
-  livez: { serializable_read: whyUnreadable },
-  readyz: { serializable_read: whyUnserved, linearizable_read: whyUnready },
+  livez: { serializable_read: whyUnreadable, disk: whyStalled },
+  readyz: { serializable_read: whyUnserved, linearizable_read: whyUnready, disk: whyStalled },
 };
 
 /** `/livez`, and each check alone, such as `/readyz/linearizable_read`. */
@@ -94,6 +95,12 @@ function aside(context: HealthContext): string {
 function alarmOf({ store }: HealthContext): string | null {
   const { whyNoSpace } = store.status();
   return whyNoSpace === null ? null : `ALARM NOSPACE: ${whyNoSpace}`;
+}
+
+/** A write that waits for free space is no stall here, because a restart would fail on the full disk. */
+async function whyStalled({ store }: HealthContext): Promise<string | null> {
+  const { isDiskStalled, isDiskFull } = store.status();
+  return isDiskStalled && !isDiskFull ? DISK_STALLED : null;
 }
 
 /** Reads from this member's own state, as it may do without the others. */
@@ -159,6 +166,7 @@ export function statusOf({ store, faults, registers }: HealthContext): Record<st
     keys: status.keys,
     revision: status.revision,
     catchUp: status.catchUp,
+    isDiskStalled: status.isDiskStalled,
     peersReachable: status.peersReachable,
     faults: faults?.list() ?? [],
     registersFailure: registers?.failure() ?? null,

@@ -14,6 +14,7 @@ it('a keep-alive does not confirm a lease whose revocation is proposed but not y
   expect(lessor.onTurn(EXPIRED_US, LEADER, machine)).toHaveLength(1);
   const host: LeaseHost = {
     options: {} as LeaseHost['options'],
+    isCutOff: false,
     status: () => LEADER as ReturnType<LeaseHost['status']>,
     nowUs: () => EXPIRED_US,
     openChannel: () => ({ send: () => {} }),

@@ -16,6 +16,7 @@ class SlowLeader {
     this.#lessor.onTurn(0, LEADER, this.#machine);
     const host: Pick<LeaseHost, keyof LeaseHost> = {
       options: {} as LeaseHost['options'],
+      isCutOff: false,
       status: () => LEADER as ReturnType<LeaseHost['status']>,
       nowUs: () => 0,
       openChannel: () => ({ send: () => {} }),

@@ -4,7 +4,7 @@ import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Network, PolderError } from '@polder/core';
 import type { KvRequest, KvResult, LeaseGrantRequest, LeaseId, Lessor } from '@polder/core/kv';
-import { aborted, OperationError, timedOut } from '../../base/errors.ts';
+import { aborted, cutOff, OperationError, timedOut } from '../../base/errors.ts';
 import type { CallOptions } from '../../host/calls.ts';
 import type { Host } from '../../host/host.ts';
 import { decodeLeaseFrame, encodeLeaseFrame, type LeaseFrame, type Question } from './frames.ts';
@@ -19,7 +19,7 @@ const TIMEOUT_MS = 7_000;
 
 export type LeaseHost = Pick<
   Host<KvResult, KvRequest, KvResult, never>,
-  'options' | 'status' | 'read' | 'nowUs' | 'openChannel' | 'onClose'
+  'options' | 'status' | 'read' | 'nowUs' | 'openChannel' | 'onClose' | 'isCutOff'
 >;
 
 export class LeaseKeeper {
@@ -55,7 +55,7 @@ export class LeaseKeeper {
 
   /**
    * Renews a lease and resolves with its TTL in seconds, or 0 if there is no such lease. Throws `Timeout` if no leader
-   * answered, `Aborted` and `Stopped`; the lease may or may not be renewed then.
+   * answered, `NoLeader` if this member is cut off, `Aborted` and `Stopped`; the lease may or may not be renewed then.
    */
   keepAlive(id: LeaseId, options: CallOptions = {}): Promise<number> {
     return this.#ask('keepAlive', id, options);
@@ -74,6 +74,7 @@ export class LeaseKeeper {
       if (this.#closed.signal.aborted) throw new OperationError('Stopped', 'unknown', 'This member has stopped.');
       if (signal?.aborted === true) throw aborted(signal, true);
       if (leftMs <= 0) throw timedOut();
+      if (this.#host.isCutOff) throw cutOff();
       const seconds = await this.#attempt(question, id, Math.min(leftMs, ANSWER_MS));
       if (seconds !== null) return seconds;
       await sleep(Math.min(ASK_AGAIN_MS, leftMs));

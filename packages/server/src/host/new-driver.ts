@@ -1,0 +1,54 @@
+/** Connects a member's driver with the other parts of its host. */
+import {
+  type AnyDriver,
+  type ClientPort,
+  type DriverObserver,
+  protocolOf,
+  RulesUpgrade,
+  type StateMachine,
+  type World,
+} from '@polder/core';
+import type { Hosted } from './hosted.ts';
+import type { MemberTransport } from './local-network.ts';
+import type { Admission } from './membership/admission.ts';
+import { contextOf } from './membership/cluster-members.ts';
+import { type HostOptions, type MemberEnvironment, whole } from './options.ts';
+import type { Recovery } from './recovery.ts';
+import { RealRandom } from './world/real-world.ts';
+
+export interface DriverParts<Result, Query, Answer> {
+  readonly directory: number;
+  readonly world: World;
+  readonly transport: Pick<MemberTransport, 'reachable'>;
+  readonly admission: Admission;
+  readonly recovery: Recovery;
+  readonly hosted: Hosted<Result, Query, Answer, StateMachine<Result, Query, Answer>>;
+  readonly clients: ClientPort<Result, Answer>;
+  readonly observer: DriverObserver<unknown>;
+  readonly sizes: NonNullable<MemberEnvironment['sizes']>;
+}
+
+export function newDriver<Result, Query, Answer>(
+  { self, members, timing = {}, join = false, leaseReads = false, consensus, seals }: HostOptions,
+  parts: DriverParts<Result, Query, Answer>,
+): AnyDriver<Result, Query, Answer> {
+  const { directory, world, transport, admission, recovery, hosted, clients, observer, sizes } = parts;
+  // A joining member learns from its peers who the members are.
+  const first = { members: join ? [] : members.map(({ id }) => id), contextOf: contextOf(members.map(whole)) };
+  const reaches = (member: number) => transport.reachable().includes(member);
+  const own = { member: self.id, directory, leaseReads, timing, reaches, random: new RealRandom() };
+  const { machine: stateMachine, durable, timekeeper } = hosted;
+  const common = {
+    member: self.id,
+    directory,
+    readsCluster: (peer: number) => admission.readsCluster(peer),
+    world,
+    stateMachine,
+    ...(durable === undefined ? {} : { durable }),
+    timekeeper: new RulesUpgrade({ stateMachine, peers: admission, timekeeper }),
+    ...sizes,
+    clients,
+    observer,
+  };
+  return protocolOf(consensus).newDriver(common, { ...own, ...first, ...recovery.options }, seals);
+}

@@ -1,0 +1,40 @@
+import { PolderError } from '@polder/core';
+import { asError } from '../base/errors.ts';
+
+/** Time limit for closing one component. */
+const STEP_MS = 10_000;
+/** The limit once the disk is known to hang. Every component that writes would use up the longer one. */
+const STALLED_STEP_MS = 1_000;
+
+/**
+ * Runs every step in order, even if some fail or hang. Throws the first error, or `CloseTimeout`. A step that hangs keeps its files and
+ * the directory's lock, because its write may still happen.
+ */
+export async function releaseAll(
+  steps: readonly (() => Promise<void> | undefined)[],
+  isDiskStalled: boolean,
+): Promise<void> {
+  const failures: Error[] = [];
+  let limitMs = isDiskStalled ? STALLED_STEP_MS : STEP_MS;
+  for (const step of steps) {
+    const overdue = Promise.withResolvers<'overdue'>();
+    const timer = setTimeout(overdue.resolve, limitMs, 'overdue');
+    try {
+      if ((await Promise.race([step(), overdue.promise])) !== 'overdue') continue;
+      failures.push(closeTimeout(limitMs));
+      limitMs = STALLED_STEP_MS;
+    } catch (error) {
+      failures.push(asError(error));
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+  if (failures[0] !== undefined) throw failures[0];
+}
+
+function closeTimeout(limitMs: number): PolderError {
+  const message =
+    `The member has stopped, but did not release its files within ${limitMs} ms. No acknowledged write is lost. ` +
+    'Check the disk, and end this process before you start the member again.';
+  return new PolderError('CloseTimeout', message);
+}
