@@ -1,4 +1,4 @@
-import { type Archive, Archived, oneOf, varint } from './codecs.ts';
+import { type Archive, Archived, bool, oneOf, varint } from './codecs.ts';
 import type { Fitness } from './replica.ts';
 import type { ReplicaContext } from './replica-context.ts';
 
@@ -10,12 +10,14 @@ const MAX_BACKOFF_TIMEOUTS = 16;
 export const FITNESS = oneOf<Fitness>(['sound', 'impaired', 'unable']);
 
 /**
- * Keeps leadership away from a member that cannot serve. It affects only who campaigns and when, so safety does not depend on it.
+ * Keeps leadership away from a member that cannot serve. Safety depends only on `knowsMembers`.
  *
  * Such a leader hands over and never merely steps down. An impaired successor declines, so the leader stays if all members are impaired.
  */
 export class Eligibility extends Archived {
   readonly #context: ReplicaContext<never>;
+  /** False after a start without the state, which holds the configuration. The member could count votes among the wrong members. */
+  knowsMembers = true;
   #fitness: Fitness = 'sound';
   /** When this member last led or heard a leader. */
   #ledUs = 0;
@@ -42,6 +44,7 @@ export class Eligibility extends Archived {
 
   /** An impaired member campaigns as a last resort, because it may be the only one whose log can win. */
   get mayCampaign(): boolean {
+    if (!this.knowsMembers) return false;
     if (this.#fitness !== 'impaired') return this.#fitness === 'sound';
     const { nowUs, timing } = this.#context;
     return nowUs - this.#ledUs >= LAST_RESORT_TIMEOUTS * timing.electionTimeoutUs;
@@ -66,6 +69,7 @@ export class Eligibility extends Archived {
 
   archive(field: Archive): void {
     this.#fitness = field(FITNESS, this.#fitness);
+    this.knowsMembers = field(bool, this.knowsMembers);
     this.#ledUs = field(varint, this.#ledUs);
     this.#attempts = field(varint, this.#attempts);
     this.#nextAttemptUs = field(varint, this.#nextAttemptUs);

@@ -119,7 +119,17 @@ export type Fitness = 'sound' | 'impaired' | 'unable';
 
 export type ReplicaEvent<Message> =
   /** `configuration` is the newest one in the state machine, or empty if there is none. */
-  | { readonly type: 'start'; readonly recovered: Recovered; readonly configuration: Uint8Array }
+  | {
+      readonly type: 'start';
+      readonly recovered: Recovered;
+      readonly configuration: Uint8Array;
+      /** The state before the log is lost, and with it `configuration`. Default: false. */
+      readonly isStateLost?: boolean;
+    }
+  /** The state is lost. The replica asks leaders for a snapshot at `minIndex` or later, which may be behind its commit index. */
+  | { readonly type: 'needsSnapshot'; readonly minIndex: number }
+  /** A snapshot at or below the commit index has replaced the lost state. The log stays as it is. */
+  | { readonly type: 'stateRestored'; readonly index: number; readonly configuration: Uint8Array }
   /** `cluster` is the sender's, or undefined if its program does not name one (`affiliation.ts`). */
   | {
       readonly type: 'receive';
@@ -196,6 +206,8 @@ export type Effect<Message> =
       readonly index: number;
       readonly offset: number;
       readonly lengthMax: number;
+      /** The peer cannot use an older snapshot than this. Default: 0. */
+      readonly minIndex?: number;
     }
   /** This member sends no more chunks to `to`. */
   | { readonly type: 'closeSnapshot'; readonly to: number }
@@ -210,7 +222,8 @@ export type Effect<Message> =
     }
   /**
    * Makes the leader's complete snapshot durable, names it in the log and replaces the state by it. The answer is `snapshotInstalled`, or
-   * `snapshotStored` if the snapshot is damaged. Until then the replica commits nothing.
+   * `snapshotStored` if the snapshot is damaged. Until then the replica commits nothing. A snapshot at or below the commit index
+   * replaces only a lost state. The replica continues meanwhile, and the answer is `stateRestored`.
    */
   | { readonly type: 'installSnapshot'; readonly index: number; readonly term: number }
   /** Reports something that operators must know about `member`. This member continues. */

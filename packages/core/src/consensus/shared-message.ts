@@ -9,6 +9,8 @@ export type SharedMessage =
   | { readonly type: 'readIndex'; readonly boot: number; readonly batch: number }
   | { readonly type: 'readIndexReply'; readonly boot: number; readonly batch: number; readonly index: number }
   | { readonly type: 'forward'; readonly proposals: readonly Proposal[] }
+  /** The sender's store is damaged. It asks the leader for a snapshot at this index or later. */
+  | { readonly type: 'needSnapshot'; readonly minIndex: number }
   | RegistrationMessage
   | StrangerMessage;
 
@@ -16,6 +18,7 @@ export const SHARED_FIELDS: MessageFields<SharedMessage> = {
   readIndex: { boot: varint, batch: varint },
   readIndexReply: { boot: varint, batch: varint, index: varint },
   forward: { proposals: list(record<Proposal>({ origin: originCodec, command: bytes }), LIST_MAX) },
+  needSnapshot: { minIndex: varint },
   register: {},
   registered: { directory: varint },
   refused: { directory: varint },

@@ -1,6 +1,7 @@
-import { type Archive, Archived, varint } from './codecs.ts';
+import { type Archive, Archived, bool, varint } from './codecs.ts';
 import type { ReplicaEvent, Role } from './replica.ts';
 import type { ReplicaContext } from './replica-context.ts';
+import type { SharedMessage } from './shared-message.ts';
 
 type Stored = Extract<ReplicaEvent<never>, { type: 'snapshotStored' }>;
 
@@ -19,7 +20,7 @@ export interface SnapshotReply {
 }
 
 export interface SnapshotReceiverOptions<Message> {
-  readonly context: ReplicaContext<Message>;
+  readonly context: ReplicaContext<Message | SharedMessage>;
   readonly election: { readonly role: Role; readonly leader: number };
   /** Whether a snapshot at `index` is ahead of this member's commit index. */
   readonly mayInstall: (index: number) => boolean;
@@ -33,11 +34,18 @@ export interface SnapshotReceiverOptions<Message> {
  *   chunk ──► stored beside the state ──► … ──► all stored ──► installed in place of the state
  *
  * Each step tells the leader how far this member is. Until the installation is over the replica must not append, commit or campaign.
+ * That does not hold for a snapshot at or below the commit index, which replaces a lost state and leaves the log alone.
  */
 export class SnapshotReceiver<Message> extends Archived {
   readonly #options: SnapshotReceiverOptions<Message>;
   /** Index of the snapshot that is being installed, or 0. */
   #installing = 0;
+  /** The lowest index of a snapshot that can replace this member's lost state. 0: the state is sound. */
+  #minIndex = 0;
+  /** Whether a snapshot at or below the commit index is being installed. */
+  #isRestoring = false;
+  /** When to ask the leader (again). */
+  #askUs = 0;
 
   constructor(options: SnapshotReceiverOptions<Message>) {
     super();
@@ -48,9 +56,27 @@ export class SnapshotReceiver<Message> extends Archived {
     return this.#installing !== 0;
   }
 
+  need(minIndex: number): void {
+    this.#minIndex = minIndex;
+    this.#askUs = 0;
+  }
+
+  /** Called at the end of each batch. The leader's heartbeats cause enough of them. */
+  askIfDue(): void {
+    if (this.#minIndex === 0 || this.#isRestoring || this.isInstalling) return;
+    const { context, election } = this.#options;
+    if (election.role !== 'follower' || election.leader === 0 || context.nowUs < this.#askUs) return;
+    this.#askUs = context.nowUs + context.timing.electionTimeoutUs;
+    context.send(election.leader, { type: 'needSnapshot', minIndex: this.#minIndex });
+  }
+
+  #restores(index: number): boolean {
+    return this.#minIndex > 0 && index >= this.#minIndex && index <= this.#options.context.commitIndex;
+  }
+
   onChunk({ index, snapshotTerm: term, offset, data, done }: SnapshotChunk): void {
-    if (this.isInstalling) return;
-    if (!this.#options.mayInstall(index)) return this.#reply(index, 0, true);
+    if (this.isInstalling || this.#isRestoring) return;
+    if (!this.#options.mayInstall(index) && !this.#restores(index)) return this.#reply(index, 0, true);
     this.#options.context.put({ type: 'storeSnapshot', index, term, offset, data, done });
   }
 
@@ -59,13 +85,17 @@ export class SnapshotReceiver<Message> extends Archived {
     const isAhead = mayInstall(index);
     // A member that campaigns, or has been elected meanwhile, continues with the log that it has.
     this.#installing = whole && isAhead && election.role === 'follower' ? index : 0;
-    if (this.isInstalling) context.put({ type: 'installSnapshot', index, term });
-    this.#reply(index, nextOffset, !isAhead);
+    const restores = this.#restores(index);
+    this.#isRestoring = whole && restores;
+    if (this.isInstalling || this.#isRestoring) context.put({ type: 'installSnapshot', index, term });
+    this.#reply(index, nextOffset, !isAhead && !restores);
   }
 
-  /** Called once the replica has taken over the snapshot's index. */
+  /** Called once the snapshot has replaced the state. */
   onInstalled(index: number): void {
     this.#installing = 0;
+    this.#isRestoring = false;
+    this.#minIndex = 0;
     this.#reply(index, 0, true);
   }
 
@@ -77,5 +107,8 @@ export class SnapshotReceiver<Message> extends Archived {
 
   archive(field: Archive): void {
     this.#installing = field(varint, this.#installing);
+    this.#minIndex = field(varint, this.#minIndex);
+    this.#isRestoring = field(bool, this.#isRestoring);
+    this.#askUs = field(varint, this.#askUs);
   }
 }

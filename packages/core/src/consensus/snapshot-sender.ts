@@ -1,16 +1,36 @@
-import { type Archive, Archived, map, part, varint } from './codecs.ts';
+import { type Archive, Archived, map, part, record, varint, varintOr } from './codecs.ts';
 import type { ReplicaEvent } from './replica.ts';
 import type { ReplicaContext } from './replica-context.ts';
 import { SnapshotTransfer, type SnapshotTransferOptions } from './snapshot-transfer.ts';
 
 export type SnapshotRead = Extract<ReplicaEvent<never>, { type: 'snapshotRead' }>;
 
-/** The snapshots that a leader is sending, one to each peer that needs compacted entries. */
+/** For a large snapshot, the entries that stay in memory may take this many times `heldBytes`. */
+const MAX_HELD_FACTOR = 8;
+/** Election time-outs without a reply after which a peer counts as absent. */
+const ABSENT_TIMEOUTS = 10;
+
+/** A peer that gets a snapshot, or has got one and lacks entries after it. */
+interface Lagging {
+  /** Size of the snapshot. Infinity until it is known. */
+  sizeBytes: number;
+  heardUs: number;
+}
+
+const LAGGING = record<Lagging>({
+  sizeBytes: varintOr(Number.POSITIVE_INFINITY),
+  heardUs: varintOr(Number.NEGATIVE_INFINITY),
+});
+
+/** The snapshots that a leader is sending, one to each peer that needs compacted entries or repairs its store. */
 export class SnapshotSender<Message> extends Archived {
   readonly #context: ReplicaContext<Message>;
   readonly #options: SnapshotTransferOptions;
   readonly #messageOf: (chunk: SnapshotRead, done: boolean) => Message;
   #transfers = new Map<number, SnapshotTransfer>();
+  /** For each peer that has asked for a snapshot, the lowest index that it can use. Such a peer gets entries meanwhile. */
+  #requested = new Map<number, number>();
+  #lagging = new Map<number, Lagging>();
 
   constructor(
     context: ReplicaContext<Message>,
@@ -23,11 +43,25 @@ export class SnapshotSender<Message> extends Archived {
     this.#messageOf = messageOf;
   }
 
+  /** Whether the peer gets a snapshot in place of entries. */
   sendsTo(peer: number): boolean {
-    return this.#transfers.has(peer);
+    return this.#transfers.has(peer) && !this.#requested.has(peer);
   }
 
+  /** Begins a transfer to a peer that needs compacted entries. One that the peer has asked for continues in its place. */
   start(peer: number): void {
+    this.#lagging.set(peer, { sizeBytes: Number.POSITIVE_INFINITY, heardUs: Number.NEGATIVE_INFINITY });
+    if (!this.#requested.delete(peer)) this.#begin(peer);
+  }
+
+  /** The peer has lost its state, and needs a snapshot at `minIndex` or later. */
+  onRequest(peer: number, minIndex: number): void {
+    if (this.#transfers.has(peer)) return;
+    this.#requested.set(peer, minIndex);
+    this.#begin(peer);
+  }
+
+  #begin(peer: number): void {
     const transfer = new SnapshotTransfer(this.#options, this.#context.nowUs);
     this.#transfers.set(peer, transfer);
     this.#readOn(peer, transfer);
@@ -42,7 +76,9 @@ export class SnapshotSender<Message> extends Archived {
 
   #readOn(peer: number, transfer: SnapshotTransfer): void {
     const wanted = transfer.index === 0 ? [transfer.first()] : transfer.wanted();
-    for (const chunk of wanted) this.#context.put({ type: 'readSnapshot', to: peer, ...chunk });
+    const minIndex = this.#requested.get(peer);
+    const to = minIndex === undefined ? { to: peer } : { to: peer, minIndex };
+    for (const chunk of wanted) this.#context.put({ type: 'readSnapshot', ...to, ...chunk });
   }
 
   onRead(chunk: SnapshotRead): void {
@@ -50,8 +86,27 @@ export class SnapshotSender<Message> extends Archived {
     const transfer = this.#transfers.get(to);
     const end = offset + data.length;
     if (transfer?.onRead(index, sizeBytes, offset, end) !== true) return;
+    const lagging = this.#lagging.get(to);
+    if (lagging !== undefined) lagging.sizeBytes = sizeBytes;
     this.#context.send(to, this.#messageOf(chunk, end === sizeBytes));
     this.#readOn(to, transfer);
+  }
+
+  /** Called for each reply. A peer that returns gets a newer snapshot if the log, which begins at `firstIndex`, has left its own behind. */
+  onHeard(peer: number, firstIndex: number): void {
+    const lagging = this.#lagging.get(peer);
+    if (lagging === undefined) return;
+    const index = this.#transfers.get(peer)?.index ?? 0;
+    if (this.#isAbsent(lagging) && this.sendsTo(peer) && index > 0 && index + 1 < firstIndex) {
+      this.end(peer);
+      this.#begin(peer);
+    }
+    lagging.heardUs = this.#context.nowUs;
+  }
+
+  #isAbsent({ heardUs }: Lagging): boolean {
+    const { nowUs, timing } = this.#context;
+    return nowUs - heardUs > ABSENT_TIMEOUTS * timing.electionTimeoutUs;
   }
 
   /** The peer has stored the snapshot up to `nextOffset`. */
@@ -61,8 +116,13 @@ export class SnapshotSender<Message> extends Archived {
     if (transfer !== undefined && transfer.index > 0) this.#readOn(peer, transfer);
   }
 
-  /** Ends the transfer to a peer that no longer needs it. */
+  /** The log has all entries that the peer lacks. A transfer that it has asked for continues. */
+  onLogSuffices(peer: number): void {
+    if (this.sendsTo(peer)) this.end(peer);
+  }
+
   end(peer: number): void {
+    this.#requested.delete(peer);
     if (this.#transfers.delete(peer)) this.#context.put({ type: 'closeSnapshot', to: peer });
   }
 
@@ -70,15 +130,28 @@ export class SnapshotSender<Message> extends Archived {
     for (const peer of [...this.#transfers.keys()]) this.end(peer);
   }
 
-  /** Returns the index of the oldest snapshot that is being sent, at most `through`. The entries after it are still needed. */
-  oldestIndex(through: number): number {
-    let oldest = through;
-    for (const { index } of this.#transfers.values()) if (index > 0) oldest = Math.min(oldest, index);
-    return oldest;
+  /**
+   * Returns the index, at most `through`, after which lagging peers still need the entries, and how many bytes of them may stay for that.
+   * A peer lags from the start of its transfer until `matchOf` it reaches `through`. Entries are worth keeping while they are smaller than
+   * the snapshot that would replace them.
+   */
+  needs(through: number, matchOf: (peer: number) => number | undefined): { index: number; maxBytes: number } {
+    const { heldBytes } = this.#options;
+    let [index, maxBytes] = [through, heldBytes];
+    for (const [peer, lagging] of this.#lagging) {
+      const needed = this.sendsTo(peer) ? this.#transfers.get(peer)?.index : matchOf(peer);
+      if (needed !== undefined && needed < through) {
+        index = Math.min(index, needed);
+        if (!this.#isAbsent(lagging)) maxBytes = Math.max(maxBytes, lagging.sizeBytes);
+      } else if (!this.sendsTo(peer)) this.#lagging.delete(peer);
+    }
+    return { index, maxBytes: Math.min(maxBytes, MAX_HELD_FACTOR * heldBytes) };
   }
 
   archive(field: Archive): void {
     const transfer = part(() => new SnapshotTransfer(this.#options, 0));
     this.#transfers = field(map(varint, transfer), this.#transfers);
+    this.#requested = field(map(varint, varint), this.#requested);
+    this.#lagging = field(map(varint, LAGGING), this.#lagging);
   }
 }

@@ -13,7 +13,7 @@ export interface SnapshotTransferOptions {
   readonly chunkBytes: number;
   /** Maximum number of chunks that are being read, in flight, or not acknowledged. */
   readonly windowChunks: number;
-  /** Maximum size of the entries after a snapshot that stay in memory while it is being sent. */
+  /** Maximum size of the entries after a snapshot that stay in memory until its receiver has caught up. See `SnapshotSender.needs`. */
   readonly heldBytes: number;
 }
 

@@ -1,4 +1,5 @@
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
+import type { PolderError } from '../base/error.ts';
 import type { Entry } from './replica.ts';
 import type { Rules } from './rules-version.ts';
 
@@ -91,6 +92,13 @@ export interface DurableStateMachine<Result, Query, Answer> extends StateMachine
   /** Begins to make the complete staged store durable. `term` is the term of its last entry. */
   finishStage(token: number, term: number): void;
   discardStage(): void;
+  /** The first evidence that the store is damaged, until `adopt`. Missing: the machine detects none. */
+  readonly damage?: PolderError | null;
+  /**
+   * Closes the damaged store and begins to move it out of the way, like an operation above. The machine is then empty, and rejects reads
+   * with `damage` until `adopt`. Missing: the machine cannot be repaired.
+   */
+  setAside?(token: number): void;
   settle(outcome: 'done' | 'error'): void;
   /** Replaces this machine's state and store by the staged one, once the log names it. */
   adopt(): void;

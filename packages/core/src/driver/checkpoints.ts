@@ -40,12 +40,14 @@ const CHECKPOINT_BYTES = 16 * 1024 * 1024;
 /** Delay before another attempt when the disk was full. */
 const RETRY_US = 1_000_000;
 const FIRST_STORE = 'store-0-0';
-const JOBS = ['idle', 'opening', 'writing', 'making', 'flushing', 'finishing'] as const;
+const JOBS = ['idle', 'opening', 'writing', 'making', 'flushing', 'finishing', 'settingAside'] as const;
 
 export type CheckpointProgress =
   | { readonly type: 'opened' }
   /** A checkpoint is durable, or failed because the disk is full. `full` tells which. */
   | { readonly type: 'written' }
+  /** The damaged store is out of the way. */
+  | { readonly type: 'setAside' }
   /** The store for a peer's snapshot is ready for more bytes. */
   | { readonly type: 'hungry' }
   /** A peer's snapshot is durable in its own store, so the log may name it. */
@@ -155,7 +157,20 @@ export class Checkpoints extends Archived {
     if (nowUs < this.#dueUs && !much) return;
     if (machine.isPreparing === true && machine.mayApply) return;
     this.#begin('writing');
-    machine.checkpoint(this.#awaited, term);
+    try {
+      machine.checkpoint(this.#awaited, term);
+    } catch (error) {
+      // No outcome will arrive, and a repair must not wait for one.
+      this.#job = 'idle';
+      throw error;
+    }
+  }
+
+  /** Moves the damaged store out of the way, unless something else is in progress. A peer's snapshot replaces it anyway. */
+  maybeSetAside(): void {
+    if (this.busy || this.hasPeer) return;
+    this.#begin('settingAside');
+    this.#machine.setAside?.(this.#awaited);
   }
 
   stage(snapshot: SnapshotName): void {
@@ -214,15 +229,22 @@ export class Checkpoints extends Archived {
     this.#peerIsDurable = false;
   }
 
-  /** Returns null if the token belongs to another component. Throws if the member must stop. */
+  /** Returns null if the token belongs to another component. Throws `CorruptStore`, or an error after which the member must stop. */
   onDisk(nowUs: number, token: number, result: DiskResult): CheckpointProgress | null {
     if (!this.busy || token !== this.#awaited) return null;
     const failed = result.type === 'error';
-    if (failed && this.#job === 'opening') throw new PolderError(result.code, result.message);
-    if (failed && result.code !== 'ENOSPC') throw diskError(result.code, result.message);
-    this.#machine.settle(failed ? 'error' : 'done');
     const job = this.#job;
+    const isDamaged = failed && job === 'writing' && result.code === 'CorruptStore';
     this.#job = 'idle';
+    if (failed && job === 'opening') throw new PolderError(result.code, result.message);
+    if (failed && !isDamaged && (result.code !== 'ENOSPC' || job === 'settingAside'))
+      throw diskError(result.code, result.message);
+    this.#machine.settle(failed ? 'error' : 'done');
+    if (isDamaged || job === 'settingAside') {
+      if (this.#peer !== null) this.#stage(this.#peer);
+      if (isDamaged) throw new PolderError(result.code, result.message);
+      return { type: 'setAside' };
+    }
     if (job === 'opening') return { type: 'opened' };
     this.#full = failed;
     if (job !== 'writing') return this.#onStaged(failed, job === 'finishing');

@@ -16,6 +16,7 @@ export interface HealthSample {
   readonly replica: ReplicaStatus;
   readonly appliedIndex: number;
   readonly isStoreFull: boolean;
+  readonly isRepairing: boolean;
 }
 
 /** Decides whether a member may lead and take requests, and tells its replica. */
@@ -40,13 +41,13 @@ export class Health extends Archived {
   }
 
   /** Called at the end of each turn. */
-  observe(nowUs: number, { waits, replica, appliedIndex, isStoreFull }: HealthSample): void {
+  observe(nowUs: number, { waits, replica, appliedIndex, isStoreFull, isRepairing }: HealthSample): void {
     const { step, report } = this.#options;
     const stalls = this.#stalls;
     stalls.observe(nowUs, waits);
     this.lag.observe(nowUs, replica.role === 'leader' ? replica.lastIndex : 0, appliedIndex);
 
-    const fitness = this.#rules.fitness(stalls);
+    const fitness = this.#rules.fitness(stalls, isRepairing);
     if (fitness !== this.#fitness) step({ type: 'fitness', fitness });
     this.#fitness = fitness;
 
@@ -57,7 +58,7 @@ export class Health extends Archived {
     this.isDiskStalled = isDiskStalled;
 
     // The clients of a single member have nowhere else to go.
-    const rejectsRequests = isBlocked && replica.configuration.members.length > 1;
+    const rejectsRequests = isRepairing || (isBlocked && replica.configuration.members.length > 1);
     if (rejectsRequests && !this.rejectsRequests) step({ type: 'control', command: { type: 'abandonProposals' } });
     this.rejectsRequests = rejectsRequests;
   }

@@ -34,3 +34,4 @@ export { BytesSource, type SnapshotName, SnapshotOpener, SnapshotSealer, snapsho
 export { SNAPSHOT_RULES, type SnapshotRules } from './snapshot-install.ts';
 export type { OpenSnapshot } from './snapshots.ts';
 export { STALL_RULES, type StallRules } from './stall-detector.ts';
+export { REPAIR_RULES, type RepairRules } from './store-repair.ts';

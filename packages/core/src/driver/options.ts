@@ -8,6 +8,7 @@ import type { CheckpointOptions, CheckpointRules } from './checkpoints.ts';
 import type { RetentionOptions } from './retention.ts';
 import type { SnapshotRules } from './snapshot-install.ts';
 import type { StallRules } from './stall-detector.ts';
+import type { RepairRules } from './store-repair.ts';
 
 export interface ClientPort<Result, Answer> {
   onProposed(id: number, outcome: ProposalOutcome<Result>): void;
@@ -26,7 +27,23 @@ export interface ClientPort<Result, Answer> {
   onStopped(error: Error): void;
 }
 
-export type DriverEvent = { readonly type: 'diskStalled' | 'diskResumed' };
+export type DriverEvent =
+  | { readonly type: 'diskStalled' | 'diskResumed' }
+  /** This member has found its state damaged. A repair begins, or the member stops. */
+  | { readonly type: 'damageFound'; readonly code: string; readonly message: string; readonly repairs: boolean }
+  | { readonly type: 'repaired'; readonly index: number }
+  /** A chunk of a snapshot leaves for a peer. Chunks may be sent more than once. */
+  | {
+      readonly type: 'chunkSent';
+      readonly to: number;
+      readonly index: number;
+      readonly bytes: number;
+      readonly isLast: boolean;
+    }
+  /** The peer has installed the snapshot or does not need it any more, or this member has stopped leading. */
+  | { readonly type: 'sendingEnded'; readonly to: number }
+  | { readonly type: 'chunkReceived'; readonly index: number; readonly bytes: number }
+  | { readonly type: 'snapshotInstalled'; readonly index: number };
 
 export type ProposalOutcome<Result> =
   | { readonly type: 'applied'; readonly index: number; readonly term: number; readonly result: Result }
@@ -54,6 +71,8 @@ export interface DriverOptions<Message, Result, Query, Answer> extends Retention
   readonly durable?: DurableStateMachine<Result, Query, Answer>;
   /** Proposes commands as time passes, if the machine needs that. */
   readonly timekeeper?: Timekeeper<Result, Query, Answer>;
+  /** Whether a damaged state is replaced by a snapshot of the leader. Default: false, so the member stops. */
+  readonly repairs?: boolean;
   readonly checkpoints?: CheckpointOptions;
   readonly clients: ClientPort<Result, Answer>;
   /** Needed only for `save` and `load`, because waiting reads are part of the state. */
@@ -68,6 +87,7 @@ export interface DriverOptions<Message, Result, Query, Answer> extends Retention
   readonly observer?: DriverObserver<Message>;
   readonly snapshotRules?: Partial<SnapshotRules>;
   readonly stallRules?: Partial<StallRules>;
+  readonly repairRules?: Partial<RepairRules>;
 }
 
 export type DriverStatus = ReplicaStatus & {

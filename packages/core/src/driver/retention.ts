@@ -40,7 +40,7 @@ export class Retention extends Archived {
   readonly #trailingEntries: number;
   readonly #trailingBytes: number;
   readonly #markBytes: number;
-  /** A snapshot that contains this entry is due, whatever the sizes say. Only real members ask for one, so it is not saved. */
+  /** A snapshot that contains this entry is due, whatever the sizes say. */
   wantedIndex = 0;
   #totalBytes = 0;
   /** Ascending. */
@@ -87,6 +87,7 @@ export class Retention extends Archived {
   }
 
   archive(field: Archive): void {
+    this.wantedIndex = field(varint, this.wantedIndex);
     this.#totalBytes = field(varint, this.#totalBytes);
     this.#marks = field(list(MARK), this.#marks);
   }

@@ -212,6 +212,11 @@ export class SnapshotLoader extends Archived {
     return this.#job?.token === token;
   }
 
+  /** Returns the snapshot that is being loaded if the token is this loader's, otherwise null. */
+  nameOf(token: number): SnapshotName | null {
+    return this.#job?.token === token ? this.#job.name : null;
+  }
+
   begin(name: SnapshotName, file: string, sink: SnapshotSink): void {
     assert(this.#job === null, 'one snapshot is loaded at a time');
     const token = this.#submit({ type: 'size', file });

@@ -65,6 +65,7 @@ export type SnapshotProgress =
   | { readonly type: 'refused'; readonly snapshot: SnapshotName; readonly why: string };
 
 const WORKING: SnapshotProgress = { type: 'working' };
+const DAMAGED_SNAPSHOT = 'damaged-snapshot';
 const LEFTOVERS = /^snapshot[-.]/;
 
 /**
@@ -102,6 +103,11 @@ export class Snapshots extends Archived {
     return this.#newest?.sizeBytes ?? 0;
   }
 
+  /** 0 if there is no snapshot. */
+  get newestIndex(): number {
+    return this.#newest?.index ?? 0;
+  }
+
   /** A snapshot is being written, or a peer's is being installed. */
   get busy(): boolean {
     return this.#writer.busy || this.#arrival.whole !== null;
@@ -120,6 +126,15 @@ export class Snapshots extends Archived {
       throw new PolderError('WrongStorage', message);
     }
     this.#loader.begin({ index, term }, named, this.#install.openStage());
+  }
+
+  /** Gives up what reads or fills the damaged state. `file` is a snapshot that could not be loaded, which is kept under another name. */
+  onDamage(file: string | null): void {
+    this.#writer.cancel();
+    if (file === null) return;
+    this.#loader.cancel();
+    this.#install.drop();
+    this.#submit({ type: 'rename', file, to: DAMAGED_SNAPSHOT });
   }
 
   /** Deletes files that earlier runs of this member left behind. */
@@ -242,6 +257,8 @@ export class Snapshots extends Archived {
 
   /** Returns null if the token belongs to another component. Throws `DiskError` and `CorruptSnapshot`. */
   onDisk(token: number, result: DiskResult): SnapshotProgress | null {
+    const loading = this.#arrival.whole === null ? this.#loader.nameOf(token) : null;
+    if (loading !== null && result.type === 'error' && result.code === 'ENOENT') throw corruptSnapshot(loading.index);
     const progress = this.#onDisk(token, result);
     if (progress !== null && result.type === 'error') throw diskError(result.code, result.message);
     return progress;

@@ -21,15 +21,15 @@ export interface Stalls {
 /** Only tests replace these rules, one at a time. */
 export interface StallRules {
   /** Decides whether a member may lead. */
-  readonly fitness: (stalls: Stalls) => Fitness;
+  readonly fitness: (stalls: Stalls, isRepairing: boolean) => Fitness;
   /** Returns the part of a leader's wait for an entry that does not count against leases. */
   readonly unservedUs: (waitedUs: number) => number;
 }
 
 export const STALL_RULES: StallRules = {
-  fitness: ({ log, checkpoint, apply }) => {
+  fitness: ({ log, checkpoint, apply }, isRepairing) => {
     if (log) return 'unable';
-    return checkpoint || apply ? 'impaired' : 'sound';
+    return checkpoint || apply || isRepairing ? 'impaired' : 'sound';
   },
   unservedUs: (waitedUs) => Math.max(0, waitedUs - SERVING_US),
 };

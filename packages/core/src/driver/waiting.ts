@@ -105,8 +105,9 @@ export class Applier<Result> extends Archived {
     return done;
   }
 
-  clear(): void {
-    this.#held = [];
+  /** Drops the entries that a snapshot at `index` contains. */
+  dropThrough(index: number): void {
+    this.#held = this.#held.filter(({ entry }) => entry.index > index);
     this.hasMore = false;
   }
 

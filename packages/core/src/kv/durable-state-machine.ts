@@ -4,7 +4,7 @@
  */
 import { AssertionError, assert, unreachable } from '../base/assert.ts';
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
-import type { PolderError } from '../base/error.ts';
+import { PolderError } from '../base/error.ts';
 import type { Membership } from '../consensus/epochs.ts';
 import type { Entry } from '../consensus/replica.ts';
 import type { DurableStateMachine, SnapshotSource, SnapshotStage } from '../consensus/state-machine.ts';
@@ -49,6 +49,8 @@ type Job =
   | { readonly type: 'making'; readonly name: string }
   /** A part of that snapshot is being written. */
   | { readonly type: 'flushing' }
+  /** The damaged store is being moved out of the way. */
+  | { readonly type: 'settingAside' }
   /** The last part is being written. */
   | { readonly type: 'finishing'; readonly position: Position };
 
@@ -69,6 +71,7 @@ const JOBS = [
   'making',
   'flushing',
   'finishing',
+  'settingAside',
 ] as const satisfies readonly Job['type'][];
 
 function readJob(reader: ByteReader): Job {
@@ -76,6 +79,7 @@ function readJob(reader: ByteReader): Job {
   switch (type) {
     case 'idle':
     case 'flushing':
+    case 'settingAside':
       return { type };
     case 'opening':
     case 'making':
@@ -88,12 +92,23 @@ function readJob(reader: ByteReader): Job {
   }
 }
 
+function storeIsLost(): PolderError {
+  return new PolderError(
+    'CorruptStore',
+    'The store of this member is damaged and is being repaired. Ask another member.',
+  );
+}
+
 export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRequest, KvResult> {
   readonly #storage: Storage;
   readonly #maxOverlayBytes: number;
   readonly #storeOptions: OpenStoreOptions;
-  /** The current store; null: not opened yet. */
+  /** The current store; null: not opened yet, or set aside. */
   #opened: OpenStore | null = null;
+  /** Name of the current store, even if it could not be opened. */
+  #name = '';
+  /** Whether the store was set aside, and no snapshot has replaced it yet. */
+  #isLost = false;
   #staging: Staging | null = null;
   /** A peer's snapshot that is complete and durable, and can be adopted. */
   #staged: OpenStore | null = null;
@@ -119,17 +134,17 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
   }
 
   get store(): string {
-    return this.#store.name;
+    return this.#name;
   }
 
   /** The first evidence that the current store is damaged; null: there is none. */
   get damage(): PolderError | null {
-    return this.#opened?.damage ?? null;
+    return this.#isLost ? storeIsLost() : (this.#opened?.damage ?? null);
   }
 
   /** Records evidence that the current store is damaged. */
   reportDamage(error: PolderError): void {
-    this.#store.reportDamage(error);
+    if (!this.#isLost) this.#store.reportDamage(error);
   }
 
   get overlayBytes(): number {
@@ -151,7 +166,19 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
   open(token: number, store: string): void {
     assert(this.#opened === null && this.#job.type === 'idle', 'a machine is opened once, before anything else');
     this.#job = { type: 'opening', name: store };
+    this.#name = store;
     this.#storage.open(token, store);
+  }
+
+  setAside(token: number): void {
+    const opened = this.#opened;
+    // An empty store stands in for a missing one after a restart. It must not replace the evidence that was kept before.
+    const keeps = opened === null || opened.durable.index > 0 || opened.damage !== null;
+    this.#opened = null;
+    this.#isLost = true;
+    this.#job = { type: 'settingAside' };
+    opened?.close();
+    this.#storage.setAside(token, this.#name, keeps);
   }
 
   checkpoint(token: number, term: number): void {
@@ -165,7 +192,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
 
   stage(token: number, store: string): void {
     assert(
-      this.#job.type === 'idle' && store !== this.store,
+      this.#job.type === 'idle' && (store !== this.store || this.#isLost),
       'another store is created only when nothing else is in progress',
     );
     this.discardStage();
@@ -215,6 +242,8 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
         if (outcome === 'done') this.#opened = this.#openEngine(job.name);
         if (outcome === 'done') this.#storage.keepOnly(job.name);
         return;
+      case 'settingAside':
+        return;
       case 'writing':
         return this.#store.settle(outcome, job.position);
       case 'making':
@@ -237,8 +266,10 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
     const staged = this.#staged;
     assert(staged !== null && this.#job.type === 'idle', 'only a staged and durable snapshot is adopted');
     assert(staged.durable.index > this.appliedIndex(), 'a snapshot never takes the state back');
-    this.#store.close();
+    this.#opened?.close();
     this.#opened = staged;
+    this.#name = staged.name;
+    this.#isLost = false;
     this.#staged = null;
     this.#storage.keepOnly(staged.name);
   }
@@ -265,6 +296,13 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
   /** An empty machine before the store is open. */
   get #machine(): KvStateMachine {
     return this.#opened?.machine ?? NOTHING;
+  }
+
+  /** Throws `CorruptStore` once the store is known to be damaged, because an entry may be half applied. */
+  get #readable(): KvStateMachine {
+    const { damage } = this;
+    if (damage !== null) throw damage;
+    return this.#machine;
   }
 
   // ── the machine ───────────────────────────────────────────────────────────────────────────────────────────
@@ -325,7 +363,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
   }
 
   query(query: KvRequest): KvResult {
-    return this.#machine.query(query);
+    return this.#readable.query(query);
   }
 
   /** Pauses when the next checkpoint has enough to write. */
@@ -337,7 +375,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
   }
 
   read(query: KvRequest): KvResult | LongRange | LongQuery {
-    return this.#machine.read(query);
+    return this.#readable.read(query);
   }
 
   contains(member: number, boot: number, sequence: number): boolean {
@@ -354,7 +392,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
 
   /** Returns the same bytes as a machine in memory with the same state. */
   openSnapshot(): SnapshotSource {
-    return this.#machine.openSnapshot();
+    return this.#readable.openSnapshot();
   }
 
   stageSnapshot(): SnapshotStage {
@@ -367,6 +405,8 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
 
   saveProcess(writer: ByteWriter): void {
     const job = this.#job;
+    writer.string(this.#name);
+    writer.bool(this.#isLost);
     writer.u8(JOBS.indexOf(job.type));
     if (job.type === 'opening' || job.type === 'making') writer.string(job.name);
     if (job.type === 'writing' || job.type === 'finishing') writePosition(writer, job.position);
@@ -378,6 +418,8 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
   }
 
   loadProcess(reader: ByteReader): void {
+    this.#name = reader.string();
+    this.#isLost = reader.bool();
     this.#job = readJob(reader);
     const mount = (): OpenStore | null =>
       reader.bool() ? OpenStore.load(reader, this.#storage, this.#storeOptions) : null;

@@ -8,6 +8,11 @@ export interface Storage {
   create(token: number, name: string): void;
   /** Returns an open engine. */
   engine(name: string): Engine;
+  /**
+   * Closes an engine, if it is open, and durably frees its name. If `keeps`, its file becomes `damaged-store` and replaces an earlier one.
+   * A missing file is no error.
+   */
+  setAside(token: number, name: string, keeps: boolean): void;
   /** Closes and removes every other engine soon. A failure only costs disk space until the next `open`. */
   keepOnly(name: string): void;
 }

@@ -359,8 +359,9 @@ export class Log extends Archived {
       operations.push({ type: 'append', file, bytes: rolled.bytes }, { type: 'sync', file }, { type: 'syncDirectory' });
     }
     for (const record of records) {
-      const older = record.type === 'snapshot' && record.index <= this.#hardState.snapshotIndex;
-      assert(!older, 'a snapshot replaces only an older one');
+      // A repair may bring a snapshot at the same index.
+      const older = record.type === 'snapshot' && record.index < this.#hardState.snapshotIndex;
+      assert(!older, 'a snapshot never replaces a newer one');
       this.#hardState.apply(record);
       segment.lastIndex = Math.max(segment.lastIndex, indexOf(record));
     }

@@ -197,7 +197,7 @@ export class Leadership extends Archived implements ReadLeader {
     for (let index = firstIndex; index <= lastIndex; index++) this.#count(from, index);
     for (let index = progress.throughIndex + 1; index <= throughIndex; index++) this.#count(from, index);
     progress.onThrough(throughIndex, this.#context.nowUs);
-    if (throughIndex + 1 >= this.#options.slots.firstIndex) this.#sender.end(from);
+    if (throughIndex + 1 >= this.#options.slots.firstIndex) this.#sender.onLogSuffices(from);
   }
 
   /** Counts this member's own accepts once they are durable. */
@@ -252,6 +252,7 @@ export class Leadership extends Archived implements ReadLeader {
     const progress = this.#progress.get(from);
     if (progress === undefined) return undefined;
     progress.active = true;
+    this.#sender.onHeard(from, this.#options.slots.firstIndex);
     progress.round = Math.max(progress.round, round);
     return progress;
   }
@@ -354,6 +355,10 @@ export class Leadership extends Archived implements ReadLeader {
     return { type: 'snapshotChunk', ballot: this.#options.ballot, index, snapshotTerm, offset, data, done };
   }
 
+  onNeedSnapshot(from: number, minIndex: number): void {
+    if (this.#progress.has(from)) this.#sender.onRequest(from, minIndex);
+  }
+
   onSnapshotRead(chunk: SnapshotRead): void {
     this.#sender.onRead(chunk);
   }
@@ -366,11 +371,12 @@ export class Leadership extends Archived implements ReadLeader {
     progress.onThrough(message.index, this.#context.nowUs);
   }
 
-  /** Keeps the entries after a snapshot that is being sent, within a limit. Otherwise the peer would need the next one at once. */
+  /** Keeps the entries after a snapshot until its receiver has caught up, within a limit. Otherwise it would need the next one at once. */
   mayForget(through: number): number {
-    const { rules, slots, snapshots } = this.#options;
-    const needed = rules.mayForget(through, this.#sender.oldestIndex(through));
-    return needed === through ? through : Math.max(needed, Math.min(through, slots.indexBefore(snapshots.heldBytes)));
+    const { rules, slots } = this.#options;
+    const { index, maxBytes } = this.#sender.needs(through, (peer) => this.#progress.get(peer)?.throughIndex);
+    const needed = rules.mayForget(through, index);
+    return needed === through ? through : Math.max(needed, Math.min(through, slots.indexBefore(maxBytes)));
   }
 
   /** Called when this member stops leading. */

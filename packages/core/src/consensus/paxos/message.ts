@@ -102,6 +102,7 @@ export const PAXOS_MESSAGE_TYPES = [
   'refused',
   'removed',
   'stranger',
+  'needSnapshot',
 ] as const satisfies readonly PaxosMessage['type'][];
 
 const codec = messages<PaxosMessage>(

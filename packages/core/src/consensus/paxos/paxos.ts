@@ -26,7 +26,6 @@ import type {
   Mark,
   MembershipChange,
   Outbox,
-  Recovered,
   Replica,
   ReplicaCommand,
   ReplicaEvent,
@@ -138,7 +137,11 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     this.#context.nowUs = nowUs;
     switch (event.type) {
       case 'start':
-        return this.#onStart(event.recovered, event.configuration);
+        return this.#onStart(event);
+      case 'needsSnapshot':
+        return this.#snapshots.need(event.minIndex);
+      case 'stateRestored':
+        return this.#onStateRestored(event);
       case 'receive':
         return this.#onReceive(event);
       case 'propose':
@@ -210,9 +213,10 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
 
   // ── starting ──────────────────────────────────────────────────────────────────────────────────────────────
 
-  #onStart(recovered: Recovered, configuration: Uint8Array): void {
+  #onStart({ recovered, configuration, isStateLost = false }: Event<'start'>): void {
     const { accepted = [], chosenIndex = 0, snapshotIndex, snapshotTerm } = recovered;
     this.#started = true;
+    this.#eligibility.knowsMembers = !isStateLost;
     this.#context.boot = recovered.boot;
     this.#slots.recover(snapshotIndex, accepted);
     this.#context.commitIndex = snapshotIndex;
@@ -278,6 +282,8 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
       case 'readIndex':
         if (this.#leadership !== null) this.#reads.onRequest(from, message);
         return;
+      case 'needSnapshot':
+        return this.#leadership?.onNeedSnapshot(from, message.minIndex);
       case 'readIndexReply':
         return this.#reads.onReply(message);
       case 'forward':
@@ -392,6 +398,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     const leadership = this.#leadership;
     const { leader } = this.#election;
     this.#proposals.send(leader, leadership === null ? null : (proposal) => this.#propose(proposal));
+    this.#snapshots.askIfDue();
     if (leadership === null) return this.#reads.ask(leader);
     for (let chosen = leadership.chosenIndex(); chosen > this.#context.commitIndex; chosen = leadership.chosenIndex()) {
       this.#affiliation.onLed();
@@ -516,6 +523,14 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     this.#snapshots.onChunk(message);
   }
 
+  #onStateRestored({ index, configuration }: Event<'stateRestored'>): void {
+    assert(index <= this.#context.commitIndex, 'a restored state is committed here');
+    // A configuration that was learned since the start is the newest one.
+    if (!this.#eligibility.knowsMembers && this.#membership.index === 0) this.#membership.learn(index, configuration);
+    this.#eligibility.knowsMembers = true;
+    this.#snapshots.onInstalled(index);
+  }
+
   #onSnapshotInstalled({ index, term, configuration, settled }: Event<'snapshotInstalled'>): void {
     assert(index > this.#context.commitIndex, 'a snapshot never takes the state back');
     this.#slots.compact(index);
@@ -523,6 +538,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     this.#appliedTerm = term;
     this.#membership.learn(index, configuration);
     this.#leaveIfRemoved();
+    this.#eligibility.knowsMembers = true;
     this.#proposals.onSnapshotInstalled(settled);
     this.#snapshots.onInstalled(index);
   }

@@ -6,7 +6,7 @@ import type { ReadLeader } from '../reads.ts';
 import type { Configuration, Effect, MembershipChange, Origin } from '../replica.ts';
 import type { ReplicaContext } from '../replica-context.ts';
 import { type SnapshotRead, SnapshotSender } from '../snapshot-sender.ts';
-import { DEFAULT_SNAPSHOT_TRANSFER, type SnapshotTransferOptions } from '../snapshot-transfer.ts';
+import { DEFAULT_SNAPSHOT_TRANSFER } from '../snapshot-transfer.ts';
 import { NO_ANSWER } from './append-entries.ts';
 import type { Election } from './election.ts';
 import type { Membership } from './membership.ts';
@@ -53,7 +53,6 @@ export class Leadership extends Archived implements ReadLeader {
    * case their clocks run faster. 0 if leases are off.
    */
   readonly #leaseUs: number;
-  readonly #snapshots: SnapshotTransferOptions;
   readonly #sender: SnapshotSender<RaftMessage>;
   #progress = new Map<number, Progress>();
   #uncommittedBytes = 0;
@@ -94,8 +93,8 @@ export class Leadership extends Archived implements ReadLeader {
     this.#membership = membership;
     this.#rules = rules;
     this.#leaseUs = leaseReads ? electionTimeoutUs - Math.ceil(electionTimeoutUs / 10) : 0;
-    this.#snapshots = { ...DEFAULT_SNAPSHOT_TRANSFER, ...snapshots };
-    this.#sender = new SnapshotSender(context, this.#snapshots, (chunk, done) => this.#chunkMessage(chunk, done));
+    const transfer = { ...DEFAULT_SNAPSHOT_TRANSFER, ...snapshots };
+    this.#sender = new SnapshotSender(context, transfer, (chunk, done) => this.#chunkMessage(chunk, done));
     this.#trackPeers();
   }
 
@@ -263,7 +262,7 @@ export class Leadership extends Archived implements ReadLeader {
   }
 
   #become(progress: Progress, state: 'probe' | 'replicate'): void {
-    this.#sender.end(progress.peer);
+    this.#sender.onLogSuffices(progress.peer);
     progress.become(state, progress.matchIndex + 1);
   }
 
@@ -300,6 +299,7 @@ export class Leadership extends Archived implements ReadLeader {
     const progress = this.#progress.get(from);
     if (progress === undefined) return undefined;
     progress.active = true;
+    this.#sender.onHeard(from, this.#log.firstIndex);
     progress.round = Math.max(progress.round, round);
     return progress;
   }
@@ -457,23 +457,29 @@ export class Leadership extends Archived implements ReadLeader {
     return { type: 'snapshotChunk', term: this.#term, index, snapshotTerm, offset, data, done };
   }
 
+  onNeedSnapshot(from: number, minIndex: number): void {
+    if (this.#progress.has(from)) this.#sender.onRequest(from, minIndex);
+  }
+
   onSnapshotRead(chunk: SnapshotRead): void {
     this.#sender.onRead(chunk);
   }
 
   onSnapshotReply(from: number, message: MessageOf<'snapshotReply'>): void {
     const progress = this.#heard(from, NO_ANSWER);
-    if (progress?.state !== 'snapshot') return;
     if (!message.installed) return this.#sender.onReply(from, message.index, message.nextOffset);
+    this.#sender.end(from);
+    if (progress?.state !== 'snapshot') return;
     progress.onMatch(message.index);
     this.#become(progress, 'probe');
   }
 
-  /** Keeps the entries after a snapshot that is being sent, within a limit. Otherwise the peer would need the next one at once. */
+  /** Keeps the entries after a snapshot until its receiver has caught up, within a limit. Otherwise it would need the next one at once. */
   mayForget(through: number): number {
-    const needed = this.#rules.mayForget(through, this.#sender.oldestIndex(through));
+    const { index, maxBytes } = this.#sender.needs(through, (peer) => this.#progress.get(peer)?.matchIndex);
+    const needed = this.#rules.mayForget(through, index);
     if (needed === through) return through;
-    return Math.max(needed, Math.min(through, this.#log.indexBefore(this.#snapshots.heldBytes)));
+    return Math.max(needed, Math.min(through, this.#log.indexBefore(maxBytes)));
   }
 
   archive(field: Archive): void {

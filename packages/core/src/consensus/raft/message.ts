@@ -84,6 +84,7 @@ export const RAFT_MESSAGE_TYPES = [
   'refused',
   'removed',
   'stranger',
+  'needSnapshot',
 ] as const satisfies readonly RaftMessage['type'][];
 
 const codec = messages<RaftMessage>(RAFT_MESSAGE_TYPES, {

@@ -23,7 +23,7 @@ import { Eligibility } from '../eligibility.ts';
 import { Proposals } from '../proposals.ts';
 import { Reads } from '../reads.ts';
 import { Registration } from '../registration.ts';
-import type { Mark, Outbox, Recovered, Replica, ReplicaCommand, ReplicaEvent, ReplicaStatus } from '../replica.ts';
+import type { Mark, Outbox, Replica, ReplicaCommand, ReplicaEvent, ReplicaStatus } from '../replica.ts';
 import { ReplicaContext } from '../replica-context.ts';
 import { SnapshotReceiver } from '../snapshot-receiver.ts';
 import { removedMember } from '../stopped-members.ts';
@@ -38,6 +38,13 @@ import type { RaftOptions } from './rules.ts';
 import { RAFT_RULES } from './rules.ts';
 
 type Event<T extends ReplicaEvent<RaftMessage>['type']> = Extract<ReplicaEvent<RaftMessage>, { type: T }>;
+
+const NO_STATE_TO_GO_ON = {
+  type: 'stop',
+  code: 'CorruptStore',
+  message:
+    'The data of this member is damaged, so it cannot continue alone. Use another member, or create a new cluster from a backup with "polder snapshot restore".',
+} as const;
 
 /** One member. A learner is a follower that does not campaign. */
 export class Raft extends Archived implements Replica<RaftMessage> {
@@ -132,7 +139,11 @@ export class Raft extends Archived implements Replica<RaftMessage> {
     context.nowUs = nowUs;
     switch (event.type) {
       case 'start':
-        return this.#onStart(event.recovered, event.configuration);
+        return this.#onStart(event);
+      case 'needsSnapshot':
+        return this.#snapshots.need(event.minIndex);
+      case 'stateRestored':
+        return this.#onStateRestored(event);
       case 'receive':
         return this.#onReceive(event);
       case 'propose':
@@ -202,17 +213,21 @@ export class Raft extends Archived implements Replica<RaftMessage> {
     };
   }
 
-  #onStart(recovered: Recovered, configuration: Uint8Array): void {
+  #onStart({ recovered, configuration, isStateLost = false }: Event<'start'>): void {
     this.#started = true;
+    this.#eligibility.knowsMembers = !isStateLost;
     this.#context.boot = recovered.boot;
     this.#context.commitIndex = recovered.snapshotIndex;
     this.#log.recover(recovered.snapshotIndex, recovered.snapshotTerm, recovered.entries);
-    this.#membership.recover(recovered.snapshotIndex, configuration, recovered.entries);
+    // Without the state, the first configuration in the log must not be taken for the one that founded the cluster.
+    this.#membership.recover(recovered.snapshotIndex, configuration, isStateLost ? [] : recovered.entries);
+    if (isStateLost) for (const entry of recovered.entries) this.#membership.append(entry);
     this.#registration.recover(recovered.directories, recovered.registered);
     this.#affiliation.recover(recovered.directories);
     this.#election.recover(recovered.term, recovered.votedFor);
     const { goesOnAs } = this.#leadershipOptions.options;
-    if (goesOnAs !== undefined) this.#goOnAlone(goesOnAs);
+    if (goesOnAs !== undefined && isStateLost) this.#context.put(NO_STATE_TO_GO_ON);
+    else if (goesOnAs !== undefined) this.#goOnAlone(goesOnAs);
     this.#heartbeatDeadlineUs = this.#context.nowUs;
     const known = Math.min(recovered.chosenIndex ?? 0, this.#log.lastIndex);
     if (known > recovered.snapshotIndex) this.#commit(known);
@@ -276,6 +291,8 @@ export class Raft extends Archived implements Replica<RaftMessage> {
         if (this.#leadership === null) return;
         this.#leadership.onClientOf(from);
         return this.#reads.onRequest(from, message);
+      case 'needSnapshot':
+        return this.#leadership?.onNeedSnapshot(from, message.minIndex);
       case 'readIndexReply':
         return this.#reads.onReply(message);
       case 'forward':
@@ -334,6 +351,7 @@ export class Raft extends Archived implements Replica<RaftMessage> {
     const leadership = this.#leadership;
     const { leader } = this.#election;
     this.#proposals.send(leader, leadership === null ? null : (proposal) => leadership.append(proposal));
+    this.#snapshots.askIfDue();
     if (leadership === null) return this.#reads.ask(leader);
     leadership.advanceCommitIndex();
     // The leader may have committed its own removal.
@@ -376,12 +394,20 @@ export class Raft extends Archived implements Replica<RaftMessage> {
     this.#snapshots.onChunk(message);
   }
 
+  #onStateRestored({ index, configuration }: Event<'stateRestored'>): void {
+    assert(index <= this.#context.commitIndex, 'a restored state is committed here');
+    if (!this.#eligibility.knowsMembers) this.#membership.install(index, configuration, this.#log.lastIndex);
+    this.#eligibility.knowsMembers = true;
+    this.#snapshots.onInstalled(index);
+  }
+
   #onSnapshotInstalled({ index, term, configuration, settled }: Event<'snapshotInstalled'>): void {
     assert(index > this.#context.commitIndex, 'a snapshot never takes the state back');
     this.#log.reset(index, term);
     this.#membership.install(index, configuration, this.#log.lastIndex);
     this.#context.commitIndex = index;
     this.#onConfigurationCommitted(index);
+    this.#eligibility.knowsMembers = true;
     this.#proposals.onSnapshotInstalled(settled);
     this.#snapshots.onInstalled(index);
   }

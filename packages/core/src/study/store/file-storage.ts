@@ -28,7 +28,7 @@ const FIRST_TOKEN = 2 ** 40;
 /** A transaction's header: magic number, checksum, offset and length. */
 const HEADER_BYTES = 16;
 const MAGIC = 0x504f5354;
-const GOALS = ['idle', 'list', 'size', 'read', 'repair', 'make', 'commit'] as const;
+const GOALS = ['idle', 'list', 'size', 'read', 'repair', 'make', 'commit', 'setAside'] as const;
 
 interface Opened {
   readonly engine: MemoryEngine;
@@ -93,6 +93,14 @@ export class FileStorage extends Archived implements Storage {
     ]);
   }
 
+  setAside(token: number, name: string, keeps: boolean): void {
+    this.#opened.delete(name);
+    const move: DiskOperation = keeps
+      ? { type: 'rename', file: name, to: 'damaged-store' }
+      : { type: 'remove', file: name };
+    this.#begin('setAside', token, name, [move, { type: 'syncDirectory' }]);
+  }
+
   keepOnly(name: string): void {
     for (const other of [...this.#opened.keys()].filter((open) => open !== name)) {
       this.#opened.delete(other);
@@ -122,7 +130,7 @@ export class FileStorage extends Archived implements Storage {
 
   #onFailed(error: Extract<DiskResult, { type: 'error' }>): void {
     if (this.#goal === 'commit') this.#of(this.#name).dirty = true;
-    this.#end(error);
+    this.#end(this.#goal === 'setAside' && error.code === 'ENOENT' ? { type: 'done' } : error);
   }
 
   #onDone(result: DiskResult): void {
@@ -148,6 +156,7 @@ export class FileStorage extends Archived implements Storage {
       }
       case 'repair':
       case 'make':
+      case 'setAside':
         return this.#end({ type: 'done' });
       case 'idle':
         return;

@@ -1,0 +1,383 @@
+/** Keeps a member's state durable, and replaces it when necessary. SPEC.md describes snapshots and repairs. */
+import { assert, unreachable } from '../base/assert.ts';
+import { EMPTY_BYTES } from '../base/bytes.ts';
+import type { PolderError } from '../base/error.ts';
+import { type Archive, Archived, archivePart, varint } from '../consensus/codecs.ts';
+import type { Effect, Entry, Recovered, ReplicaEvent, ReplicaStatus } from '../consensus/replica.ts';
+import type { DiskOperation, DiskResult } from '../world/world.ts';
+import { CHECKPOINT_RULES, type CheckpointProgress, Checkpoints, storeName } from './checkpoints.ts';
+import type { DriverEvent, DriverOptions } from './options.ts';
+import type { ReadChunk } from './own-snapshots.ts';
+import { Retention } from './retention.ts';
+import { type SnapshotName, snapshotFile } from './snapshot-file.ts';
+import { notStored, SNAPSHOT_RULES, type Stored } from './snapshot-install.ts';
+import { type OpenSnapshot, type Purpose, type SnapshotProgress, Snapshots } from './snapshots.ts';
+import { membersIn, REPAIR_RULES, type RepairRules, StoreRepair, unrepairable } from './store-repair.ts';
+import type { Applier, Group } from './waiting.ts';
+
+/** Size of the pieces in which snapshots are read and written. */
+const SNAPSHOT_PIECE_BYTES = 256 * 1024;
+
+type Options = Omit<
+  DriverOptions<never, unknown, never, unknown>,
+  'codec' | 'createReplica' | 'observer' | 'timekeeper' | 'queryCodec'
+>;
+type SnapshotEffect = Extract<Effect<never>, { type: `${string}Snapshot` }>;
+
+/** What the keeper needs from its driver. */
+export interface DriverPort {
+  readonly electionTimeoutUs: number;
+  readonly applier: Pick<Applier<unknown>, 'hasMore' | 'lastIndex' | 'dropThrough'>;
+  nextToken(): number;
+  submit(operation: DiskOperation): number;
+  status(): ReplicaStatus;
+  step(event: ReplicaEvent<never>): void;
+  /** Carries out the replica's effects. */
+  drain(): void;
+  /** Applies some committed entries. */
+  apply(): void;
+  /** The contents of the log until the replica has started, then null. */
+  recovered(): Recovered | null;
+  startReplica(event: Extract<ReplicaEvent<never>, { type: 'start' }>): void;
+  /** Adds the snapshot's record to the log. `onNamedInLog` follows once it is durable. */
+  nameInLog(named: NonNullable<Group['snapshot']>, file: string): void;
+  /** Whether such a record is not durable yet. */
+  isNaming(): boolean;
+  compactLog(through: number): void;
+}
+
+/** Coordinates checkpoints, snapshots and repairs with each other, with the log and with the replica. */
+export class StateKeeper extends Archived {
+  readonly #options: Options;
+  readonly #port: DriverPort;
+  readonly #snapshots: Snapshots;
+  /** null if the state machine keeps its state in memory. Its snapshots are then files. */
+  readonly #checkpoints: Checkpoints | null;
+  readonly #retention: Retention;
+  readonly #repair: StoreRepair;
+  readonly #repairRules: RepairRules;
+  /** How often this member has started. 0 until its replica has. */
+  boot = 0;
+  appliedTerm = 0;
+  /** The log begins after this index, or is about to. */
+  snapshotIndex = 0;
+
+  constructor(options: Options, port: DriverPort) {
+    super();
+    const { durable, checkpoints = {} } = options;
+    this.#options = options;
+    this.#port = port;
+    this.#retention = new Retention(options, durable !== undefined);
+    this.#repair = new StoreRepair(port.electionTimeoutUs);
+    this.#repairRules = { ...REPAIR_RULES, ...options.repairRules };
+    this.#checkpoints = durable === undefined ? null : new Checkpoints(durable, () => port.nextToken(), checkpoints);
+    this.#snapshots = new Snapshots({
+      submit: (operation) => port.submit(operation),
+      stage: () => options.stateMachine.stageSnapshot(),
+      sink: this.#checkpoints?.sink ?? null,
+      pieceBytes: options.snapshotPieceBytes ?? SNAPSHOT_PIECE_BYTES,
+      rules: { ...SNAPSHOT_RULES, ...options.snapshotRules },
+    });
+  }
+
+  get checkpoints(): Pick<Checkpoints, 'full' | 'writing'> | null {
+    return this.#checkpoints;
+  }
+
+  get isRepairing(): boolean {
+    return this.#repair.isActive;
+  }
+
+  /** When `maybeSnapshot` must be called again. */
+  get dueUs(): number {
+    return this.#checkpoints === null || this.isRepairing ? Number.POSITIVE_INFINITY : this.#checkpoints.dueUs;
+  }
+
+  get #nowUs(): number {
+    return this.#options.world.clock.monotonicUs();
+  }
+
+  #report(event: DriverEvent): void {
+    this.#options.clients.onEvent?.(event);
+  }
+
+  // ── the start ─────────────────────────────────────────────────────────────────────────────────────────────
+
+  /** Opens the state that the log names, and then starts the replica. */
+  open(recovered: Recovered): void {
+    if (this.#checkpoints !== null) this.#checkpoints.open(recovered.snapshotFile);
+    else if (recovered.snapshotIndex === 0) this.#start();
+    else this.#snapshots.start(recovered);
+  }
+
+  #start(): void {
+    const { stateMachine } = this.#options;
+    const log = this.#port.recovered();
+    assert(log !== null, 'the log is open');
+    const recovered = this.#checkpoints?.join(log) ?? log;
+    assert(stateMachine.appliedIndex() === recovered.snapshotIndex, 'the state is the snapshot’s');
+    this.#startReplica(log, { recovered, configuration: stateMachine.configuration() });
+  }
+
+  #startReplica(log: Recovered, start: Omit<Parameters<DriverPort['startReplica']>[0], 'type'>): void {
+    this.snapshotIndex = log.snapshotIndex;
+    this.boot = log.boot;
+    this.appliedTerm = start.recovered.snapshotTerm;
+    this.#port.startReplica({ type: 'start', ...start });
+    this.#snapshots.removeLeftovers();
+    this.#options.clients.onStarted();
+  }
+
+  // ── repairs ───────────────────────────────────────────────────────────────────────────────────────────────
+
+  /** Begins a repair, unless one is in progress. Throws if the member must stop instead. */
+  onDamage(damage: PolderError): void {
+    if (this.isRepairing) return;
+    const { repairs: isOn = false, durable, stateMachine } = this.#options;
+    const log = this.#port.recovered();
+    const members = (log && membersIn(log)) ?? this.#port.status().configuration.members.length;
+    const isReplaceable = durable === undefined ? log !== null : durable.setAside !== undefined;
+    const repairs = isOn && isReplaceable && this.#repairRules.canRepair(members);
+    this.#report({ type: 'damageFound', code: damage.code, message: damage.message, repairs });
+    if (!repairs) throw unrepairable(damage);
+    const minIndex = this.#repairRules.minIndex(log?.snapshotIndex ?? this.snapshotIndex, stateMachine.appliedIndex());
+    this.#repair.begin(this.#nowUs, minIndex, damage.code);
+    this.#snapshots.onDamage(durable === undefined && log !== null ? log.snapshotFile : null);
+    this.#checkpoints?.maybeSetAside();
+    if (log !== null)
+      this.#startReplica(log, { recovered: log, configuration: EMPTY_BYTES, isStateLost: log.snapshotIndex > 0 });
+    if (durable === undefined) this.#requestSnapshot();
+  }
+
+  #requestSnapshot(): void {
+    this.#repair.isSetAside = true;
+    this.#port.step({ type: 'needsSnapshot', minIndex: this.#repair.minIndex });
+  }
+
+  /** Called in each turn. Begins a repair if a reader outside the driver has found damage. Throws `CorruptStore` if a repair fails. */
+  superviseRepair(): void {
+    if (!this.isRepairing) {
+      const damage = this.#options.durable?.damage ?? null;
+      if (damage !== null) this.onDamage(damage);
+      return;
+    }
+    if (!this.#repair.isSetAside) this.#checkpoints?.maybeSetAside();
+    if (this.#snapshots.busy) this.#repair.onProgress(this.#nowUs);
+    this.#repair.checkDeadline(this.#nowUs);
+  }
+
+  // ── events of the driver ──────────────────────────────────────────────────────────────────────────────────
+
+  onApplied({ index, term, command }: Entry): void {
+    this.appliedTerm = term;
+    this.#retention.onApplied(index, command.length);
+  }
+
+  /** Returns false if the token belongs to another component. */
+  onDisk(token: number, result: DiskResult): boolean {
+    const checkpoint = this.#checkpoints?.onDisk(this.#nowUs, token, result) ?? null;
+    if (checkpoint !== null) {
+      this.#onCheckpoint(checkpoint);
+      return true;
+    }
+    const progress = this.#snapshots.onDisk(token, result);
+    if (progress !== null) this.#onSnapshot(progress);
+    return progress !== null;
+  }
+
+  onEffect(effect: SnapshotEffect): void {
+    switch (effect.type) {
+      case 'readSnapshot':
+        return this.#readForPeer(effect);
+      case 'closeSnapshot':
+        this.#report({ type: 'sendingEnded', to: effect.to });
+        return this.#snapshots.close(effect.to);
+      case 'storeSnapshot':
+        this.#report({ type: 'chunkReceived', index: effect.index, bytes: effect.data.length });
+        this.#repair.onProgress(this.#nowUs);
+        return this.#onStored(this.#snapshots.store(effect));
+      case 'installSnapshot':
+        this.#snapshots.install();
+        return this.#checkpoints?.stage({ index: effect.index, term: effect.term });
+      default:
+        return unreachable(effect);
+    }
+  }
+
+  /** Ignores a request that cannot be served yet. The replica repeats it after an election time-out. */
+  #readForPeer(wanted: Extract<SnapshotEffect, { type: 'readSnapshot' }>): void {
+    const { minIndex = 0 } = wanted;
+    if (this.isRepairing || this.#options.stateMachine.appliedIndex() < minIndex) return;
+    if (this.#checkpoints === null && this.#snapshots.newestIndex < minIndex) return this.snapshotSoon();
+    const oldestUseful = Math.max(this.#port.status().firstIndex - 1, minIndex);
+    this.#snapshots.read(wanted, oldestUseful, () => this.openSnapshot());
+  }
+
+  #onChunkRead(chunk: ReadChunk): void {
+    const { to, index, offset, data, sizeBytes } = chunk;
+    this.#report({ type: 'chunkSent', to, index, bytes: data.length, isLast: offset + data.length === sizeBytes });
+    this.#port.step({ type: 'snapshotRead', ...chunk });
+  }
+
+  // ── snapshots ─────────────────────────────────────────────────────────────────────────────────────────────
+
+  snapshotSoon(): void {
+    this.#retention.wantedIndex = this.#options.stateMachine.appliedIndex();
+  }
+
+  /** Names the store in the log if `snapshotSoon` has asked for it. */
+  nameIfWanted(): void {
+    if (this.snapshotIndex < this.#retention.wantedIndex) this.#maybeNameStore();
+  }
+
+  maybeSnapshot(isCompacting: boolean): void {
+    if (this.isRepairing || (isCompacting && this.#checkpoints === null)) return;
+    if (this.#checkpoints !== null) {
+      return this.#checkpoints.maybeBegin(this.#options.world.clock.monotonicUs(), this.appliedTerm);
+    }
+    const applied = this.#options.stateMachine.appliedIndex();
+    const isDue = this.#retention.isDue(this.snapshotIndex, applied, this.#snapshots.newestBytes);
+    if (!isDue || this.isTakingSnapshot) return;
+    this.snapshotIndex = applied;
+    this.#snapshots.write(this.openSnapshot());
+  }
+
+  /**
+   * The driver begins no snapshot until the log names the previous one. Otherwise the log could name an older snapshot after a newer one
+   * of the leader, and the entries between the two would be missing (zoo rule R17).
+   */
+  get isTakingSnapshot(): boolean {
+    return this.#snapshots.busy || this.#port.isNaming();
+  }
+
+  #onCheckpoint(progress: CheckpointProgress): void {
+    switch (progress.type) {
+      case 'opened':
+        return this.#start();
+      case 'setAside':
+        return this.#requestSnapshot();
+      case 'hungry':
+        return this.#snapshots.fill();
+      case 'written':
+      case 'staged':
+        return this.#maybeNameStore();
+      case 'unstaged':
+        this.#snapshots.drop();
+        return this.#onStored(notStored(progress.snapshot));
+      default:
+        return unreachable(progress);
+    }
+  }
+
+  /** Names the store in the log, which may then drop the entries that the store holds durably, but no later ones (zoo rule R29). */
+  #maybeNameStore(): void {
+    const { durable, checkpointRules = CHECKPOINT_RULES } = this.#options;
+    if (this.#checkpoints === null || durable === undefined || this.#port.isNaming()) return;
+    const { staged } = this.#checkpoints;
+    if (staged !== null) return this.#nameInLog(staged, 'peer', storeName(staged.index, staged.term));
+    if (this.isRepairing) return;
+    const applied = { index: durable.appliedIndex(), term: this.appliedTerm };
+    const { index, term } = checkpointRules.mayForget(durable.durable, applied);
+    if (!this.#retention.isDue(this.snapshotIndex, index)) return;
+    this.snapshotIndex = index;
+    this.#nameInLog({ index, term }, 'own', durable.store);
+  }
+
+  #onSnapshot(progress: SnapshotProgress): void {
+    switch (progress.type) {
+      case 'working':
+        if (this.#snapshots.fillPauses) this.#checkpoints?.flush();
+        return;
+      case 'started':
+        return this.#start();
+      case 'written':
+        if (this.#checkpoints === null) return this.#nameInLog(progress.snapshot, 'own');
+        this.#snapshots.adopt(progress.snapshot, 'own');
+        return this.#snapshots.serve();
+      case 'chunk':
+        return this.#onChunkRead(progress.chunk);
+      case 'stored':
+        return this.#onStored(progress.stored);
+      case 'arrived':
+        if (this.#checkpoints !== null) return this.#checkpoints.finish(progress.snapshot);
+        return this.#maybeNameArrived();
+      case 'refused':
+        this.#checkpoints?.discard();
+        if (progress.why !== '')
+          this.#options.clients.onWarning?.('SnapshotRefused', this.#options.member, progress.why);
+        return this.#onStored(notStored(progress.snapshot));
+      default:
+        return unreachable(progress);
+    }
+  }
+
+  /** Names a peer's snapshot in the log. This member's own snapshot, if one is being written, is older and must be named first. */
+  #maybeNameArrived(): void {
+    const { arrived } = this.#snapshots;
+    if (arrived !== null && !this.#port.isNaming() && !this.#snapshots.isWriting) this.#nameInLog(arrived, 'peer');
+  }
+
+  #onStored(stored: Stored | null): void {
+    if (stored === null) return;
+    this.#port.step({ type: 'snapshotStored', ...stored });
+    this.#port.drain();
+    // The replica did not ask for its installation, because the state is already ahead of it.
+    if (stored.whole && !this.#snapshots.installs && this.#checkpoints?.hasPeer !== true) this.#snapshots.drop();
+  }
+
+  #nameInLog(snapshot: SnapshotName, purpose: Purpose, file = snapshotFile(snapshot.index)): void {
+    this.#port.nameInLog({ snapshot, purpose }, file);
+  }
+
+  /** The log names the snapshot durably, so everything that it replaces may be deleted. */
+  onNamedInLog(snapshot: SnapshotName, purpose: Purpose): void {
+    const { index, term } = snapshot;
+    if (this.#checkpoints === null) this.#snapshots.adopt(snapshot, purpose);
+    this.#port.compactLog(index);
+    if (purpose === 'own') {
+      this.#port.step({ type: 'compacted', index, term, through: this.#retention.through(index) });
+    } else {
+      this.#install(snapshot);
+    }
+    this.#maybeNameStore();
+    this.#maybeNameArrived();
+  }
+
+  #install({ index, term }: SnapshotName): void {
+    const { applier } = this.#port;
+    do this.#port.apply();
+    while (applier.hasMore && !this.isRepairing);
+    const { stateMachine, member } = this.#options;
+    const keepsLog = this.isRepairing && index <= this.#port.status().commitIndex;
+    assert(stateMachine.appliedIndex() < index, 'a snapshot never takes the state back');
+    // Entries that could not be applied because the store was full are part of the snapshot.
+    assert(keepsLog || applier.lastIndex <= index, 'nothing is committed while a snapshot is installed');
+    applier.dropThrough(index);
+    this.#checkpoints?.adopt();
+    this.#snapshots.finish();
+    this.snapshotIndex = index;
+    this.appliedTerm = term;
+    const configuration = stateMachine.configuration();
+    const settled = (sequence: number) => stateMachine.contains(member, this.boot, sequence);
+    if (keepsLog) this.#port.step({ type: 'stateRestored', index, configuration });
+    else this.#port.step({ type: 'snapshotInstalled', index, term, configuration, settled });
+    this.#report({ type: 'snapshotInstalled', index });
+    if (this.isRepairing) this.#report({ type: 'repaired', index });
+    this.#repair.end();
+  }
+
+  /** Opens the present state as a snapshot. The caller must close its source. */
+  openSnapshot(): OpenSnapshot {
+    const { stateMachine } = this.#options;
+    const name = { index: stateMachine.appliedIndex(), term: this.appliedTerm };
+    return { name, source: stateMachine.openSnapshot() };
+  }
+
+  archive(field: Archive): void {
+    this.boot = field(varint, this.boot);
+    this.appliedTerm = field(varint, this.appliedTerm);
+    this.snapshotIndex = field(varint, this.snapshotIndex);
+    for (const part of [this.#snapshots, this.#retention, this.#repair]) archivePart(field, part);
+    if (this.#checkpoints !== null) archivePart(field, this.#checkpoints);
+  }
+}

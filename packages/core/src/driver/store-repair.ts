@@ -1,0 +1,94 @@
+/** Decides whether a damaged state is repaired, and with which snapshot. The safety argument is in raft/SPEC.md, "Repairing a store". */
+import { PolderError } from '../base/error.ts';
+import { type Archive, Archived, bool, string, varint } from '../consensus/codecs.ts';
+import { decodeConfiguration, isConfiguration } from '../consensus/configuration.ts';
+import type { Recovered } from '../consensus/replica.ts';
+import { REPLACE_MEMBER } from '../log/index.ts';
+
+/** Election time-outs without a piece of a snapshot after which a repair fails. The leader first writes the whole snapshot to a file. */
+const PATIENCE_TIMEOUTS = 300;
+/** Errors that show, at a start, that the state which the log names is lost. */
+const LOST_AT_START: ReadonlySet<string> = new Set(['CorruptStore', 'StoreBehindLog', 'CorruptSnapshot']);
+
+/** Only tests replace these rules, one at a time. */
+export interface RepairRules {
+  /** Whether a member of a cluster of this size can be repaired. 0: it does not know its cluster. */
+  readonly canRepair: (members: number) => boolean;
+  /** Returns the lowest index of a snapshot that may replace the state. The log begins after `logStart`. */
+  readonly minIndex: (logStart: number, applied: number) => number;
+}
+
+export const REPAIR_RULES: RepairRules = {
+  canRepair: (members) => members !== 1,
+  minIndex: (logStart, applied) => Math.max(1, logStart, applied),
+};
+
+export function isDamage(error: unknown, isStarting: boolean): error is PolderError {
+  if (!(error instanceof PolderError)) return false;
+  return isStarting ? LOST_AT_START.has(error.code) : error.code === 'CorruptStore';
+}
+
+/** Returns the size of the newest configuration in the log, or null if it has none. */
+export function membersIn({ entries, accepted = [] }: Recovered): number | null {
+  const newest = [...entries, ...accepted.map(({ entry }) => entry)].findLast(isConfiguration);
+  return newest === undefined ? null : decodeConfiguration(newest.command).members.length;
+}
+
+/** Returns the error with which a member stops that cannot be repaired. */
+export function unrepairable(damage: PolderError): PolderError {
+  if (damage.code !== 'CorruptStore') return damage;
+  const message = `${damage.message} No other member can provide the data, so this member stops. ${REPLACE_MEMBER}`;
+  return new PolderError('CorruptStore', message, { cause: damage });
+}
+
+/** The repair in progress. */
+export class StoreRepair extends Archived {
+  readonly #patienceUs: number;
+  /** The lowest index of a usable snapshot. 0: no repair is in progress. */
+  minIndex = 0;
+  /** Whether the damaged state is out of the way, so that a snapshot may take its name. */
+  isSetAside = false;
+  #reason = '';
+  #progressUs = 0;
+
+  constructor(electionTimeoutUs: number) {
+    super();
+    this.#patienceUs = PATIENCE_TIMEOUTS * electionTimeoutUs;
+  }
+
+  get isActive(): boolean {
+    return this.minIndex > 0;
+  }
+
+  begin(nowUs: number, minIndex: number, reason: string): void {
+    this.minIndex = minIndex;
+    this.isSetAside = false;
+    this.#reason = reason;
+    this.#progressUs = nowUs;
+  }
+
+  onProgress(nowUs: number): void {
+    this.#progressUs = nowUs;
+  }
+
+  /** Throws `CorruptStore` if no snapshot has come in time. */
+  checkDeadline(nowUs: number): void {
+    if (nowUs - this.#progressUs < this.#patienceUs) return;
+    const message =
+      `This member's data is damaged (${this.#reason}), and no leader has sent a snapshot for ${this.#patienceUs / 1e6} s. Its log is ` +
+      'sound: start it again once the other members have a leader that runs this release, and it repairs itself. If they are lost ' +
+      'for good, create a new cluster from a backup with "polder snapshot restore".';
+    throw new PolderError('CorruptStore', message);
+  }
+
+  end(): void {
+    this.minIndex = 0;
+  }
+
+  archive(field: Archive): void {
+    this.minIndex = field(varint, this.minIndex);
+    this.isSetAside = field(bool, this.isSetAside);
+    this.#reason = field(string, this.#reason);
+    this.#progressUs = field(varint, this.#progressUs);
+  }
+}
