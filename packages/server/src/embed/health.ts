@@ -13,6 +13,8 @@ export interface Health {
   readonly hasLeader: boolean;
   /** A write has not completed for several election time-outs. The member hands leadership over until it does. */
   readonly isDiskStalled: boolean;
+  /** The member has found its snapshot damaged at its start, and serves nobody until it has the leader's. */
+  readonly isRepairing: boolean;
   /**
    * A local read sees every command that was answered longer ago than this, at any member. It is below about a second while all is
    * well. null: not known yet. The member begins to measure it at the first call of `health` or `metrics`.
@@ -51,12 +53,13 @@ export class HealthMonitor {
   health(): Health {
     this.#beginProbing();
     const { options, telemetry } = this.#host;
-    const { leader, lastIndex, firstIndex, snapshotIndex = 0, isDiskStalled } = this.#host.status();
+    const { leader, lastIndex, firstIndex, snapshotIndex = 0, isDiskStalled, isRepairing } = this.#host.status();
     const files = filesIn(options.dataDirectory);
     const snapshots = files.filter(({ name }) => /^snapshot-\d+$/.test(name));
     return {
       hasLeader: leader !== 0,
       isDiskStalled,
+      isRepairing,
       localReadAgeMs: this.#currentAtMs === null ? null : performance.now() - this.#currentAtMs,
       peers: this.#peers(),
       waitingCommands: telemetry.requests.waiting.proposal,

@@ -3,9 +3,11 @@
  * only a majority knows what else was committed. Until it has applied that, acknowledged keys are missing, and old writes
  * look new.
  *
- *   catching up ──► current, for good: a majority has confirmed a read, and everything before it is applied
+ *   catching up ──► current: a majority has confirmed a read, and everything before it is applied
  *        │
  *        └────────► alone: no leader is found for longer than an election takes. Whoever accepts old state gets it
+ *
+ * A member that repairs its state begins again.
  */
 import { performance } from 'node:perf_hooks';
 import { type DriverStatus, mayVote, memberOf, votingSets } from '@polder/core';
@@ -83,8 +85,8 @@ export class CatchUp {
    * data.
    */
   get #hasState(): boolean {
-    const { appliedIndex, configuration } = this.#host.status();
-    return appliedIndex > 0 && mayVote(configuration, this.#host.options.self.id);
+    const { appliedIndex, configuration, isRepairing } = this.#host.status();
+    return !isRepairing && appliedIndex > 0 && mayVote(configuration, this.#host.options.self.id);
   }
 
   /** Called when the log is read. */
@@ -94,13 +96,19 @@ export class CatchUp {
     this.#asked = this.#means.ask();
   }
 
+  /** Called when the state is found damaged. `askAgain` must follow the repair. */
+  reset(): void {
+    this.#isDone = false;
+    this.#hadEntries = true;
+  }
+
   asked(read: number): boolean {
     return read === this.#asked;
   }
 
   /** Called when the read has failed, or when a member is connected: the question to the leader may have been lost before. */
   askAgain(): void {
-    if (this.#asked !== 0 && !this.#isDone) this.#asked = this.#means.ask();
+    if (this.#asked !== 0 && !this.#isDone && !this.#host.status().isRepairing) this.#asked = this.#means.ask();
   }
 
   /** Called when a read or a proposal that began after the start is done here: all that was committed before is applied. */

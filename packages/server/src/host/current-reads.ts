@@ -1,8 +1,10 @@
 /** Executes reads of the state machine once a majority has confirmed that it is current. */
 import { performance } from 'node:perf_hooks';
-import { type OperationError, unread } from '../base/errors.ts';
+import { PolderError } from '@polder/core';
+import { OperationError, unread } from '../base/errors.ts';
 import type { CallWatch } from '../metrics/requests.ts';
 import { type CallOptions, Calls, type Placed } from './calls.ts';
+import { repairing } from './not-serving.ts';
 
 /**
  * Time for reads before the member gets its next turn. One confirmation can allow thousands of reads. Their answers are
@@ -11,6 +13,12 @@ import { type CallOptions, Calls, type Placed } from './calls.ts';
 const TURN_MS = 2;
 
 type Read = () => unknown;
+
+interface Position {
+  readonly term: number;
+  readonly appliedIndex: number;
+  readonly isRepairing?: boolean;
+}
 
 export class CurrentReads {
   readonly #calls: Calls<Placed<unknown>>;
@@ -46,7 +54,7 @@ export class CurrentReads {
   }
 
   /** Executes confirmed reads for a limited time. Returns false if some are left. */
-  run(place: { readonly term: number; readonly appliedIndex: number }): boolean {
+  run(place: Position): boolean {
     const reads = this.#confirmed;
     if (reads.length === 0) return true;
     const untilMs = performance.now() + TURN_MS;
@@ -54,10 +62,20 @@ export class CurrentReads {
     for (const { id, read } of reads) {
       done++;
       // Nobody waits any more for a read that was aborted or has timed out.
-      if (this.#calls.has(id)) this.#calls.done(id, { term: place.term, index: place.appliedIndex, value: read() });
+      if (this.#calls.has(id)) this.#execute(id, read, place);
       if (performance.now() >= untilMs) break;
     }
     this.#confirmed = reads.slice(done);
     return this.#confirmed.length === 0;
+  }
+
+  #execute(id: number, read: Read, { term, appliedIndex: index, isRepairing = false }: Position): void {
+    if (isRepairing) return this.#calls.fail(id, repairing());
+    try {
+      this.#calls.done(id, { term, index, value: read() });
+    } catch (error) {
+      if (!(error instanceof PolderError) || error.code !== 'CorruptStore') throw error;
+      this.#calls.fail(id, new OperationError(error.code, 'notApplied', error.message, { cause: error }));
+    }
   }
 }

@@ -52,7 +52,7 @@ import { MembershipClient, viewOf } from './membership-client.ts';
 import { newDriver } from './new-driver.ts';
 import { newTelemetry } from './new-telemetry.ts';
 import { newTransport } from './new-transport.ts';
-import { diskStalled } from './not-serving.ts';
+import { repairing, whyNotServing } from './not-serving.ts';
 import { openDisk } from './open-disk.ts';
 import { type HostOptions, type MemberEnvironment, schemeOf, whole } from './options.ts';
 import { Recovery } from './recovery.ts';
@@ -219,6 +219,7 @@ export class Host<Result, Query, Answer, Machine extends StateMachine<Result, Qu
       // A store belongs to its data directory. A new member with the same name must not use it.
       owner: `${cluster}/${self.name}#${disk.identity.directory}`,
       deliver: (token, result) => this.#world.run((sink) => sink.onDisk(token, result)),
+      onDamage: () => this.#world.schedule(),
       onCommitted: (seconds) => this.telemetry.onStoreCommitted(seconds),
     };
   }
@@ -383,7 +384,13 @@ export class Host<Result, Query, Answer, Machine extends StateMachine<Result, Qu
 
   /** Reads this member's own state, which may be stale. */
   readLocally(query: Query): Placed<Answer> {
+    this.checkState();
     return this.placed(this.#driver.query(query));
+  }
+
+  /** Throws `NoLeader` while this member's own state must not be read. */
+  checkState(): void {
+    if (this.status().isRepairing) throw repairing();
   }
 
   /** Adds this member's position in the log to what was read from its state. */
@@ -396,6 +403,7 @@ export class Host<Result, Query, Answer, Machine extends StateMachine<Result, Qu
   snapshot(): SnapshotSealer {
     const refusal = this.#refusal(undefined);
     if (refusal !== null) throw refusal;
+    this.checkState();
     const { name, source } = this.#driver.openSnapshot();
     return new SnapshotSealer(name, source);
   }
@@ -458,8 +466,8 @@ export class Host<Result, Query, Answer, Machine extends StateMachine<Result, Qu
   }
 
   #rejected(reason: Rejection): OperationError {
-    if (reason === 'NoLeader' && this.status().isDiskStalled) return diskStalled();
-    return this.clusterMembers.explained(rejected(reason, this.leader()));
+    const own = reason === 'NoLeader' ? whyNotServing(this.status()) : null;
+    return own ?? this.clusterMembers.explained(rejected(reason, this.leader()));
   }
 
   onCurrent(id: number): void {
@@ -485,7 +493,8 @@ export class Host<Result, Query, Answer, Machine extends StateMachine<Result, Qu
   }
 
   onEvent(event: DriverEvent): void {
-    this.telemetry.events.record(event);
+    this.telemetry.events.record(event, (id) => this.addressesOf(id)?.name ?? `member ${id}`);
+    if (event.type === 'damageFound') this.catchUp.reset();
   }
 
   onWaits(told: number, number: number): void {
@@ -503,10 +512,12 @@ export class Host<Result, Query, Answer, Machine extends StateMachine<Result, Qu
   }
 
   #turn(): void {
+    const wasRepairing = this.#status?.isRepairing === true;
     this.#status = null;
     this.#driver.turn();
     const status = this.#driver.status();
     this.#status = status;
+    if (wasRepairing && !status.isRepairing) this.catchUp.askAgain();
     if (!this.#reads.run(status)) this.#world.schedule();
     this.#eventLog?.observe();
     const isChanged = this.clusterMembers.observe(status.configuration, status.lastIndex > 0);

@@ -16,5 +16,5 @@ export interface Hosted<Result, Query, Answer, Machine extends StateMachine<Resu
   readonly close?: () => Promise<void>;
 }
 
-/** Where the state machine may store its state; null: only in memory. PBFT keeps it in its log. */
-export type Place = LmdbStorageOptions | null;
+/** Where the state machine may store its state; null: only in memory. PBFT keeps it in its log. `onDamage` starts the repair. */
+export type Place = (LmdbStorageOptions & { readonly onDamage: () => void }) | null;

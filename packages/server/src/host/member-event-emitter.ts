@@ -40,6 +40,7 @@ interface Observed {
   readonly term: number;
   readonly leader: number;
   readonly appliedIndex: number;
+  readonly isRepairing?: boolean;
 }
 
 /** Compares each new status with the previous one and emits the differences as events. */
@@ -60,13 +61,15 @@ export class MemberEventEmitter {
   }
 
   observe(now: Observed): void {
-    const { role, term, leader, appliedIndex } = now;
+    const { role, term, leader, appliedIndex, isRepairing = false } = now;
     const last = this.#last;
     this.#last = now;
     if (role !== last.role) this.#emit('role', () => ({ role, term }));
     if (leader !== last.leader && leader !== 0) this.leaderChanges++;
     if (leader !== last.leader) this.#emit('leader', () => ({ leader: this.#addressesOf(leader), term }));
-    if (appliedIndex === last.appliedIndex || !this.#hasListener('applied')) return;
+    // The state is empty during a repair, and may have its former index afterwards.
+    const isNews = !isRepairing && (appliedIndex !== last.appliedIndex || last.isRepairing === true);
+    if (!isNews || !this.#hasListener('applied')) return;
     const revision = this.#revision();
     this.#emit('applied', () => ({ index: appliedIndex, revision }));
   }

@@ -46,6 +46,7 @@ export function newDriver<Result, Query, Answer>(
     stateMachine,
     ...(durable === undefined ? {} : { durable }),
     timekeeper: new RulesUpgrade({ stateMachine, peers: admission, timekeeper }),
+    repairs: true,
     ...sizes,
     clients,
     observer,

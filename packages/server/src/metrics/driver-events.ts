@@ -1,28 +1,126 @@
+import { performance } from 'node:perf_hooks';
 import type { DriverEvent, DriverStatus } from '@polder/core';
 import type { Logger } from 'pino';
 import type { Exposition } from './exposition.ts';
 
-/** Logs and counts what a driver reports about its disk. */
+interface Transfer {
+  readonly index: number;
+  readonly startedMs: number;
+  bytes: number;
+  /** Whether the last chunk was sent. */
+  isComplete: boolean;
+}
+
+type EventOf<Type> = Extract<DriverEvent, { type: Type }>;
+
+/** Logs and counts what a driver reports: stalls of the disk, damage, repairs and transfers of snapshots. */
 export class DriverEvents {
   readonly #logger: Pick<Logger, 'info' | 'warn' | 'error'>;
-  #stalls = 0;
+  readonly #counts = {
+    stalls: 0,
+    damages: 0,
+    repairs: 0,
+    sent: 0,
+    abandoned: 0,
+    installed: 0,
+    sentBytes: 0,
+    receivedBytes: 0,
+  };
+  /** By peer. */
+  readonly #sending = new Map<number, Transfer>();
+  #receiving: Transfer | null = null;
 
   constructor(logger: Pick<Logger, 'info' | 'warn' | 'error'>) {
     this.#logger = logger;
   }
 
-  record(event: DriverEvent): void {
+  record(event: DriverEvent, nameOf: (member: number) => string): void {
     switch (event.type) {
       case 'diskStalled':
-        this.#stalls++;
+        this.#counts.stalls++;
         return this.#logger.warn({ code: 'DiskStalled' }, 'the disk has stalled: a write does not complete');
       case 'diskResumed':
         return this.#logger.info('the disk completes writes again');
+      case 'damageFound':
+        return this.#onDamageFound(event);
+      case 'repaired':
+        this.#counts.repairs++;
+        return this.#logger.warn({ code: 'StoreRepaired', index: event.index }, 'the data is repaired; check the disk');
+      case 'chunkSent':
+        return this.#onChunkSent(event, nameOf);
+      case 'sendingEnded':
+        return this.#onSendingEnded(event.to, nameOf);
+      case 'chunkReceived':
+        return this.#onChunkReceived(event);
+      case 'snapshotInstalled':
+        this.#counts.installed++;
+        this.#logger.info(summaryOf(this.#receiving ?? newTransfer(event.index)), 'installed a snapshot');
+        this.#receiving = null;
     }
   }
 
-  write(out: Exposition, { isDiskStalled }: DriverStatus): void {
-    out.gauge('polder_disk_stalled', 'Whether a write to the log or the store is overdue.', isDiskStalled ? 1 : 0);
-    out.counter('polder_disk_stalls_total', 'Times that the disk has stalled.', this.#stalls);
+  #onDamageFound({ code, message, repairs }: EventOf<'damageFound'>): void {
+    this.#counts.damages++;
+    // Otherwise the member stops, and logs the error then.
+    if (repairs)
+      this.#logger.error(
+        { code, cause: message },
+        'the data is damaged; this member serves nobody until it has repaired it from the leader',
+      );
   }
+
+  #onChunkSent({ to, index, bytes, isLast }: EventOf<'chunkSent'>, nameOf: (member: number) => string): void {
+    let transfer = this.#sending.get(to);
+    if (transfer === undefined || index > transfer.index) {
+      transfer = newTransfer(index);
+      this.#sending.set(to, transfer);
+      this.#logger.info({ peer: nameOf(to), index }, 'sending a snapshot');
+    }
+    transfer.bytes += bytes;
+    transfer.isComplete ||= isLast;
+    this.#counts.sentBytes += bytes;
+  }
+
+  #onSendingEnded(to: number, nameOf: (member: number) => string): void {
+    const transfer = this.#sending.get(to);
+    if (transfer === undefined) return;
+    this.#sending.delete(to);
+    this.#counts[transfer.isComplete ? 'sent' : 'abandoned']++;
+    this.#logger.info(
+      { peer: nameOf(to), ...summaryOf(transfer) },
+      transfer.isComplete ? 'sent a snapshot' : 'abandoned a snapshot',
+    );
+  }
+
+  #onChunkReceived({ index, bytes }: EventOf<'chunkReceived'>): void {
+    if (this.#receiving?.index !== index) {
+      this.#receiving = newTransfer(index);
+      this.#logger.info({ index }, 'receiving a snapshot');
+    }
+    this.#receiving.bytes += bytes;
+    this.#counts.receivedBytes += bytes;
+  }
+
+  write(out: Exposition, { isDiskStalled, isRepairing }: DriverStatus): void {
+    const { stalls, damages, repairs, sent, abandoned, installed, sentBytes, receivedBytes } = this.#counts;
+    out.gauge('polder_disk_stalled', 'Whether a write to the log or the store is overdue.', isDiskStalled ? 1 : 0);
+    out.counter('polder_disk_stalls_total', 'Times that the disk has stalled.', stalls);
+    out.gauge('polder_store_repairing', 'Whether this member is replacing its damaged data.', isRepairing ? 1 : 0);
+    out.counter('polder_store_damages_total', 'Times that this member has found its data damaged.', damages);
+    out.counter('polder_store_repairs_total', 'Completed repairs.', repairs);
+    out.gauge('polder_snapshots_sending', 'Snapshots that are being sent to peers.', this.#sending.size);
+    out.counter('polder_snapshots_sent_total', 'Snapshots that were sent to their end.', sent);
+    out.counter('polder_snapshots_abandoned_total', 'Transfers that ended before the last chunk.', abandoned);
+    out.counter('polder_snapshots_installed_total', 'Snapshots of a leader that replaced the state.', installed);
+    out.counter('polder_snapshot_sent_bytes_total', 'Bytes of snapshots sent to peers.', sentBytes);
+    out.counter('polder_snapshot_received_bytes_total', 'Bytes of snapshots received.', receivedBytes);
+  }
+}
+
+function newTransfer(index: number): Transfer {
+  return { index, startedMs: performance.now(), bytes: 0, isComplete: false };
+}
+
+function summaryOf({ index, bytes, startedMs }: Transfer): { index: number; bytes: number; ms: number } {
+  return { index, bytes, ms: Math.round(performance.now() - startedMs) };
 }

@@ -1,12 +1,15 @@
 /** Manages the LMDB files of a member. The log names the one that is valid. */
-import { readdir, rm } from 'node:fs/promises';
+import { readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { assert, type DiskResult, defined, PolderError } from '@polder/core';
 import { type Engine, KV_TREES, LARGE_VALUES_TREE, type Storage } from '@polder/core/kv';
+import { realFileSystem } from './disk/file-system.ts';
 import { LmdbEngine } from './lmdb-engine.ts';
 
 /** Only stores have such names in a member's directory. */
 const STORE_FILE = /^store-[0-9]+-[0-9]+(-lock)?$/;
+/** The last store that was found damaged. It is kept for diagnosis, and never opened again. */
+const DAMAGED_STORE = 'damaged-store';
 
 export interface LmdbStorageOptions {
   /**
@@ -59,6 +62,16 @@ export class LmdbStorage implements MemberStorage {
 
   engine(name: string): Engine {
     return defined(this.#engines.get(name), 'the store is open');
+  }
+
+  setAside(token: number, name: string, keeps: boolean): void {
+    const { directory } = this.#options;
+    this.#queue(token, async () => {
+      await this.#close(name);
+      if (keeps) await rename(join(directory, name), join(directory, DAMAGED_STORE)).catch(unlessMissing);
+      await this.#remove(name);
+      await syncDirectory(directory);
+    });
   }
 
   keepOnly(name: string): void {
@@ -127,5 +140,18 @@ export class LmdbStorage implements MemberStorage {
     const path = join(this.#options.directory, name);
     await rm(path, { force: true });
     await rm(`${path}-lock`, { force: true });
+  }
+}
+
+function unlessMissing(error: NodeJS.ErrnoException): void {
+  if (error.code !== 'ENOENT') throw error;
+}
+
+async function syncDirectory(directory: string): Promise<void> {
+  const file = await realFileSystem.open(directory, 'directory');
+  try {
+    await file.sync();
+  } finally {
+    await file.close();
   }
 }

@@ -173,6 +173,7 @@ export class MemberStore implements Store {
     checkRequest(request, this.limits);
     const asked = this.#inCallersName(request);
     const host = this.#host;
+    host.checkState();
     const answerOf = ({
       term,
       index,
@@ -201,6 +202,7 @@ export class MemberStore implements Store {
   versions(): VersionsView {
     this.#require('versions');
     if (this.watches.isStopped) throw stopped();
+    this.#host.checkState();
     return this.#host.machine.versions.view();
   }
 
@@ -221,6 +223,7 @@ export class MemberStore implements Store {
     const { space } = this.#parts;
     const { role, term, leader, commitIndex, appliedIndex, lastIndex, configuration, configurationIndex } =
       host.status();
+    const { isDiskStalled, isRepairing } = host.status();
     const { joint, nextMember } = configuration;
     const { machine, leaderChanges, isCutOff } = host;
     const whyNoSpace = space.whyFull;
@@ -230,9 +233,11 @@ export class MemberStore implements Store {
       name: host.options.self.name,
       role,
       term,
-      leader: isCutOff ? 0 : leader,
+      // Clients that require a leader leave a member that cannot serve them.
+      leader: isCutOff || isRepairing ? 0 : leader,
       isCutOff,
-      isDiskStalled: host.status().isDiskStalled,
+      isDiskStalled,
+      isRepairing,
       isDiskFull: host.telemetry.disk.isFull,
       catchUp: host.catchUp.state,
       commitIndex,

@@ -1,8 +1,10 @@
 /** Runs the store's watches in a member: it reports applied changes to them, and lets them read in turns. */
 import { performance } from 'node:perf_hooks';
+import type { PolderError } from '@polder/core';
 import { type Watch, type Watchable, Watches, type WatchOptions } from '@polder/core/kv';
 import { OperationError, stopped } from '../base/errors.ts';
 import type { MemberEvents } from '../host/member-event-emitter.ts';
+import { repairing } from '../host/not-serving.ts';
 import type { StoreWatches } from './store.ts';
 import { TurnQueue } from './turn-queue.ts';
 
@@ -19,9 +21,13 @@ export interface WatchLimitOptions {
   readonly onFull?: (message: string) => void;
 }
 
+/** While a machine has `damage`, it may be empty or hold half of an entry. */
+type Machine = Watchable & { readonly damage?: PolderError | null };
+
 export class MemberWatches implements StoreWatches {
   readonly max: number;
   readonly #onFull: (message: string) => void;
+  readonly #machine: Machine;
   readonly #watches: Watches;
   readonly #events: MemberEvents;
   /** Readers in the order of their turns: those that keep up, and those that are behind. */
@@ -30,9 +36,10 @@ export class MemberWatches implements StoreWatches {
   #isStopped = false;
   #isFull = false;
 
-  constructor(machine: Watchable, events: MemberEvents, limit: WatchLimitOptions = {}) {
+  constructor(machine: Machine, events: MemberEvents, limit: WatchLimitOptions = {}) {
     this.max = limit.max ?? MAX_WATCHES;
     this.#onFull = limit.onFull ?? (() => undefined);
+    this.#machine = machine;
     this.#watches = new Watches(machine);
     this.#events = events;
     // The clients of a member that fails resume their watches at the others.
@@ -44,8 +51,14 @@ export class MemberWatches implements StoreWatches {
     return this.#isStopped;
   }
 
+  /** Readers keep their places during a repair, and continue on the new store. */
+  get #isPaused(): boolean {
+    return !this.#isStopped && (this.#machine.damage ?? null) !== null;
+  }
+
   open(options: WatchOptions, onNews: () => void): Watch {
     if (this.#isStopped) throw stopped();
+    if (this.#isPaused) throw repairing();
     if (this.#watches.size >= this.max) throw this.#tooMany();
     if (this.#watches.size < this.max * (1 - FREE_SHARE)) this.#isFull = false;
     return this.#watches.open(options, onNews);
@@ -60,8 +73,13 @@ export class MemberWatches implements StoreWatches {
 
   inTurn(read: () => void, isBehind = false): void {
     this.#reads[isBehind ? 'behind' : 'current'].add(read);
-    if (!this.#isReading) setImmediate(this.#readInTurn);
+    this.#schedule();
+  }
+
+  #schedule(): void {
+    if (this.#isReading || this.#isPaused || this.#reads.current.size + this.#reads.behind.size === 0) return;
     this.#isReading = true;
+    setImmediate(this.#readInTurn);
   }
 
   /** Notifies all readers that no more events will come. */
@@ -69,21 +87,26 @@ export class MemberWatches implements StoreWatches {
     this.#isStopped = true;
     this.#events.off('applied', this.#onApplied);
     this.#watches.callAll();
+    this.#schedule();
   }
 
-  readonly #onApplied = (): void => this.#watches.observe();
+  readonly #onApplied = (): void => {
+    if (this.#isPaused) return;
+    this.#watches.observe();
+    this.#schedule();
+  };
 
   readonly #readInTurn = (): void => {
     const untilMs = performance.now() + TURN_MS;
     const { current, behind } = this.#reads;
     // Each kind has at least one turn, so that frequent changes do not stop those that catch up.
     for (const reads of [current, behind]) {
-      for (let read = reads.take(); read !== undefined; read = reads.take()) {
-        read();
+      while (reads.size > 0 && !this.#isPaused) {
+        reads.take()?.();
         if (performance.now() >= untilMs) break;
       }
     }
-    this.#isReading = current.size + behind.size > 0;
-    if (this.#isReading) setImmediate(this.#readInTurn);
+    this.#isReading = false;
+    this.#schedule();
   };
 }

@@ -55,6 +55,8 @@ export interface StoreStatus {
   readonly isDiskStalled: boolean;
   /** Whether the last write to the log failed for lack of space. */
   readonly isDiskFull: boolean;
+  /** Whether this member is replacing its damaged store. The figures about its data then describe an empty one. */
+  readonly isRepairing: boolean;
   /** Whether this member has its data back after its start. Unless that is `done`, its state may be as old as its last stop. */
   readonly catchUp: CatchUpState;
   readonly commitIndex: number;

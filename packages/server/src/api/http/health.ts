@@ -1,7 +1,7 @@
 /** Answers whether the member is alive, ready and healthy, and what its state is. */
 import { PolderError } from '@polder/core';
 import { FOR_USERS } from '@polder/core/kv';
-import { DISK_STALLED } from '../../host/not-serving.ts';
+import { DISK_STALLED, REPAIRING } from '../../host/not-serving.ts';
 import type { Exposition } from '../../metrics/exposition.ts';
 import type { RegistersClient } from '../../registers/registers-client.ts';
 import { KvError } from '../../store/kv-errors.ts';
@@ -35,7 +35,7 @@ export async function health({ url = '' }: HttpRequest, response: HttpResponse, 
   const query = new URLSearchParams(url.split('?')[1]);
   const alarm = query.getAll('exclude').includes('NOSPACE') ? null : alarmOf(context);
   const check = query.get('serializable') === 'true' ? whyUnreadable : whyUnready;
-  const reason = (await whyStalled(context)) ?? (await check(context)) ?? alarm;
+  const reason = whyRepairing(context) ?? (await whyStalled(context)) ?? (await check(context)) ?? alarm;
   if (reason === null) context.health.successes++;
   else context.health.failures++;
   if (reason === null) sendJson(response, 200, { health: 'true', reason: aside(context) });
@@ -52,8 +52,8 @@ type Check = (context: HealthContext) => Promise<string | null>;
 
 /** The probes and their checks, with etcd's names. `disk` is Polder's own. */
 const PROBES: Readonly<Record<string, Readonly<Record<string, Check>>>> = {
-  // Without a majority a member is alive: a restart cures no partition.
-  livez: { serializable_read: whyUnreadable, disk: whyStalled },
+  // Without a majority, or during a repair, a member is alive: a restart cures neither.
+  livez: { serializable_read: whyDead, disk: whyStalled },
   readyz: { serializable_read: whyUnserved, linearizable_read: whyUnready, disk: whyStalled },
 };
 
@@ -103,6 +103,14 @@ async function whyStalled({ store }: HealthContext): Promise<string | null> {
   return isDiskStalled && !isDiskFull ? DISK_STALLED : null;
 }
 
+function whyRepairing({ store }: HealthContext): string | null {
+  return store.status().isRepairing ? REPAIRING : null;
+}
+
+async function whyDead(context: HealthContext): Promise<string | null> {
+  return whyRepairing(context) === null ? whyUnreadable(context) : null;
+}
+
 /** Reads from this member's own state, as it may do without the others. */
 async function whyUnreadable({ store }: HealthContext): Promise<string | null> {
   try {
@@ -118,11 +126,12 @@ async function whyUnreadable({ store }: HealthContext): Promise<string | null> {
 
 /** A member answers clients only once it has its data back. */
 async function whyUnserved(context: HealthContext): Promise<string | null> {
-  return context.store.status().catchUp === 'underWay' ? CATCHES_UP : whyUnreadable(context);
+  return whyRepairing(context) ?? (context.store.status().catchUp === 'underWay' ? CATCHES_UP : whyUnreadable(context));
 }
 
 async function whyUnready({ store }: HealthContext): Promise<string | null> {
-  const { leader, commitIndex } = store.status();
+  const { leader, commitIndex, isRepairing } = store.status();
+  if (isRepairing) return REPAIRING;
   if (leader === 0) {
     const away = unconnected(store);
     return commitIndex === 0 ? `no leader yet${away}; ${FIRST_START}` : `no leader${away}`;
@@ -167,6 +176,7 @@ export function statusOf({ store, faults, registers }: HealthContext): Record<st
     revision: status.revision,
     catchUp: status.catchUp,
     isDiskStalled: status.isDiskStalled,
+    isRepairing: status.isRepairing,
     peersReachable: status.peersReachable,
     faults: faults?.list() ?? [],
     registersFailure: registers?.failure() ?? null,

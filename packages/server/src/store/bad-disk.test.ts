@@ -1,0 +1,124 @@
+/** Members on real files whose disk hangs or whose store is damaged. */
+import { readdirSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { PolderError } from '@polder/core';
+import { DurableKvStateMachine } from '@polder/core/kv';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { closeMembers, FAST_TIMING, startClusterOf, track } from '@polder/test-support/in-process-cluster';
+import { loopbackMembers } from '@polder/test-support/ports';
+import { waitFor } from '@polder/test-support/waiting';
+import { afterEach, describe, expect, it, vi } from 'vitest';
+import { type Member, type MemberOptions, startMember, text } from '../index.ts';
+import { type FileSystem, realFileSystem } from '../storage/disk/file-system.ts';
+
+const sizes = { snapshotEntries: 10, trailingEntries: 2, checkpoints: { checkpointUs: 20_000 } };
+
+afterEach(async () => {
+  await closeMembers();
+  vi.restoreAllMocks();
+});
+
+async function get(member: Member, path: string): Promise<{ status: number; body: string }> {
+  const response = await fetch(`${member.clientUrl}${path}`);
+  return { status: response.status, body: await response.text() };
+}
+
+function valueAt(member: Member, key: string): Promise<string> {
+  const read = () =>
+    member.get(key).then(
+      (found) => (found === null ? 'missing' : text(found.value)),
+      () => null,
+    );
+  return waitFor(`a read at ${member.name}`, read);
+}
+
+describe.each(['raft', 'paxos'] as const)('a damaged store under %s', (consensus) => {
+  async function start() {
+    const directory = temporaryDirectory();
+    const opened = vi.spyOn(DurableKvStateMachine.prototype, 'open');
+    const starts = new Map<string, { options: MemberOptions; machine: DurableKvStateMachine }>();
+    let previous: Promise<unknown> = Promise.resolve();
+    const startOne = (options: MemberOptions & { name: string }): Promise<Member> => {
+      const member = previous.then(async () => {
+        const started = await startMember(options, { sizes });
+        starts.set(options.name, { options, machine: opened.mock.contexts.at(-1) as DurableKvStateMachine });
+        return started;
+      });
+      previous = member;
+      return member;
+    };
+    const cluster = await startClusterOf(
+      (placement) => startOne({ ...placement, consensus }),
+      (member) => member.put('ready', '', { timeoutMs: 60_000 }),
+      { directory, transport: 'tcp' },
+    );
+    for (let i = 0; i < 30; i++) await cluster.leader.put(`key/${i}`, `${i}`);
+    return { ...cluster, starts, directory };
+  }
+
+  it('is replaced at a leader that runs, whose watches and leases continue', async () => {
+    const { leader, followers, starts, directory } = await start();
+    const lease = await leader.grantLease({ ttlSeconds: 60 });
+    const watch = leader.watch({ prefix: 'watched/' });
+    for (const round of [1, 2]) {
+      const next = watch.next();
+      starts.get(leader.name)?.machine.reportDamage(new PolderError('CorruptStore', 'A checksum has failed.'));
+      await expect(leader.get('key/1', { local: true })).rejects.toMatchObject({ code: 'CorruptStore' });
+      await followers[0].put(`watched/${round}`, '');
+      expect(await valueAt(leader, 'key/29')).toBe('29');
+      expect(text((await next).value?.kv.key ?? new Uint8Array())).toBe(`watched/${round}`);
+      expect(await leader.keepAlive(lease)).toBe(60);
+      expect((await get(leader, '/metrics')).body).toContain(`polder_store_repairs_total ${round}`);
+    }
+    expect(readdirSync(join(directory, leader.name))).toContain('damaged-store');
+  });
+
+  it('is replaced if its file is missing at a start, and nothing is served before', async () => {
+    const { leader, followers, starts, directory } = await start();
+    const [lost, other] = followers;
+    const store = join(directory, lost.name, 'store-0-0');
+    // The log names the store only after a checkpoint.
+    await waitFor('a checkpoint', () => (starts.get(lost.name)?.machine.durable.index ?? 0) > 20);
+    await lost.put('last', '');
+    for (const member of [lost, other, leader]) await member.close({ handOver: false });
+    for (const file of readdirSync(join(store, '..'))) if (file.startsWith('store-')) rmSync(join(store, '..', file));
+
+    const again = await track(startMember(starts.get(lost.name)?.options, { sizes }));
+    expect(await get(again, '/health')).toMatchObject({ status: 503, body: expect.stringContaining('repairing') });
+    expect((await get(again, '/livez')).status).toBe(200);
+    await expect(again.get('key/1', { local: true })).rejects.toMatchObject({ code: 'NoLeader' });
+    await Promise.all([leader, other].map(({ name }) => track(startMember(starts.get(name)?.options, { sizes }))));
+    expect(await valueAt(again, 'key/29')).toBe('29');
+  });
+});
+
+it.each(['raft', 'paxos'] as const)(
+  'a member whose disk hangs fails /livez, and still closes (%s)',
+  async (consensus) => {
+    const hang = { until: null as Promise<void> | null };
+    const fileSystem: FileSystem = {
+      ...realFileSystem,
+      open: async (path, mode) => {
+        const file = await realFileSystem.open(path, mode);
+        const datasync = file.datasync.bind(file);
+        return Object.assign(file, { datasync: () => (hang.until ?? Promise.resolve()).then(datasync) });
+      },
+    };
+    const options = {
+      consensus,
+      dataDirectory: temporaryDirectory(),
+      name: 'm1',
+      members: await loopbackMembers(1),
+      timing: FAST_TIMING,
+    };
+    const member = await startMember(options, { fileSystem });
+    await member.put('key', 'value');
+    const resumed = Promise.withResolvers<void>();
+    hang.until = resumed.promise;
+    const put = member.put('key', 'another').catch((error: unknown) => error);
+    await waitFor('/livez to fail', async () => (await get(member, '/livez')).status === 503);
+    await member.close();
+    expect([await member.stopped, await put]).toMatchObject([{ code: 'CloseTimeout' }, { code: 'Unknown' }]);
+    resumed.resolve();
+  },
+);
