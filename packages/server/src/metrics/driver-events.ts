@@ -61,10 +61,10 @@ export class DriverEvents {
 
   #onDamageFound({ code, message, repairs }: EventOf<'damageFound'>): void {
     this.#counts.damages++;
-    // Otherwise the member stops, and logs the error then.
+    // Otherwise the member stops, and logs the error then. The messages of the other codes advise steps that a repair makes needless.
     if (repairs)
       this.#logger.error(
-        { code, cause: message },
+        { code, ...(code === 'CorruptStore' && { cause: message }) },
         'the data is damaged; this member serves nobody until it has repaired it from the leader',
       );
   }

@@ -10,6 +10,7 @@ import { waitFor } from '@polder/test-support/waiting';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { type Member, type MemberOptions, startMember, text } from '../index.ts';
 import { type FileSystem, realFileSystem } from '../storage/disk/file-system.ts';
+import { LmdbStorage } from '../storage/lmdb-storage.ts';
 
 const sizes = { snapshotEntries: 10, trailingEntries: 2, checkpoints: { checkpointUs: 20_000 } };
 
@@ -73,6 +74,34 @@ describe.each(['raft', 'paxos'] as const)('a damaged store under %s', (consensus
     expect(readdirSync(join(directory, leader.name))).toContain('damaged-store');
   });
 
+  it('lets no stranger in, and tokens stay valid', async () => {
+    const {
+      followers: [member],
+      starts,
+    } = await start();
+    const post = (path: string, body: object, authorization = '') =>
+      fetch(`${member.clientUrl}/v3/${path}`, {
+        method: 'POST',
+        body: JSON.stringify(body),
+        headers: { authorization },
+      });
+    await post('auth/user/add', { name: 'root', password: 'secret' });
+    await post('auth/role/add', { name: 'root' });
+    await post('auth/user/grant', { user: 'root', role: 'root' });
+    await post('auth/enable', {});
+    const { token } = (await (await post('auth/authenticate', { name: 'root', password: 'secret' })).json()) as {
+      token: string;
+    };
+    const range = { key: btoa('key/1'), serializable: true };
+    starts.get(member.name)?.machine.reportDamage(new PolderError('CorruptStore', 'A checksum has failed.'));
+    await waitFor('a read with the token', async () => {
+      const [stranger, root] = await Promise.all([post('kv/range', range), post('kv/range', range, token)]);
+      expect(stranger.ok).toBe(false);
+      if (root.ok) expect(await root.json()).toMatchObject({ count: '1' });
+      return root.ok;
+    });
+  });
+
   it('is replaced if its file is missing at a start, and nothing is served before', async () => {
     const { leader, followers, starts, directory } = await start();
     const [lost, other] = followers;
@@ -122,3 +151,29 @@ it.each(['raft', 'paxos'] as const)(
     resumed.resolve();
   },
 );
+
+it('a leader whose store alone hangs hands over', async () => {
+  const hang = { name: '', held: [] as (() => void)[] };
+  const { leader, followers } = await startClusterOf(
+    (placement) =>
+      startMember(placement, {
+        sizes,
+        createStorage: (place) => {
+          const deliver: typeof place.deliver = (...outcome) => {
+            if (hang.name === placement.name) hang.held.push(() => place.deliver(...outcome));
+            else place.deliver(...outcome);
+          };
+          return new LmdbStorage({ ...place, deliver });
+        },
+      }),
+    (member) => member.put('ready', '', { timeoutMs: 60_000 }),
+    { directory: temporaryDirectory(), transport: 'mixed' },
+  );
+  hang.name = leader.name;
+  await followers[0].put('key', 'value');
+  await waitFor('another leader', () => followers.some((member) => member.status().role === 'leader'));
+  await waitFor('/livez to fail', async () => (await get(leader, '/livez')).status === 503);
+  hang.name = '';
+  for (const deliver of hang.held) deliver();
+  await waitFor('/livez to pass', async () => (await get(leader, '/livez')).status === 200);
+});

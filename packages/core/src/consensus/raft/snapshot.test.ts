@@ -224,6 +224,9 @@ describe('a leader that sends a snapshot', () => {
     const installed = reply(0, true);
     expect(sends(installed, 'append', 3)[0]?.message).toMatchObject({ previousIndex: 4 });
     leader.step({ type: 'compacted', index: 9, term: leader.term, through: 9 });
+    expect(leader.status().firstIndex).toBe(5);
+    leader.appended(3);
+    leader.step({ type: 'compacted', index: 9, term: leader.term, through: 9 });
     expect(leader.status().firstIndex).toBe(10);
   });
 
