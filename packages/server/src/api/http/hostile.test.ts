@@ -111,9 +111,10 @@ describe('a request', () => {
     expect((await refusal('/__proto__', new Uint8Array(0)))[0]).toBe(12);
   });
 
-  test('that exceeds its deadline gets DEADLINE_EXCEEDED', async () => {
+  test('that reads and exceeds its deadline gets DEADLINE_EXCEEDED', async () => {
     store.stuck = true;
-    expect((await refusal(PUT, putOf(bytes('k'), bytes('v')), 50))[0]).toBe(GrpcCode.deadlineExceeded);
+    const request = RangeRequest.encode({ ...RangeRequest.decode(new Uint8Array(0)), key: bytes('k') }).finish();
+    expect((await refusal(RANGE, request, 50))[0]).toBe(GrpcCode.deadlineExceeded);
   });
 
   test('with an unknown outcome gets "request timed out", never a claim that nothing happened (R23)', async () => {
