@@ -1,12 +1,11 @@
 /** One open store on disk: its engine, the overlays over the engine's trees, and the state machine that uses them. */
-import { ByteReader, ByteWriter, EMPTY_BYTES } from '../base/bytes.ts';
+import { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
 import { readFormat, writeFormat } from '../consensus/rules-version.ts';
 import type { Engine } from './engine.ts';
 import { ChecksummedEngine } from './integrity/checksummed-engine.ts';
 import { corruptStore } from './integrity/damage.ts';
 import { INTEGRITY_RULES, type IntegrityRules } from './integrity/rules.ts';
-import { hasTrailer } from './integrity/store-record.ts';
 import { LARGE_VALUES, VersionsWithValues } from './large-values.ts';
 import type { Lease } from './lease/lease.ts';
 import { LEASED_KEYS, LEASES } from './lease/lease-table.ts';
@@ -123,11 +122,6 @@ export class OpenStore {
     if (!changesValues) changes.delete(LARGE_VALUES_TREE);
     const sizes = this.#overlays.map(([, overlay]) => overlay.size);
     this.checksums.commit(token, { changes, record: this.#record(term) }, this.#hasChecksumRules ? sizes : null);
-  }
-
-  /** Whether the store waits for `addChecksums`: a checkpoint under the new rules has found data of an older program. */
-  get awaitsChecksums(): boolean {
-    return this.checksums.state === 'none' && hasTrailer(this.engine.record ?? EMPTY_BYTES);
   }
 
   get #hasChecksumRules(): boolean {

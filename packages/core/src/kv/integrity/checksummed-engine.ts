@@ -56,7 +56,9 @@ export class ChecksummedEngine {
   /** The watermark of the next transaction. */
   #planned: Watermark;
   #plannedBytes = 0;
-  #isCommitting = false;
+  /** The record of the transaction in progress; null: there is none. */
+  #committing: Uint8Array | null = null;
+  #hasVerifiedRecord = false;
   /** Number of transactions that this object has made durable. */
   #commits = 0;
 
@@ -70,7 +72,7 @@ export class ChecksummedEngine {
       open: (name) => this.tree(name),
       fail: (evidence) => this.#report(corruptStore(options.store, evidence)),
     });
-    const evidence = this.#readRecord();
+    const evidence = this.#readRecord(engine.record);
     if (evidence !== null) throw corruptStore(options.store, evidence);
     this.#planned = this.#watermark;
   }
@@ -84,6 +86,11 @@ export class ChecksummedEngine {
     const { tree, key } = this.#watermark;
     if (tree >= this.#options.trees.length) return 'complete';
     return tree === 0 && key.length === 0 ? 'none' : 'partial';
+  }
+
+  /** Whether a transaction that could have had checksums has found entries without them, and no backfill has begun. */
+  get awaitsBackfill(): boolean {
+    return this.#hasVerifiedRecord && this.state === 'none';
   }
 
   /** Size of the existing entries that wait for a transaction to get their checksums. */
@@ -117,7 +124,7 @@ export class ChecksummedEngine {
   planBackfill(maxBytes: number): boolean {
     const { tree: index, key } = this.#planned;
     const name = this.#options.trees[index];
-    if (name === undefined || this.#isCommitting || this.#plannedBytes >= BACKFILL_BYTES) return false;
+    if (name === undefined || this.#committing !== null || this.#plannedBytes >= BACKFILL_BYTES) return false;
     const tree = this.tree(name);
     try {
       const { sizeBytes, next } = readBatch(tree, key, null, maxBytes);
@@ -136,7 +143,6 @@ export class ChecksummedEngine {
     const before = trees.map((name) => this.#sizeOf(name));
     const isNew = sizes !== null && before.every((size) => size === 0);
     const watermark = isNew ? { tree: trees.length, key: EMPTY_BYTES } : this.#planned;
-    this.#isCommitting = true;
     this.#scrub.onCommit(before);
     const changes = new Map<string, Iterable<Change>>();
     for (const [index, name] of trees.entries()) {
@@ -146,16 +152,19 @@ export class ChecksummedEngine {
       if (all !== undefined) changes.set(name, this.#encode(index, all, watermark));
     }
     const record = sizes === null ? transaction.record : encodeRecord({ state: transaction.record, watermark, sizes });
+    this.#committing = record;
     this.#engine.commit(token, { changes, record });
   }
 
   settle(outcome: 'done' | 'error'): void {
     this.#engine.settle(outcome);
-    this.#isCommitting = false;
+    // A process image under older rules does not have the transaction's record.
+    const record = this.#committing ?? this.#engine.record;
+    this.#committing = null;
     this.#scrub.onSettled(outcome);
     if (outcome === 'error') return;
     this.#commits++;
-    const evidence = this.#readRecord();
+    const evidence = this.#readRecord(record);
     const damage = evidence === null ? (this.#engine.damage ?? null) : corruptStore(this.#options.store, evidence);
     if (damage !== null) this.#report(damage);
     this.#planned = this.#watermark;
@@ -165,14 +174,15 @@ export class ChecksummedEngine {
   save(writer: ByteWriter): void {
     writeWatermark(writer, this.#planned);
     writer.varint(this.#plannedBytes);
-    writer.bool(this.#isCommitting);
+    writer.bool(this.#committing !== null);
+    if (this.#committing !== null) writer.bytes(this.#committing);
     this.#scrub.save(writer);
   }
 
   load(reader: ByteReader): void {
     this.#planned = readWatermark(reader);
     this.#plannedBytes = reader.varint();
-    this.#isCommitting = reader.bool();
+    this.#committing = reader.bool() ? reader.bytes() : null;
     this.#scrub.load(reader);
   }
 
@@ -201,9 +211,8 @@ export class ChecksummedEngine {
     }
   }
 
-  /** Takes over the engine's record. Returns the evidence if it is damaged. */
-  #readRecord(): string | null {
-    const { record } = this.#engine;
+  /** Takes over the record of the last transaction. Returns the evidence if it is damaged. */
+  #readRecord(record: Uint8Array | null): string | null {
     const { trees, claimsChecksums } = this.#options;
     if (record === null || !(hasTrailer(record) || claimsChecksums(record))) {
       this.#record = record;
@@ -212,6 +221,7 @@ export class ChecksummedEngine {
     const decoded = decodeRecord(record);
     if (decoded === null) return 'its state record fails its checksum';
     this.#record = decoded.state;
+    this.#hasVerifiedRecord = true;
     this.#watermark = decoded.watermark;
     const wrong = trees.find((name, index) => this.#sizeOf(name) !== decoded.sizes[index]);
     return wrong === undefined ? null : `the tree "${wrong}" does not have the recorded number of keys`;

@@ -191,7 +191,7 @@ export class IntegrityMonitor {
     const store = this.#store;
     const startMs = performance.now();
     if (!this.#mayCompare || startMs < this.#retryMs) return IDLE_MS;
-    const awaitsChecksums = store?.awaitsChecksums === true && this.#cleared !== store;
+    const awaitsChecksums = store?.checksums.awaitsBackfill === true && this.#cleared !== store;
     const isDue = host.status().role === 'leader' && startMs >= this.#nextComparisonMs;
     const members = host.clusterMembers.members.filter((member) => !isUnclaimed(member)).map(({ id }) => id);
     if (!awaitsChecksums && !(isDue && members.length > 1)) return IDLE_MS;
