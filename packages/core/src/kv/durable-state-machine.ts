@@ -92,6 +92,8 @@ function readJob(reader: ByteReader): Job {
   }
 }
 
+const CANNOT_SET_ASIDE = 'The store is damaged, and its storage cannot set it aside. Replace the member.';
+
 function storeIsLost(): PolderError {
   return new PolderError(
     'CorruptStore',
@@ -171,6 +173,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
   }
 
   setAside(token: number): void {
+    if (this.#storage.setAside === undefined) throw this.damage ?? new PolderError('CorruptStore', CANNOT_SET_ASIDE);
     const opened = this.#opened;
     // An empty store stands in for a missing one after a restart. It must not replace the evidence that was kept before.
     const keeps = opened === null || opened.durable.index > 0 || opened.damage !== null;

@@ -33,12 +33,6 @@ export class MemoryStorage implements Storage {
     return defined(this.#engines.get(name), 'the engine is open');
   }
 
-  setAside(token: number, name: string): void {
-    this.outcomes.push(token);
-    this.stores.delete(name);
-    this.#engines.delete(name);
-  }
-
   keepOnly(name: string): void {
     for (const other of this.stores.keys()) if (other !== name) this.stores.delete(other);
   }

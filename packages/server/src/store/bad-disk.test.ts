@@ -1,7 +1,7 @@
 /** Members on real files whose disk hangs or whose store is damaged. */
 import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { PolderError } from '@polder/core';
+import { PolderError, utf8 } from '@polder/core';
 import { DurableKvStateMachine } from '@polder/core/kv';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { closeMembers, FAST_TIMING, startClusterOf, track } from '@polder/test-support/in-process-cluster';
@@ -67,11 +67,30 @@ describe.each(['raft', 'paxos'] as const)('a damaged store under %s', (consensus
       await expect(leader.get('key/1', { local: true })).rejects.toMatchObject({ code: 'CorruptStore' });
       await followers[0].put(`watched/${round}`, '');
       expect(await valueAt(leader, 'key/29')).toBe('29');
-      expect(text((await next).value?.kv.key ?? new Uint8Array())).toBe(`watched/${round}`);
+      expect((await next).value).toMatchObject({ type: 'put', kv: { key: utf8(`watched/${round}`) } });
       expect(await leader.keepAlive(lease)).toBe(60);
       expect((await get(leader, '/metrics')).body).toContain(`polder_store_repairs_total ${round}`);
     }
     expect(readdirSync(join(directory, leader.name))).toContain('damaged-store');
+  });
+
+  it('is not sent on by a leader that finds the damage while it writes a snapshot', async () => {
+    const { members, followers, starts } = await start();
+    const damage = new PolderError('CorruptStore', 'A checksum has failed.');
+    const read = (): never => {
+      throw damage;
+    };
+    vi.spyOn(DurableKvStateMachine.prototype, 'openSnapshot').mockImplementationOnce(function (
+      this: DurableKvStateMachine,
+    ) {
+      return Object.assign(this.openSnapshot(), { read });
+    });
+    starts.get(followers[0].name)?.machine.reportDamage(damage);
+    await waitFor('two repairs', async () => {
+      const pages = await Promise.all(members.map((member) => get(member, '/metrics')));
+      return pages.filter(({ body }) => body.includes('polder_store_repairs_total 1')).length === 2;
+    });
+    for (const member of members) expect(await valueAt(member, 'key/29')).toBe('29');
   });
 
   it('lets no stranger in, and tokens stay valid', async () => {
