@@ -54,6 +54,13 @@ describe.each(['raft', 'paxos'] as const)('a damaged store under %s', (consensus
       { directory, transport: 'tcp' },
     );
     for (let i = 0; i < 30; i++) await cluster.leader.put(`key/${i}`, `${i}`);
+    // A snapshot on its way to a slow follower would take the place of the one that a test expects.
+    for (const member of cluster.members) await valueAt(member, 'key/29');
+    for (const member of cluster.members) {
+      await waitFor('the end of transfers', async () =>
+        (await get(member, '/metrics')).body.includes('polder_snapshots_sending 0'),
+      );
+    }
     return { ...cluster, starts, directory };
   }
 
