@@ -15,7 +15,11 @@ export function namesIn(notes: readonly Note[]): string[] {
 export const RPCS: readonly Note[] = [
   ['KV.Range KV.Put KV.DeleteRange KV.Txn', 'same'],
   ['KV.Compact', 'different', 'With authentication on, it needs the role `root`'],
-  ['KV.RangeStream', 'absent', 'New in etcd 3.7. Clients ask for pages with `limit`'],
+  [
+    'KV.RangeStream',
+    'different',
+    'As in etcd 3.7: only in key order, without revision filters, and not in the JSON gateway. A compaction does not interrupt it. It ends if the client reads nothing for a minute, or needs more than ten',
+  ],
   ['Lease.LeaseGrant Lease.LeaseRevoke Lease.LeaseKeepAlive Lease.LeaseTimeToLive Lease.LeaseLeases', 'same'],
   ['Watch.Watch', 'same'],
   ['Cluster.MemberList Cluster.MemberPromote Cluster.MemberRemove', 'same'],
@@ -76,6 +80,7 @@ Event: type kv prev_kv
 ResponseHeader: cluster_id member_id revision raft_term
 RangeRequest: key range_end limit revision sort_order sort_target serializable keys_only count_only min_mod_revision max_mod_revision min_create_revision max_create_revision
 RangeResponse: header kvs more count
+RangeStreamResponse: range_response
 PutRequest: key value lease prev_kv ignore_value ignore_lease
 PutResponse: header prev_kv
 DeleteRangeRequest: key range_end prev_kv

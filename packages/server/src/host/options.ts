@@ -32,6 +32,7 @@ import type { FileSystem } from '../storage/disk/file-system.ts';
 import type { StateKind } from '../storage/disk/state-kind.ts';
 import type { LmdbStorageOptions, MemberStorage } from '../storage/lmdb-storage.ts';
 import type { SpaceMonitorOptions } from '../storage/space-monitor.ts';
+import { stdoutLog } from '../transport/stdout-log.ts';
 import { Certificates, type ClientTlsFiles, type PeerTlsFiles, type TlsFiles } from '../transport/tls/certificates.ts';
 import { isCipherSuite } from '../transport/tls/cipher-suites.ts';
 import type { LocalNetwork } from './local-network.ts';
@@ -248,7 +249,7 @@ export function resolveOptions(
     level: options.logLevel ?? (options.logTo === undefined ? 'silent' : 'info'),
     base: { member: name },
   };
-  const logger = options.logTo === undefined ? pino(logging) : pino(logging, options.logTo);
+  const logger = pino(logging, options.logTo ?? stdoutLog());
   const timing = { ...(isAlone(options, members) ? TIMING_ALONE : {}), ...options.timing };
   const certificatesOf = (port: string, files?: TlsFiles): Certificates | null =>
     files === undefined ? null : new Certificates(files, logger.child({ port }));
