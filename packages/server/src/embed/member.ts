@@ -295,7 +295,7 @@ function hosted(
     return { machine, revision: () => machine.revision() };
   }
   const store = createStorage(place);
-  const durable = new DurableKvStateMachine({ storage: store });
+  const durable = new DurableKvStateMachine({ storage: store, onDamage: place.onDamage });
   const revision = (): number => durable.revision();
   return { machine: durable, durable, revision, usage: () => store.usage(), close: () => store.close() };
 }

@@ -139,6 +139,7 @@ function describe(message: RaftMessage): string {
     case 'readIndexReply':
     case 'forward':
     case 'timeoutNow':
+    case 'needSnapshot':
     case 'stranger':
     case 'register':
     case 'registered':

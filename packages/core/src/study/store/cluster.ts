@@ -45,6 +45,7 @@ const OPTIONS = /* @__PURE__ */ fields<ClusterOptions<never, never>>(
     snapshotChunkBytes: NON_NEGATIVE,
     segmentBytes: NON_NEGATIVE,
     durable: FLAG,
+    repairs: FLAG,
     checkpoints: OBJECT,
     maxOverlayBytes: NON_NEGATIVE,
     supportedRules: FUNCTION,

@@ -92,7 +92,9 @@ export function observed<Message>(member: number, observer: Observer<Message>, r
     pass(event);
     const status = replica.status();
     observer.onStatus(member, status);
-    if (event.type === 'start' || event.type === 'snapshotInstalled') observer.onMembers(member, status);
+    // A member that starts without its state does not know the members until it is repaired.
+    const isLoaded = event.type === 'start' ? event.isStateLost !== true : event.type === 'snapshotInstalled';
+    if (isLoaded) observer.onMembers(member, status);
   });
 }
 

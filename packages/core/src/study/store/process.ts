@@ -1,4 +1,5 @@
 import { ByteReader, ByteWriter } from '../../base/bytes.ts';
+import { PolderError } from '../../base/error.ts';
 import { type Archive, Archived, archivePart, bytes, orNull } from '../../consensus/codecs.ts';
 import type { LogProtocol } from '../../consensus/log-protocol.ts';
 import type { Codec, Outbox, Replica } from '../../consensus/replica.ts';
@@ -129,6 +130,8 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
     if (command.type === 'transferLeadership') this.#driver.transferLeadership(Number(command['to']));
     if (command.type === 'unreachable') this.#driver.onUnreachable(Number(command['peer']));
     if (command.type === 'changeMembership') this.#changeMembership(command);
+    if (command.type === 'reportDamage')
+      this.#durable?.reportDamage(new PolderError('CorruptStore', 'A checksum has failed.'));
   }
 
   #changeMembership(command: Control): void {
@@ -225,6 +228,7 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
       timekeeper: this.#timekeeper(),
       ...(this.#durable === null ? {} : { durable: this.#durable }),
       checkpoints: this.#options.checkpoints ?? {},
+      repairs: this.#options.repairs ?? false,
       checkpointRules: this.#sabotage.checkpointRules,
       snapshotRules: this.#sabotage.snapshotRules,
       clients,

@@ -54,6 +54,8 @@ export interface StoreOptions<Message, Rules> {
   readonly segmentBytes?: number;
   /** Whether the store is durable, on the simulated disk. Default: it is in memory. */
   readonly durable?: boolean;
+  /** Whether members replace a damaged state by the leader's. Default: they stop. */
+  readonly repairs?: boolean;
   readonly checkpoints?: CheckpointOptions;
   readonly maxOverlayBytes?: number;
   /**

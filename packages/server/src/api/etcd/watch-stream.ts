@@ -81,6 +81,9 @@ export class WatchStream {
 
   onMessage(message: Uint8Array): void {
     const { requestUnion: request } = decode(WatchRequest, message);
+    // The empty store's revision must not reach a client, which would resume from there.
+    if (this.#store.status().isRepairing)
+      return this.#client.fail(new GrpcError(GrpcCode.unavailable, 'etcdserver: no leader'));
     switch (request?.$case) {
       case 'createRequest':
         return this.#create(request.value);
@@ -194,7 +197,7 @@ export class WatchStream {
     if (this.#isSlow) return;
     if (this.#due.size > 0) this.#store.watches.inTurn(this.#sendNext);
     if (this.#behind.size > 0) this.#store.watches.inTurn(this.#sendNextBehind, true);
-    if (!this.#owesProgress || this.#due.size > 0 || this.#behind.size > 0) return;
+    if (!this.#owesProgress || this.#due.size > 0 || this.#behind.size > 0 || this.#store.status().isRepairing) return;
     this.#owesProgress = false;
     const { revision } = this.#store.status();
     // The client applies this answer to all of its watches. As in etcd, it gets none while one of them is ahead.

@@ -1,0 +1,172 @@
+import { describe, expect, it } from 'vitest';
+import { utf8 } from '../base/bytes.ts';
+import { draw } from '../base/random.ts';
+import { PaxosCluster } from '../study/paxos/study.ts';
+import { SimulatedCluster } from '../study/raft/study.ts';
+
+const SECOND_US = 1_000_000;
+const SMALL = {
+  repairs: true,
+  snapshotEntries: 10,
+  trailingEntries: 2,
+  snapshotChunkBytes: 512,
+  checkpoints: { checkpointUs: 20_000 },
+};
+const put = (key: number) => ({ type: 'put', key: utf8(`${key % 20}`), value: new Uint8Array(100).fill(key) }) as const;
+
+type Cluster = SimulatedCluster | PaxosCluster;
+
+function write(cluster: Cluster, count: number): void {
+  for (let i = 0; i < count; i++) {
+    if (cluster.leader() !== 0) cluster.propose(cluster.leader(), put(i));
+    cluster.run(5_000);
+  }
+}
+
+function filesOf(cluster: Cluster, member: number): readonly string[] {
+  const listed = cluster.member(member).world.files.execute({ type: 'list' });
+  return listed.type === 'names' ? listed.names.filter((name) => !name.endsWith('.wal')).sort() : [];
+}
+
+function damage(cluster: Cluster, member: number): void {
+  cluster.control(member, { type: 'reportDamage' });
+  cluster.run(1);
+}
+
+/** Expects that these members are sound and have the same state. */
+function expectWhole(cluster: Cluster, members = cluster.ids): void {
+  const isCurrent = (id: number): boolean => {
+    const status = cluster.member(id).status();
+    return status?.isRepairing === false && status.appliedIndex === cluster.invariants.appliedIndex;
+  };
+  expect(cluster.runUntil(() => members.every(isCurrent), 5 * SECOND_US)).toBe(true);
+  expect(new Set(members.map((id) => String(cluster.member(id).stateBytes()))).size).toBe(1);
+}
+
+describe.each([
+  ['Raft', SimulatedCluster],
+  ['Multi-Paxos', PaxosCluster],
+])('a damaged state under %s', (_, Cluster) => {
+  function start(
+    seed: number,
+    more: { durable?: boolean; members?: number; initial?: number; mayStop?: boolean } = {},
+  ) {
+    const cluster = new Cluster({ seed, members: 3, durable: true, ...SMALL, ...more });
+    cluster.run(SECOND_US);
+    write(cluster, 40);
+    cluster.run(200_000);
+    const leader = cluster.leader();
+    return { cluster, leader, follower: (leader % 3) + 1, third: ((leader + 1) % 3) + 1 };
+  }
+
+  it('is not served, and is replaced again and again in an idle cluster', () => {
+    const { cluster, follower } = start(1);
+    for (let round = 0; round < 3; round++) {
+      damage(cluster, follower);
+      const requests = [cluster.read(follower, { type: 'range', key: utf8('1') }), cluster.propose(follower, put(1))];
+      expect(cluster.member(follower).status()?.isRepairing).toBe(true);
+      expectWhole(cluster);
+      expect(requests.map((id) => cluster.outcome(id))).toMatchObject([{ reason: 'NoLeader' }, { reason: 'NoLeader' }]);
+      cluster.run(100_000);
+      expect(filesOf(cluster, follower)).toEqual(['damaged-store', expect.stringMatching(/^store-/)]);
+    }
+  });
+
+  it('does not keep its member from acknowledging entries', () => {
+    const { cluster, leader, follower, third } = start(2);
+    cluster.crash(third);
+    cluster.network.filter = (_from, _to, frame) => (frame.length > 400 ? 'drop' : 'deliver');
+    damage(cluster, follower);
+    const id = cluster.propose(leader, put(1));
+    cluster.run(300_000);
+    expect([cluster.outcome(id).type, cluster.member(follower).status()?.isRepairing]).toEqual(['applied', true]);
+    cluster.network.filter = null;
+    expectWhole(cluster, [leader, follower]);
+  });
+
+  it('is repaired at the only member with the longest log while the leader is down', () => {
+    const { cluster, leader, follower, third } = start(3);
+    cluster.partition([third], [leader, follower]);
+    write(cluster, 1);
+    cluster.crash(leader);
+    damage(cluster, follower);
+    cluster.heal();
+    expectWhole(cluster, [follower, third]);
+  });
+
+  it.each([true, false])('is repaired if its file is missing or cut short at a start (durable: %s)', (durable) => {
+    const { cluster, follower } = start(4, { durable });
+    for (const type of ['remove', 'truncate'] as const) {
+      cluster.crash(follower);
+      const file = filesOf(cluster, follower).findLast((name) => /^(store|snapshot)-/.test(name)) ?? '';
+      cluster.member(follower).world.files.execute({ type, file, length: 40 });
+      cluster.restart(follower);
+      expect(cluster.runUntil(() => cluster.member(follower).status()?.isRepairing === true, SECOND_US)).toBe(true);
+      expectWhole(cluster);
+      write(cluster, 15);
+    }
+    cluster.transferLeadership(cluster.leader(), follower);
+    expect(cluster.runUntil(() => cluster.leader() === follower, SECOND_US)).toBe(true);
+  });
+
+  it.each([1, 2, 3, 4, 5, 6])('is repaired at any member, under writes and power cuts (seed %i)', (seed) => {
+    const { cluster } = start(seed);
+    for (let round = 0; round < 8; round++) {
+      const below = (concern: number, bound: number): number => draw(seed, concern, 0, round) % bound;
+      const member = 1 + below(1, 3);
+      damage(cluster, member);
+      write(cluster, below(2, 12));
+      const crashed = below(3, 5);
+      if (cluster.ids.includes(crashed)) {
+        cluster.crash(crashed);
+        cluster.restart(crashed);
+      }
+      write(cluster, 30);
+      expectWhole(cluster);
+    }
+  });
+
+  it('is repaired at the leader and a follower at the same time', () => {
+    const { cluster, leader, follower } = start(5);
+    damage(cluster, follower);
+    damage(cluster, leader);
+    expectWhole(cluster);
+  });
+
+  it('is repaired at a start although only the lost store knew the members', () => {
+    const { cluster, leader, follower } = start(6, { members: 4, initial: 3 });
+    // Multi-Paxos rejects the first change, while its leader takes another ballot.
+    for (const change of ['add 4', 'add 4', 'promote 4']) {
+      cluster.changeMembership(leader, change);
+      cluster.run(500_000);
+    }
+    for (const member of [4, follower]) {
+      write(cluster, 40);
+      cluster.crash(member);
+      const file = filesOf(cluster, member).find((name) => name.startsWith('store-')) ?? '';
+      cluster.member(member).world.files.execute({ type: 'remove', file });
+      cluster.restart(member);
+      expect(cluster.runUntil(() => cluster.member(member).status()?.isRepairing === true, SECOND_US)).toBe(true);
+      expectWhole(cluster);
+      expect(cluster.voters(member)).toEqual([1, 2, 3, 4]);
+    }
+  });
+
+  it('stops a single member, and one that gets no snapshot in time', () => {
+    const alone = start(1, { members: 1, mayStop: true }).cluster;
+    damage(alone, 1);
+    alone.run(SECOND_US);
+    expect(alone.stopped.get(1)).toMatchObject({
+      code: 'CorruptStore',
+      message: expect.stringContaining('snapshot restore'),
+    });
+
+    const { cluster, leader, follower, third } = start(1, { mayStop: true });
+    for (const id of [leader, third]) cluster.crash(id);
+    damage(cluster, follower);
+    cluster.run(31 * SECOND_US);
+    expect(cluster.stopped.get(follower)).toMatchObject({ code: 'CorruptStore' });
+    for (const id of cluster.ids) cluster.restart(id);
+    expectWhole(cluster);
+  });
+});
