@@ -38,6 +38,8 @@ const long = [
   'packages/server/src/api/grpc/http2/h2spec.test.ts',
   'packages/server/src/host/membership/membership.test.ts',
   'packages/server/src/embed/large-state.test.ts',
+  'packages/server/src/storage/store-damage.test.ts',
+  'packages/server/src/store/integrity/integrity.test.ts',
   'packages/testing/src/databases/sqlite/sqlite.test.ts',
   'packages/testing/src/databases/redis/redis.test.ts',
   'test/chromium/*.test.ts',

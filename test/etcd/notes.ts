@@ -35,9 +35,9 @@ export const RPCS: readonly Note[] = [
   [
     'Maintenance.Alarm',
     'different',
-    'The only alarm is `NOSPACE`. With authentication on, clients must log in to list alarms',
+    '`CORRUPT` for a member’s own damage does not stop the others. With authentication on, clients must log in to list alarms',
   ],
-  ['Maintenance.Defragment', 'different', 'Does nothing: free pages are reused'],
+  ['Maintenance.Defragment', 'different', 'Frees disk space, but no quota. The member keeps serving'],
   ['Maintenance.Hash', 'different', 'Also covers sessions and the position in the log. Compare members with `HashKV`'],
   [
     'Maintenance.Snapshot',
@@ -67,7 +67,6 @@ export const FIELDS: readonly Note[] = [
   ['StatusResponse.dbSize StatusResponse.dbSizeInUse', 'different', 'The size of the data, not of the file'],
   ['StatusResponse.downgradeInfo', 'different', 'Never enabled'],
   ['SnapshotResponse.remaining_bytes', 'different', 'An estimate; 0 at the end'],
-  ['AlarmRequest.alarm', 'different', '`CORRUPT` cannot be raised'],
   ['MemberAddRequest.peerURLs MemberUpdateRequest.peerURLs', 'different', 'Exactly one URL'],
 ];
 
@@ -238,7 +237,7 @@ export const FLAGS: readonly Note[] = [
   [
     'initial-corrupt-check corrupt-check-time compact-hash-check-enabled compact-hash-check-time',
     'absent',
-    '[Compare members](OPERATIONS.md#compare-members) with `etcdctl endpoint hashkv`',
+    'Members always [compare their hashes](OPERATIONS.md#compare-members)',
   ],
   [
     'grpc-keepalive-min-time grpc-keepalive-interval grpc-keepalive-timeout socket-reuse-port ' +

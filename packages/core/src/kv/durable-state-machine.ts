@@ -149,6 +149,11 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
     if (!this.#isLost) this.#store.reportDamage(error);
   }
 
+  /** The current store, for its background checks; null: not opened yet. */
+  get openStore(): OpenStore | null {
+    return this.#opened;
+  }
+
   get overlayBytes(): number {
     return this.#opened?.overlayBytes ?? 0;
   }

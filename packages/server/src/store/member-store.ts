@@ -24,6 +24,8 @@ import type { CallOptions, Placed } from '../host/calls.ts';
 import type { Host, ProposeOptions } from '../host/host.ts';
 import { id64, type StoreMember } from '../host/membership/cluster-members.ts';
 import type { SpaceMonitor } from '../storage/space-monitor.ts';
+import { checkNotCorrupt } from './integrity/alarms.ts';
+import { defragmentStore } from './integrity/defragment.ts';
 import { checkRequest, KvError } from './kv-errors.ts';
 import type { ClientLimits } from './limits.ts';
 import { finished, wholeRange } from './long-reads.ts';
@@ -52,6 +54,7 @@ export const PERMISSIONS = {
   begin: 'request',
   snapshot: 'root',
   versions: 'root',
+  defragment: 'root',
   confirm: 'nothing',
   watches: 'nothing',
   alarms: 'nothing',
@@ -104,6 +107,7 @@ export class MemberStore implements Store {
     // Nothing else is awaited before the request is encoded, because a caller in this process may then reuse its bytes.
     if (this.#client !== null) await this.#permit(request, options);
     const asked = this.#inCallersName(request);
+    checkNotCorrupt(this.alarms.corruption, asked);
     if (!this.#parts.space.admits(asked)) throw noSpace();
     const own = ownRequestOf(asked);
     if (own.type === 'compact') await this.#compactInSteps(asked, options);
@@ -204,6 +208,11 @@ export class MemberStore implements Store {
     if (this.watches.isStopped) throw stopped();
     this.#host.checkState();
     return this.#host.machine.versions.view();
+  }
+
+  async defragment(signal: AbortSignal): Promise<void> {
+    this.#require('defragment');
+    await defragmentStore(this.#host, signal);
   }
 
   get watches(): StoreWatches {

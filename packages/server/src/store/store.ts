@@ -18,6 +18,7 @@ import type { CatchUpState } from '../host/catch-up.ts';
 import type { ProposeOptions } from '../host/host.ts';
 import type { StoreMember } from '../host/membership/cluster-members.ts';
 import type { MembershipRequest } from '../host/membership/request.ts';
+import type { CorruptionAlarms } from './integrity/alarms.ts';
 
 /** An answer of the replicated state machine, and its position in the log. */
 export interface StoreAnswer {
@@ -108,6 +109,7 @@ export interface StoreWatches {
 
 /** The members with etcd's alarm NOSPACE, by their etcd ids. */
 export interface Alarms {
+  readonly corruption: CorruptionAlarms;
   list(): readonly bigint[];
   /** Stops the writes of the whole cluster. Clients may name any id, even 0. */
   raise(id: bigint): void;
@@ -143,6 +145,8 @@ export interface Store {
   snapshot(): SnapshotSealer;
   /** Opens all versions of all keys in this member's own state. The caller must close both parts. Throws `Stopped`. */
   versions(): VersionsView;
+  /** Rewrites this member's file without its free pages. */
+  defragment(signal: AbortSignal): Promise<void>;
   readonly watches: StoreWatches;
   readonly alarms: Alarms;
   /** Limits for clients' requests. */

@@ -32,7 +32,9 @@ export class MemoryStore implements Store {
     list: () => (this.failure === 'NoSpace' ? [MEMBER_ID] : []),
     raise: () => undefined,
     disarm: () => false,
+    corruption: { list: () => [], stopsWrites: false, reason: null, raise: () => undefined, disarm: () => false },
   };
+  readonly defragment = async (): Promise<void> => undefined;
   #index = 0;
   /** If set, every request fails with this code. */
   failure: string | null = null;

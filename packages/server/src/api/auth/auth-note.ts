@@ -67,7 +67,7 @@ function read(path: string): { readonly users: KnownUsers | null } | null {
   }
 }
 
-function syncDirectory(path: string): void {
+export function syncDirectory(path: string): void {
   // Windows cannot open directories and does not need this.
   if (process.platform === 'win32') return;
   const directory = openSync(path, 'r');

@@ -37,6 +37,8 @@ export function storeError(error: unknown, signal: AbortSignal): unknown {
       return new GrpcError(GrpcCode.resourceExhausted, 'etcdserver: mvcc: database space exceeded', options);
     case 'Stopped':
       return new GrpcError(GrpcCode.unavailable, 'etcdserver: server stopped', options);
+    case 'CorruptCluster':
+      return new GrpcError(GrpcCode.dataLoss, 'etcdserver: corrupt cluster', options);
     case 'RootLockedOut':
       return new GrpcError(GrpcCode.failedPrecondition, error.message, options);
     case 'StateReplaced':

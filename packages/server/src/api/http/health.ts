@@ -33,7 +33,8 @@ export interface HealthContext {
  */
 export async function health({ url = '' }: HttpRequest, response: HttpResponse, context: HealthContext): Promise<void> {
   const query = new URLSearchParams(url.split('?')[1]);
-  const alarm = query.getAll('exclude').includes('NOSPACE') ? null : alarmOf(context);
+  const corrupt = query.getAll('exclude').includes('CORRUPT') ? null : await whyCorrupt(context);
+  const alarm = corrupt ?? (query.getAll('exclude').includes('NOSPACE') ? null : alarmOf(context));
   const check = query.get('serializable') === 'true' ? whyUnreadable : whyUnready;
   const reason = whyRepairing(context) ?? (await whyStalled(context)) ?? (await check(context)) ?? alarm;
   if (reason === null) context.health.successes++;
@@ -54,7 +55,7 @@ type Check = (context: HealthContext) => Promise<string | null>;
 const PROBES: Readonly<Record<string, Readonly<Record<string, Check>>>> = {
   // Without a majority, or during a repair, a member is alive: a restart cures neither.
   livez: { serializable_read: whyDead, disk: whyStalled },
-  readyz: { serializable_read: whyUnserved, linearizable_read: whyUnready, disk: whyStalled },
+  readyz: { serializable_read: whyUnserved, linearizable_read: whyUnready, data_corruption: whyCorrupt, disk: whyStalled },
 };
 
 /** `/livez`, and each check alone, such as `/readyz/linearizable_read`. */
@@ -90,6 +91,11 @@ function aside(context: HealthContext): string {
   const failure = context.registers?.failure() ?? null;
   const registers = failure === null ? [] : [`its registers have failed: ${failure}`];
   return [...registers, alarmOf(context) ?? []].flat().join('; ');
+}
+
+async function whyCorrupt({ store }: HealthContext): Promise<string | null> {
+  const { reason } = store.alarms.corruption;
+  return reason === null ? null : `ALARM CORRUPT: ${reason}`;
 }
 
 function alarmOf({ store }: HealthContext): string | null {

@@ -56,7 +56,10 @@ test('probes list their checks, and leave out those that are excluded, as etcd d
     }));
     return [status, text];
   };
-  expect(await answer('/readyz?verbose')).toEqual([200, '[+]serializable_read ok\n[+]linearizable_read ok\nok\n']);
+  expect(await answer('/readyz?verbose')).toEqual([
+    200,
+    '[+]serializable_read ok\n[+]linearizable_read ok\n[+]data_corruption ok\nok\n',
+  ]);
   store.failure = 'NoLeader';
   expect(await answer('/readyz')).toEqual([
     503,
