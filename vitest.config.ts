@@ -36,7 +36,7 @@ const long = [
   'packages/lab/src/rooms/zoo/every-mistake.test.ts',
   'packages/server/src/api/etcd/alarm-board.test.ts',
   'packages/server/src/api/grpc/http2/h2spec.test.ts',
-  'packages/server/src/host/membership/membership.test.ts',
+  'packages/server/src/host/membership/{membership,self-replacement}.test.ts',
   'packages/server/src/embed/large-state.test.ts',
   'packages/server/src/storage/store-damage.test.ts',
   'packages/server/src/store/integrity/integrity.test.ts',

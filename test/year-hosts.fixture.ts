@@ -141,7 +141,7 @@ function asReleased(): void {
   const fs = process.getBuiltinModule('node:fs');
   const file = '/etc/polder.json';
   const config = JSON.parse(fs.readFileSync(file, 'utf8'));
-  const known = Object.entries(config).filter(([name]) => !/^(listenMetricsUrls|autoCompaction.*)$/.test(name));
+  const known = Object.entries(config).filter(([name]) => !/^(listenMetricsUrls|auto.*)$/.test(name));
   const members = config.members.split(',').map((member: string) => {
     const [, name, id, peerHost, peerPort, clientHost, clientPort] =
       /(.+)=(.+)@(.+):(.+)\/(.+):(.+)/.exec(member) ?? [];

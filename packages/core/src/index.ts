@@ -24,6 +24,17 @@ export { encodeMove, following, type Membership, mayMove } from './consensus/epo
 export { Paxos, type PaxosMessage, type PaxosOptions, paxosCodec } from './consensus/paxos/index.ts';
 export type { PbftShape, Seals } from './consensus/pbft/index.ts';
 export * from './consensus/raft/index.ts';
+export {
+  isCatchingUp,
+  judgeNotice,
+  REPLACEMENT_RULES,
+  type ReplacementNotice,
+  type ReplacementRejection,
+  Replacements,
+  replacementMarkOf,
+  replacementNoticeCodec,
+  withReplacementMark,
+} from './consensus/replacement.ts';
 export type * from './consensus/replica.ts';
 export { type RulesPeers, RulesUpgrade } from './consensus/rules-upgrade.ts';
 export { encodeRaise, type Rules, RulesVersion, readFormat, writeFormat } from './consensus/rules-version.ts';

@@ -45,6 +45,7 @@ export type { CloseOptions } from './host/leadership.ts';
 export { LocalNetwork } from './host/local-network.ts';
 export type { MemberEventMap, MemberEvents } from './host/member-event-emitter.ts';
 export { MEMBERSHIP_PATH, type MembershipRequest, type NumberedChange } from './host/membership/request.ts';
+export { optionsToRejoin } from './host/membership/self-replacement.ts';
 export type { MembershipClient, MemberView } from './host/membership-client.ts';
 export type { EmbeddedOptions, MemberEnvironment, Placement } from './host/options.ts';
 export type { SessionOptions, SessionToken } from './host/session.ts';

@@ -43,8 +43,8 @@ import { corrupt, Recovery, SEGMENT, type Segment } from './recovery.ts';
  * because it would have forgotten its votes (zoo rule R26).
  */
 export const REPLACE_MEMBER =
-  'Keep a copy of its data directory and check the disk. Then replace the member: "polder member replace NAME" adds a new ' +
-  'one in its place. (An empty directory under the old name would be refused.) A member that is alone, or runs PBFT, ' +
+  'Keep a copy of its data directory and check the disk. Then start the member once with "polder serve --replace", or ' +
+  'let a new one take its place with "polder member replace NAME". A member that is alone, or runs PBFT, ' +
   'cannot be replaced: create a new cluster from a backup with "polder snapshot restore".';
 
 const SEGMENT_BYTES = 16 * 1024 * 1024;

@@ -19,6 +19,7 @@ import { Host } from '../host/host.ts';
 import type { Hosted, Place } from '../host/hosted.ts';
 import { linkFaults } from '../host/links.ts';
 import { hostAndPort } from '../host/membership/cluster-members.ts';
+import { startReplacing } from '../host/membership/self-replacement.ts';
 import {
   clientHost,
   type EmbeddedOptions,
@@ -168,6 +169,10 @@ export class Member extends StoreClient {
  * `CorruptSnapshot`, `CorruptStore`, `DiskError`, and any error that stops the member immediately.
  */
 export async function startMember(options: MemberOptions = {}, environment: MemberEnvironment = {}): Promise<Member> {
+  return startReplacing(options, (current) => startOnce(current, environment));
+}
+
+async function startOnce(options: MemberOptions, environment: MemberEnvironment): Promise<Member> {
   const resolved = resolveOptions(options, MEMBER_OPTIONS);
   checkRegistersSettings(options.registers ?? {});
   checkAutoCompaction(options);
@@ -224,7 +229,7 @@ export async function startMember(options: MemberOptions = {}, environment: Memb
       pages: pageRulesOf(options),
     });
     // Throws if the member had to stop meanwhile.
-    await host.until(() => true);
+    await host.replacement.untilSettled();
     logger.info({ clientUrl, peerPort: host.tcp?.port ?? null }, 'started');
     host.notifications.on('leader', ({ leader, term }) =>
       logger.info({ term, leader: leader?.name ?? null }, 'leader changed'),
@@ -254,6 +259,7 @@ async function registersOf(
   const watched = fileSystem === undefined ? {} : { fileSystem };
   const service = await RegistersService.start(host, { ...registers, ...watched, first, isFull: () => space.isFull });
   host.changes.guardWith((next) => service.refusalOfMembers(next));
+  host.replacement.watchRegisters(() => service.failure);
   return service;
 }
 
@@ -368,7 +374,12 @@ async function listen(
     maxConcurrentStreams,
     pages,
     usage: () => host.usage(),
-    metrics: [(out) => host.telemetry.write(out), (out) => host.telemetry.writePeers(out, host.tcp), ...metrics],
+    metrics: [
+      (out) => host.telemetry.write(out),
+      (out) => host.telemetry.writePeers(out, host.tcp),
+      (out) => host.replacement.write(out),
+      ...metrics,
+    ],
     ...(maxConnections === undefined ? {} : { maxConnections }),
     onFull: (message) => logger.warn(message),
     onBug: (error) => logger.error({ err: error }, 'internal error while serving a request'),

@@ -46,15 +46,17 @@ import { type CloseOptions, handOver, type LeadershipHost, transferLeadership } 
 import { type MemberTransport, NO_PEERS } from './local-network.ts';
 import { MemberEventEmitter, type MemberEventMap, type MemberEvents } from './member-event-emitter.ts';
 import { Admission, clusterIn } from './membership/admission.ts';
-import { ClusterMembers, withOwnNumber } from './membership/cluster-members.ts';
+import { type ClusterMembers, withOwnNumber } from './membership/cluster-members.ts';
 import { MembershipService } from './membership/membership-service.ts';
+import { newClusterMembers } from './membership/new-cluster-members.ts';
+import { ReplacementService } from './membership/replacement-service.ts';
 import { MembershipClient, viewOf } from './membership-client.ts';
 import { newDriver } from './new-driver.ts';
 import { newTelemetry } from './new-telemetry.ts';
 import { newTransport } from './new-transport.ts';
 import { repairing, whyNotServing } from './not-serving.ts';
 import { openDisk } from './open-disk.ts';
-import { type HostOptions, type MemberEnvironment, schemeOf, whole } from './options.ts';
+import { type HostOptions, type MemberEnvironment } from './options.ts';
 import { Recovery } from './recovery.ts';
 import { releaseAll } from './release.ts';
 import type { MemberTelemetry } from './telemetry.ts';
@@ -75,6 +77,7 @@ export class Host<Result, Query, Answer, Machine extends StateMachine<Result, Qu
   readonly clusterMembers: ClusterMembers;
   readonly changes: MembershipService;
   readonly membership: MembershipClient;
+  readonly replacement: ReplacementService;
   /** Whether, and when, this member's own state may be read. */
   readonly catchUp: CatchUp;
   /**
@@ -115,7 +118,7 @@ export class Host<Result, Query, Answer, Machine extends StateMachine<Result, Qu
     telemetry: MemberTelemetry,
     disk: FileDisk | MemoryDisk,
     host: (place: Place) => Hosted<Result, Query, Answer, Machine>,
-    { sizes = {} }: MemberEnvironment,
+    environment: MemberEnvironment,
   ) {
     const joins = options.join === true || (disk instanceof FileDisk && disk.identity.joins === true);
     this.options = { ...options, join: joins };
@@ -128,17 +131,7 @@ export class Host<Result, Query, Answer, Machine extends StateMachine<Result, Qu
     this.#hosted = host(this.#place());
     if (this.#hosted.durable !== undefined) telemetry.watchStore();
     this.#emitter = new MemberEventEmitter((id) => this.addressesOf(id), this.#hosted.revision);
-    const { cluster, members, self, certificates } = options;
-    this.clusterMembers = new ClusterMembers({
-      cluster,
-      joins,
-      schemes: { clients: schemeOf(certificates.clients), peers: schemeOf(certificates.peers) },
-      member: self.id,
-      given: members.map(whole),
-      isFixed: protocolOf(options.consensus).signs,
-      onPeers: (peers) => this.#transport.setPeers(peers),
-      onNumbered: (number) => disk instanceof FileDisk && disk.keepNumber(number),
-    });
+    this.clusterMembers = newClusterMembers(this.options, disk, (peers) => this.#transport.setPeers(peers));
     const rules = () => this.#hosted.machine.rules;
     this.#admission = new Admission({ ...options, rules, cluster: () => clusterIn(this.status()) });
     this.tcp = options.network === undefined && options.self.peerPort !== undefined ? this.#newTcp() : null;
@@ -155,14 +148,15 @@ export class Host<Result, Query, Answer, Machine extends StateMachine<Result, Qu
     this.#driver = newDriver(this.options, {
       directory: disk.identity.directory,
       world: this.#world,
-      transport: this.#transport,
+      awaits: (member) => this.replacement.awaits(this.#transport.reachable().includes(member)),
       admission: this.#admission,
       recovery: this.#recovery,
       hosted: this.#hosted,
       clients: this,
       observer: telemetry.progress,
-      sizes,
+      sizes: environment.sizes ?? {},
     });
+    this.replacement = new ReplacementService(this, disk, this.#admission, environment);
     this.#contact = this.#newContact();
     this.catchUp = new CatchUp(this, {
       isAlone: () => this.#contact.isAlone,
@@ -379,7 +373,7 @@ export class Host<Result, Query, Answer, Machine extends StateMachine<Result, Qu
     if (refusal !== null) return Promise.reject(refusal);
     const outcome = this.#reads.wait(this.#driver.read(null), read, options);
     this.#world.schedule();
-    return outcome;
+    return this.clusterMembers.withExplainedFailure(outcome);
   }
 
   /** Reads this member's own state, which may be stale. */
@@ -560,8 +554,8 @@ export class Host<Result, Query, Answer, Machine extends StateMachine<Result, Qu
     this.options.logger.info('stopped');
   }
 
-  #fail(error: Error): void {
-    this.options.logger.fatal({ err: error }, 'stopped');
+  #fail(cause: Error): void {
+    const error = this.replacement.onFailure(cause);
     this.#opening.resolve(error);
     this.#refusesAll = true;
     this.#ending ??= this.#end(error);

@@ -9,7 +9,6 @@ import {
   type World,
 } from '@polder/core';
 import type { Hosted } from './hosted.ts';
-import type { MemberTransport } from './local-network.ts';
 import type { Admission } from './membership/admission.ts';
 import { contextOf } from './membership/cluster-members.ts';
 import { type HostOptions, type MemberEnvironment, whole } from './options.ts';
@@ -19,7 +18,8 @@ import { RealRandom } from './world/real-world.ts';
 export interface DriverParts<Result, Query, Answer> {
   readonly directory: number;
   readonly world: World;
-  readonly transport: Pick<MemberTransport, 'reachable'>;
+  /** Whether a new member waits for this peer's answer without a time limit before it founds a cluster. */
+  readonly awaits: (member: number) => boolean;
   readonly admission: Admission;
   readonly recovery: Recovery;
   readonly hosted: Hosted<Result, Query, Answer, StateMachine<Result, Query, Answer>>;
@@ -32,11 +32,10 @@ export function newDriver<Result, Query, Answer>(
   { self, members, timing = {}, join = false, leaseReads = false, consensus, seals }: HostOptions,
   parts: DriverParts<Result, Query, Answer>,
 ): AnyDriver<Result, Query, Answer> {
-  const { directory, world, transport, admission, recovery, hosted, clients, observer, sizes } = parts;
+  const { directory, world, awaits, admission, recovery, hosted, clients, observer, sizes } = parts;
   // A joining member learns from its peers who the members are.
   const first = { members: join ? [] : members.map(({ id }) => id), contextOf: contextOf(members.map(whole)) };
-  const reaches = (member: number) => transport.reachable().includes(member);
-  const own = { member: self.id, directory, leaseReads, timing, reaches, random: new RealRandom() };
+  const own = { member: self.id, directory, leaseReads, timing, reaches: awaits, random: new RealRandom() };
   const { machine: stateMachine, durable, timekeeper } = hosted;
   const common = {
     member: self.id,

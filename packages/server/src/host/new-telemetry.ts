@@ -7,11 +7,14 @@ import { MemberTelemetry } from './telemetry.ts';
 
 export function newTelemetry(
   { self, cluster, logger, slowRequestMs }: ResolvedOptions,
-  host: () => Pick<Host<never, never, never, never>, 'status' | 'tcp' | 'clusterMembers'> | undefined,
+  host: () => Pick<Host<never, never, never, never>, 'options' | 'status' | 'tcp' | 'clusterMembers'> | undefined,
 ): MemberTelemetry {
   return new MemberTelemetry({
     name: self.name,
-    member: self.id,
+    // The data directory may record another number than the list.
+    get member() {
+      return (host()?.options.self ?? self).id;
+    },
     status: () => defined(host(), 'it is asked once there is a member').status(),
     // The telemetry may ask before the host exists, because a slow disk takes long to open.
     peers: () => {

@@ -52,6 +52,7 @@ export class RegistersEngine {
       else this.#opened(asError(error));
     };
     this.#disk = disk;
+    if (disk instanceof FileDisk) disk.onLost(fail);
     this.#measured = new MeasuredDisk(disk);
     this.#world = new RealWorld({ network, disk: this.#measured, onFailure: fail });
     this.#host = new RegistersHost({
