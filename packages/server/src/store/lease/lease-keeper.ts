@@ -75,7 +75,7 @@ export class LeaseKeeper {
       if (signal?.aborted === true) throw aborted(signal, true);
       if (leftMs <= 0) throw timedOut();
       if (this.#host.isCutOff) throw cutOff();
-      const seconds = await this.#attempt(question, id, Math.min(leftMs, ANSWER_MS));
+      const seconds = await this.#attempt(question, id, leftMs);
       if (seconds !== null) return seconds;
       await sleep(Math.min(ASK_AGAIN_MS, leftMs));
     }
@@ -85,7 +85,7 @@ export class LeaseKeeper {
   async #attempt(question: Question, id: LeaseId, timeoutMs: number): Promise<number | null> {
     const { role, leader } = this.#host.status();
     if (role === 'leader') return this.#answer(question, id, timeoutMs);
-    return leader === 0 ? null : this.#askLeader(leader, question, id, timeoutMs);
+    return leader === 0 ? null : this.#askLeader(leader, question, id, Math.min(timeoutMs, ANSWER_MS));
   }
 
   // ── at the leader ───────────────────────────────────────────────────────────────────────────────────────────
