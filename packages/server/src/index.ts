@@ -67,6 +67,7 @@ export type { RegistersSettings } from './registers/settings.ts';
 export { readBackup } from './storage/backup/backup.ts';
 export { writeEtcdFile } from './storage/backup/etcd-file.ts';
 export { type FileSystem, type OpenFile, realFileSystem } from './storage/disk/file-system.ts';
+export { LmdbStorage } from './storage/lmdb-storage.ts';
 export { type RestoreOptions, restoreMember } from './storage/restore/restore-member.ts';
 export type { Bytes, LeaseReference, RangeInput, Span, TxnInput } from './store/kv-requests.ts';
 export type { HeldLease } from './store/lease/held-lease.ts';

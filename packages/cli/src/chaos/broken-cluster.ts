@@ -13,7 +13,7 @@ import { MEMBERS_MAX } from './fault-script.ts';
 import { until } from './script.ts';
 
 const POLL_MS = 100;
-const SETTINGS = { breakable: true, logLevel: 'info', certificates: null };
+const SETTINGS = { breakable: true, logLevel: 'info', certificates: null, autoReplace: true };
 const ADD_TIMEOUT_MS = 5_000;
 
 export interface ClusterObserver {

@@ -6,6 +6,7 @@ import { faultInjectionIsOff, type LocalCluster } from './local-cluster.ts';
 import type { Located } from './locate.ts';
 
 export const STATUS_TIMEOUT_MS = 1_000;
+const HASH_TIMEOUT_MS = 30_000;
 const MAX_BODY_CHARACTERS = 1_000_000;
 /** Part of a member's answer. Other requests are refused with the same status, 403. */
 const NOT_BREAKABLE = 'not breakable';

@@ -1,7 +1,7 @@
 /** The files of a member whose disk `polder chaos` can fill, slow down, stall and make fail. */
 import { basename, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type FileSystem, type OpenFile, realFileSystem } from '@polder/server';
+import { type FileSystem, LmdbStorage, type OpenFile, realFileSystem } from '@polder/server';
 import type { DiskConditions, DiskFailure } from './messages.ts';
 import type { UnsyncedData } from './unsynced-data.ts';
 
@@ -15,7 +15,8 @@ export class BreakableDisk {
   readonly #unsynced: UnsyncedData;
   #conditions: DiskConditions = { isFull: false, times: 1, stalledPrefix: null };
   #failure: DiskFailure | null = null;
-  #changed = Promise.withResolvers<void>();
+  /** Operations that wait for other conditions. */
+  readonly #stalled: (() => void)[] = [];
 
   constructor(unsynced: UnsyncedData) {
     this.#unsynced = unsynced;
@@ -23,14 +24,13 @@ export class BreakableDisk {
 
   set conditions(conditions: DiskConditions) {
     this.#conditions = conditions;
-    this.#changed.resolve();
-    this.#changed = Promise.withResolvers();
+    for (const wake of this.#stalled.splice(0)) wake();
   }
 
   /** Resolves when no stall concerns the file with this name. The directory has the empty name. */
-  async untilAnswering(name: string): Promise<void> {
+  async #untilAnswering(name: string): Promise<void> {
     while (this.#conditions.stalledPrefix !== null && name.startsWith(this.#conditions.stalledPrefix)) {
-      await this.#changed.promise;
+      await new Promise<void>((wake) => this.#stalled.push(wake));
     }
   }
 
@@ -42,6 +42,14 @@ export class BreakableDisk {
   /** For the member's check of its free space. */
   async spaceOf(): Promise<typeof FULL> {
     return this.#conditions.isFull ? FULL : PLENTY;
+  }
+
+  /** LMDB writes on its own thread, so a stall can only hold back the results. */
+  newStorage(options: ConstructorParameters<typeof LmdbStorage>[0]): LmdbStorage {
+    return new LmdbStorage({
+      ...options,
+      deliver: (token, result) => void this.#untilAnswering('store-').then(() => options.deliver(token, result)),
+    });
   }
 
   get fileSystem(): FileSystem {
@@ -108,7 +116,7 @@ export class BreakableDisk {
   }
 
   async #slowly(name: string, sync: () => Promise<void>): Promise<void> {
-    await this.untilAnswering(name);
+    await this.#untilAnswering(name);
     const { times } = this.#conditions;
     if (times > 1) await sleep((times - 1) * SYNC_MS);
     await sync();

@@ -28,7 +28,13 @@ process.on('message', obey);
 let exitCode: ExitCode = ExitCode.ok;
 try {
   await serve(config, true, {
-    environment: { fileSystem: disk.fileSystem, space: { spaceOf: () => disk.spaceOf() } },
+    environment: {
+      fileSystem: disk.fileSystem,
+      createStorage: (options) => disk.newStorage(options),
+      space: { spaceOf: () => disk.spaceOf() },
+      // A run wipes each member many times.
+      replacementIntervalMs: 0,
+    },
     onStarted: (member) => {
       tell({ type: 'started' });
       member.events.on('role', ({ role, term }) => {

@@ -55,7 +55,12 @@ type Check = (context: HealthContext) => Promise<string | null>;
 const PROBES: Readonly<Record<string, Readonly<Record<string, Check>>>> = {
   // Without a majority, or during a repair, a member is alive: a restart cures neither.
   livez: { serializable_read: whyDead, disk: whyStalled },
-  readyz: { serializable_read: whyUnserved, linearizable_read: whyUnready, data_corruption: whyCorrupt, disk: whyStalled },
+  readyz: {
+    serializable_read: whyUnserved,
+    linearizable_read: whyUnready,
+    data_corruption: whyCorrupt,
+    disk: whyStalled,
+  },
 };
 
 /** `/livez`, and each check alone, such as `/readyz/linearizable_read`. */
