@@ -8,6 +8,7 @@ import { PolderError } from '../base/error.ts';
 import type { Membership } from '../consensus/epochs.ts';
 import type { Entry } from '../consensus/replica.ts';
 import type { DurableStateMachine, SnapshotSource, SnapshotStage } from '../consensus/state-machine.ts';
+import { INTEGRITY_RULES, type IntegrityRules } from './integrity/rules.ts';
 import { OpenStore, type OpenStoreOptions, type Position, readPosition, START, writePosition } from './open-store.ts';
 import type { LongQuery, LongRange } from './query.ts';
 import type { KvRequest, KvResult } from './request.ts';
@@ -39,6 +40,8 @@ export interface DurableKvOptions {
   readonly supportedRules?: number;
   /** Called from within the read that finds a store damaged, so that the owner schedules a turn of its driver. */
   readonly onDamage?: () => void;
+  /** Replaced only by the zoo. */
+  readonly integrityRules?: IntegrityRules;
 }
 
 type Job =
@@ -123,10 +126,11 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
     maxOverlayBytes = MAX_OVERLAY_BYTES,
     supportedRules = KV_RULES,
     onDamage = () => {},
+    integrityRules = INTEGRITY_RULES,
   }: DurableKvOptions) {
     this.#storage = storage;
     this.#maxOverlayBytes = maxOverlayBytes;
-    this.#storeOptions = { supportedRules, onDamage };
+    this.#storeOptions = { supportedRules, onDamage, integrityRules };
   }
 
   // ── the store ─────────────────────────────────────────────────────────────────────────────────────────────

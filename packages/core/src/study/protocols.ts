@@ -4,6 +4,7 @@ import { PAXOS_BUGS } from './paxos/mistakes/mistakes.ts';
 import { PAXOS_SEARCHES } from './paxos/searches.ts';
 import { PBFT_BUGS } from './pbft/mistakes/mistakes.ts';
 import { PBFT_SEARCHES } from './pbft/searches.ts';
+import { BAD_DISK_BUGS } from './raft/mistakes/bad-disks.ts';
 import { DURABILITY_BUGS } from './raft/mistakes/durability.ts';
 import { ELECTION_BUGS } from './raft/mistakes/elections.ts';
 import { LEASE_BUGS } from './raft/mistakes/leases.ts';
@@ -36,6 +37,7 @@ export const BUGS: readonly Bug[] = [
   ...DURABILITY_BUGS,
   ...SNAPSHOT_BUGS,
   ...LEASE_BUGS,
+  ...BAD_DISK_BUGS,
   ...REGISTER_BUGS,
   ...PAXOS_BUGS,
   ...PBFT_BUGS,

@@ -14,6 +14,7 @@ import { type Scenario, scenario } from '../simulation/search/scenario.ts';
 import { counted, seconds } from '../simulation/search/spec.ts';
 import { kv } from '../simulation/workloads/index.ts';
 import {
+  badDisks,
   type Create,
   generalSearch,
   leadershipTransfer,
@@ -82,9 +83,15 @@ export function paxosRestarts(options: PaxosSimulationOptions = {}): Scenario<St
   return restarts('paxos-restarts', membersOf(options));
 }
 
+/** Returns a campaign in which disks hang, rot and get lost, and the members repair themselves. */
+export function paxosBadDisks(options: PaxosSimulationOptions = {}): Scenario<StoreTypes> {
+  return badDisks('paxos-bad-disks', membersOf(options));
+}
+
 /** The scenarios of `polder hunt`, by name. */
 export const PAXOS_SEARCHES = {
   paxos: generalPaxos,
+  'paxos-bad-disks': paxosBadDisks,
   'paxos-membership': paxosMembershipWalk,
   'paxos-membership-storm': paxosMembershipStorm,
   'paxos-restarts': paxosRestarts,

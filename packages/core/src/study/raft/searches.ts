@@ -3,7 +3,14 @@ import { clock, crash, leaderChurn, leaderReturns, partition, pause } from '../s
 import { type Scenario, scenario } from '../simulation/search/scenario.ts';
 import { counted, type ScenarioOptions, seconds } from '../simulation/search/spec.ts';
 import { kv, withLeases } from '../simulation/workloads/index.ts';
-import { type Create, generalSearch, membershipReplaced, membershipStorm, restarts } from '../store/searches.ts';
+import {
+  badDisks,
+  type Create,
+  generalSearch,
+  membershipReplaced,
+  membershipStorm,
+  restarts,
+} from '../store/searches.ts';
 import { SMALL } from '../store/types.ts';
 import { type RaftSimulationOptions, type RaftTypes, raft } from './study.ts';
 
@@ -66,9 +73,15 @@ export function raftRestarts(options: RaftSimulationOptions = {}): Scenario<Raft
   return restarts('raft-restarts', membersOf(options));
 }
 
+/** Returns a campaign in which disks hang, rot and get lost, and the members repair themselves. */
+export function raftBadDisks(options: RaftSimulationOptions = {}): Scenario<RaftTypes> {
+  return badDisks('raft-bad-disks', membersOf(options));
+}
+
 /** The scenarios of `polder hunt`, by name. */
 export const RAFT_SEARCHES = {
   raft: generalRaft,
+  'raft-bad-disks': raftBadDisks,
   'raft-leases': raftLeases,
   'raft-membership': raftMembershipWalk,
   'raft-membership-storm': raftMembershipStorm,

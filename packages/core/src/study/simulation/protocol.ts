@@ -179,6 +179,11 @@ export interface ProtocolRun<Types extends ProtocolTypes> {
   /** Whether a member that stopped by itself was right to do so; default: no. */
   mayStop?(member: number, error: Error): boolean;
   /**
+   * Called when a member has stopped by itself. Returns whether it starts again as another member, on its disk or on an
+   * empty one, and without the frames that were on their way. Default: null, it stays down.
+   */
+  recover?(member: number, error: Error): 'restart' | 'wipe' | null;
+  /**
    * Returns null if the running members are enough for the cluster to make progress, else what is missing. Default:
    * more than half of all members must run.
    */

@@ -274,9 +274,7 @@ export class Simulation<Types extends ProtocolTypes> {
     }
     try {
       if (this.member(event.member).handle(event) && event.type !== 'turn') this.#events++;
-      // A stopped process is gone, with every request that it had received.
-      if (this.#stopped.size > 0 && this.#stopped.has(event.member) && this.member(event.member).alive)
-        this.crash(event.member);
+      if (this.#stopped.size > 0 && this.member(event.member).alive) this.#endIfStopped(event.member);
     } catch (error) {
       if (error instanceof Violation || error instanceof Refusal) throw error;
       const what = describeCrash(error, this.present.callback);
@@ -292,6 +290,18 @@ export class Simulation<Types extends ProtocolTypes> {
     this.#hash.add(this.random.draws);
     this.trace?.(queued);
     return true;
+  }
+
+  /** A stopped process is gone, with every request that it had received. */
+  #endIfStopped(id: number): void {
+    const error = this.#stopped.get(id);
+    if (error === undefined) return;
+    this.crash(id);
+    const recovery = this.protocolRun.recover?.(id, error) ?? null;
+    if (recovery === null) return;
+    if (recovery === 'wipe') this.wipe(id);
+    this.#queue.dropFramesTo(id);
+    this.restart(id);
   }
 
   #refuseToContinue(): never {

@@ -51,6 +51,7 @@ const OPTIONS = /* @__PURE__ */ fields<ClusterOptions<never, never>>(
     supportedRules: FUNCTION,
     largeValues: FLAG,
     holdsLease: FLAG,
+    autoReplace: FLAG,
     observer: FUNCTION,
     sabotage: OBJECT,
   },

@@ -18,10 +18,11 @@ import {
   varint,
 } from '../../consensus/codecs.ts';
 import { type Engine, readTransaction, type Transaction, writeTransaction } from '../../kv/engine.ts';
-import { MemoryEngine } from '../../kv/memory-engine.ts';
+import type { MemoryEngine } from '../../kv/memory-engine.ts';
 import type { Storage } from '../../kv/storage.ts';
 import { DiskQueue } from '../../log/disk-queue.ts';
 import type { DiskOperation, DiskResult } from '../../world/world.ts';
+import { RottingEngine, StoreRot } from './store-rot.ts';
 
 /** Tokens from here on belong to this storage. No driver counts this far. */
 const FIRST_TOKEN = 2 ** 40;
@@ -50,6 +51,7 @@ export interface FileStorageOptions {
 }
 
 export class FileStorage extends Archived implements Storage {
+  readonly rot = new StoreRot();
   readonly #options: FileStorageOptions;
   readonly #main: DiskQueue;
   readonly #removal: DiskQueue;
@@ -197,7 +199,7 @@ export class FileStorage extends Archived implements Storage {
   }
 
   #add(name: string, isNew: boolean): Opened {
-    const engine = new MemoryEngine((token, transaction) => this.#commit(name, token, transaction));
+    const engine = new RottingEngine(this.rot, (token, transaction) => this.#commit(name, token, transaction));
     const opened: Opened = { engine, sizeBytes: 0, isNew, dirty: false };
     this.#opened.set(name, opened);
     return opened;
@@ -250,6 +252,7 @@ export class FileStorage extends Archived implements Storage {
   archive(field: Archive): void {
     archivePart(field, this.#main);
     archivePart(field, this.#removal);
+    this.rot.archive(field);
     this.#goal = field(oneOf(GOALS), this.#goal);
     this.#name = field(string, this.#name);
     this.#token = field(varint, this.#token);

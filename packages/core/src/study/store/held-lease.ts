@@ -7,6 +7,7 @@ import { encodeKvRequest, type KvRequest, type KvResult, type Lessor } from '../
 import { FAULTS, type Fault, isRepair } from '../simulation/faults/fault.ts';
 import { jsonMap, jsonSet } from '../simulation/json-codecs.ts';
 import type { RunContext } from '../simulation/protocol.ts';
+import { addressOf } from './identities.ts';
 import type { StoreOutcome } from './types.ts';
 
 /** No workload uses this ID. */
@@ -84,13 +85,14 @@ export class LeaseLiveness extends Archived {
     this.#disturbedUs.set(member, this.#context.nowUs());
   }
 
-  /** Called for every entry that any member applies. `hostOf` returns the simulated member that has a number. */
-  onApplied(result: KvResult, configuration: Configuration, hostOf: (member: number) => number): void {
+  /** Called for every entry that any member applies. */
+  onApplied(result: KvResult, configuration: Configuration): void {
     if (result.type === 'error' || result.response.type !== 'leaseRevoke') return;
     const { id, grantedAt } = result.response.lease;
     if (id !== HELD_LEASE || grantedAt <= this.#judgedGrant) return;
     this.#judgedGrant = grantedAt;
-    const isHealthy = (member: number): boolean => this.#isHealthy(hostOf(member));
+    const isHealthy = (voter: number): boolean =>
+      configuration.members.some((each) => each.id === voter && this.#isHealthy(addressOf(each)));
     const hasMajority = (voters: readonly number[]): boolean => voters.filter(isHealthy).length * 2 > voters.length;
     if (!this.#isHealthy(EVERYBODY) || !votingSets(configuration).every(hasMajority)) return;
     this.#context.violated(

@@ -22,6 +22,7 @@ export abstract class StoreInvariants<Message> extends Archived implements Obser
   protected newest: Configuration | null = null;
   #onlyVoters = new Set<number>();
   #membershipChanges = 0;
+  #repairs = 0;
   #acknowledgedIndex = 0;
 
   constructor(violated: RunContext['violated']) {
@@ -73,6 +74,15 @@ export abstract class StoreInvariants<Message> extends Archived implements Obser
     this.#membershipChanges++;
   }
 
+  onRepair(): void {
+    this.#repairs++;
+  }
+
+  /** Number of repairs of a damaged state that were begun. */
+  get repairs(): number {
+    return this.#repairs;
+  }
+
   /** Number of completed membership changes. */
   get membershipChanges(): number {
     return this.#membershipChanges;
@@ -115,6 +125,7 @@ export abstract class StoreInvariants<Message> extends Archived implements Obser
     this.newest = field(orNull(configurationCodec), this.newest);
     this.#onlyVoters = field(jsonSet(), this.#onlyVoters);
     this.#membershipChanges = field(varint, this.#membershipChanges);
+    this.#repairs = field(varint, this.#repairs);
   }
 
   /** State Machine Safety (Raft §5.4.3): all members apply the same entry at each index, in every life. */

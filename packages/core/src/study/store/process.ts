@@ -1,8 +1,9 @@
-import { ByteReader, ByteWriter } from '../../base/bytes.ts';
+import { ByteReader, encoded } from '../../base/bytes.ts';
 import { PolderError } from '../../base/error.ts';
-import { type Archive, Archived, archivePart, bytes, orNull } from '../../consensus/codecs.ts';
+import { type Archive, Archived, archivePart, bytes, orNull, varint } from '../../consensus/codecs.ts';
 import type { LogProtocol } from '../../consensus/log-protocol.ts';
-import type { Codec, Outbox, Replica } from '../../consensus/replica.ts';
+import { REPLACEMENT_RULES } from '../../consensus/replacement.ts';
+import type { Codec, MembershipChange, Outbox, Replica } from '../../consensus/replica.ts';
 import { RulesUpgrade } from '../../consensus/rules-upgrade.ts';
 import type { StateMachine } from '../../consensus/state-machine.ts';
 import type { Timekeeper } from '../../consensus/timekeeper.ts';
@@ -10,11 +11,13 @@ import { type ClientPort, Driver } from '../../driver/index.ts';
 import {
   decodeKvRequest,
   encodeKvRequest,
+  isCorruptStore,
   type KvRequest,
   type KvResult,
   KvStateMachine,
   type Lessor,
 } from '../../kv/index.ts';
+import { INTEGRITY_RULES } from '../../kv/integrity/rules.ts';
 import { WATCH_RULES } from '../../kv/watch/index.ts';
 import { LOG_RULES } from '../../log/index.ts';
 import type { DiskResult } from '../../world/world.ts';
@@ -29,6 +32,9 @@ import { StoreRequests } from './requests.ts';
 import { type DiskPath, noSabotage, type Sabotage } from './sabotage.ts';
 import { QUICK, type StoreOptions, type StoreOutcome, type StoreStatus } from './types.ts';
 import { WatchReaders } from './watched.ts';
+
+const MAINTAIN_EVERY_US = 50_000;
+const MAINTAINED_BYTES = 4 * 1024;
 
 /** The checks of a run. */
 export interface Judges<Message> {
@@ -59,6 +65,7 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
   readonly #requests: StoreRequests;
   /** The last proposal, for the mistake of proposing it again later. */
   #previous: Uint8Array | null = null;
+  #maintainUs = 0;
 
   /** `directoryOf` returns the data directory of a member that may be added. */
   constructor(
@@ -130,6 +137,9 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
     if (command.type === 'transferLeadership') this.#driver.transferLeadership(Number(command['to']));
     if (command.type === 'unreachable') this.#driver.onUnreachable(Number(command['peer']));
     if (command.type === 'changeMembership') this.#changeMembership(command);
+    // Data that an older program wrote has no checksums until the backfill has passed it, and nothing can protect it.
+    if (command.type === 'storeRot' && this.#durable?.openStore?.checksums.state === 'complete')
+      this.#storage?.rot.plan(Number(command['pick']));
     if (command.type === 'reportDamage')
       this.#durable?.reportDamage(new PolderError('CorruptStore', 'A checksum has failed.'));
   }
@@ -138,13 +148,44 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
     if (this.#options.initial === undefined) return;
     const spares = { lastId: this.#environment.members.length, directoryOf: this.#directoryOf };
     const changes = changesFor(this.#driver.status().configuration, command, spares);
-    if (changes.length > 0) this.#driver.changeMembership(changes);
+    if (changes.length > 0) this.changeMembership(changes);
+  }
+
+  changeMembership(changes: readonly MembershipChange[]): void {
+    this.#driver.changeMembership(changes);
   }
 
   turn(): void {
-    this.#holder?.onTurn(this.#environment.world.clock.monotonicUs(), this.#driver);
+    const nowUs = this.#environment.world.clock.monotonicUs();
+    this.#holder?.onTurn(nowUs, this.#driver);
     this.#driver.turn();
-    this.#watchReaders.readNews();
+    const wasRead = this.#readState(() => {
+      this.#watchReaders.readNews();
+      this.#maintain(nowUs);
+      return true;
+    });
+    if (wasRead === null) this.#watchReaders.reconnect();
+  }
+
+  /** Reads the state outside the driver. Returns null if it is damaged, which the driver learns from the store. */
+  #readState<Value>(read: () => Value): Value | null {
+    if (this.#options.repairs !== true) return read();
+    if (this.#driver.status().isRepairing || (this.#durable?.damage ?? null) !== null) return null;
+    try {
+      return read();
+    } catch (error) {
+      if (isCorruptStore(error)) return null;
+      throw error;
+    }
+  }
+
+  /** Scrubs the store and adds checksums to old data, as a real host does in the background. */
+  #maintain(nowUs: number): void {
+    const store = this.#options.repairs === true ? (this.#durable?.openStore ?? null) : null;
+    if (store === null || nowUs < this.#maintainUs) return;
+    this.#maintainUs = nowUs + MAINTAIN_EVERY_US;
+    store.checksums.scrub(MAINTAINED_BYTES);
+    store.addChecksums(MAINTAINED_BYTES);
   }
 
   status(): StoreStatus {
@@ -154,15 +195,14 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
     return { ...status, member, leads: status.role === 'leader', ready: status.registered, rules };
   }
 
-  stateBytes(): Uint8Array {
-    const writer = new ByteWriter();
-    this.#machine.save(writer);
-    return writer.finish();
+  stateBytes(): Uint8Array | null {
+    return this.#readState(() => encoded((writer) => this.#machine.save(writer)));
   }
 
   archive(field: Archive): void {
     this.#requests.archive(field);
     this.#previous = field(orNull(bytes), this.#previous);
+    this.#maintainUs = field(varint, this.#maintainUs);
     this.#holder?.archive(field);
     this.#storage?.archive(field);
     archivePart(field, this.#driver);
@@ -183,8 +223,9 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
 
   #newDurable(storage: FileStorage): ObservedDurableKv {
     const { maxOverlayBytes } = this.#options;
+    const integrityRules = { ...INTEGRITY_RULES, ...this.#sabotage.integrityRules };
     const more = definedOf({ maxOverlayBytes, supportedRules: this.#supportedRules });
-    return new ObservedDurableKv(this.#environment.member, this.#invariants, { storage, ...more });
+    return new ObservedDurableKv(this.#environment.member, this.#invariants, { storage, integrityRules, ...more });
   }
 
   get #supportedRules(): number | undefined {
@@ -229,6 +270,8 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
       ...(this.#durable === null ? {} : { durable: this.#durable }),
       checkpoints: this.#options.checkpoints ?? {},
       repairs: this.#options.repairs ?? false,
+      stallRules: this.#sabotage.stallRules,
+      repairRules: this.#sabotage.repairRules,
       checkpointRules: this.#sabotage.checkpointRules,
       snapshotRules: this.#sabotage.snapshotRules,
       clients,
@@ -249,6 +292,7 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
     const { initial = members.length, leaseReads = false, rules, snapshotChunkBytes, startedWith } = this.#options;
     const { timing = QUICK } = this.#options;
     const { outbox: wrapOutbox, replica: wrapReplica } = this.#sabotage;
+    const replacementRules = { ...REPLACEMENT_RULES, ...this.#sabotage.replacementRules };
     const invariants = this.#invariants;
     const seen = wrapOutbox({
       put: (effect) => {
@@ -262,6 +306,7 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
         member,
         members: startedWith?.(member) ?? (member > initial ? [] : members.slice(0, initial)),
         directory: this.#sabotage.directory(directory),
+        ...(this.#options.autoReplace === true ? { reaches: () => replacementRules.awaits(false) } : {}),
         random: world.random,
         timing,
         leaseReads,

@@ -26,11 +26,13 @@ import type {
   RunContext,
 } from '../simulation/protocol.ts';
 import { LeaseLiveness } from './held-lease.ts';
+import { Identities } from './identities.ts';
 import type { StoreInvariants } from './invariants.ts';
 import { withLargeValues } from './large-values.ts';
 import { LeasePromises } from './lease-promises.ts';
-import { hasWalked, takesPart } from './membership.ts';
+import { hasWalked, takesPart, voters } from './membership.ts';
 import { StoreProcess } from './process.ts';
+import { MAX_MEMBER, ReplacingProcess, recoveryAfter } from './replacing-process.ts';
 import { answerOf, encodeStoreRequest, lost } from './requests.ts';
 import type { StoreOptions, StoreOutcome, StoreStatus, StoreTypes } from './types.ts';
 
@@ -89,6 +91,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
   readonly #first: Configuration;
   /** ID of each member's present data directory. */
   #directories = new Map<number, number>();
+  readonly #identities = new Identities();
 
   constructor(
     { protocol, newInvariants }: StoreStudy<Message, Rules, Invariants>,
@@ -98,7 +101,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
   ) {
     super();
     const { initial = members } = options;
-    this.invariants = newInvariants(members, context.violated, initial);
+    this.invariants = newInvariants(options.autoReplace === true ? MAX_MEMBER : members, context.violated, initial);
     this.promises = new LeasePromises(context);
     this.#leaseLiveness = new LeaseLiveness(context);
     this.#protocol = protocol;
@@ -112,10 +115,28 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
     return this.invariants.configuration ?? this.#first;
   }
 
+  get #replacements(): number {
+    return this.#configuration.nextMember - this.#first.nextMember;
+  }
+
   createProcess(environment: Environment<StoreOutcome>): Process<StoreStatus> {
     this.#directories.set(environment.member, environment.directory);
     const directoryOf = (member: number) => this.#directories.get(member) ?? 0;
-    return new StoreProcess(environment, this.#protocol, this.#options, this, directoryOf);
+    const options = this.#options;
+    if (options.autoReplace !== true) return new StoreProcess(environment, this.#protocol, options, this, directoryOf);
+    return new ReplacingProcess({
+      environment,
+      identities: this.#identities,
+      rules: options.sabotage?.replacementRules ?? {},
+      create: (own, joins) =>
+        new StoreProcess(
+          own,
+          this.#protocol,
+          joins ? { ...options, startedWith: () => [] } : options,
+          this,
+          directoryOf,
+        ),
+    });
   }
 
   lost(request: Uint8Array): StoreOutcome {
@@ -124,23 +145,31 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
 
   onAnswered(outcome: StoreOutcome): void {
     if (outcome.type === 'applied') this.invariants.onAcknowledged(outcome.index, outcome.term);
+    if (outcome.type === 'answer' && this.#options.repairs === true) this.invariants.watches.onShown(outcome.answer);
   }
 
   onResult(result: KvResult): void {
     this.promises.onApplied(result);
-    this.#leaseLiveness.onApplied(result, this.#configuration, (member) => member);
+    this.#leaseLiveness.onApplied(result, this.#configuration);
   }
 
   onFault(fault: Fault): void {
     this.#leaseLiveness.onFault(fault);
   }
 
-  onCrashed(member: number): void {
-    this.invariants.onCrash(member);
+  onCrashed(host: number): void {
+    // An applicant that was just admitted has its new number already, and had no part under either.
+    this.invariants.onCrash(this.#identities.of(host).member);
   }
 
-  onWiped(member: number): void {
-    this.invariants.onWiped(member);
+  onWiped(host: number): void {
+    this.invariants.onWiped(this.#identities.of(host).member);
+  }
+
+  recover(host: number, error: Error): 'restart' | 'wipe' | null {
+    const recovery = this.#options.autoReplace === true ? recoveryAfter(error) : null;
+    if (recovery === 'wipe') this.#identities.onSetAside(host);
+    return recovery;
   }
 
   counts(): Readonly<Record<string, number>> {
@@ -156,6 +185,8 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
       leasesKeptAlive,
       leasesRanOut,
       ...(this.#options.initial === undefined ? {} : { membershipChanges, walked }),
+      ...(this.#options.repairs === true ? { repairs: this.invariants.repairs } : {}),
+      ...(this.#options.autoReplace === true ? { replacements: this.#replacements } : {}),
       ...this.invariants.counts(),
     };
   }
@@ -188,6 +219,8 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
     const last = invariants.appliedIndex;
     const configuration = this.#configuration;
     if (configuration.joint) return 'the membership is still changing';
+    const weakness = this.#options.autoReplace === true ? this.#weakness(running) : null;
+    if (weakness !== null) return weakness;
     const members = running.filter(({ member }) => takesPart(configuration, member));
     const behind = members.find((status) => status.appliedIndex !== last || !invariants.restsAt(last, status));
     if (behind !== undefined) {
@@ -197,9 +230,11 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
     // Nobody keeps leases alive any more, so they expire.
     if (promises.living > 0) return `${promises.living} leases have not run out`;
     const first = defined(members[0], 'some member runs').member;
-    const state = stateOf(first);
-    for (const { member } of members) {
-      if (member === first || same(state, stateOf(member))) continue;
+    const hostOf = (member: number): number => this.#identities.hostOf(member) || member;
+    const states = members.map(({ member }) => stateOf(hostOf(member)));
+    if (states.includes(null)) return `member ${members[states.indexOf(null)]?.member} has a damaged store`;
+    for (const [i, { member }] of members.entries()) {
+      if (same(states[0] ?? null, states[i] ?? null)) continue;
       this.#violated('Convergence', `members ${first} and ${member} applied the same, yet their states differ`);
     }
     for (const { member } of members) invariants.watches.onSettled(member);
@@ -209,8 +244,17 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
     return null;
   }
 
+  /** Full strength: as many voters as at the start, and all of them run. Returns what is missing, or null. */
+  #weakness(running: readonly StoreStatus[]): string | null {
+    const wanted = this.#first.members.length;
+    const up = voters(this.#configuration).filter((id) => running.some(({ member, ready }) => member === id && ready));
+    return up.length === wanted
+      ? null
+      : `the cluster is not back at full strength: ${up.length} of ${wanted} voters run`;
+  }
+
   stateOf(process: Process<StoreStatus>): Uint8Array | null {
-    assert(process instanceof StoreProcess, 'a process of this run');
+    assert(process instanceof StoreProcess || process instanceof ReplacingProcess, 'a process of this run');
     return process.stateBytes();
   }
 
@@ -222,6 +266,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
     this.invariants.archive(field);
     this.promises.archive(field);
     this.#leaseLiveness.archive(field);
+    this.#identities.archive(field);
     this.#directories = field(jsonMap(), this.#directories);
   }
 }

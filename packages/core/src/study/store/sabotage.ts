@@ -1,8 +1,12 @@
+import type { ReplacementRules } from '../../consensus/replacement.ts';
 import type { Outbox, Replica } from '../../consensus/replica.ts';
 import type { StateMachine } from '../../consensus/state-machine.ts';
 import { CHECKPOINT_RULES, type CheckpointRules, type SnapshotRules } from '../../driver/index.ts';
+import type { StallRules } from '../../driver/stall-detector.ts';
+import type { RepairRules } from '../../driver/store-repair.ts';
 import type { Transaction } from '../../kv/engine.ts';
 import { type KvRequest, type KvResult, Lessor } from '../../kv/index.ts';
+import type { IntegrityRules } from '../../kv/integrity/rules.ts';
 import type { WatchRules } from '../../kv/watch/index.ts';
 import type { LogRules } from '../../log/index.ts';
 import type { Clock, DiskResult, World } from '../../world/world.ts';
@@ -36,6 +40,10 @@ export interface Sabotage<Message, Rules> {
   ) => StateMachine<KvResult, KvRequest, KvResult>;
   readonly checkpointRules: CheckpointRules;
   readonly snapshotRules: Partial<SnapshotRules>;
+  readonly stallRules: Partial<StallRules>;
+  readonly repairRules: Partial<RepairRules>;
+  readonly integrityRules: Partial<IntegrityRules>;
+  readonly replacementRules: Partial<ReplacementRules>;
   /** Decides when leases expire. It may read another clock than the driver. */
   readonly lessor: (clock: Clock) => Lessor;
   /** Replaces a transaction of the durable store. */
@@ -61,6 +69,10 @@ export function noSabotage<Message, Rules>(): Sabotage<Message, Rules> {
     stateMachine: (machine) => machine,
     checkpointRules: CHECKPOINT_RULES,
     snapshotRules: {},
+    stallRules: {},
+    repairRules: {},
+    integrityRules: {},
+    replacementRules: {},
     lessor: () => new Lessor(),
     transactionsOf: (transaction) => [transaction],
     watchRules: {},

@@ -38,11 +38,11 @@ const EDITION = 2;
 
 type Drawn = Pick<
   StoreOptions<never, never>,
-  'initial' | 'leaseReads' | 'durable' | 'supportedRules' | 'largeValues' | 'holdsLease'
+  'initial' | 'leaseReads' | 'durable' | 'supportedRules' | 'largeValues' | 'holdsLease' | 'repairs' | 'autoReplace'
 >;
 
 /** What the newest program does. */
-const NEWEST: Drawn = { supportedRules: () => KV_RULES, largeValues: true };
+const NEWEST: Drawn = { supportedRules: () => KV_RULES, largeValues: true, repairs: true };
 
 /** Creates members of one protocol. */
 export type Create = (members: number, drawn: Drawn) => Protocol<StoreTypes>;
@@ -82,7 +82,7 @@ export function generalSearch(
  * Chooses the cluster for a seed. In half of the seeds, three or five members stay the same. In the others, one to five
  * members start, and more may be added. In one of three seeds, leaders hold read leases. In half of the seeds, the
  * store is durable; in the others, it is in memory. In half of the seeds, members upgrade to the newest rules and clients
- * write large values; in the others, the first rules stay.
+ * write large values, and members that stay the same replace themselves; in the others, the first rules stay.
  */
 function drawnCluster(
   create: Create,
@@ -98,7 +98,7 @@ function drawnCluster(
     holdsLease: edition > 1,
     ...(isNewest ? NEWEST : {}),
   };
-  if (kind < 2) return create(members ?? (kind === 0 ? 3 : 5), drawn);
+  if (kind < 2) return create(members ?? (kind === 0 ? 3 : 5), { ...drawn, autoReplace: isNewest });
   const initial = 1 + ((seed >> 2) % 5);
   const size = members ?? initial + SPARES;
   return create(size, { initial: Math.min(initial, size), ...drawn });
@@ -144,6 +144,24 @@ export function restarts(name: string, create: Create): Scenario<StoreTypes> {
     .faults(restartAll(), newcomer(), partition(), network.any(), crash(), disk.slow())
     .sometimes('all members restart', ({ faults }) => (faults.restartAll ?? 0) > 0)
     .sometimes('a member joins', counted('membershipChanges'))
+    .eventually('all members come to rest and agree', { withinUs: seconds(10) })
+    .check(consistent());
+}
+
+/**
+ * Returns a campaign in which disks hang, rot and get lost, while processes and links fail. No operator helps, and the
+ * cluster must return to full strength.
+ */
+export function badDisks(name: string, create: Create): Scenario<StoreTypes> {
+  const replicas = (seed: number, members = seed % 3 === 0 ? 5 : 3): Protocol<StoreTypes> =>
+    create(members, { ...NEWEST, durable: seed % 8 !== 0, holdsLease: true, autoReplace: true });
+  const disks = [disk.stall(), disk.storeRot(), disk.lost(), disk.rot()].map((each) => ({ ...each, weight: 4 }));
+  return scenario<StoreTypes>({ name, replicas, clients: 3 })
+    .workload(withCompactions(withLeases(kv.registers({ keys: 3 }))))
+    .faults(swarm(...disks, disk.slow(), crash(), pause(), partition(), leaderChurn(), leadershipTransfer()))
+    .sometimes('a disk hangs', ({ faults }) => (faults.diskStall ?? 0) > 0)
+    .sometimes('a store is repaired', counted('repairs'))
+    .sometimes('a member replaces itself', counted('replacements'))
     .eventually('all members come to rest and agree', { withinUs: seconds(10) })
     .check(consistent());
 }

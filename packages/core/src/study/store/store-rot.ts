@@ -1,7 +1,8 @@
 /** Bit rot below the store's checksums: the engine and its file keep a record that differs from the one written. */
 import { EMPTY_BYTES, equalBytes } from '../../base/bytes.ts';
 import { type Archive, Archived, orNull, varint } from '../../consensus/codecs.ts';
-import type { Change, Engine, NewTransaction } from '../../kv/engine.ts';
+import type { Change, Engine, NewTransaction, Transaction } from '../../kv/engine.ts';
+import { MemoryEngine } from '../../kv/memory-engine.ts';
 
 /** Waits for the next transaction, and adds the damage to it. So the damage is durable, as on a real disk. */
 export class StoreRot extends Archived {
@@ -29,6 +30,19 @@ export class StoreRot extends Archived {
 
   archive(field: Archive): void {
     this.#pick = field(orNull(varint), this.#pick);
+  }
+}
+
+export class RottingEngine extends MemoryEngine {
+  readonly #rot: StoreRot;
+
+  constructor(rot: StoreRot, begin: (token: number, transaction: Transaction) => void) {
+    super(begin);
+    this.#rot = rot;
+  }
+
+  override commit(token: number, transaction: NewTransaction): void {
+    super.commit(token, this.#rot.damage(this, transaction));
   }
 }
 

@@ -67,6 +67,11 @@ export interface StoreOptions<Message, Rules> {
   readonly largeValues?: boolean;
   /** Whether a client renews one lease all the time, which must then survive the faults of a minority. Default: no. */
   readonly holdsLease?: boolean;
+  /**
+   * Whether a member that has lost its log replaces itself, under a new number on the same simulated host. The cluster
+   * must then return to full strength. It excludes `initial`. Default: no.
+   */
+  readonly autoReplace?: boolean;
   /** Creates an observer for each life of a member. It may read that member's clock. */
   readonly observer?: (member: number, nowUs: () => number) => DriverObserver<Message>;
   /** For the zoo: switches on a mistake in every member. */

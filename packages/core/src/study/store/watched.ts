@@ -3,11 +3,12 @@
  * clients of real members.
  */
 
-import { compareBytes, EMPTY_BYTES } from '../../base/bytes.ts';
+import { compareBytes, EMPTY_BYTES, equalBytes } from '../../base/bytes.ts';
 import { crc32c } from '../../base/crc32c.ts';
 import { type Archive, Archived, part, varint } from '../../consensus/codecs.ts';
 import type { Entry } from '../../consensus/replica.ts';
-import { KvStateMachine, type Watch, type Watchable, Watches, type WatchNews } from '../../kv/index.ts';
+import { successor } from '../../kv/bounds.ts';
+import { type KvResult, KvStateMachine, type Watch, type Watchable, Watches, type WatchNews } from '../../kv/index.ts';
 import type { Version } from '../../kv/version.ts';
 import type { VersionedStore } from '../../kv/versioned-store.ts';
 import type { WatchLimits, WatchRules } from '../../kv/watch/index.ts';
@@ -110,6 +111,21 @@ export class WatchHistory extends Archived {
     // After a run was saved and loaded, new watches begin at other moments.
     if (watch !== namesOf(member).new) this.#events += changes.length;
     this.#told.add({ type: 'changes', watch, changes, through: news.through });
+  }
+
+  /** No client sees damaged data: each pair in an answer is one that the log has written. */
+  onShown(answer: KvResult): void {
+    if (answer.type === 'error' || answer.response.type !== 'range') return;
+    const { versions } = this.#machine;
+    for (const { key, value, modRevision } of answer.response.kvs) {
+      if (modRevision < versions.compacted) continue;
+      const found = versions.range(key, successor(key), Math.min(modRevision, versions.revision), 0).versions[0];
+      if (found?.modRevision === modRevision && equalBytes(found.value ?? EMPTY_BYTES, value)) continue;
+      this.#violated(
+        'Integrity',
+        `a client got a value of "${nameOf(key)}" that was not written at revision ${modRevision}`,
+      );
+    }
   }
 
   /** Called when all members are idle. */

@@ -111,6 +111,12 @@ export class EventQueue extends Archived {
     return first;
   }
 
+  /** Drops the frames that are on their way to a member. */
+  dropFramesTo(member: number): void {
+    this.#heap = this.#heap.filter(({ event }) => event.type !== 'frame' || event.member !== member);
+    this.reschedule(({ timeUs }) => timeUs);
+  }
+
   /** Moves every event to the time that `timeOf` returns for it. */
   reschedule(timeOf: (queued: QueuedEvent) => number): void {
     this.#heap = this.#heap.map((queued) => ({ ...queued, timeUs: timeOf(queued) }));
