@@ -23,7 +23,7 @@ describe('Raft under random faults', () => {
     [4_925, 'R18: sends the newer of two snapshots that were asked for'],
     [24, 'RI34: brings a member up to date again that had lost what it had confirmed'],
   ])('found by seed %i: %s', (seed) => {
-    expect(generalRaft().run({ seeds: 1, from: seed }).violations).toEqual([]);
+    expect(generalRaft({}, { edition: 1 }).run({ seeds: 1, from: seed }).violations).toEqual([]);
   });
 });
 

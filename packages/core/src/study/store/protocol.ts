@@ -255,7 +255,13 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
 
   stateOf(process: Process<StoreStatus>): Uint8Array | null {
     assert(process instanceof StoreProcess || process instanceof ReplacingProcess, 'a process of this run');
-    return process.stateBytes();
+    try {
+      return process.stateBytes();
+    } catch (error) {
+      if (!(error instanceof PolderError)) throw error;
+      this.#violated('Integrity', `a member has damaged data and does not know it: ${error.message}`);
+      return null;
+    }
   }
 
   sweep(): void {

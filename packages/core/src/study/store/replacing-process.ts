@@ -21,7 +21,8 @@ const UNUSABLE = ['CorruptLog', 'CorruptSnapshot', 'LogBehindStore', 'DirectoryR
 /** Returns how a host goes on by itself after its member has stopped with this error, or null if it stays down. */
 export function recoveryAfter(error: Error): 'restart' | 'wipe' | null {
   if (!(error instanceof PolderError)) return null;
-  if (error.code === 'Admitted') return 'restart';
+  // After `ReusedBoot`, the service manager starts the process again.
+  if (error.code === 'Admitted' || error.code === 'ReusedBoot') return 'restart';
   return UNUSABLE.includes(error.code) ? 'wipe' : null;
 }
 

@@ -1,12 +1,12 @@
 /** Injected bugs in how members cope with disks that hang, rot or get lost. */
 import { STALL_RULES } from '../../../driver/stall-detector.ts';
+import { disk } from '../../simulation/faults/index.ts';
 import { raftBadDisks } from '../searches.ts';
 import type { RaftSabotage } from '../study.ts';
 import { inRaft } from './in-raft.ts';
 
-/** The general search has these faults too, but rarely without others that excuse the result. */
 const needs = {
-  why: 'the disk must fail while a majority is healthy, which is rare among all other faults',
+  why: 'only one in eight seeds of the general search has both the newest rules and a store on disk that may be damaged',
   search: (sabotage: RaftSabotage) => raftBadDisks({ sabotage }),
 };
 
@@ -20,7 +20,10 @@ export const BAD_DISK_BUGS = inRaft({
         unservedUs: () => 0,
       },
     },
-    needs,
+    needs: {
+      why: 'a majority must stay healthy for a whole TTL, which is rare among other faults',
+      search: (sabotage) => raftBadDisks({ sabotage }).faults(disk.stall()),
+    },
   },
   'store-ignores-its-checksums': {
     breaks: 'a store returns a record whose checksum is wrong',

@@ -9,6 +9,7 @@ import { anyOf, type Draw, type FaultSource, now, type Scene, source } from './s
  */
 const ROT_LEAST_BYTES = 8_192;
 const STORE_PREFIX = 'store-';
+const OVERLAP_ONE_IN = 16;
 
 /** Fault sources that damage, fill or slow down disks. */
 export const disk = {
@@ -57,6 +58,8 @@ export const disk = {
    */
   stall(): FaultSource {
     return source('disk stall', 1, (scene, draw) => {
+      // Stalls last long. If they usually overlapped, no majority would be left that owes anything.
+      if (scene.ids.some((id) => scene.isStalled?.(id) === true) && draw(OVERLAP_ONE_IN) > 0) return [];
       const leader = scene.leader();
       const member = leader !== 0 && draw(2) === 0 ? leader : anyOf(scene.ids, draw);
       const prefix = draw(3) === 0 && hasStore(scene, member) ? STORE_PREFIX : '';

@@ -225,6 +225,7 @@ export function sceneOf<Types extends ProtocolTypes>(simulation: Simulation<Type
     leader: () => simulation.ids.find((id) => simulation.member(id).status()?.leads === true) ?? 0,
     isReady: (id) => (simulation.member(id).status() ?? { ready: false }).ready !== false,
     steps: (id) => simulation.member(id).world.files.steps,
+    isStalled: (id) => simulation.member(id).world.isDiskStalled,
     durableSizes: (id) => simulation.member(id).world.files.durableSizes(),
   };
 }

@@ -13,6 +13,8 @@ export interface Scene {
   isReady(id: number): boolean;
   /** Returns at how many points `crashInCall` could have interrupted the member's latest event with any, and its longest. */
   steps?(id: number): { readonly latest: number; readonly most: number };
+  /** Whether some of the member's disk operations hang. Default: no. */
+  isStalled?(id: number): boolean;
   /** Returns the number of durable bytes in each of the member's files. */
   durableSizes(id: number): ReadonlyMap<string, number>;
 }

@@ -139,6 +139,10 @@ export class MemberWorld extends Archived implements World {
     this.#releaseHeld();
   }
 
+  get isDiskStalled(): boolean {
+    return this.#stalledPrefix !== null;
+  }
+
   /** Call it before `completeDisk`. Returns true, and keeps the oldest operation back, if a stall concerns it. */
   holdIfStalled(): boolean {
     const next = this.#inFlight[0];

@@ -1,0 +1,73 @@
+import { describe, expect, it } from 'vitest';
+import { paxosBadDisks } from '../paxos/searches.ts';
+import { BUGS } from '../protocols.ts';
+import { generalRaft, raftBadDisks } from '../raft/searches.ts';
+import { Run } from '../simulation/search/run.ts';
+import { unseen } from '../simulation/search/search.ts';
+import { formatTrace, parseTrace } from '../simulation/search/trace.ts';
+import { detect } from '../zoo/mistake.ts';
+import { noSabotage } from './sabotage.ts';
+
+describe.each([
+  ['Raft', raftBadDisks],
+  ['Multi-Paxos', paxosBadDisks],
+])('%s on disks that hang, rot and get lost', (_, search) => {
+  it('keeps every guarantee, and returns to full strength without an operator', () => {
+    const report = search().run({ seeds: 8 });
+    expect(report.violations).toEqual([]);
+    expect(unseen(report)).toEqual([]);
+  });
+
+  it('continues a run in the same way wherever it was saved', () => {
+    const { spec } = search();
+    const seed = [1, 2, 3, 4, 5, 6, 7].find((each) => {
+      const { counts } = new Run(spec, each).play();
+      return counts['replacements'] > 0 && counts['repairs'] > 0;
+    });
+    const whole = new Run(spec, seed).play();
+    let run = new Run(spec, seed);
+    for (let steps = 1; run.step(); steps++) {
+      if (steps % 1_500 !== 0) continue;
+      const saved = run.save();
+      run = new Run(spec, seed);
+      run.load(saved);
+    }
+    expect(run.report(), `seed ${seed}`).toMatchObject({ hash: whole.hash, violation: null });
+  });
+});
+
+describe('the invariants for bad disks', () => {
+  it.each([
+    ['stalled-leader-revokes-leases', 'Lease Liveness', 'kept renewing'],
+    ['replacement-keeps-its-number', 'Liveness', 'not back at full strength'],
+  ])('catch %s', (id, rule, words) => {
+    const { violation } = detect(
+      BUGS.find((bug) => bug.id === id),
+      { seeds: 20 },
+    );
+    expect(violation).toMatchObject({ rule, sentence: expect.stringContaining(words) });
+  });
+
+  it('catch a store that serves damaged data', () => {
+    const search = raftBadDisks({ sabotage: { ...noSabotage(), integrityRules: { isIntact: () => true } } });
+    const rules = Array.from({ length: 12 }, (_, i) => new Run(search.spec, i + 1).play().violation?.rule);
+    expect(rules).toContain('Integrity');
+  });
+});
+
+describe('a trace of the general search', () => {
+  /** Its cluster has the newest rules since the second edition. */
+  const SEED = 12;
+
+  it.each([1, 2])('keeps the cluster of edition %i', (edition) => {
+    const recorded = generalRaft({}, { edition }).record(SEED);
+    const replayed = generalRaft().replay(parseTrace(formatTrace(recorded.trace)));
+    expect(replayed.hash).toBe(recorded.hash);
+    expect('repairs' in replayed.counts).toBe(edition === 2);
+  });
+
+  it('is rejected by an earlier edition', () => {
+    const { trace } = generalRaft().record(SEED);
+    expect(() => generalRaft({}, { edition: 1 }).replay(trace)).toThrow(/edition 2 .* is newer/);
+  });
+});
