@@ -158,6 +158,7 @@ export class OpenStore {
     this.machine.saveRecord(writer);
     for (const [, overlay] of this.#overlays) overlay.saveOverlay(writer);
     if (this.machine.rules.agreed >= CHECKSUM_RULES) this.checksums.save(writer);
+    writer.string(this.#damage?.message ?? '');
   }
 
   static load(reader: ByteReader, storage: Storage, options: OpenStoreOptions): OpenStore {
@@ -167,6 +168,8 @@ export class OpenStore {
     open.machine.loadRecord(reader, readFormat(reader, FORMAT) ?? 0);
     for (const [, overlay] of open.#overlays) overlay.loadOverlay(reader);
     if (open.machine.rules.agreed >= CHECKSUM_RULES) open.checksums.load(reader);
+    const damage = reader.string();
+    if (damage !== '') open.#damage = new PolderError('CorruptStore', damage);
     return open;
   }
 

@@ -231,7 +231,7 @@ describe('damage before the end (R20)', () => {
           const { recovered, code, message } = reopen(disk);
           if (offset < (before.get(name) ?? 0)) {
             expect(code, `${name} ${offset}`).toBe('CorruptLog');
-            expect(message).toMatch(/log-\d+\.wal at byte \d+ .*replace the member/);
+            expect(message).toMatch(/log-\d+\.wal at byte \d+ .*--replace/);
             refused++;
           } else if (code === '') {
             // Damage in the last batch looks like a torn end. Everything before it must still be there.

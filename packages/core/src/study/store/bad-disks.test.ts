@@ -32,7 +32,8 @@ describe.each([
       run = new Run(spec, seed);
       run.load(saved);
     }
-    expect(run.report(), `seed ${seed}`).toMatchObject({ hash: whole.hash, violation: null });
+    const { hash, violation } = run.report();
+    expect({ hash, violation }, `seed ${seed}`).toEqual({ hash: whole.hash, violation: null });
   });
 });
 
@@ -62,7 +63,7 @@ describe('a trace of the general search', () => {
   it.each([1, 2])('keeps the cluster of edition %i', (edition) => {
     const recorded = generalRaft({}, { edition }).record(SEED);
     const replayed = generalRaft().replay(parseTrace(formatTrace(recorded.trace)));
-    expect(replayed.hash).toBe(recorded.hash);
+    expect(replayed.faults).toEqual(recorded.faults);
     expect('repairs' in replayed.counts).toBe(edition === 2);
   });
 

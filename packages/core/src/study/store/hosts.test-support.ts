@@ -63,7 +63,11 @@ export class Hosts {
       createProcess: (environment) => {
         const { member, directory } = environment;
         directories.set(member, directory);
-        const judges = { invariants: this.#observer<Message>(), promises: new LeasePromises(context) };
+        const judges = {
+          invariants: this.#observer<Message>(),
+          promises: new LeasePromises(context),
+          onResult: () => {},
+        };
         return new StoreProcess(environment, study.protocol, options, judges, (id) => directories.get(id) ?? 0);
       },
       lost,
@@ -95,6 +99,7 @@ export class Hosts {
       onStatus: nothing,
       onMembers: nothing,
       onMembershipChanged: nothing,
+      onRepair: nothing,
       onApplied: nothing,
       onInstalled: nothing,
       onLoaded: nothing,

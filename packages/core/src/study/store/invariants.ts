@@ -74,7 +74,8 @@ export abstract class StoreInvariants<Message> extends Archived implements Obser
     this.#membershipChanges++;
   }
 
-  onRepair(): void {
+  onRepair(member: number): void {
+    this.watches.rotten.delete(member);
     this.#repairs++;
   }
 

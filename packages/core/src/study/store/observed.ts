@@ -78,7 +78,7 @@ export interface Observer<Message> {
   onMembers(member: number, status: ReplicaStatus): void;
   onMembershipChanged(): void;
   /** Called when a member asks for a snapshot to replace its damaged state. */
-  onRepair(): void;
+  onRepair(member: number): void;
   onApplied(member: number, entry: Entry): void;
   /** Called when a leader's snapshot replaced the log. */
   onInstalled(member: number, index: number, term: number): void;
@@ -91,7 +91,7 @@ export function observed<Message>(member: number, observer: Observer<Message>, r
   return intercept(replica, (event, pass) => {
     if (event.type === 'start') observer.onStart(member, event.recovered);
     if (event.type === 'snapshotInstalled') observer.onInstalled(member, event.index, event.term);
-    if (event.type === 'needsSnapshot') observer.onRepair();
+    if (event.type === 'needsSnapshot') observer.onRepair(member);
     pass(event);
     const status = replica.status();
     observer.onStatus(member, status);

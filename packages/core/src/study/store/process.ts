@@ -137,11 +137,16 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
     if (command.type === 'transferLeadership') this.#driver.transferLeadership(Number(command['to']));
     if (command.type === 'unreachable') this.#driver.onUnreachable(Number(command['peer']));
     if (command.type === 'changeMembership') this.#changeMembership(command);
-    // Data that an older program wrote has no checksums until the backfill has passed it, and nothing can protect it.
-    if (command.type === 'storeRot' && this.#durable?.openStore?.checksums.state === 'complete')
-      this.#storage?.rot.plan(Number(command['pick']));
+    if (command.type === 'storeRot') this.#rot(Number(command['pick']));
     if (command.type === 'reportDamage')
       this.#durable?.reportDamage(new PolderError('CorruptStore', 'A checksum has failed.'));
+  }
+
+  #rot(pick: number): void {
+    // Data that an older program wrote has no checksums until the backfill has passed it, and nothing can protect it.
+    if (this.#durable?.openStore?.checksums.state !== 'complete') return;
+    this.#storage?.rot.plan(pick);
+    this.#invariants.watches.rotten.add(this.#environment.member);
   }
 
   #changeMembership(command: Control): void {

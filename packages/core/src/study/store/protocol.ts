@@ -150,7 +150,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
 
   onResult(result: KvResult): void {
     this.promises.onApplied(result);
-    this.#leaseLiveness.onApplied(result, this.#configuration);
+    if (this.#options.holdsLease === true) this.#leaseLiveness.onApplied(result, this.#configuration);
   }
 
   onFault(fault: Fault): void {

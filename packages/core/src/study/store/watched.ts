@@ -13,7 +13,7 @@ import type { Version } from '../../kv/version.ts';
 import type { VersionedStore } from '../../kv/versioned-store.ts';
 import type { WatchLimits, WatchRules } from '../../kv/watch/index.ts';
 import { type ToldChange, ToldRevisions, type ToldState } from '../checkers/index.ts';
-import { json, jsonMap } from '../simulation/json-codecs.ts';
+import { json, jsonMap, jsonSet } from '../simulation/json-codecs.ts';
 
 /**
  * The keen client reads at once. The slow one waits until the store has moved on, so that the changes it missed must be
@@ -53,6 +53,11 @@ export class WatchHistory extends Archived {
   /** For each member: the newest revision that anybody had when it started. */
   #before = new Map<number, number>();
   #events = 0;
+  /**
+   * Members whose store may have rot that they have not found yet. Their watching clients pause: these are not part of a
+   * saved run, so they must not decide when the rot is found.
+   */
+  rotten = new Set<number>();
 
   constructor(violated: (rule: string, sentence: string) => void) {
     super();
@@ -131,7 +136,7 @@ export class WatchHistory extends Archived {
   /** Called when all members are idle. */
   onSettled(member: number): void {
     const notified = this.notifiedThrough(namesOf(member).keen);
-    if (notified >= this.#told.known) return;
+    if (notified >= this.#told.known || this.rotten.has(member)) return;
     this.#violated('Watch', `member ${member} is silent after revision ${notified} of ${this.#told.known}`);
   }
 
@@ -148,6 +153,7 @@ export class WatchHistory extends Archived {
     const told = field(json<ToldState>(), state);
     if (told !== state) this.#told = new ToldRevisions(this.#violated, told);
     this.#before = field(jsonMap(), this.#before);
+    this.rotten = field(jsonSet(), this.rotten);
     this.#events = field(varint, this.#events);
   }
 
@@ -197,7 +203,7 @@ export class WatchReaders {
     const { revision } = store;
     const isOld = this.#seen?.revision === revision && this.#seen.store === store;
     // A store that is not open yet is empty.
-    if (revision === 1 || isOld) return;
+    if (revision === 1 || isOld || this.#history.rotten.has(this.#member)) return;
     this.#seen = { store, revision };
     this.#watches.observe();
     for (const reader of READERS) {

@@ -243,6 +243,7 @@ describe('faults', () => {
       'diskFull',
       'misdirect',
       'rot',
+      'storeRot',
       'truncate',
       'wipe',
     ]);
