@@ -1,7 +1,7 @@
 import { type Fault, membersOf } from '@polder/core/simulation';
 import { expect, test } from 'vitest';
 import { drawFaults } from './drawn-faults.ts';
-import { brokenIn } from './fault-script.ts';
+import { brokenIn, type TimedFault } from './fault-script.ts';
 import { PROCESS_FAULTS } from './workload/process-faults.ts';
 
 test('draws the wanted number of faults of every kind, and the same ones for the same seed', () => {
@@ -53,7 +53,7 @@ test('lets clients work in between: after every ten faults everything is repaire
 });
 
 test('damages one member between two repairs of everything, and none in a cluster that could not repair it', () => {
-  const isDamage = ({ fault }) => fault.type === 'wipe' || fault.type === 'storeRot';
+  const isDamage = ({ fault }: TimedFault) => fault.type === 'wipe' || fault.type === 'storeRot';
   const counts = [0];
   for (const step of drawFaults(7, 3, { faults: 100 }).faults) {
     if (step.fault.type === 'heal' && step.fault.all === true) counts.push(0);

@@ -97,10 +97,10 @@ test('names stay as they are once the directory is synced', async () => {
 });
 
 test('a full disk takes no bytes, and an announced failure happens once', async () => {
-  disk.conditions = { isFull: true, times: 1 };
+  disk.conditions = { isFull: true, times: 1, stalledPrefix: null };
   await expect(append('log', 'text', false)).rejects.toMatchObject({ code: 'ENOSPC' });
   expect(await disk.spaceOf()).toMatchObject({ freeBytes: 0 });
-  disk.conditions = { isFull: false, times: 1 };
+  disk.conditions = { isFull: false, times: 1, stalledPrefix: null };
   disk.failNext({ operation: 'sync', code: 'EIO' });
   await expect(append('log', 'text', true)).rejects.toMatchObject({ code: 'EIO' });
   await append('log', ', more', true);

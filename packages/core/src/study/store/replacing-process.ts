@@ -16,13 +16,14 @@ const INTERVAL_US = 500_000;
 const CHECK_EVERY_US = 25_000;
 
 /** Errors after which a directory can never take part again. An empty one starts under its first number, which may be removed. */
-const UNUSABLE = ['CorruptLog', 'CorruptSnapshot', 'LogBehindStore', 'DirectoryReplaced', 'Removed'];
+const UNUSABLE = ['CorruptLog', 'LogBehindStore', 'DirectoryReplaced', 'Removed'];
+/** Errors after which the host, or its service manager, starts the member again on its directory. */
+const RESTARTS = ['Admitted', 'CorruptSnapshot', 'ReusedBoot'];
 
 /** Returns how a host goes on by itself after its member has stopped with this error, or null if it stays down. */
 export function recoveryAfter(error: Error): 'restart' | 'wipe' | null {
   if (!(error instanceof PolderError)) return null;
-  // After `ReusedBoot`, the service manager starts the process again.
-  if (error.code === 'Admitted' || error.code === 'ReusedBoot') return 'restart';
+  if (RESTARTS.includes(error.code)) return 'restart';
   return UNUSABLE.includes(error.code) ? 'wipe' : null;
 }
 
@@ -43,9 +44,10 @@ export interface ReplacingOptions {
 export class ReplacingProcess implements Process<StoreStatus> {
   readonly #environment: Environment<StoreOutcome>;
   readonly #identities: Identities;
-  readonly #identity: Identity;
+  readonly #create: ReplacingOptions['create'];
   readonly #replacements: Replacements;
-  readonly #member: Replaceable;
+  #identity: Identity;
+  #member: Replaceable;
   #checkUs = 0;
 
   constructor({ environment, identities, rules, create }: ReplacingOptions) {
@@ -53,8 +55,8 @@ export class ReplacingProcess implements Process<StoreStatus> {
     this.#identities = identities;
     this.#identity = identities.onStart(environment.member, environment.directory);
     this.#replacements = new Replacements({ intervalUs: INTERVAL_US, rules });
-    const { member, role } = this.#identity;
-    this.#member = create({ ...environment, member, world: this.#newWorld() }, role !== 'founder');
+    this.#create = create;
+    this.#member = this.#newMember();
   }
 
   start(): void {
@@ -101,12 +103,16 @@ export class ReplacingProcess implements Process<StoreStatus> {
   }
 
   save(writer: ByteWriter): void {
+    writer.string(JSON.stringify(this.#identity));
     writer.varint(this.#checkUs);
     this.#replacements.archive(savingTo(writer));
     this.#member.save(writer);
   }
 
   load(reader: ByteReader): void {
+    // The run's identities are loaded after its members, so the constructor could not know this one.
+    this.#identity = JSON.parse(reader.string());
+    this.#member = this.#newMember();
     this.#checkUs = reader.varint();
     this.#replacements.archive(loadingFrom(reader));
     this.#member.load(reader);
@@ -114,6 +120,11 @@ export class ReplacingProcess implements Process<StoreStatus> {
 
   get #isApplicant(): boolean {
     return this.#identity.role === 'applicant';
+  }
+
+  #newMember(): Replaceable {
+    const { member, role } = this.#identity;
+    return this.#create({ ...this.#environment, member, world: this.#newWorld() }, role !== 'founder');
   }
 
   #newWorld(): World {
