@@ -40,6 +40,17 @@ interface Waiter {
   readonly reject: (error: ClientError) => void;
 }
 
+/** One pass over the members in search of a connection. */
+interface DialRound {
+  readonly members: readonly Endpoint[];
+  readonly attempts: readonly Promise<MemberConnection>[];
+  /** Addresses with an attempt in flight. */
+  readonly dialing: ReadonlySet<string>;
+  readonly dial: (endpoint: Endpoint) => Promise<void>;
+  /** Aborts when an attempt has succeeded. */
+  readonly found: AbortSignal;
+}
+
 export class Failover {
   /** Why the last attempt to connect to a member failed. */
   readonly #failures = new Map<string, ClientError>();
@@ -181,22 +192,28 @@ export class Failover {
       await attempt.catch(() => undefined);
       dialing.delete(endpoint.address);
     };
-    const headStart = (): Promise<void> => clock.sleep(HEAD_START_MS, found.signal, true);
     const members = endpoints.inOrder();
     for (const endpoint of members) {
-      await Promise.race([dial(endpoint), headStart()]);
+      await Promise.race([dial(endpoint), clock.sleep(HEAD_START_MS, found.signal, true)]);
       if (found.signal.aborted) break;
     }
-    // A silent member takes seconds to fail, which a short lease cannot spare. The others may elect a leader meanwhile.
+    await this.#redialLeaderless({ members, attempts, dialing, dial, found: found.signal });
+    return Promise.any(attempts).catch(() => null);
+  }
+
+  /**
+   * Retries the members that had no leader while other attempts are pending. A silent member takes seconds to fail, which a
+   * short lease cannot spare, and the others may elect a leader meanwhile.
+   */
+  async #redialLeaderless({ members, attempts, dialing, dial, found }: DialRound): Promise<void> {
     const isLeaderless = ({ address }: Endpoint): boolean =>
       !dialing.has(address) && this.#failures.get(address)?.code === 'NoLeader';
     const allSettled = Promise.allSettled(attempts).then(() => true);
-    while (dialing.size > 0 && !found.signal.aborted) {
-      const isOver = await Promise.race([allSettled, headStart()]);
-      if (isOver === true || found.signal.aborted || this.#closed.signal.aborted) break;
+    while (dialing.size > 0 && !found.aborted) {
+      const isOver = await Promise.race([allSettled, this.#options.clock.sleep(HEAD_START_MS, found, true)]);
+      if (isOver === true || found.aborted || this.#closed.signal.aborted) return;
       for (const endpoint of members.filter(isLeaderless)) void dial(endpoint);
     }
-    return Promise.any(attempts).catch(() => null);
   }
 
   async #dial(endpoint: Endpoint): Promise<MemberConnection> {

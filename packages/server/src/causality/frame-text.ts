@@ -1,14 +1,12 @@
 /** Describes frames between members in a few words. */
 import { ByteReader, type MemberProtocol, PolderError } from '@polder/core';
 import { type RegisterMessage, readRegisterMessage } from '@polder/core/registers';
-
-const REPLICA_CHANNEL = 0;
-const REGISTERS_CHANNEL = 1;
+import { CHANNELS } from '../transport/channels.ts';
 
 export function describeFrame(protocol: MemberProtocol, channel: number, frame: Uint8Array): string {
   try {
-    if (channel === REPLICA_CHANNEL) return protocol.wordsOf(frame);
-    if (channel === REGISTERS_CHANNEL) return describeRegisters(registerMessageOf(frame));
+    if (channel === CHANNELS.replica) return protocol.wordsOf(frame);
+    if (channel === CHANNELS.registers) return describeRegisters(registerMessageOf(frame));
   } catch (error) {
     // The receiver will refuse the frame and report it.
     if (!(error instanceof PolderError)) throw error;

@@ -14,11 +14,10 @@ import {
   type VectorClock,
 } from '@polder/core/clocks';
 import type { Logger } from 'pino';
+import { CHANNELS } from '../transport/channels.ts';
 import { EventFile } from './event-file.ts';
 import { describeFrame } from './frame-text.ts';
 
-/** Channel number of frames that carry a clock. */
-export const CLOCK_CHANNEL = 2;
 export const MAX_BYTES = 64 * 1024 * 1024;
 const FLUSH_MS = 100;
 
@@ -74,9 +73,9 @@ export class MemberEventLog {
   /** Returns the same links with logging. */
   over(links: Links): Links {
     return {
-      send: (to, frame, channel = 0) => {
+      send: (to, frame, channel = CHANNELS.replica) => {
         const clock = this.#sent(to, channel, frame);
-        if (clock !== null) links.send(to, clock, CLOCK_CHANNEL);
+        if (clock !== null) links.send(to, clock, CHANNELS.clocks);
         links.send(to, frame, channel);
       },
     };
@@ -85,7 +84,7 @@ export class MemberEventLog {
   /** Logs a frame from another member. It must be called before the frame is handled. */
   received(from: number, channel: number, frame: Uint8Array): void {
     if (this.#ended) return;
-    if (channel === CLOCK_CHANNEL) return this.#onClock(from, frame);
+    if (channel === CHANNELS.clocks) return this.#onClock(from, frame);
     const clock = this.#heard.get(from) ?? null;
     this.#heard.delete(from);
     this.#record(() =>

@@ -13,11 +13,10 @@ import { performance } from 'node:perf_hooks';
 import { setImmediate } from 'node:timers/promises';
 import { ByteReader, ByteWriter, type Network, PolderError } from '@polder/core';
 import type { Host } from '../host/host.ts';
+import { CHANNELS } from '../transport/channels.ts';
 import { encodeEnvelope } from './envelope.ts';
 import type { StateEncoding } from './json-encoding.ts';
 
-/** Channel number of these frames. Other components use 0 to 6. */
-const CHANNEL = 7;
 const DIGEST_BYTES = 6;
 /** Maximum share of a member's time for digests, however large its state is. */
 const COST_SHARE = 0.01;
@@ -74,7 +73,7 @@ export class StateComparison {
     this.#everyMs = everyMs ?? EVERY_MS;
     this.#isSure = everyMs !== undefined || machine.isComparable;
     this.#stateBytesMax = everyMs === undefined ? STATE_BYTES_MAX : Number.POSITIVE_INFINITY;
-    this.#network = host.openChannel(CHANNEL, (from, _, bytes) => this.#onFrame(from, bytes));
+    this.#network = host.openChannel(CHANNELS.hashes, (from, _, bytes) => this.#onFrame(from, bytes));
   }
 
   start(): void {

@@ -35,6 +35,7 @@ import { FileDisk } from '../storage/disk/file-disk.ts';
 import { realFileSystem } from '../storage/disk/file-system.ts';
 import type { StorageUsage } from '../storage/lmdb-storage.ts';
 import { MemoryDisk } from '../storage/memory-disk.ts';
+import { CHANNELS } from '../transport/channels.ts';
 import type { PeerTransport } from '../transport/peer-transport.ts';
 import { AwaitedStatus } from './awaited-status.ts';
 import { type CallOptions, Calls, type Placed, type ProposeOptions } from './calls.ts';
@@ -63,8 +64,6 @@ import type { MemberTelemetry } from './telemetry.ts';
 import { RealWorld } from './world/real-world.ts';
 
 export type { ProposeOptions };
-
-const REPLICA_CHANNEL = 0;
 
 export class Host<Result, Query, Answer, Machine extends StateMachine<Result, Query, Answer>>
   implements ClientPort<Result, Answer>
@@ -258,13 +257,13 @@ export class Host<Result, Query, Answer, Machine extends StateMachine<Result, Qu
     this.#contact.heard(from);
     if (!this.#admission.receives(from, channel, frame)) return;
     this.#eventLog?.received(from, channel, frame);
-    if (channel === REPLICA_CHANNEL) return this.#world.onFrame(from, directory, frame);
+    if (channel === CHANNELS.replica) return this.#world.onFrame(from, directory, frame);
     this.#channels.get(channel)?.(from, directory, frame);
   }
 
   /** Opens a channel for other components on the links between members. Frames that arrive earlier are lost. */
   openChannel(channel: number, onFrame: (from: number, directory: number, frame: Uint8Array) => void): Network {
-    assert(channel !== REPLICA_CHANNEL && !this.#channels.has(channel), 'each has a channel of its own');
+    assert(channel !== CHANNELS.replica && !this.#channels.has(channel), 'each has a channel of its own');
     this.#channels.set(channel, onFrame);
     return { send: (to, frame) => this.#links.send(to, frame, channel) };
   }

@@ -9,10 +9,10 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { type Member, startMember } from '../embed/member.ts';
 import { LocalNetwork } from '../host/local-network.ts';
 import { startRegistersCluster, startRegistersMember } from '../testing/registers.ts';
+import { CHANNELS } from '../transport/channels.ts';
 
 const LEVELS = ['weak', 'eventual', 'causal', 'strong'] as const;
 const PATIENCE = { timeoutMs: 60_000 };
-const REGISTERS_CHANNEL = 1;
 
 let directory: string;
 
@@ -93,7 +93,7 @@ it('a new member does not say that a key does not exist before it has fetched th
   let mayFetch = false;
   network.join = (introduction, directory, onFrame) =>
     join(introduction, directory, (from, of, frame, channel) => {
-      if (introduction.member !== 2 || channel !== REGISTERS_CHANNEL || mayFetch) onFrame(from, of, frame, channel);
+      if (introduction.member !== 2 || channel !== CHANNELS.registers || mayFetch) onFrame(from, of, frame, channel);
     });
   await using one = await startMember({ name: 'm1', members: [{ name: 'm1', id: 1 }], network });
   await one.registers.write('key', 'value', { level: 'strong' });

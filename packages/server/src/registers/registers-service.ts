@@ -10,14 +10,13 @@ import {
 } from '@polder/core/registers';
 import { asError } from '../base/errors.ts';
 import type { Exposition } from '../metrics/exposition.ts';
+import { CHANNELS } from '../transport/channels.ts';
 import { type EngineOptions, type MemberHost, RegistersEngine } from './engine.ts';
 import { RegisterError, type RegisterErrorCode } from './error.ts';
 import { type FollowedCluster, Following } from './following.ts';
 import { RegisterMetrics } from './metrics.ts';
 import { formatTag } from './tag.ts';
 
-/** Channel number of the registers' frames. The replica uses 0. */
-const CHANNEL = 1;
 const POLL_MS = 20;
 /** Maximum number of requests that wait for a new member's registers. Further ones fail immediately. */
 const HELD_MAX = 1_024;
@@ -72,7 +71,7 @@ export class RegistersService {
   private constructor(memberHost: RegistersHostingMember, options: Omit<ServiceOptions, 'first'>) {
     this.#memberHost = memberHost;
     this.#options = options;
-    this.#network = memberHost.openChannel(CHANNEL, (...received) => this.#engine?.receive(...received));
+    this.#network = memberHost.openChannel(CHANNELS.registers, (...received) => this.#engine?.receive(...received));
     this.#following = new Following(memberHost, memberHost.options.self.id, {
       status: () => this.status(),
       move: (membership) => this.#engine?.move(membership),

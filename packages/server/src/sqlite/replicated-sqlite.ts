@@ -12,6 +12,7 @@ import type { NotAsync } from '../embed/state-machine.ts';
 import { type CallOptions, whileRefused } from '../host/calls.ts';
 import { HostedMember } from '../host/hosted-member.ts';
 import type { MemberEnvironment } from '../host/options.ts';
+import { CHANNELS } from '../transport/channels.ts';
 import { Calls } from './calls.ts';
 import { Leader, type Run } from './leader.ts';
 import { type Effect, SqliteMachine } from './machine.ts';
@@ -39,8 +40,6 @@ export interface SqliteReadOptions extends CallOptions {
   readonly local?: boolean;
 }
 
-/** Channel number of calls to the leader. */
-const CHANNEL = 8;
 const PART_BYTES = 1_000_000;
 const BACKUP_MS = 3_600_000;
 const MIGRATE_MS = 30_000;
@@ -65,7 +64,7 @@ export class ReplicatedSqlite extends HostedMember {
     this.#hosted = hosted;
     this.#machine = machine;
     const { host } = hosted;
-    const network = host.openChannel(CHANNEL, (_from, _directory, frame) => this.#onFrame(frame));
+    const network = host.openChannel(CHANNELS.sqliteCalls, (_from, _directory, frame) => this.#onFrame(frame));
     this.#leader = new Leader({
       machine: () => {
         host.machine.commit();

@@ -9,6 +9,7 @@ import { crc32 } from 'node:zlib';
 import { assert, ByteWriter, type DiskResult, PolderError } from '@polder/core';
 import { corruptStore, EMPTY_TREE, type Engine, isCorruptStore, type NewTransaction, type Tree } from '@polder/core/kv';
 import { realFileSystem } from './disk/file-system.ts';
+import { syncDirectory } from './disk/sync-directory.ts';
 import {
   checkRoomToCopy,
   commitFailure,
@@ -95,8 +96,8 @@ export class LmdbEngine implements Engine {
       await pageCheck.beforeOpen();
       file = new LmdbFile(path, trees);
       // An earlier process may have died between writing and syncing, and data must be durable before it is used.
-      await sync(path, 'existing');
-      await sync(dirname(path), 'directory');
+      await syncFile(path);
+      await syncDirectory(dirname(path));
       const existing = await file.claim(path, owner, trees);
       file.openTables(trees.filter((tree) => !lateTrees.includes(tree) || existing.includes(tree)).flatMap(tablesOf));
       engine = new LmdbEngine(options, file, pageCheck);
@@ -268,7 +269,7 @@ export class LmdbEngine implements Engine {
     this.#file = file;
     this.#view.moveTo(file);
     this.#closeRetired();
-    const durable = rename(`${copyPathOf(path)}-lock`, `${path}-lock`).then(() => sync(dirname(path), 'directory'));
+    const durable = rename(`${copyPathOf(path)}-lock`, `${path}-lock`).then(() => syncDirectory(dirname(path)));
     await durable.catch((error: unknown) => {
       // A crash could bring the old file back, without what is written from now on.
       this.#gate = durable;
@@ -350,8 +351,8 @@ export class LmdbEngine implements Engine {
   }
 }
 
-async function sync(path: string, mode: 'existing' | 'directory'): Promise<void> {
-  const file = await realFileSystem.open(path, mode);
+async function syncFile(path: string): Promise<void> {
+  const file = await realFileSystem.open(path, 'existing');
   try {
     await file.sync();
   } finally {

@@ -3,7 +3,7 @@ import { readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { assert, type DiskResult, defined, PolderError } from '@polder/core';
 import { type Engine, KV_TREES, LARGE_VALUES_TREE, type Storage } from '@polder/core/kv';
-import { realFileSystem } from './disk/file-system.ts';
+import { syncDirectory } from './disk/sync-directory.ts';
 import { LmdbEngine } from './lmdb-engine.ts';
 
 /** Only stores have such names in a member's directory. */
@@ -145,13 +145,4 @@ export class LmdbStorage implements MemberStorage {
 
 function unlessMissing(error: NodeJS.ErrnoException): void {
   if (error.code !== 'ENOENT') throw error;
-}
-
-async function syncDirectory(directory: string): Promise<void> {
-  const file = await realFileSystem.open(directory, 'directory');
-  try {
-    await file.sync();
-  } finally {
-    await file.close();
-  }
 }

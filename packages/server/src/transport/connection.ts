@@ -6,6 +6,7 @@
 import type { Socket } from 'node:net';
 import { whyNotTrusted } from '@polder/client/grpc/reasons';
 import { FrameReader, MAX_FRAME_BYTES, type ReadResult } from '@polder/core';
+import { CHANNELS } from './channels.ts';
 import type { TransportCounters } from './counters.ts';
 import {
   ANYONE,
@@ -14,7 +15,6 @@ import {
   type Expectation,
   encodeHelloAndGreeting,
   encodeRefusal,
-  GREETING_CHANNEL,
   HELLO_CHANNEL,
   type Hello,
   MAX_HANDSHAKE_FRAME_BYTES,
@@ -157,7 +157,7 @@ export class Connection {
       const counter = result.fault === 'empty' ? 'garbage' : result.fault;
       return this.#cut(counter, `invalid frame: ${result.fault}`);
     }
-    if (result.channel === GREETING_CHANNEL && this.#guest !== null) return this.#answerGuest(result.payload);
+    if (result.channel === CHANNELS.greetings && this.#guest !== null) return this.#answerGuest(result.payload);
     this.#answerGuest(null);
     if (this.#closed) return;
     if (this.#hello === null) return this.#onHandshake(result.channel, result.payload);

@@ -1,6 +1,6 @@
 import { text, utf8 } from '@polder/core';
 import { afterEach, expect, it } from 'vitest';
-import { GREETING_CHANNEL } from './handshake.ts';
+import { CHANNELS } from './channels.ts';
 import { PeerTransport } from './peer-transport.ts';
 
 const open: PeerTransport[] = [];
@@ -73,5 +73,5 @@ it('a process that asks who is here gets a greeting, except from the first relea
   const found = await older.transport.ask(addressOf(2, newer), 5_000);
   expect([found.member, text(found.greeting ?? utf8(''))]).toEqual([2, 'yes']);
   expect(await newer.transport.ask(addressOf(1, older), 5_000)).not.toHaveProperty('greeting');
-  expect(newer.received).not.toContain(`${GREETING_CHANNEL}: yes`);
+  expect(newer.received).not.toContain(`${CHANNELS.greetings}: yes`);
 });

@@ -4,18 +4,13 @@
  * directory, so a member with a new directory is recognized (zoo rule R26).
  */
 import { assert, ByteReader, ByteWriter, PolderError, utf8, wrapFrame } from '@polder/core';
+import { CHANNELS } from './channels.ts';
 import { type MemberContext, readMemberContext, writeMemberContext } from './member-context.ts';
 
 export const PROTOCOL_VERSION = 2;
 export const PREAMBLE_BYTES = 8;
 export const HELLO_CHANNEL = 0xff;
 export const REFUSAL_CHANNEL = 0xfe;
-/**
- * Channel for greetings, which say more about a member than its hello. The hello is the same in all versions. A
- * greeting follows it immediately, and is also the answer to a process that asks who is here. The first release ignores
- * such frames.
- */
-export const GREETING_CHANNEL = 5;
 /** Limit for data from a process that has not identified itself. */
 export const MAX_HANDSHAKE_FRAME_BYTES = 2048;
 export const MAX_CLUSTER_BYTES = 256;
@@ -75,7 +70,7 @@ export function decodeHello(payload: Uint8Array): Hello {
 export function encodeHelloAndGreeting(hello: Hello, greeting: Uint8Array | null): Uint8Array {
   const first = encodeHello(hello);
   if (greeting === null) return first;
-  const second = wrapFrame(GREETING_CHANNEL, greeting);
+  const second = wrapFrame(CHANNELS.greetings, greeting);
   const bytes = new Uint8Array(first.length + second.length);
   bytes.set(first);
   bytes.set(second, first.length);

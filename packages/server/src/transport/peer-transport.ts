@@ -2,6 +2,7 @@
 import type { Server, Socket } from 'node:net';
 import { whyNotTrusted } from '@polder/client/grpc/reasons';
 import { assert, MAX_FRAME_BYTES, type Network, PolderError, utf8 } from '@polder/core';
+import { CHANNELS } from './channels.ts';
 import { Connection } from './connection.ts';
 import { newCounters, type PeerTraffic, type TransportCounters } from './counters.ts';
 import {
@@ -234,7 +235,7 @@ export class PeerTransport implements Network {
   /**
    * Sends a frame, or drops and counts it if the peer is disconnected or too slow. The protocols repeat what matters.
    */
-  send(to: number, frame: Uint8Array, channel = 0): void {
+  send(to: number, frame: Uint8Array, channel: number = CHANNELS.replica): void {
     assert(channel >= 0 && channel < SIGN_CHANNEL, 'the channel is free to use');
     assert(frame.length < MAX_FRAME_BYTES, 'the frame is within the limit');
     const peer = this.#peers.get(to);

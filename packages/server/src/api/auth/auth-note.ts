@@ -2,11 +2,12 @@
  * Stores the newest users that a member has heard of in a file beside its log. After a restart a state in memory is
  * empty, and one on disk may be a second old. This file tells the member whom it may serve.
  */
-import { closeSync, fsyncSync, openSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ByteWriter, PolderError } from '@polder/core';
 import { KnownUsers } from '@polder/core/kv';
 import { FILE_MODE } from '../../storage/disk/file-system.ts';
+import { syncDirectorySync } from '../../storage/disk/sync-directory.ts';
 import type { KvMachine } from '../../store/member-store.ts';
 
 type Auth = KvMachine['auth'];
@@ -52,7 +53,7 @@ export class AuthNote {
     const draft = join(this.#directory, DRAFT);
     writeFileSync(draft, bytes, { mode: FILE_MODE, flush: true });
     renameSync(draft, join(this.#directory, FILE));
-    syncDirectory(this.#directory);
+    syncDirectorySync(this.#directory);
     this.#noted = { users: new KnownUsers(bytes) };
   }
 }
@@ -64,16 +65,5 @@ function read(path: string): { readonly users: KnownUsers | null } | null {
     if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return null;
     if (error instanceof PolderError) return { users: null };
     throw error;
-  }
-}
-
-export function syncDirectory(path: string): void {
-  // Windows cannot open directories and does not need this.
-  if (process.platform === 'win32') return;
-  const directory = openSync(path, 'r');
-  try {
-    fsyncSync(directory);
-  } finally {
-    closeSync(directory);
   }
 }

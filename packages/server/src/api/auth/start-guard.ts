@@ -8,6 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import { equalBytes, mayVote, type Network, utf8 } from '@polder/core';
 import type { KvHost, KvMachine } from '../../store/member-store.ts';
+import { CHANNELS } from '../../transport/channels.ts';
 import { AuthNote } from './auth-note.ts';
 
 export type GuardedHost = Pick<KvHost, 'machine' | 'options' | 'status' | 'until' | 'catchUp' | 'openChannel'>;
@@ -23,10 +24,6 @@ const STATUS_MS = 500;
 const ASK_EVERY_MS = 100;
 /** How long the leader's answer "authentication is off" is valid, because it may be enabled later. */
 const OFF_MS = 500;
-/**
- * Channel number of these frames. Members of the first release ignore them, so their peers wait until they are current.
- */
-const CHANNEL = 8;
 const [ASKS, IS_OFF] = [utf8('?'), utf8('off')];
 
 /** These paths report the member's state, or ask a majority themselves, as a login does. */
@@ -59,7 +56,7 @@ export class StartGuard {
   constructor(host: GuardedHost) {
     this.#host = host;
     this.#note = new AuthNote(host.options.dataDirectory ?? null);
-    this.#peers = host.openChannel(CHANNEL, (from, _, frame) => this.#onFrame(from, frame));
+    this.#peers = host.openChannel(CHANNELS.authState, (from, _, frame) => this.#onFrame(from, frame));
     host
       .until(() => this.isCurrent)
       .then(

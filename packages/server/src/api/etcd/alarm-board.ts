@@ -12,15 +12,12 @@ import { unicode } from '../../base/unicode.ts';
 import type { Host } from '../../host/host.ts';
 import { memberId64 } from '../../host/membership/cluster-members.ts';
 import { FILE_MODE } from '../../storage/disk/file-system.ts';
+import { syncDirectorySync } from '../../storage/disk/sync-directory.ts';
 import { type CorruptionAlarms, HASHES_DIFFER } from '../../store/integrity/alarms.ts';
 import type { Alarms } from '../../store/store.ts';
-import { syncDirectory } from '../auth/auth-note.ts';
+import { CHANNELS } from '../../transport/channels.ts';
 import { mergeRaised, NONE_RAISED, parseRaised, type Raised, withAlarm, withoutAlarm } from './raised-alarms.ts';
 
-/**
- * Channel number of frames with alarms. The replica, registers, clocks, leases, membership and greetings use 0 to 5.
- */
-const CHANNEL = 6;
 const FILE = 'alarms.json';
 const SEND_EVERY_MS = 1_000;
 /** Without news for this long, another member's lack of space is no longer assumed. */
@@ -66,7 +63,7 @@ export class AlarmBoard implements Alarms {
     this.#noSpace = stored?.noSpace ?? NONE_RAISED;
     this.#corrupt = stored?.corrupt ?? NONE_RAISED;
     this.corruption = this.#newCorruption();
-    this.#network = host.openChannel(CHANNEL, (from, _, frame) => this.#onFrame(from, frame));
+    this.#network = host.openChannel(CHANNELS.alarms, (from, _, frame) => this.#onFrame(from, frame));
     const timer = setInterval(() => {
       if (this.isRaised || own.lacksRoom() || this.#listCorrupt().length > 0) this.#sendToAll();
     }, SEND_EVERY_MS);
@@ -140,7 +137,7 @@ export class AlarmBoard implements Alarms {
     try {
       writeFileSync(`${path}.new`, JSON.stringify({ ...noSpace, corrupt }), { mode: FILE_MODE, flush: true });
       renameSync(`${path}.new`, path);
-      syncDirectory(dataDirectory);
+      syncDirectorySync(dataDirectory);
     } catch (error) {
       logger.warn({ err: error }, 'cannot store the alarms; after a restart this member will ask the others');
     }

@@ -1,11 +1,10 @@
 import { RulesVersion, utf8 } from '@polder/core';
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { StateKind } from '../../storage/disk/state-kind.ts';
-import { ANYONE, GREETING_CHANNEL, type Hello } from '../../transport/handshake.ts';
+import { CHANNELS } from '../../transport/channels.ts';
+import { ANYONE, type Hello } from '../../transport/handshake.ts';
 import { Admission } from './admission.ts';
-import { RELAY_CHANNEL } from './relay.ts';
 
-const REPLICA_CHANNEL = 0;
 const FRAME = utf8('anything');
 const ABOUT = { name: 'm2', peerHost: '', peerPort: 0, clientHost: '', clientPort: 0 };
 
@@ -29,9 +28,9 @@ const channelsTo = (peer: number) => sent.filter(({ to }) => to === peer).map(({
 /** Connects member 2, receives a frame from it and sends one to it. */
 function passes(): boolean[] {
   sent = [];
-  const isReceived = admission.receives(2, REPLICA_CHANNEL, FRAME);
-  links.send(2, FRAME, REPLICA_CHANNEL);
-  return [isReceived, channelsTo(2).includes(REPLICA_CHANNEL)];
+  const isReceived = admission.receives(2, CHANNELS.replica, FRAME);
+  links.send(2, FRAME, CHANNELS.replica);
+  return [isReceived, channelsTo(2).includes(CHANNELS.replica)];
 }
 
 beforeEach(() => {
@@ -65,14 +64,14 @@ describe('the admission of a peer', () => {
   it('drops frames in both directions until the peer has greeted', () => {
     expect(admission.refusal(hello(), null)).toBeNull();
     expect([passes(), admission.supportOf(2)]).toEqual([[false, false], null]);
-    expect(channelsTo(2)).toEqual([GREETING_CHANNEL, RELAY_CHANNEL]);
-    expect(admission.receives(2, GREETING_CHANNEL, greetingOf('store', 1))).toBe(false);
+    expect(channelsTo(2)).toEqual([CHANNELS.greetings, CHANNELS.relay]);
+    expect(admission.receives(2, CHANNELS.greetings, greetingOf('store', 1))).toBe(false);
     expect([passes(), admission.supportOf(2)]).toEqual([[true, true], 1]);
   });
 
   it('recognizes the first release by its relay, and accepts it while the cluster uses its rules', () => {
     admission.refusal(hello(), null);
-    admission.receives(2, RELAY_CHANNEL, utf8('{"answers":0,"error":{}}'));
+    admission.receives(2, CHANNELS.relay, utf8('{"answers":0,"error":{}}'));
     expect([passes(), admission.supportOf(2)]).toEqual([[true, true], 0]);
     rules.adopt(1);
     expect(passes()).toEqual([false, false]);
@@ -89,7 +88,7 @@ describe('the admission of a peer', () => {
     admission.refusal(hello(), null);
     expect(passes()).toEqual([false, false]);
     nowMs += 1_000;
-    expect([admission.receives(2, REPLICA_CHANNEL, FRAME), channelsTo(2).includes(RELAY_CHANNEL)]).toEqual([
+    expect([admission.receives(2, CHANNELS.replica, FRAME), channelsTo(2).includes(CHANNELS.relay)]).toEqual([
       false,
       true,
     ]);
@@ -133,7 +132,7 @@ describe('the admission of a peer', () => {
     expect(passes()).toEqual([true, true]);
     cluster = 7;
     expect(passes()).toEqual([false, false]);
-    expect(channelsTo(2)).toContain(GREETING_CHANNEL);
+    expect(channelsTo(2)).toContain(CHANNELS.greetings);
     expect(warnings).toEqual([expect.stringContaining('There are two clusters with this name')]);
   });
 

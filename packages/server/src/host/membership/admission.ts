@@ -27,11 +27,11 @@ import {
   utf8,
 } from '@polder/core';
 import { describeState, isSameState, type StateKind } from '../../storage/disk/state-kind.ts';
-import { ANYONE, GREETING_CHANNEL, type Hello, type Refusal } from '../../transport/handshake.ts';
+import { CHANNELS } from '../../transport/channels.ts';
+import { ANYONE, type Hello, type Refusal } from '../../transport/handshake.ts';
 import { RareWarnings, type TransportLogger } from '../../transport/logger.ts';
 import type { Address } from '../../transport/peer.ts';
 import type { PeerTransport } from '../../transport/peer-transport.ts';
-import { RELAY_CHANNEL } from './relay.ts';
 
 /**
  * Not a valid request. The first release answers it with an error if it knows the sender. Members with greetings ignore
@@ -267,11 +267,11 @@ export class Admission implements RulesPeers {
 
   /** Returns whether a frame may be passed on to the other parts of this member. */
   receives(from: number, channel: number, frame: Uint8Array): boolean {
-    if (channel === GREETING_CHANNEL) {
+    if (channel === CHANNELS.greetings) {
       this.#onGreeting(from, frame);
       return false;
     }
-    if (channel === RELAY_CHANNEL) {
+    if (channel === CHANNELS.relay) {
       if (equalBytes(frame, QUESTION)) return false;
       this.#peer(from).greeting ??= this.#firstRelease;
     }
@@ -285,7 +285,7 @@ export class Admission implements RulesPeers {
     this.#peers.set(from, { ...newPeer(false), greeting, askedMs });
     // Refuse a wrong peer now rather than at its first proposal.
     this.#passes(from);
-    if (greeting.asks) this.#transport?.send(from, this.greeting(), GREETING_CHANNEL);
+    if (greeting.asks) this.#transport?.send(from, this.greeting(), CHANNELS.greetings);
   }
 
   /** `speaks`: it has just done so. Who adds this member is not among the peers before that. */
@@ -354,7 +354,7 @@ export class Admission implements RulesPeers {
       return this.#refuse(id, peer, { code: 'VersionMismatch', message });
     }
     this.#greet(id);
-    this.#transport?.send(id, QUESTION, RELAY_CHANNEL);
+    this.#transport?.send(id, QUESTION, CHANNELS.relay);
   }
 
   /** Asks a connected peer for a sign of life. */
@@ -362,12 +362,12 @@ export class Admission implements RulesPeers {
     const peer = this.#peer(id);
     if (this.#refusalOf(peer) !== null || this.#transport?.reachable().includes(id) !== true) return;
     // The first release does not greet.
-    if (peer.greeting?.state === null) this.#transport.send(id, QUESTION, RELAY_CHANNEL);
+    if (peer.greeting?.state === null) this.#transport.send(id, QUESTION, CHANNELS.relay);
     else this.#greet(id);
   }
 
   #greet(peer: number): void {
-    this.#transport?.send(peer, this.greeting(true), GREETING_CHANNEL);
+    this.#transport?.send(peer, this.greeting(true), CHANNELS.greetings);
   }
 
   #judge(id: number, { state, supported, skips, cluster = 0 }: Greeting): Refusal | null {

@@ -5,10 +5,9 @@
 import { randomInt } from 'node:crypto';
 import { type Network, PolderError, utf8 } from '@polder/core';
 import { unicode } from '../../base/unicode.ts';
+import { CHANNELS } from '../../transport/channels.ts';
 import { type MembershipRequest, parseMembershipCall } from './request.ts';
 
-/** Channel number of these frames, after those of the replica, the registers, the clocks and the leases. */
-export const RELAY_CHANNEL = 4;
 /** Maximum time that the leader gets for one attempt. */
 const ATTEMPT_TIMEOUT_MS = 10_000;
 const CHECK_EVERY_MS = 500;
@@ -44,7 +43,7 @@ export class Relay {
 
   constructor(options: RelayOptions) {
     this.#options = options;
-    this.#network = options.openChannel(RELAY_CHANNEL, (from, _, frame) => this.#onFrame(from, frame));
+    this.#network = options.openChannel(CHANNELS.relay, (from, _, frame) => this.#onFrame(from, frame));
   }
 
   /**

@@ -14,9 +14,9 @@ import {
   type Identity,
   type Owner,
   readOrMakeIdentity,
-  syncDirectory,
   writeIdentity,
 } from './identity.ts';
+import { syncDirectory } from './sync-directory.ts';
 
 const MAX_OPEN_FILES = 64;
 const MAX_READ_BYTES = 256 * 1024 * 1024;

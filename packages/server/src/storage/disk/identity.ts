@@ -5,6 +5,7 @@ import { crc32c, PolderError, text, utf8 } from '@polder/core';
 import { unknownFormat } from '../unknown-format.ts';
 import type { FileSystem } from './file-system.ts';
 import { describeState, findStateKind, isSameState, type StateKind } from './state-kind.ts';
+import { syncDirectory } from './sync-directory.ts';
 
 export const IDENTITY_FILE = 'identity.json';
 export const IDENTITY_DRAFT = 'identity.json.new';
@@ -191,13 +192,4 @@ export async function writeIdentity(path: string, identity: Identity, fileSystem
   }
   await fileSystem.rename(draft, join(path, IDENTITY_FILE));
   await syncDirectory(path, fileSystem);
-}
-
-export async function syncDirectory(path: string, fileSystem: FileSystem): Promise<void> {
-  const directory = await fileSystem.open(path, 'directory');
-  try {
-    await directory.sync();
-  } finally {
-    await directory.close();
-  }
 }

@@ -10,7 +10,8 @@ import { lstat, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { DirectoryLock } from './directory-lock.ts';
 import type { FileSystem } from './file-system.ts';
-import { IDENTITY_FILE, isLogSegment, makeIdentity, type Owner, readIdentity, syncDirectory } from './identity.ts';
+import { IDENTITY_FILE, isLogSegment, makeIdentity, type Owner, readIdentity } from './identity.ts';
+import { syncDirectory } from './sync-directory.ts';
 
 const UNFINISHED = 'replaced.part';
 const FINISHED = /^replaced-(\d{1,15})$/;

@@ -6,8 +6,8 @@ import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ByteReader, ByteWriter, type Network, PolderError } from '@polder/core';
 import { canHashAt, VersionsHash, type VersionsView } from '@polder/core/kv';
+import { CHANNELS } from '../../transport/channels.ts';
 
-const CHANNEL = 7;
 /** Hashing this much takes about a millisecond if the keys are small. */
 const STEP_BYTES = 64 * 1024;
 const PAUSE_MS = 2;
@@ -67,7 +67,7 @@ export class HashExchange {
 
   constructor(options: HashExchangeOptions) {
     this.#options = options;
-    this.#network = options.openChannel(CHANNEL, (from, _, frame) => this.#onFrame(from, frame));
+    this.#network = options.openChannel(CHANNELS.hashes, (from, _, frame) => this.#onFrame(from, frame));
   }
 
   /** One call at a time. Resolves with null if this member cannot be read now. */

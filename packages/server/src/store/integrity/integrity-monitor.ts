@@ -34,8 +34,7 @@ const INTERRUPTIONS: readonly unknown[] = ['StateReplaced', 'ABORT_ERR'];
 
 /** Whether the member has evidence that its own store is damaged, or is replacing that store. */
 export function isDamaged(host: KvHost): boolean {
-  const status = host.status();
-  if ('isRepairing' in status && status.isRepairing === true) return true;
+  if (host.status().isRepairing) return true;
   return host.machine instanceof DurableKvStateMachine && host.machine.damage !== null;
 }
 

@@ -7,10 +7,9 @@ import type { KvRequest, KvResult, LeaseGrantRequest, LeaseId, Lessor } from '@p
 import { aborted, cutOff, OperationError, timedOut } from '../../base/errors.ts';
 import type { CallOptions } from '../../host/calls.ts';
 import type { Host } from '../../host/host.ts';
+import { CHANNELS } from '../../transport/channels.ts';
 import { decodeLeaseFrame, encodeLeaseFrame, type LeaseFrame, type Question } from './frames.ts';
 
-/** Channel number of frames with lease questions. The replica uses 0, the registers 1, the clocks 2. */
-const CHANNEL = 3;
 const ASK_AGAIN_MS = 25;
 /** Time after which a question is repeated, because it or its answer may be lost. */
 const ANSWER_MS = 1_000;
@@ -34,7 +33,7 @@ export class LeaseKeeper {
   constructor(host: LeaseHost, lessor: Lessor) {
     this.#host = host;
     this.#lessor = lessor;
-    this.#network = host.openChannel(CHANNEL, (from, _, frame) => this.#onFrame(from, frame));
+    this.#network = host.openChannel(CHANNELS.leases, (from, _, frame) => this.#onFrame(from, frame));
     host.onClose(async () => this.#close());
   }
 

@@ -1,0 +1,24 @@
+/** Makes the names in a directory durable. */
+import { closeSync, fsyncSync, openSync } from 'node:fs';
+import { type FileSystem, realFileSystem } from './file-system.ts';
+
+export async function syncDirectory(path: string, fileSystem: FileSystem = realFileSystem): Promise<void> {
+  const directory = await fileSystem.open(path, 'directory');
+  try {
+    await directory.sync();
+  } finally {
+    await directory.close();
+  }
+}
+
+/** Blocks, for small files that must be durable before the current tick ends. */
+export function syncDirectorySync(path: string): void {
+  // Windows cannot open directories and does not need this.
+  if (process.platform === 'win32') return;
+  const directory = openSync(path, 'r');
+  try {
+    fsyncSync(directory);
+  } finally {
+    closeSync(directory);
+  }
+}

@@ -1,0 +1,25 @@
+/**
+ * The channels that share the links between members. The numbers are part of the wire format. Members ignore frames on a
+ * channel that they do not know. The transport itself uses 0xfd and above.
+ */
+export const CHANNELS = {
+  replica: 0,
+  registers: 1,
+  /** Vector clocks for the event log. */
+  clocks: 2,
+  leases: 3,
+  /** Membership requests that are relayed to the leader. */
+  relay: 4,
+  /**
+   * Greetings, which host/membership/admission.ts writes. A hello says whether one follows it immediately. A greeting also
+   * answers a process that asks who is here.
+   */
+  greetings: 5,
+  alarms: 6,
+  /** Comparisons of the members' states: by the store, or by a replicated state machine. A member runs only one of them. */
+  hashes: 7,
+  /** The store's question whether authentication is off. */
+  authState: 8,
+  /** Calls to the leader of a replicated SQLite. Its members run no store, so the number is free there. */
+  sqliteCalls: 8,
+} as const;
