@@ -15,6 +15,7 @@ export type ErrorCode =
   | 'Taken'
   | 'TooLarge'
   | 'NoSpace'
+  | 'CorruptCluster'
   | 'TooManyRequests'
   | 'Misused';
 

@@ -230,6 +230,9 @@ const CODES: Readonly<Record<string, ErrorCode>> = {
   tooManyRequests: 'TooManyRequests',
   tooManyWatches: 'TooManyRequests',
   noSpace: 'NoSpace',
+  corruptCluster: 'CorruptCluster',
+  // The member is about to repair its store, and reports `NoLeader` from then on.
+  corruptStore: 'NoLeader',
   stopped: 'Closed',
   unknown: 'Unknown',
   compacted: 'Compacted',

@@ -45,6 +45,7 @@ const PASSING: Readonly<Partial<Record<ErrorCode, 'soon' | 'later'>>> = {
   Unknown: 'soon',
   TooManyRequests: 'soon',
   NoSpace: 'later',
+  CorruptCluster: 'later',
 };
 const FIRST_PAUSE_MS = 50;
 const MAX_PAUSE_MS = 2_000;

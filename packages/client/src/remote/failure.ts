@@ -22,6 +22,7 @@ const REFUSALS: readonly (readonly [RegExp, ErrorCode, Remedy])[] = [
   [/no leader|leader changed|proposal dropped|for learner|not capable/, 'NoLeader', 'otherMember'],
   [/too many requests/, 'TooManyRequests', 'laterAttempt'],
   [/database space exceeded/, 'NoSpace', 'none'],
+  [/corrupt cluster/, 'CorruptCluster', 'none'],
   [/too large lease TTL/, 'Misused', 'none'],
   [/too many operations|too large|larger than max/, 'TooLarge', 'none'],
   [/lease not found/, 'LeaseLost', 'none'],
