@@ -34,3 +34,12 @@ test.each(['', 'missing', 'open/unknown'])('the response for /%s has the securit
   const required = ["frame-ancestors 'none'", "base-uri 'none'", "form-action 'none'", "connect-src 'self'"];
   expect(String(headers['content-security-policy']).split('; ')).toEqual(expect.arrayContaining(required));
 });
+
+test('a request target in absolute form is served, and its host counts instead of the header', async () => {
+  const statusOf = async (path: string): Promise<number | undefined> => {
+    const [response] = (await once(get(page.url, { path }), 'response')) as [IncomingMessage];
+    return response.resume().statusCode;
+  };
+  const targets = [page.url, `${page.url}missing`, 'http://notlocalhost/'];
+  expect(await Promise.all(targets.map(statusOf))).toEqual([200, 404, 403]);
+});

@@ -60,6 +60,14 @@ function isForeign({ headers: { host = '', origin } }: IncomingMessage): boolean
   return !OWN_HOST.test(host) || (origin !== undefined && origin !== `http://${host}`);
 }
 
+/** Accepts a target such as `http://host/path`, whose host replaces the header (RFC 9112 §3.2.2). */
+function toOriginForm(request: IncomingMessage): void {
+  const target = URL.parse(request.url ?? '');
+  if (target?.protocol !== 'http:') return;
+  request.url = target.pathname + target.search;
+  request.headers.host = target.host;
+}
+
 export interface Served {
   /** Without it, the page shows no real cluster. */
   readonly live?: LiveView | null;
@@ -77,6 +85,7 @@ export async function servePage(port?: number, { live = null, opened = new Map()
   for (const [path, content] of opened)
     files.set(path, { type: TYPES[extname(path)] ?? 'application/octet-stream', content });
   const server = createServer((request, response) => {
+    toOriginForm(request);
     if (isForeign(request)) {
       response.writeHead(403, HEADERS).end('Open this page by the address that the command printed.\n');
       return;
