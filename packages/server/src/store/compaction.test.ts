@@ -1,9 +1,15 @@
 import { DEFAULT_LIMITS, decodeKvRequest, type KvRequest, type KvResult } from '@polder/core/kv';
 import { describe, expect, it } from 'vitest';
+import { cutOff } from '../base/errors.ts';
 import { COMPACTION_STEP, type KvHost, MemberStore, type StoreParts } from './member-store.ts';
 
 const NEWEST = 10 ** 6;
 const DONE: KvResult = { type: 'ok', response: { type: 'compact', header: { revision: NEWEST } } };
+const PARTS = {
+  space: { admits: () => true },
+  limits: { current: DEFAULT_LIMITS },
+  alarms: { corruption: { stopsWrites: false } },
+} as unknown as StoreParts;
 const ANN = { user: 'ann', since: 3 };
 
 function compact(steps: number): KvRequest & { readonly type: 'compact' } {
@@ -31,8 +37,7 @@ async function before(
       return { value: result };
     },
   };
-  const parts = { space: { admits: () => true }, limits: { current: DEFAULT_LIMITS } };
-  const store = new MemberStore(host as unknown as KvHost, parts as unknown as StoreParts);
+  const store = new MemberStore(host as unknown as KvHost, PARTS);
   await (isClient ? store.for(ANN, { refusal: () => null }) : store).propose(request);
   const last = isClient ? { type: 'client', caller: ANN, request } : request;
   expect(proposed.pop()).toEqual(last);
@@ -57,4 +62,15 @@ describe('a compaction', () => {
     const result: KvResult = { type: 'error', code: 'permissionDenied' };
     expect(await before(compact(3), { isClient: true, result })).toEqual([by(compact(1))]);
   });
+});
+
+it('a physical compaction that loses its leader after it was applied does not claim that nothing changed', async () => {
+  const host = {
+    options: { cluster: 'polder' },
+    machine: { revision: () => NEWEST, compactRevision: () => 0, versions: { isCompacting: true } },
+    whenCurrent: () => Promise.reject(cutOff()),
+    propose: async () => ({ value: DONE }),
+  };
+  const compacted = new MemberStore(host as unknown as KvHost, PARTS).propose({ ...compact(1), physical: true });
+  await expect(compacted).rejects.toMatchObject({ code: 'Unknown', outcome: 'unknown' });
 });

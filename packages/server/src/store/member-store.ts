@@ -112,10 +112,21 @@ export class MemberStore implements Store {
     const own = ownRequestOf(asked);
     if (own.type === 'compact') await this.#compactInSteps(asked, options);
     const { term, index, value } = await this.#host.propose(encodeKvRequest(asked), options);
-    // A physical compaction ends when the versions are removed. Each read fails if the member stops or the time is up.
-    const isPhysical = own.type === 'compact' && own.physical === true;
-    while (isPhysical && this.#host.machine.versions.isCompacting) await this.confirm(options);
+    if (own.type === 'compact' && own.physical === true && value.type !== 'error') await this.#untilCompacted(options);
     return { term, index, result: value };
+  }
+
+  /** Waits until an applied compaction has removed its versions. Each read fails if the member stops or the time is up. */
+  async #untilCompacted(options: CallOptions): Promise<void> {
+    try {
+      while (this.#host.machine.versions.isCompacting) await this.confirm(options);
+    } catch (cause) {
+      if (!(cause instanceof OperationError)) throw cause;
+      // The error of a read says that nothing was changed.
+      const code = cause.code === 'Aborted' || cause.code === 'Timeout' ? cause.code : 'Unknown';
+      const message = `The compaction was applied, but the wait for the removal of its versions has ended (${cause.code}). Do not retry it.`;
+      throw new OperationError(code, 'unknown', message, { cause });
+    }
   }
 
   /**
@@ -212,6 +223,7 @@ export class MemberStore implements Store {
 
   async defragment(signal: AbortSignal): Promise<void> {
     this.#require('defragment');
+    this.#host.checkState();
     await defragmentStore(this.#host, signal);
   }
 
