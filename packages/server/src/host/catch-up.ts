@@ -113,7 +113,7 @@ export class CatchUp {
 
   /** Called when a read or a proposal that began after the start is done here: all that was committed before is applied. */
   done(): void {
-    if (this.#isDone) return;
+    if (this.#isDone || this.#host.status().isRepairing) return;
     this.#isDone = true;
     this.#wake();
   }

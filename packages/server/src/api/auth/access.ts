@@ -207,9 +207,10 @@ export class Access {
    */
   async logIn(name: string, password: string, signal: AbortSignal, address = ''): Promise<string> {
     const { store } = this.#services;
-    await store.confirm({ signal });
-    this.#startGuard.onCurrent();
     for (;;) {
+      // Also before a retry: a repair may have emptied the machine, which then looks as if authentication were off.
+      await store.confirm({ signal });
+      this.#startGuard.onCurrent();
       const { auth } = this.#host.machine;
       if (!auth.enabled) throw etcdError('authNotEnabled');
       // If the password changes while it is checked, the token is of an old revision.

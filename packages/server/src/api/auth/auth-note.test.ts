@@ -1,4 +1,4 @@
-import { readdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { utf8 } from '@polder/core';
 import { encodeKvRequest, KvStateMachine } from '@polder/core/kv';
@@ -48,4 +48,15 @@ test('a damaged file counts as unknown users, and is replaced later', () => {
   expect(note.newerThan(auth)).toBe('unreadable');
   note.keep(auth);
   expect(note.newerThan(auth)).toBeNull();
+});
+
+test('users that the disk rejects still count against an empty machine, and are stored later', () => {
+  const missing = join(directory, 'missing');
+  const note = new AuthNote(missing);
+  const { auth } = withRoot();
+  expect(() => note.keep(auth)).toThrow('ENOENT');
+  expect(note.newerThan(new KvStateMachine().auth)).toMatchObject({ auth: { enabled: true } });
+  mkdirSync(missing);
+  note.keep(auth);
+  expect(readdirSync(missing)).toEqual(['access']);
 });

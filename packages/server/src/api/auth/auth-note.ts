@@ -18,7 +18,9 @@ const DRAFT = 'access.new';
 export class AuthNote {
   /** null: the member keeps everything in memory. */
   readonly #directory: string | null;
-  /** Content of the file; null: there is no file. `users` null: the file is unreadable and could have said anything. */
+  /** Whether the file has `#noted`. A repair relies on `#noted` even if the disk has rejected it. */
+  #isStored = true;
+  /** The newest users; null: there are none. `users` null: the file is unreadable and could have said anything. */
   #noted: { readonly users: KnownUsers | null } | null;
 
   constructor(directory: string | null) {
@@ -39,22 +41,29 @@ export class AuthNote {
     return isNewer ? users : null;
   }
 
+  /** Whether these users are noted, or need no note. */
+  has({ enabled, revision }: Auth): boolean {
+    if (this.#noted === null) return !enabled || this.#directory === null;
+    const noted = this.#noted.users?.auth;
+    return noted?.revision === revision && noted.enabled === enabled;
+  }
+
   /**
    * Stores the users. The file is durable when this returns, before anybody learns of the change. Clusters that never
    * enabled authentication have no file. Throws the file system's error.
    */
   keep(auth: Auth): void {
-    if (this.#directory === null || (this.#noted === null && !auth.enabled)) return;
-    const noted = this.#noted?.users?.auth;
-    if (noted?.revision === auth.revision && noted.enabled === auth.enabled) return;
+    if (this.#directory === null || (this.has(auth) && this.#isStored)) return;
     const writer = new ByteWriter();
     auth.save(writer);
     const bytes = writer.finish();
+    this.#noted = { users: new KnownUsers(bytes) };
+    this.#isStored = false;
     const draft = join(this.#directory, DRAFT);
     writeFileSync(draft, bytes, { mode: FILE_MODE, flush: true });
     renameSync(draft, join(this.#directory, FILE));
     syncDirectorySync(this.#directory);
-    this.#noted = { users: new KnownUsers(bytes) };
+    this.#isStored = true;
   }
 }
 

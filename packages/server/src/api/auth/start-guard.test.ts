@@ -105,6 +105,7 @@ test('a member that catches up serves registers as soon as its leader says that 
     machine: { auth: { enabled: false, revision: 1 } },
     status: () => ({ leader, role: 'follower', configuration: { members: [] } }),
     until: async () => undefined,
+    notifications: { on: () => undefined },
     catchUp,
     openChannel: (_: number, onFrame: typeof deliver) => {
       deliver = onFrame;
@@ -128,6 +129,7 @@ test('the links of a member that hears its leader, but cannot send to it, can be
     machine: { auth: { enabled: true, revision: 1 } },
     status: () => ({ leader: 2, role: 'follower', configuration }),
     until: async () => undefined,
+    notifications: { on: () => undefined },
     catchUp,
     openChannel: () => ({ send: () => undefined }),
   } as unknown as GuardedHost);

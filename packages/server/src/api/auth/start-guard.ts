@@ -11,7 +11,10 @@ import type { KvHost, KvMachine } from '../../store/member-store.ts';
 import { CHANNELS } from '../../transport/channels.ts';
 import { AuthNote } from './auth-note.ts';
 
-export type GuardedHost = Pick<KvHost, 'machine' | 'options' | 'status' | 'until' | 'catchUp' | 'openChannel'>;
+export type GuardedHost = Pick<
+  KvHost,
+  'machine' | 'options' | 'status' | 'until' | 'catchUp' | 'openChannel' | 'notifications'
+>;
 
 /** A member that finds no leader for this long after its start serves registers alone. */
 const ALONE_MS = 1_000;
@@ -63,6 +66,10 @@ export class StartGuard {
         () => this.onCurrent(),
         () => undefined,
       );
+    // Users also arrive in snapshots. During a repair the machine is empty, and only the note knows them.
+    host.notifications.on('applied', () => {
+      if (!this.#note.has(host.machine.auth)) this.onUsersChanged();
+    });
     void this.#askLeader();
   }
 
