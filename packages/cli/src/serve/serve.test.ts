@@ -2,6 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { AssertionError, PolderError } from '@polder/core';
 import { temporaryDirectory } from '@polder/test-support/directories';
+import { loopbackMembers } from '@polder/test-support/ports';
 import { expect, test } from 'vitest';
 import { failure, serve } from './serve.ts';
 import { resolveServeConfig } from './serve-config.ts';
@@ -33,4 +34,21 @@ test.each([
 ])('an error ends as "%s" with exit code %i', (text, exitCode, error) => {
   const message = text.startsWith(':') ? `m1 stopped${text}` : `m1 stopped ${text}`;
   expect(failure('m1 stopped', error)).toMatchObject({ message, exitCode });
+});
+
+test('SIGTERM ends a start that waits for admission, without an error', async () => {
+  const members = await loopbackMembers(2);
+  const lines: string[] = [];
+  const before = process.listeners('SIGTERM');
+  const logTo = {
+    write: (line: string): void => {
+      lines.push(line);
+      // Only the listener of `serve`, because the test runner has its own.
+      const [listener] = process.listeners('SIGTERM').filter((each) => !before.includes(each));
+      if (line.includes('AwaitsAdmission')) listener?.('SIGTERM');
+    },
+  };
+  await serve({ name: 'm1', members, dataDirectory: temporaryDirectory(), replace: true, logTo }, false);
+  expect(lines.join()).toContain('AwaitsAdmission');
+  expect(lines.join()).not.toContain('"started"');
 });

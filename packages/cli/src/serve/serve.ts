@@ -17,9 +17,12 @@ export async function serve(config: MemberConfig, stopWithStdin: boolean, hooks:
   tuneV8();
   const asked = stopRequest(stopWithStdin);
   const systemd = new Systemd(process.env['NOTIFY_SOCKET']);
-  let member = await systemd.whenStarted(started(config, hooks.environment));
+  const stop = new AbortController();
+  void asked.then(() => stop.abort());
+  const environment = { ...hooks.environment, signal: stop.signal };
+  let member = await systemd.whenStarted(started(config, environment));
   collectGarbageOnceStarted();
-  for (let current = config; ; member = await started(current, hooks.environment)) {
+  for (let current = config; member !== null; member = await started(current, environment)) {
     hooks.onStarted?.(member);
     const ended = await Promise.race([asked.then(() => 'asked' as const), member.stopped]);
     if (ended === 'asked') {
@@ -33,11 +36,13 @@ export async function serve(config: MemberConfig, stopWithStdin: boolean, hooks:
   }
 }
 
-async function started(config: MemberConfig, environment?: MemberEnvironment): Promise<Member> {
+/** Resolves with null if a request to stop has ended the start. */
+async function started(config: MemberConfig, environment: MemberEnvironment): Promise<Member | null> {
   try {
     makeDataDirectory(config.dataDirectory);
     return await startMember(config, environment);
   } catch (error) {
+    if (environment.signal?.aborted === true && codeOf(error) === 'Stopped') return null;
     // It may find in its log that it was removed while it was down.
     const isRemoved = codeOf(error) === 'Removed';
     throw failure(`${config.name} ${isRemoved ? 'stopped' : 'did not start'}`, error);

@@ -9,6 +9,7 @@ import { type JsonWebTokens, readAuthToken } from '../api/auth/json-web-tokens.t
 import { LessorWithTokens } from '../api/auth/tokens.ts';
 import { AlarmBoard } from '../api/etcd/alarm-board.ts';
 import { type AutoCompactionOptions, checkAutoCompaction, compactByItself } from '../api/etcd/auto-compaction.ts';
+import { raiseFailedStartAlarm } from '../api/etcd/failed-start-alarm.ts';
 import { startClientListener } from '../api/http/listener.ts';
 import { originOf, type PageRules } from '../api/http/pages.ts';
 import { writeOperationMetrics } from '../api/store-metrics.ts';
@@ -184,6 +185,7 @@ async function startOnce(options: MemberOptions, environment: MemberEnvironment)
     { ...resolved, state: 'store' },
     (place) => ({ ...hosted(place, options, environment), timekeeper: lessor }),
     environment,
+    raiseFailedStartAlarm,
   );
   const leases = new LeaseKeeper(host, lessor);
   let service: RegistersService | null = null;
@@ -228,18 +230,30 @@ async function startOnce(options: MemberOptions, environment: MemberEnvironment)
       watchProgressMs: goDurationMs(options.watchProgressNotifyInterval ?? '') ?? undefined,
       pages: pageRulesOf(options),
     });
-    // Throws if the member had to stop meanwhile.
+    await finishStart(host, clientUrl, environment.signal);
+    return new Member(host, store, leases, registers, clientUrl);
+  } catch (error) {
+    await host.close({ handOver: false });
+    // Components fail when their member stops, so its error is the cause.
+    throw (await host.stopped) ?? error;
+  }
+}
+
+/** Waits for the leader's verdict on the directory, and for the catch-up. Throws `Stopped` if the member stops before the verdict. */
+async function finishStart(host: KvHost, clientUrl: string | null, signal: AbortSignal | undefined): Promise<void> {
+  const { logger } = host.options;
+  const close = (): void => void host.close({ handOver: false });
+  if (signal?.aborted === true) close();
+  signal?.addEventListener('abort', close);
+  try {
     await host.replacement.untilSettled();
     logger.info({ clientUrl, peerPort: host.tcp?.port ?? null }, 'started');
     host.notifications.on('leader', ({ leader, term }) =>
       logger.info({ term, leader: leader?.name ?? null }, 'leader changed'),
     );
     await host.begin();
-    return new Member(host, store, leases, registers, clientUrl);
-  } catch (error) {
-    await host.close({ handOver: false });
-    // Components fail when their member stops, so its error is the cause.
-    throw (await host.stopped) ?? error;
+  } finally {
+    signal?.removeEventListener('abort', close);
   }
 }
 
@@ -270,9 +284,14 @@ function spaceMonitorOf(
   { registersBytes, isAlarmed }: { readonly registersBytes: () => number; readonly isAlarmed: () => boolean },
 ): SpaceMonitor {
   const { dataDirectory = null, logger } = host.options;
+  let storeBytes = 0;
   const space = new SpaceMonitor({
     directory: dataDirectory,
-    usedBytes: () => host.machine.sizeBytes() + registersBytes(),
+    usedBytes: () => {
+      // The machine is empty during a repair, but its data comes back.
+      if (!host.status().isRepairing) storeBytes = host.machine.sizeBytes();
+      return storeBytes + registersBytes();
+    },
     unwrittenBytes: () => (host.machine instanceof DurableKvStateMachine ? host.machine.overlayBytes : 0),
     quotaBytes,
     storeIsFull: () => host.status().storeIsFull,

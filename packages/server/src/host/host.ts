@@ -175,11 +175,13 @@ export class Host<Result, Query, Answer, Machine extends StateMachine<Result, Qu
 
   /**
    * Throws the errors of `FileDisk.open`, `PortInUse`, `ListenFailed`, `CorruptLog`, `CorruptSnapshot` and `DiskError`.
+   * `onUnreadable` is awaited, with the links still open, if the member cannot load its log or state.
    */
   static async start<Result, Query, Answer, Machine extends StateMachine<Result, Query, Answer>>(
     options: HostOptions,
     host: (place: Place) => Hosted<Result, Query, Answer, Machine>,
     environment: MemberEnvironment = {},
+    onUnreadable?: (host: Host<Result, Query, Answer, Machine>, error: Error) => Promise<void>,
   ): Promise<Host<Result, Query, Answer, Machine>> {
     let started: Host<Result, Query, Answer, Machine> | undefined;
     const telemetry = newTelemetry(options, () => started);
@@ -187,7 +189,7 @@ export class Host<Result, Query, Answer, Machine extends StateMachine<Result, Qu
     try {
       disk = await openDisk(options, telemetry.disk.measured(environment.fileSystem ?? realFileSystem));
       started = new Host(withOwnNumber(options, disk.identity), telemetry, disk, host, environment);
-      await started.#open();
+      await started.#open(onUnreadable);
       return started;
     } catch (error) {
       telemetry.stop();
@@ -196,8 +198,11 @@ export class Host<Result, Query, Answer, Machine extends StateMachine<Result, Qu
     }
   }
 
-  async #open(): Promise<void> {
+  async #open(onUnreadable?: (host: this, error: Error) => Promise<void>): Promise<void> {
     await this.#transport.listen();
+    this.onClose(() =>
+      this.#opening.promise.then((error) => (error === null ? undefined : onUnreadable?.(this, error))),
+    );
     this.#world.run(() => this.#driver.start());
     const error = await this.#opening.promise;
     if (error !== null) throw error;

@@ -115,6 +115,8 @@ export interface MemberEnvironment {
   readonly space?: Pick<SpaceMonitorOptions, 'spaceOf' | 'everyMs'>;
   /** Minimum time between two replacements of one member. The leader's value counts. Default: an hour. */
   readonly replacementIntervalMs?: number;
+  /** Closes a member whose start still waits for its peers. `startMember` then throws `Stopped`, or returns the closed member. */
+  readonly signal?: AbortSignal;
   /** Small sizes, so that tests need to write little. */
   readonly sizes?: Pick<
     AnyDriverOptions,

@@ -5,6 +5,8 @@ import { assert, type DiskResult, defined, PolderError } from '@polder/core';
 import { type Engine, KV_TREES, LARGE_VALUES_TREE, type Storage } from '@polder/core/kv';
 import { syncDirectory } from './disk/sync-directory.ts';
 import { LmdbEngine } from './lmdb-engine.ts';
+import { PageCheck } from './page-check.ts';
+import { removeCopy } from './store-copy.ts';
 
 /** Only stores have such names in a member's directory. */
 const STORE_FILE = /^store-[0-9]+-[0-9]+(-lock)?$/;
@@ -140,6 +142,8 @@ export class LmdbStorage implements MemberStorage {
     const path = join(this.#options.directory, name);
     await rm(path, { force: true });
     await rm(`${path}-lock`, { force: true });
+    await removeCopy(path);
+    await new PageCheck(path).onRemoved();
   }
 }
 

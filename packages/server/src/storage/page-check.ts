@@ -76,6 +76,12 @@ export class PageCheck {
     else if (sizeBytes > this.#smallBytes) await this.#mark('closed');
   }
 
+  /** Must be called when the file is removed, because a new store may get its name. Keeps the marker of another store. */
+  async onRemoved(): Promise<void> {
+    const marker = await readFile(this.#markerPath, 'utf8').catch(() => '');
+    if (marker === this.#markerOf('closed') || marker === this.#markerOf('checking')) await this.#mark(null);
+  }
+
   /** The marker is not synced, and failures are ignored: without it a start only verifies in the background. */
   async #mark(state: 'closed' | 'checking' | null): Promise<void> {
     const path = this.#markerPath;

@@ -181,7 +181,7 @@ export class AlarmBoard implements Alarms {
 }
 
 /** Returns null if the text is damaged or was written by another version. */
-function parseNews(json: string): News | null {
+export function parseNews(json: string): News | null {
   try {
     const fields = Object(JSON.parse(json)) as Partial<Record<keyof News, unknown>>;
     const noSpace = parseRaised(fields);

@@ -120,7 +120,9 @@ export function compactByItself(host: CompactionHost, store: Store, options: Aut
   if (schedule === null) return;
   const closed = new AbortController();
   const timer = setInterval(() => {
-    const { role, revision } = store.status();
+    const { role, revision, isRepairing } = store.status();
+    // The revision of the empty machine would cost the schedule a whole period.
+    if (isRepairing) return;
     const due = schedule.next(performance.now(), revision);
     if (due !== null && role === 'leader') void compact(host, store, schedule, due, closed.signal);
   }, schedule.everyMs);

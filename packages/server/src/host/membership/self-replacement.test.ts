@@ -1,9 +1,11 @@
 /** Members that lose their data and come back under the same name and address, with real sockets and files. */
 import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { DurableKvStateMachine } from '@polder/core/kv';
+import { TestAuthority } from '@polder/test-support/certificates';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { freePort } from '@polder/test-support/ports';
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { type Member, type MemberOptions, optionsToRejoin, startMember, text } from '../../index.ts';
 
 const TIMING = { electionTimeoutUs: 500_000, heartbeatUs: 50_000, proposalTimeoutUs: 5_000_000 };
@@ -230,6 +232,38 @@ describe('a member that may replace itself', () => {
     await expect.poll(() => cluster.setAside('c'), PATIENT).toEqual(['replaced-1']);
     cluster.start('b');
     await cluster.expectVoters({ a: 1, b: 2, c: 5 });
+  });
+
+  it('is not admitted with a certificate for another host', async () => {
+    const authority = await TestAuthority.create(temporaryDirectory());
+    const tlsFor = async (host: string) => ({
+      ...(await authority.issue(host, { hosts: [host] })),
+      trustedCaFile: authority.caFile,
+    });
+    const cluster = await founded({ autoReplace: true, peerTls: await tlsFor('127.0.0.1') });
+    await cluster.wipe('c');
+    cluster.start('c', { replace: true, peerTls: await tlsFor('elsewhere.invalid') });
+    // A start ends once the member is admitted, or has waited through several of the leader's probes.
+    await expect.poll(() => cluster.running.has('c'), PATIENT).toBe(true);
+    await cluster.expectLog(/certificate is for DNS:elsewhere.invalid/);
+    expect(cluster.member('a').membership.nextMember).toBe(4);
+    await cluster.stop('c');
+    cluster.start('c');
+    await cluster.expectVoters({ a: 1, b: 2, c: 4 });
+  });
+
+  it('waits while it runs another version than the others', async () => {
+    const cluster = await founded({ autoReplace: true, storage: 'memory' });
+    await cluster.wipe('c');
+    // Only the newcomer has a store on disk, so only it claims newer rules.
+    const newer = vi.spyOn(DurableKvStateMachine.prototype, 'rules', 'get');
+    onTestFinished(() => newer.mockRestore());
+    newer.mockReturnValue({ first: 0, agreed: 0, supported: 1_000 });
+    cluster.start('c', { storage: 'lmdb' });
+    await cluster.expectLog(/MixedVersions/);
+    expect(cluster.member('a').membership.nextMember).toBe(4);
+    newer.mockRestore();
+    await cluster.expectVoters({ a: 1, b: 2, c: 4 });
   });
 
   it('stays away when an operator has removed it', async () => {

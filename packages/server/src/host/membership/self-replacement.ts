@@ -102,6 +102,8 @@ export class SelfReplacement {
   readonly isApplicant: boolean;
   #appliesWhileRunning = false;
   #failure: Error | null = null;
+  #hasStarted = false;
+  #isClosed = false;
 
   constructor(host: ReplacedHost, disk: FileDisk) {
     this.#host = host;
@@ -191,18 +193,22 @@ export class SelfReplacement {
     if (!(error instanceof PolderError) || error instanceof ReplacementStop) return error;
     if (error.code === 'Removed' && mayReplaceItself(this.#host.options)) return new ReplacementStop(error, false);
     if (!this.#isEnabled) return error;
+    // The log still has the votes, and a start repairs the state. A start that fails anyway has no peer to replace it from.
+    if (error.code === 'CorruptSnapshot') return this.#hasStarted ? new ReplacementStop(error, true) : error;
     if (isUnusableDirectory(error)) this.#disk.keep({ unusable: error.code });
     return isUnusableDirectory(error) || error.code === 'DirectoryLost' ? new ReplacementStop(error, true) : error;
   }
 
   /** Waits a little for the leader's verdict on a directory without entries, so that the caller gets a member that lasts. */
   async untilSettled(): Promise<void> {
+    this.#hasStarted = true;
     if (!this.isApplicant && !this.#isEnabled) return;
-    const isSettled = (): boolean => this.#failure !== null || this.#host.status().lastIndex > 0;
+    const isSettled = (): boolean => this.#isClosed || this.#failure !== null || this.#host.status().lastIndex > 0;
     await until(isSettled, this.isApplicant ? ADMISSION_MS : VERDICT_MS);
   }
 
   async #linger(): Promise<void> {
+    this.#isClosed = true;
     const failure = this.#failure;
     if (failure instanceof ReplacementStop) await until(() => failure.continues, LINGER_MS);
   }

@@ -1,0 +1,38 @@
+/** Raises CORRUPT for a member that finds damage before its `AlarmBoard` exists, and therefore does not start. */
+import { performance } from 'node:perf_hooks';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { PolderError, protocolOf, utf8 } from '@polder/core';
+import { unicode } from '../../base/unicode.ts';
+import { optionsToRejoin } from '../../host/membership/self-replacement.ts';
+import { CHANNELS } from '../../transport/channels.ts';
+import { type AlarmHost, parseNews } from './alarm-board.ts';
+import { NONE_RAISED } from './raised-alarms.ts';
+
+const DAMAGE: readonly string[] = ['CorruptLog', 'CorruptSnapshot', 'CorruptStore', 'LogBehindStore', 'StoreBehindLog'];
+const RETRANSMIT_MS = 100;
+/** Enough to connect to running peers. */
+const CONNECT_MS = 1_000;
+/** A peer confirms with its next broadcast, which is due every second. */
+const CONFIRM_MS = 3_000;
+
+/** Resolves when the peers list this member as damaged, or after a few seconds. The links must still be open. */
+export async function raiseFailedStartAlarm(host: AlarmHost, error: Error): Promise<void> {
+  const { options } = host;
+  if (!(error instanceof PolderError) || !DAMAGE.includes(error.code) || optionsToRejoin(options, error) !== null)
+    return;
+  const peers = options.members.filter(({ id }) => id !== options.self.id);
+  // Under PBFT, the greeting of a member without a log would let a new member found a second cluster.
+  if (peers.length === 0 || protocolOf(options.consensus).signs) return;
+  const confirmed = new Set<number>();
+  const network = host.openChannel(CHANNELS.alarms, (from, _, frame) => {
+    if (parseNews(unicode(frame) ?? '')?.listsYou === true) confirmed.add(from);
+  });
+  const news = utf8(JSON.stringify({ ...NONE_RAISED, isDamaged: true }));
+  const startMs = performance.now();
+  while (!peers.every(({ id }) => confirmed.has(id))) {
+    const awaited = host.reachable().filter(({ id }) => !confirmed.has(id));
+    if (performance.now() - startMs >= (awaited.length === 0 ? CONNECT_MS : CONFIRM_MS)) return;
+    for (const { id } of awaited) network.send(id, news);
+    await sleep(RETRANSMIT_MS);
+  }
+}

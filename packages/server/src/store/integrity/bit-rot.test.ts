@@ -1,0 +1,173 @@
+/** Detection, repair, alarms and replacement together, with real damage to real files. */
+import { closeSync, existsSync, openSync, readdirSync, readFileSync, rmSync, writeFileSync, writeSync } from 'node:fs';
+import { join } from 'node:path';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { closeMembers, track } from '@polder/test-support/in-process-cluster';
+import { loopbackMembers } from '@polder/test-support/ports';
+import { afterEach, expect, test } from 'vitest';
+import { type Member, type MemberOptions, startMember, text } from '../../index.ts';
+
+const TIMING = { electionTimeoutUs: 1_000_000, heartbeatUs: 50_000, proposalTimeoutUs: 30_000_000 };
+const SIZES = { snapshotEntries: 10, trailingEntries: 2, checkpoints: { checkpointUs: 20_000 } };
+const BALANCE = 'amount=1000';
+
+type Settings = Pick<MemberOptions, 'autoReplace' | 'storage' | 'quotaBytes'>;
+
+afterEach(closeMembers);
+
+async function startCluster(settings: Settings) {
+  const [root, members] = [temporaryDirectory(), await loopbackMembers(3)];
+  const start = (name: string, more: Settings = {}): Promise<Member> => {
+    const options = { ...settings, ...more, name, members, timing: TIMING, dataDirectory: join(root, name) };
+    return track(startMember(options, { sizes: SIZES }));
+  };
+  const [m1, m2, m3] = await Promise.all([start('m1'), start('m2'), start('m3')]);
+  await expect.poll(() => m1.put('balance', BALANCE)).toBeDefined();
+  await fill(m1);
+  await expectBalance(m3);
+  const directory = join(root, 'm3');
+  const fileOf = (pattern: RegExp): string =>
+    join(directory, readdirSync(directory).find((name) => pattern.test(name)) ?? 'missing');
+  return { m1, m2, m3, start, directory, fileOf, store: () => fileOf(/^store-\d+-\d+$/) };
+}
+
+/** Writes enough for a snapshot. */
+async function fill(member: Member): Promise<void> {
+  for (let i = 0; i < 25; i++) await expect.poll(() => member.put(`key/${i}`, `${i}`)).toBeDefined();
+}
+
+function post(member: Member, path: string, body: object = {}): Promise<Response> {
+  return fetch(`${member.clientUrl}/v3/${path}`, { method: 'POST', body: JSON.stringify(body) });
+}
+
+async function alarmsOf(member: Member): Promise<object[]> {
+  return ((await (await post(member, 'maintenance/alarm')).json()) as { alarms?: object[] }).alarms ?? [];
+}
+
+const metricsOf = async (member: Member): Promise<string> => (await fetch(`${member.clientUrl}/metrics`)).text();
+
+/** Reads may fail for a while, but the first value must be the right one. */
+async function expectBalance(member: Member): Promise<void> {
+  let found: string | null = null;
+  await expect.poll(async () => (found = text((await member.get('balance'))?.value ?? new Uint8Array()))).toBeDefined();
+  expect(found).toBe(BALANCE);
+}
+
+/** Writes in place, because the file may be mapped. */
+function flipBalance(path: string): void {
+  const bytes = readFileSync(path);
+  expect(bytes.includes(BALANCE)).toBe(true);
+  const file = openSync(path, 'r+');
+  for (let at = bytes.indexOf(BALANCE); at >= 0; at = bytes.indexOf(BALANCE, at + 1)) writeSync(file, '9', at + 7);
+  closeSync(file);
+}
+
+async function expectRepaired(member: Member, repairs: number, peers: readonly Member[]): Promise<void> {
+  await expectBalance(member);
+  await expect.poll(() => metricsOf(member)).toContain(`polder_store_repairs_total ${repairs}`);
+  for (const each of [member, ...peers]) await expect.poll(() => alarmsOf(each)).toEqual([]);
+  await expect.poll(async () => (await fetch(`${member.clientUrl}/health`)).status).toBe(200);
+  expect(member.membership.nextMember).toBe(4);
+}
+
+test('a bit that flips while the member runs is repaired, twice', async () => {
+  const { m1, m2, m3, store } = await startCluster({ autoReplace: true });
+  for (const repairs of [1, 2]) {
+    // Defragment waits for a checkpoint, so the value is then read from the file.
+    expect((await post(m3, 'maintenance/defragment')).status).toBe(200);
+    flipBalance(store());
+    await expectRepaired(m3, repairs, [m1, m2]);
+  }
+});
+
+test('a flipped bit, broken pages and a missing store at a start are repaired, without a replacement', async () => {
+  const { m1, m2, m3, start, store, directory } = await startCluster({ autoReplace: true });
+  const breakPages = (path: string): void => writeFileSync(path, readFileSync(path).fill(0x55, 8_192));
+  let member = m3;
+  for (const damage of [flipBalance, flipBalance, breakPages, breakPages, rmSync]) {
+    await post(member, 'maintenance/defragment');
+    await member.close();
+    const path = store();
+    damage(path);
+    writeFileSync(join(directory, 'page-check'), `${path.slice(directory.length + 1)} closed\n`);
+    member = await start('m3');
+    await expectRepaired(member, 1, [m1, m2]);
+    expect(existsSync(join(directory, 'page-check'))).toBe(false);
+  }
+});
+
+test('a damaged snapshot is repaired, without a replacement', async () => {
+  const { m1, m2, m3, start, directory } = await startCluster({ autoReplace: true, storage: 'memory' });
+  await fill(m3);
+  await m3.close();
+  for (const name of readdirSync(directory)) if (/^snapshot-\d/.test(name)) flipBalance(join(directory, name));
+  await expectRepaired(await start('m3'), 1, [m1, m2]);
+});
+
+test('a member that is being repaired rejects Defragment, and notes the users that its snapshot brings', async () => {
+  const { m1, m2, m3, start, store, directory } = await startCluster({});
+  await post(m3, 'maintenance/defragment');
+  await Promise.all([m1, m2, m3].map((member) => member.close({ handOver: false })));
+  rmSync(store());
+  const repairing = await start('m3');
+  await expect.poll(() => metricsOf(repairing)).toContain('polder_corrupt_alarms 1');
+  expect((await post(repairing, 'maintenance/defragment')).status).toBe(503);
+  await repairing.close();
+
+  const [peer] = await Promise.all([start('m1'), start('m2')]);
+  await expectBalance(peer);
+  await post(peer, 'auth/user/add', { name: 'root', password: 'secret' });
+  await post(peer, 'auth/user/grant', { user: 'root', role: 'root' });
+  expect((await post(peer, 'auth/enable')).status).toBe(200);
+  await expectBalance(await start('m3'));
+  await expect.poll(() => readdirSync(directory)).toContain('access');
+});
+
+test('a damaged log raises CORRUPT at the others, until the member is replaced', async () => {
+  const { m1, m2, m3, start, fileOf, directory } = await startCluster({});
+  const { header } = (await (await post(m3, 'maintenance/status')).json()) as { header: { member_id: string } };
+  await m3.close();
+  const log = fileOf(/^log-/);
+  writeFileSync(log, readFileSync(log).fill(0x55, 20, 60));
+  writeFileSync(join(directory, 'page-check'), 'store-0-0 closed\n');
+  // The member waits only briefly for its peers, which a busy machine can miss.
+  const alarmsAfterStart = async (): Promise<object[][]> => {
+    await expect(start('m3')).rejects.toMatchObject({ code: 'CorruptLog' });
+    return Promise.all([m1, m2].map(alarmsOf));
+  };
+  const alarms = [{ memberID: header.member_id, alarm: 'CORRUPT' }];
+  await expect.poll(alarmsAfterStart).toEqual([alarms, alarms]);
+  await expect.poll(() => m1.put('writes', 'continue')).toBeDefined();
+  await start('m3', { autoReplace: true });
+  for (const member of [m1, m2]) await expect.poll(() => alarmsOf(member)).toEqual([]);
+  expect(readdirSync(join(directory, 'replaced-1'))).toContain('page-check');
+});
+
+test('the last member of a cluster that has shrunk keeps a damaged snapshot in place', async () => {
+  const { m1, m2, m3, start, directory } = await startCluster({ autoReplace: true, storage: 'memory' });
+  for (const { name } of [m1, m2]) {
+    const left = async (): Promise<string[]> => {
+      await m3.membership.remove(name).catch(() => undefined);
+      return m3.membership.list().map((member) => member.name);
+    };
+    await expect.poll(left).not.toContain(name);
+  }
+  await fill(m3);
+  await m3.close();
+  for (const name of readdirSync(directory)) if (/^snapshot-\d/.test(name)) flipBalance(join(directory, name));
+  await expect(start('m3')).rejects.toMatchObject({ code: 'CorruptSnapshot' });
+  expect(readdirSync(directory)).not.toContain('replaced-1');
+});
+
+test('a member that has reached its quota stays full while it is repaired', async () => {
+  const { m1, m2, m3, start, store } = await startCluster({});
+  await m3.close();
+  const full = await start('m3', { quotaBytes: 100 });
+  await expectBalance(full);
+  await Promise.all([m1, m2].map((member) => member.close({ handOver: false })));
+  await post(full, 'maintenance/defragment');
+  flipBalance(store());
+  await expect(full.get('balance', { local: true })).rejects.toMatchObject({ code: 'CorruptStore' });
+  await expect.poll(() => metricsOf(full)).toContain('polder_store_repairing 1');
+  expect(await (await post(full, 'maintenance/status')).text()).toMatch(/alarm:NOSPACE.*alarm:CORRUPT/);
+});
