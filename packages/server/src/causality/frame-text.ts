@@ -1,7 +1,7 @@
 /** Describes frames between members in a few words. */
 import { ByteReader, type MemberProtocol, PolderError } from '@polder/core';
 import { type RegisterMessage, readRegisterMessage } from '@polder/core/registers';
-import { CHANNELS } from '../transport/channels.ts';
+import { CHANNELS } from '../base/channels.ts';
 
 export function describeFrame(protocol: MemberProtocol, channel: number, frame: Uint8Array): string {
   try {

@@ -14,7 +14,7 @@ import {
   type VectorClock,
 } from '@polder/core/clocks';
 import type { Logger } from 'pino';
-import { CHANNELS } from '../transport/channels.ts';
+import { CHANNELS } from '../base/channels.ts';
 import { EventFile } from './event-file.ts';
 import { describeFrame } from './frame-text.ts';
 

@@ -12,8 +12,8 @@ import { createHash, type Hash } from 'node:crypto';
 import { performance } from 'node:perf_hooks';
 import { setImmediate } from 'node:timers/promises';
 import { ByteReader, ByteWriter, type Network, PolderError } from '@polder/core';
+import { CHANNELS } from '../base/channels.ts';
 import type { Host } from '../host/host.ts';
-import { CHANNELS } from '../transport/channels.ts';
 import { encodeEnvelope } from './envelope.ts';
 import type { StateEncoding } from './json-encoding.ts';
 

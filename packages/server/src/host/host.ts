@@ -19,6 +19,7 @@ import {
   SnapshotSealer,
   type StateMachine,
 } from '@polder/core';
+import { CHANNELS } from '../base/channels.ts';
 import {
   aborted,
   asError,
@@ -35,7 +36,6 @@ import { FileDisk } from '../storage/disk/file-disk.ts';
 import { realFileSystem } from '../storage/disk/file-system.ts';
 import type { StorageUsage } from '../storage/lmdb-storage.ts';
 import { MemoryDisk } from '../storage/memory-disk.ts';
-import { CHANNELS } from '../transport/channels.ts';
 import type { PeerTransport } from '../transport/peer-transport.ts';
 import { AwaitedStatus } from './awaited-status.ts';
 import { type CallOptions, Calls, type Placed, type ProposeOptions } from './calls.ts';

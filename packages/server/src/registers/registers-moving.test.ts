@@ -6,10 +6,10 @@ import { closeMembers } from '@polder/test-support/in-process-cluster';
 import { freePort } from '@polder/test-support/ports';
 import { retryOn, waitFor } from '@polder/test-support/waiting';
 import { afterEach, beforeEach, expect, it } from 'vitest';
+import { CHANNELS } from '../base/channels.ts';
 import { type Member, startMember } from '../embed/member.ts';
 import { LocalNetwork } from '../host/local-network.ts';
 import { startRegistersCluster, startRegistersMember } from '../testing/registers.ts';
-import { CHANNELS } from '../transport/channels.ts';
 
 const LEVELS = ['weak', 'eventual', 'causal', 'strong'] as const;
 const PATIENCE = { timeoutMs: 60_000 };

@@ -8,9 +8,9 @@ import {
   type RegisterRequest,
   repeatedTag,
 } from '@polder/core/registers';
+import { CHANNELS } from '../base/channels.ts';
 import { asError } from '../base/errors.ts';
 import type { Exposition } from '../metrics/exposition.ts';
-import { CHANNELS } from '../transport/channels.ts';
 import { type EngineOptions, type MemberHost, RegistersEngine } from './engine.ts';
 import { RegisterError, type RegisterErrorCode } from './error.ts';
 import { type FollowedCluster, Following } from './following.ts';

@@ -6,7 +6,7 @@
 import type { Socket } from 'node:net';
 import { whyNotTrusted } from '@polder/client/grpc/reasons';
 import { FrameReader, MAX_FRAME_BYTES, type ReadResult } from '@polder/core';
-import { CHANNELS } from './channels.ts';
+import { CHANNELS } from '../base/channels.ts';
 import type { TransportCounters } from './counters.ts';
 import {
   ANYONE,

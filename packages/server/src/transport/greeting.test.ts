@@ -1,6 +1,6 @@
 import { text, utf8 } from '@polder/core';
 import { afterEach, expect, it } from 'vitest';
-import { CHANNELS } from './channels.ts';
+import { CHANNELS } from '../base/channels.ts';
 import { PeerTransport } from './peer-transport.ts';
 
 const open: PeerTransport[] = [];

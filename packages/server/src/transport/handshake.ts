@@ -4,7 +4,7 @@
  * directory, so a member with a new directory is recognized (zoo rule R26).
  */
 import { assert, ByteReader, ByteWriter, PolderError, utf8, wrapFrame } from '@polder/core';
-import { CHANNELS } from './channels.ts';
+import { CHANNELS } from '../base/channels.ts';
 import { type MemberContext, readMemberContext, writeMemberContext } from './member-context.ts';
 
 export const PROTOCOL_VERSION = 2;

@@ -2,7 +2,7 @@
 import type { Server, Socket } from 'node:net';
 import { whyNotTrusted } from '@polder/client/grpc/reasons';
 import { assert, MAX_FRAME_BYTES, type Network, PolderError, utf8 } from '@polder/core';
-import { CHANNELS } from './channels.ts';
+import { CHANNELS } from '../base/channels.ts';
 import { Connection } from './connection.ts';
 import { newCounters, type PeerTraffic, type TransportCounters } from './counters.ts';
 import {

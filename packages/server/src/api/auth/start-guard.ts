@@ -7,8 +7,8 @@ import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import { equalBytes, mayVote, type Network, utf8 } from '@polder/core';
+import { CHANNELS } from '../../base/channels.ts';
 import type { KvHost, KvMachine } from '../../store/member-store.ts';
-import { CHANNELS } from '../../transport/channels.ts';
 import { AuthNote } from './auth-note.ts';
 
 export type GuardedHost = Pick<

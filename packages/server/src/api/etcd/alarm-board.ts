@@ -8,6 +8,7 @@
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Network, protocolOf, utf8 } from '@polder/core';
+import { CHANNELS } from '../../base/channels.ts';
 import { unicode } from '../../base/unicode.ts';
 import type { Host } from '../../host/host.ts';
 import { memberId64 } from '../../host/membership/cluster-members.ts';
@@ -15,7 +16,6 @@ import { FILE_MODE } from '../../storage/disk/file-system.ts';
 import { syncDirectorySync } from '../../storage/disk/sync-directory.ts';
 import { type CorruptionAlarms, HASHES_DIFFER } from '../../store/integrity/alarms.ts';
 import type { Alarms } from '../../store/store.ts';
-import { CHANNELS } from '../../transport/channels.ts';
 import { mergeRaised, NONE_RAISED, parseRaised, type Raised, withAlarm, withoutAlarm } from './raised-alarms.ts';
 
 const FILE = 'alarms.json';

@@ -2,9 +2,9 @@
 import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { PolderError, protocolOf, utf8 } from '@polder/core';
+import { CHANNELS } from '../../base/channels.ts';
 import { unicode } from '../../base/unicode.ts';
 import { optionsToRejoin } from '../../host/membership/self-replacement.ts';
-import { CHANNELS } from '../../transport/channels.ts';
 import { type AlarmHost, parseNews } from './alarm-board.ts';
 import { NONE_RAISED } from './raised-alarms.ts';
 

@@ -1,7 +1,7 @@
 import { RulesVersion, utf8 } from '@polder/core';
 import { beforeEach, describe, expect, it } from 'vitest';
+import { CHANNELS } from '../../base/channels.ts';
 import type { StateKind } from '../../storage/disk/state-kind.ts';
-import { CHANNELS } from '../../transport/channels.ts';
 import { ANYONE, type Hello } from '../../transport/handshake.ts';
 import { Admission } from './admission.ts';
 

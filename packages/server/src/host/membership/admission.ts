@@ -26,8 +26,8 @@ import {
   UNREAD,
   utf8,
 } from '@polder/core';
+import { CHANNELS } from '../../base/channels.ts';
 import { describeState, isSameState, type StateKind } from '../../storage/disk/state-kind.ts';
-import { CHANNELS } from '../../transport/channels.ts';
 import { ANYONE, type Hello, type Refusal } from '../../transport/handshake.ts';
 import { RareWarnings, type TransportLogger } from '../../transport/logger.ts';
 import type { Address } from '../../transport/peer.ts';

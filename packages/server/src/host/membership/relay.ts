@@ -4,8 +4,8 @@
  */
 import { randomInt } from 'node:crypto';
 import { type Network, PolderError, utf8 } from '@polder/core';
+import { CHANNELS } from '../../base/channels.ts';
 import { unicode } from '../../base/unicode.ts';
-import { CHANNELS } from '../../transport/channels.ts';
 import { type MembershipRequest, parseMembershipCall } from './request.ts';
 
 /** Maximum time that the leader gets for one attempt. */

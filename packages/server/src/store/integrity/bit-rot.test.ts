@@ -17,9 +17,9 @@ afterEach(closeMembers);
 
 async function startCluster(settings: Settings) {
   const [root, members] = [temporaryDirectory(), await loopbackMembers(3)];
-  const start = (name: string, more: Settings = {}): Promise<Member> => {
+  const start = (name: string, more: Settings = {}, sizes: Partial<typeof SIZES> = SIZES): Promise<Member> => {
     const options = { ...settings, ...more, name, members, timing: TIMING, dataDirectory: join(root, name) };
-    return track(startMember(options, { sizes: SIZES }));
+    return track(startMember(options, { sizes }));
   };
   const [m1, m2, m3] = await Promise.all([start('m1'), start('m2'), start('m3')]);
   await expect.poll(() => m1.put('balance', BALANCE)).toBeDefined();
@@ -145,15 +145,19 @@ test('a damaged log raises CORRUPT at the others, until the member is replaced',
 
 test('the last member of a cluster that has shrunk keeps a damaged snapshot in place', async () => {
   const { m1, m2, m3, start, directory } = await startCluster({ autoReplace: true, storage: 'memory' });
+  await fill(m3);
+  await m3.close();
+  // It takes no further snapshot, so its log shows that it is alone.
+  const last = await start('m3', {}, {});
   for (const { name } of [m1, m2]) {
     const left = async (): Promise<string[]> => {
-      await m3.membership.remove(name).catch(() => undefined);
-      return m3.membership.list().map((member) => member.name);
+      await last.membership.remove(name).catch(() => undefined);
+      return last.membership.list().map((member) => member.name);
     };
     await expect.poll(left).not.toContain(name);
   }
-  await fill(m3);
-  await m3.close();
+  await expectBalance(last);
+  await last.close();
   for (const name of readdirSync(directory)) if (/^snapshot-\d/.test(name)) flipBalance(join(directory, name));
   await expect(start('m3')).rejects.toMatchObject({ code: 'CorruptSnapshot' });
   expect(readdirSync(directory)).not.toContain('replaced-1');

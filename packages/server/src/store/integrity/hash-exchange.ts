@@ -6,7 +6,7 @@ import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ByteReader, ByteWriter, type Network, PolderError } from '@polder/core';
 import { canHashAt, VersionsHash, type VersionsView } from '@polder/core/kv';
-import { CHANNELS } from '../../transport/channels.ts';
+import { CHANNELS } from '../../base/channels.ts';
 
 /** Hashing this much takes about a millisecond if the keys are small. */
 const STEP_BYTES = 64 * 1024;

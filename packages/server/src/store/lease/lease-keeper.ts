@@ -4,10 +4,10 @@ import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Network, PolderError } from '@polder/core';
 import type { KvRequest, KvResult, LeaseGrantRequest, LeaseId, Lessor } from '@polder/core/kv';
+import { CHANNELS } from '../../base/channels.ts';
 import { aborted, cutOff, OperationError, timedOut } from '../../base/errors.ts';
 import type { CallOptions } from '../../host/calls.ts';
 import type { Host } from '../../host/host.ts';
-import { CHANNELS } from '../../transport/channels.ts';
 import { decodeLeaseFrame, encodeLeaseFrame, type LeaseFrame, type Question } from './frames.ts';
 
 const ASK_AGAIN_MS = 25;
