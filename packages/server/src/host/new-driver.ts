@@ -29,7 +29,7 @@ export interface DriverParts<Result, Query, Answer> {
 }
 
 export function newDriver<Result, Query, Answer>(
-  { self, members, timing = {}, join = false, leaseReads = false, consensus, seals }: HostOptions,
+  { self, members, timing = {}, join = false, leaseReads = false, consensus, seals, network }: HostOptions,
   parts: DriverParts<Result, Query, Answer>,
 ): AnyDriver<Result, Query, Answer> {
   const { directory, world, awaits, admission, recovery, hosted, clients, observer, sizes } = parts;
@@ -45,7 +45,8 @@ export function newDriver<Result, Query, Answer>(
     stateMachine,
     ...(durable === undefined ? {} : { durable }),
     timekeeper: new RulesUpgrade({ stateMachine, peers: admission, timekeeper }),
-    repairs: true,
+    // A compacted log does not show that its member is alone. One without links would wait for a leader in vain.
+    repairs: network !== undefined || self.peerPort !== undefined,
     ...sizes,
     clients,
     observer,

@@ -175,3 +175,14 @@ test('a member that has reached its quota stays full while it is repaired', asyn
   await expect.poll(() => metricsOf(full)).toContain('polder_store_repairing 1');
   expect(await (await post(full, 'maintenance/status')).text()).toMatch(/alarm:NOSPACE.*alarm:CORRUPT/);
 });
+
+test('a member without peers does not wait for a repair, even if its log no longer shows that it is alone', async () => {
+  const options = { dataDirectory: temporaryDirectory(), storage: 'memory' } as const;
+  const member = await track(startMember(options, { sizes: SIZES }));
+  await member.put('balance', BALANCE);
+  await fill(member);
+  await member.close();
+  for (const name of readdirSync(options.dataDirectory))
+    if (/^snapshot-\d/.test(name)) flipBalance(join(options.dataDirectory, name));
+  await expect(track(startMember(options))).rejects.toMatchObject({ code: 'CorruptSnapshot' });
+});
