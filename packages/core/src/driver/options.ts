@@ -86,6 +86,8 @@ export interface DriverOptions<Message, Result, Query, Answer> extends Retention
   readonly checkpointRules?: CheckpointRules;
   readonly observer?: DriverObserver<Message>;
   readonly snapshotRules?: Partial<SnapshotRules>;
+  /** Whether the member was started as the only one. Its cluster may have grown since. Default: false. */
+  readonly isListedAlone?: boolean;
   readonly stallRules?: Partial<StallRules>;
   readonly repairRules?: Partial<RepairRules>;
 }

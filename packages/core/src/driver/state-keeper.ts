@@ -141,7 +141,7 @@ export class StateKeeper extends Archived {
     this.#report({ type: 'damageFound', code: damage.code, message: damage.message, repairs });
     if (!repairs) throw unrepairable(damage);
     const minIndex = this.#repairRules.minIndex(log?.snapshotIndex ?? this.snapshotIndex, stateMachine.appliedIndex());
-    this.#repair.begin(this.#nowUs, minIndex, damage.code);
+    this.#repair.begin(this.#nowUs, minIndex, damage.code, members === 0 && this.#options.isListedAlone === true);
     this.#snapshots.onDamage(durable === undefined && log !== null ? log.snapshotFile : null);
     this.#checkpoints?.maybeSetAside();
     if (log !== null)
@@ -163,7 +163,7 @@ export class StateKeeper extends Archived {
     }
     if (!this.#repair.isSetAside) this.#checkpoints?.maybeSetAside();
     if (this.#snapshots.busy) this.#repair.onProgress(this.#nowUs);
-    this.#repair.checkDeadline(this.#nowUs);
+    this.#repair.checkDeadline(this.#nowUs, this.#port.status().leader !== 0);
   }
 
   // ── events of the driver ──────────────────────────────────────────────────────────────────────────────────

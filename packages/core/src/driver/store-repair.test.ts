@@ -152,6 +152,17 @@ describe.each([
     }
   });
 
+  it('soon stops a single member that starts without its store, although its log no longer shows that it is alone', () => {
+    const { cluster } = start(1, { members: 1, mayStop: true });
+    write(cluster, 200);
+    cluster.crash(1);
+    const file = filesOf(cluster, 1).find((name) => name.startsWith('store-')) ?? '';
+    cluster.member(1).world.files.execute({ type: 'remove', file });
+    cluster.restart(1);
+    cluster.run(2 * SECOND_US);
+    expect(cluster.stopped.get(1)?.message).toContain('snapshot restore');
+  });
+
   it('stops a single member, and one that gets no snapshot in time', () => {
     const alone = start(1, { members: 1, mayStop: true }).cluster;
     damage(alone, 1);

@@ -7,6 +7,8 @@ import { REPLACE_MEMBER } from '../log/index.ts';
 
 /** Election time-outs without a piece of a snapshot after which a repair fails. The leader first writes the whole snapshot to a file. */
 const PATIENCE_TIMEOUTS = 300;
+/** Election time-outs for which a member that may be alone waits for a leader to contact it. */
+const ALONE_TIMEOUTS = 10;
 /** Errors that show, at a start, that the state which the log names is lost. */
 const LOST_AT_START: ReadonlySet<string> = new Set(['CorruptStore', 'StoreBehindLog', 'CorruptSnapshot']);
 
@@ -44,23 +46,28 @@ export function unrepairable(damage: PolderError): PolderError {
 /** The repair in progress. */
 export class StoreRepair extends Archived {
   readonly #patienceUs: number;
+  readonly #aloneUs: number;
   /** The lowest index of a usable snapshot. 0: no repair is in progress. */
   minIndex = 0;
   /** Whether the damaged state is out of the way, so that a snapshot may take its name. */
   isSetAside = false;
   #reason = '';
   #progressUs = 0;
+  /** Whether nothing has shown yet that this member has peers. */
+  #mayBeAlone = false;
 
   constructor(electionTimeoutUs: number) {
     super();
     this.#patienceUs = PATIENCE_TIMEOUTS * electionTimeoutUs;
+    this.#aloneUs = ALONE_TIMEOUTS * electionTimeoutUs;
   }
 
   get isActive(): boolean {
     return this.minIndex > 0;
   }
 
-  begin(nowUs: number, minIndex: number, reason: string): void {
+  begin(nowUs: number, minIndex: number, reason: string, mayBeAlone: boolean): void {
+    this.#mayBeAlone = mayBeAlone;
     this.minIndex = minIndex;
     this.isSetAside = false;
     this.#reason = reason;
@@ -72,7 +79,12 @@ export class StoreRepair extends Archived {
   }
 
   /** Throws `CorruptStore` if no snapshot has come in time. */
-  checkDeadline(nowUs: number): void {
+  checkDeadline(nowUs: number, hasLeader: boolean): void {
+    if (hasLeader) this.#mayBeAlone = false;
+    if (this.#mayBeAlone && nowUs - this.#progressUs >= this.#aloneUs) {
+      const why = `This member's data is damaged (${this.#reason}). Its list names no other member, and no leader has contacted it.`;
+      throw unrepairable(new PolderError('CorruptStore', why));
+    }
     if (nowUs - this.#progressUs < this.#patienceUs) return;
     const message =
       `This member's data is damaged (${this.#reason}), and no leader has sent a snapshot for ${this.#patienceUs / 1e6} s. Its log is ` +
@@ -90,5 +102,6 @@ export class StoreRepair extends Archived {
     this.isSetAside = field(bool, this.isSetAside);
     this.#reason = field(string, this.#reason);
     this.#progressUs = field(varint, this.#progressUs);
+    this.#mayBeAlone = field(bool, this.#mayBeAlone);
   }
 }

@@ -47,6 +47,7 @@ export function newDriver<Result, Query, Answer>(
     timekeeper: new RulesUpgrade({ stateMachine, peers: admission, timekeeper }),
     // A compacted log does not show that its member is alone. One without links would wait for a leader in vain.
     repairs: network !== undefined || self.peerPort !== undefined,
+    isListedAlone: !join && members.length === 1,
     ...sizes,
     clients,
     observer,

@@ -20,10 +20,11 @@ describe.each([
 
   it('continues a run in the same way wherever it was saved', () => {
     const { spec } = search();
-    const seed = [1, 2, 3, 4, 5, 6, 7].find((each) => {
-      const { counts } = new Run(spec, each).play();
-      return counts['replacements'] > 0 && counts['repairs'] > 0;
-    });
+    const hasBoth = (each: number): boolean => {
+      const { replacements = 0, repairs = 0 } = new Run(spec, each).play().counts;
+      return replacements > 0 && repairs > 0;
+    };
+    const seed = [1, 2, 3, 4, 5, 6, 7].find(hasBoth) ?? expect.fail('No seed has a repair and a replacement.');
     const whole = new Run(spec, seed).play();
     let run = new Run(spec, seed);
     for (let steps = 1; run.step(); steps++) {
@@ -42,10 +43,7 @@ describe('the invariants for bad disks', () => {
     ['stalled-leader-revokes-leases', 'Lease Liveness', 'kept renewing'],
     ['replacement-keeps-its-number', 'Liveness', 'not back at full strength'],
   ])('catch %s', (id, rule, words) => {
-    const { violation } = detect(
-      BUGS.find((bug) => bug.id === id),
-      { seeds: 20 },
-    );
+    const { violation } = detect(BUGS.find((bug) => bug.id === id) ?? expect.fail(id), { seeds: 20 });
     expect(violation).toMatchObject({ rule, sentence: expect.stringContaining(words) });
   });
 
@@ -62,13 +60,13 @@ describe('a trace of the general search', () => {
 
   it.each([1, 2])('keeps the cluster of edition %i', (edition) => {
     const recorded = generalRaft({}, { edition }).record(SEED);
-    const replayed = generalRaft().replay(parseTrace(formatTrace(recorded.trace)));
+    const replayed = generalRaft().replay(parseTrace(formatTrace(recorded.trace ?? expect.fail())));
     expect(replayed.faults).toEqual(recorded.faults);
     expect('repairs' in replayed.counts).toBe(edition === 2);
   });
 
   it('is rejected by an earlier edition', () => {
     const { trace } = generalRaft().record(SEED);
-    expect(() => generalRaft({}, { edition: 1 }).replay(trace)).toThrow(/edition 2 .* is newer/);
+    expect(() => generalRaft({}, { edition: 1 }).replay(trace ?? expect.fail())).toThrow(/edition 2 .* is newer/);
   });
 });

@@ -275,6 +275,7 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
       ...(this.#durable === null ? {} : { durable: this.#durable }),
       checkpoints: this.#options.checkpoints ?? {},
       repairs: this.#options.repairs ?? false,
+      isListedAlone: member === 1 && (this.#options.initial ?? this.#environment.members.length) === 1,
       stallRules: this.#sabotage.stallRules,
       repairRules: this.#sabotage.repairRules,
       checkpointRules: this.#sabotage.checkpointRules,
