@@ -318,7 +318,9 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
 
   #keepTime(nowUs: number): void {
     const { member, timekeeper, stateMachine } = this.#options;
-    const { active, primary } = this.#host.status();
+    const { active, primary, followed } = this.#host.status();
+    // This primary has left its view alone. Idle backups notice that only when a request waits in vain.
+    if (!active && followed === member) this.#requests.probe();
     const isNew = active && primary === member && this.#executor.timekeeper !== member;
     if (isNew) this.#requests.beginTerm(this.#executor.term + 1);
     const commands = timekeeper?.onTurn(nowUs, this.status(), stateMachine) ?? [];

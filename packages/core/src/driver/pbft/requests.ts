@@ -76,6 +76,8 @@ export class Requests extends Archived {
   #begins = 0;
   /** The term that was asked for last. */
   #asked = 0;
+  /** Whether an order is due even if it is empty. */
+  #isProbeDue = false;
   #answered: Answered[] = [];
 
   constructor(options: RequestsOptions) {
@@ -100,6 +102,11 @@ export class Requests extends Archived {
   /** Asks once to begin this term as the timekeeper. */
   beginTerm(term: number): void {
     if (term > this.#asked) this.#begins = term;
+  }
+
+  /** Sends an empty order, unless another order is in flight. */
+  probe(): void {
+    this.#isProbeDue = this.#clients.every((client) => client.idle);
   }
 
   /** Returns whether the request still waits for its outcome, and forgets it. */
@@ -152,7 +159,7 @@ export class Requests extends Archived {
   }
 
   get #hasNews(): boolean {
-    return this.#unsent.length > 0 || this.#begins > 0;
+    return this.#unsent.length > 0 || this.#begins > 0 || this.#isProbeDue;
   }
 
   /** When the next turn is due, if nothing arrives before. */
@@ -182,6 +189,7 @@ export class Requests extends Archived {
     const order = ++this.#orders;
     const begins = this.#begins;
     this.#begins = 0;
+    this.#isProbeDue = false;
     this.#asked = Math.max(this.#asked, begins);
     const acknowledgedThrough = this.#acknowledgedThrough;
     const operation = encodeOrder({ boot: this.#boot, id: order, acknowledgedThrough, begins, commands });
@@ -221,6 +229,7 @@ export class Requests extends Archived {
     this.#orders = field(varint, this.#orders);
     this.#begins = field(varint, this.#begins);
     this.#asked = field(varint, this.#asked);
+    this.#isProbeDue = field(bool, this.#isProbeDue);
     this.#answered = field(list(ANSWERED), this.#answered);
     for (const client of this.#clients) archivePart(field, client);
   }

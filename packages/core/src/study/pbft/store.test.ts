@@ -1,4 +1,8 @@
 import { describe, expect, it } from 'vitest';
+import { utf8 } from '../../base/bytes.ts';
+import { seconds } from '../simulation/search/spec.ts';
+import { Simulation } from '../simulation/simulation.ts';
+import { pbftStore } from './replicated-store.ts';
 import { generalPbftStore } from './searches.ts';
 
 const SEEDS = 5;
@@ -19,5 +23,20 @@ describe('the key-value store on PBFT', () => {
     expect(report.counts['lies']).toBeGreaterThan(SEEDS);
     expect(report.counts['leasesKeptAlive']).toBeGreaterThan(0);
     expect(report.operations.ok).toBeGreaterThan(30 * SEEDS);
+  });
+});
+
+describe('a primary that has left its view alone', () => {
+  it('is replaced although no client asks the others anything', () => {
+    const cluster = new Simulation({ protocol: pbftStore(4), seed: 1 });
+    const leader = () => cluster.status().find((status) => status?.leads)?.id;
+    cluster.run(seconds(1));
+    expect(leader()).toBe(1);
+    // The backups execute the request, but the primary hears none of their votes.
+    for (const backup of [2, 3, 4]) cluster.blockOneWay(backup, 1);
+    cluster.ask(1, { kind: 'propose', request: { type: 'put', key: utf8('key') } });
+    expect(cluster.runUntil(() => leader() === undefined, seconds(5))).toBe(true);
+    cluster.heal();
+    expect(cluster.runUntil(() => leader() === 2, seconds(10))).toBe(true);
   });
 });
