@@ -53,6 +53,7 @@ test('no other module of the command decodes files', () => {
     .filter((name) => readFileSync(new URL(name, source), 'utf8').includes('readFileSync('));
   // These read files of Polder itself or of /proc, or serve files as they are.
   expect(others.toSorted()).toEqual([
+    'chaos/damage.ts',
     'chaos/member/unsynced-data.ts',
     'chaos/workload/workload-load.ts',
     'lab/opened.ts',

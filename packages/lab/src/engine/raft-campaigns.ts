@@ -1,5 +1,6 @@
 import {
   generalRaft,
+  raftBadDisks,
   raftLeases,
   raftMembershipStorm,
   raftMembershipWalk,
@@ -11,6 +12,7 @@ import { optionsOf } from './raft.ts';
 
 export const campaigns: Campaigns = {
   raft: (inside) => generalRaft(optionsOf(inside)) as unknown as AnyScenario,
+  'raft-bad-disks': (inside) => raftBadDisks(optionsOf(inside)) as unknown as AnyScenario,
   'raft-steady': (inside) => raftSteady(optionsOf(inside)) as unknown as AnyScenario,
   'raft-leases': (inside) => raftLeases(optionsOf(inside)) as unknown as AnyScenario,
   'raft-membership': (inside) => raftMembershipWalk(optionsOf(inside)) as unknown as AnyScenario,

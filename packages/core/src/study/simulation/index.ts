@@ -7,6 +7,7 @@ export type { ExplorationBounds, ExplorationReport } from '../explore/exploratio
 export { PAXOS_BUGS } from '../paxos/mistakes/mistakes.ts';
 export {
   generalPaxos,
+  paxosBadDisks,
   paxosMembershipStorm,
   paxosMembershipWalk,
   paxosRestarts,
@@ -19,6 +20,7 @@ export { BUGS, SEARCHES, type SearchName, searchOf } from '../protocols.ts';
 export { Invariants } from '../raft/invariants.ts';
 export {
   generalRaft,
+  raftBadDisks,
   raftLeases,
   raftMembershipStorm,
   raftMembershipWalk,
