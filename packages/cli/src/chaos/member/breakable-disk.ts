@@ -62,6 +62,7 @@ export class BreakableDisk {
       },
       rename: async (from, to) => {
         this.#mayFail('rename');
+        this.#unsynced.onRename(resolve(from));
         await realFileSystem.rename(from, to);
       },
       unlink: async (path) => {

@@ -106,3 +106,13 @@ test('a full disk takes no bytes, and an announced failure happens once', async 
   await append('log', ', more', true);
   expect(contentOf('log')).toBe('text, more');
 });
+
+test('a directory that was moved keeps its files, and a new one under its name gets none of them', async () => {
+  await append('log', 'text', true);
+  await syncDirectory();
+  await disk.fileSystem.rename(data, join(directory, 'aside'));
+  cutPower();
+  await disk.fileSystem.mkdir(data);
+  cutPower();
+  expect([readdirSync(data), readdirSync(join(directory, 'aside'))]).toEqual([[], ['log']]);
+});

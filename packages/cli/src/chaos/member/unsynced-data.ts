@@ -5,7 +5,17 @@
  * A name in a directory survives once the directory is synced, and bytes survive once their file is synced. Each surviving
  * file has a second link in `keep`, so that a later rename or removal can be undone. Shortening a file cannot be undone.
  */
-import { linkSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  linkSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { replaceFile } from '../../files/replace-file.ts';
 
@@ -54,6 +64,13 @@ export class UnsyncedData {
     this.#write();
   }
 
+  /** Call this before a rename. A directory that moves keeps all its files, and a new one under its name has none of them. */
+  onRename(from: string): void {
+    if (this.#synced.names[from] === undefined) return;
+    delete this.#synced.names[from];
+    this.#write();
+  }
+
   /** Call this before a directory is synced, and the function that it returns afterwards. */
   onDirectorySync(directory: string): () => void {
     // A member syncs the parents of its directory, too. They have files of others.
@@ -74,6 +91,7 @@ export class UnsyncedData {
   losePower(): void {
     const { names, bytes } = this.#synced;
     for (const [directory, surviving] of Object.entries(names)) {
+      if (!existsSync(directory)) continue;
       for (const name of Object.keys(namesIn(directory))) rmSync(join(directory, name));
       for (const [name, inode] of Object.entries(surviving)) {
         const path = join(directory, name);

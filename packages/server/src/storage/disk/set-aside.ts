@@ -16,7 +16,7 @@ import { syncDirectory } from './sync-directory.ts';
 const UNFINISHED = 'replaced.part';
 const FINISHED = /^replaced-(\d{1,15})$/;
 /** The state beside the log. Other files, such as an operator's certificates, stay. */
-const STATE = /^(store-|snapshot[-.]|registers$|alarms\.json$|page-check$|damaged-store$)/;
+const STATE = /^(store-|snapshot[-.]|registers$|alarms\.json$|page-check$|damaged-)/;
 
 export async function isSetAsideUnfinished(directory: string, fileSystem: FileSystem): Promise<boolean> {
   return (await fileSystem.readdir(directory).catch((): string[] => [])).includes(UNFINISHED);
