@@ -147,3 +147,20 @@ it('a member that hears a majority gives it time for a second election', () => {
   pass(LOOK_MS);
   expect(contact.isAlone).toBe(true);
 });
+
+it('the only voter does not count as alone while a slow start delays its own election', () => {
+  const configuration = { members: [{ id: 1, votes: true }], joint: false, nextMember: 2 };
+  let elapsedMs = 0;
+  const single = new Contact({
+    member: 1,
+    timing: { electionTimeoutUs: 100_000 },
+    status: () => ({ leader: 0, configuration }) as unknown as DriverStatus,
+    ask: () => {},
+    onCutOff: () => {},
+    nowMs: () => elapsedMs,
+  });
+  elapsedMs = 2_000;
+  expect(single.isAlone).toBe(false);
+  elapsedMs = 6_000;
+  expect(single.isAlone).toBe(true);
+});

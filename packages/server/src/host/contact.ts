@@ -70,6 +70,10 @@ export class Contact {
     if (this.#options.status().leader !== 0) return false;
     const nowMs = this.#nowMs();
     const leaderlessMs = nowMs - Math.max(this.#ledMs, this.#startedMs);
+    // The only voter elects itself, however late its process gets to run.
+    if (this.#voters.every((voters) => voters.length === 1 && voters[0] === this.#options.member)) {
+      if (leaderlessMs <= this.#patienceMs) return false;
+    }
     // While a majority answers, an election may still succeed.
     const elections = this.#isAnsweredBy(nowMs - this.#silenceMs) ? 2 : 1;
     return leaderlessMs > elections * TIMEOUTS_WITHOUT_LEADER * this.#silenceMs;
