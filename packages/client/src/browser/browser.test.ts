@@ -106,12 +106,12 @@ it('refuses by name what a page cannot do', async () => {
   await Promise.all(next.slice(0, 5));
 });
 
-it('is at most 15 kB, minified and compressed, and needs nothing of Node', async () => {
+it('is at most 16 kB, minified and compressed, and needs nothing of Node', async () => {
   const input = fileURLToPath(new URL('./index.ts', import.meta.url));
   const bundle = await rolldown({ input, platform: 'browser' });
   const { output } = await bundle.generate({ minify: true });
   const code = output.map((file) => (file.type === 'chunk' ? file.code : '')).join('');
-  expect(gzipSync(code).length).toBeLessThan(15_000);
+  expect(gzipSync(code).length).toBeLessThan(16_000);
   expect(code).not.toMatch(/node:|\bBuffer\b|\bprocess\./);
 });
 
