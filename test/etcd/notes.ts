@@ -108,7 +108,7 @@ MoveLeaderRequest: targetID
 MoveLeaderResponse: header
 MemberListRequest: linearizable
 MemberListResponse: header members
-AlarmRequest: action memberID
+AlarmRequest: action memberID alarm
 AlarmMember: memberID alarm
 AlarmResponse: header alarms
 DefragmentResponse: header

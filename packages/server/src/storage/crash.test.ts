@@ -187,8 +187,9 @@ describe('R29: a member killed', () => {
       behind = await start(members, 'm3', point, passes);
       expect(await ended(behind), `killed at ${point}`).toBe('SIGKILL');
       behind = await start(members, 'm3');
-      // One more write, because the leader keeps older entries until it knows that the snapshot is installed.
-      acknowledged.push(...(await putUntil(client, `${point}, after`, (done) => done === 1)));
+      await expect.poll(() => near.keys(true)).toEqual(expect.arrayContaining(acknowledged));
+      // The leader keeps older entries until, at one of its own snapshots, the member has caught up.
+      acknowledged.push(...(await putUntil(client, `${point}, after`, (done) => done === 45)));
       await expect.poll(() => near.keys(true)).toEqual(expect.arrayContaining(acknowledged));
     }
     await expect.poll(async () => (await readdir(join(directory, 'm3'))).filter(isStore)).toHaveLength(1);

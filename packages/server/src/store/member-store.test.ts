@@ -14,15 +14,17 @@ const store = new MemberStore(host as unknown as KvHost, { watches: { isStopped:
 const partsFor = (need: string): (keyof Store)[] =>
   (Object.keys(PERMISSIONS) as (keyof Store)[]).filter((part) => PERMISSIONS[part] === need);
 
-test('each part of the store that needs root refuses other clients, and serves root and this process', () => {
+test('each part of the store that needs root refuses other clients, and serves root and this process', async () => {
   const refusal = (_: unknown, request: OwnRequest): KvErrorCode | null =>
     request === FOR_ROOT ? 'permissionDenied' : null;
   const [ann, root] = [store.for(NOBODY, { refusal }), store.for(NOBODY, { refusal: () => null })];
-  const parts = partsFor('root') as ('snapshot' | 'versions')[];
+  const parts = partsFor('root') as ('snapshot' | 'versions' | 'defragment')[];
+  const { signal } = new AbortController();
+  const use = async (client: Store, part: (typeof parts)[number]) => client[part](signal);
   expect(parts.length).toBeGreaterThan(0);
   for (const part of parts) {
-    expect(() => ann[part](), part).toThrow('permission denied');
-    expect(root[part](), part).toBeDefined();
-    expect(store[part](), part).toBeDefined();
+    await expect(use(ann, part), part).rejects.toThrow('permission denied');
+    await use(root, part);
+    await use(store, part);
   }
 });

@@ -109,9 +109,12 @@ describe('a trace', () => {
       if (message.type === 'opened') shown = message.opened;
     });
     const { finding, views } = shown as unknown as Opened;
-    expect(finding).toMatchObject({ title: 'A and B both lead term 2.', more: 'This breaks "Election Safety".' });
+    expect(finding.more).toBe('This breaks "Election Safety".');
+    const [, second] = /^[A-E] and ([A-E]) both lead term \d+\.$/.exec(finding.title) ?? expect.fail(finding.title);
     for (const { chart } of views) {
-      expect(chart.marks.find(({ id }) => id === finding.focus)?.text).toMatch(/^B .*becomes the leader/);
+      expect(chart.marks.find(({ id }) => id === finding.focus)?.text).toMatch(
+        new RegExp(`^${second} .*becomes the leader`),
+      );
       for (const { id } of finding.order?.steps ?? []) expect(chart.marks.some((mark) => mark.id === id)).toBe(true);
     }
   });

@@ -58,7 +58,7 @@ test('probes list their checks, and leave out those that are excluded, as etcd d
   };
   expect(await answer('/readyz?verbose')).toEqual([
     200,
-    '[+]serializable_read ok\n[+]linearizable_read ok\n[+]data_corruption ok\nok\n',
+    '[+]serializable_read ok\n[+]linearizable_read ok\n[+]data_corruption ok\n[+]disk ok\nok\n',
   ]);
   store.failure = 'NoLeader';
   expect(await answer('/readyz')).toEqual([
@@ -126,6 +126,8 @@ test('the status describes the member and what it knows', async () => {
     name: 'a',
     id: 1,
     catchUp: 'done',
+    isDiskStalled: false,
+    isRepairing: false,
     role: 'leader',
     term: 7,
     leader: 'a',
