@@ -70,7 +70,7 @@ test('probes list their checks, and leave out those that are excluded, as etcd d
   expect(await answer('/readyz?exclude=linearizable_read')).toEqual([200, 'ok\n']);
   expect(await answer('/readyz/serializable_read')).toEqual([200, 'ok\n']);
   expect((await answer('/readyz/linearizable_read'))[0]).toBe(503);
-  expect((await answer('/livez?verbose'))[1]).toBe('[+]serializable_read ok\nok\n');
+  expect((await answer('/livez?verbose'))[1]).toBe('[+]serializable_read ok\n[+]disk ok\nok\n');
   // What kubeadm asks.
   expect((await answer('/health?exclude=NOSPACE&serializable=true'))[0]).toBe(200);
 });
