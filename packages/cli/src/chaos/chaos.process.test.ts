@@ -83,6 +83,25 @@ test('members that all restart, and one that joins, show nobody an older state t
   expect(revisions).toBeGreaterThan(200);
 });
 
+test('members whose disks hang, rot and get wiped, one after the other, are all whole at the end', async () => {
+  const path = join(directory, 'disks.json');
+  const script = [
+    { type: 'diskStall', member: 1 },
+    { type: 'heal', all: true },
+    { type: 'wipe', member: 2 },
+    { type: 'restart', member: 2 },
+    { type: 'storeRot', member: 1 },
+    { type: 'heal', all: true },
+    { type: 'storeRot', member: 3, pick: 100_000 },
+  ].map((fault, i) => ({ atUs: (1 + i) * 1_000_000, do: 'fault', fault }));
+  writeFileSync(path, JSON.stringify({ script }));
+  const { code, out, said } = await chaos([path, '--json']);
+  expect(code, out + said).toBe(0);
+  const { faults, leftOut } = JSON.parse(out);
+  expect(faults).toEqual({ diskStall: 1, wipe: 1, storeRot: 1 });
+  expect(leftOut).toEqual({ 'storeRot (another member is still damaged)': 1 });
+});
+
 test('Ctrl-C ends the run, its members and their data', async () => {
   const { code, out, said } = await chaos(['--seed', '1', '--faults', '20'], (line, interrupt) => {
     if (/^\d+\.\d s: member/.test(line)) interrupt();

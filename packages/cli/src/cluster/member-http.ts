@@ -79,7 +79,7 @@ export async function fetchStatus(
 /** Asks a member for the hash of its data, for which it reads all of it. Returns whether that succeeded. */
 export async function readsAllData(url: string): Promise<boolean> {
   try {
-    const request = { method: 'POST', body: '{}', signal: AbortSignal.timeout(HASH_TIMEOUT_MS) };
+    const request = { json: '{}', signal: AbortSignal.timeout(HASH_TIMEOUT_MS) };
     return (await memberAt(url).fetch('/v3/maintenance/hash', request)).ok;
   } catch {
     return false;
