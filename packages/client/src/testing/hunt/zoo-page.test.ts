@@ -97,7 +97,8 @@ All ${BUGS.length} are caught:
 | own system | ${count('seed')} | It is in a small example store or a small example Raft, not in the code of real members |
 
 So the general searches catch ${share} of the ${real} mistakes in the code of real members. **The searches were tuned on these mistakes**, so this
-figure does not say how many unknown bugs they would find.
+figure does not say how many unknown bugs they would find. For Raft and Multi-Paxos the zoo runs the search's first edition, which has no large values,
+hanging disks or repairs.
 
 Two mistakes are not in the zoo, because no schedule is known in which they do harm: a late "durable" that counts for an entry that was
 replaced (R19; disk writes finish in order), and an acknowledgement of an earlier term that counts.

@@ -11,7 +11,7 @@ import {
 } from '../simulation/faults/index.ts';
 import { consistent } from '../simulation/search/check.ts';
 import { type Scenario, scenario } from '../simulation/search/scenario.ts';
-import { counted, seconds } from '../simulation/search/spec.ts';
+import { counted, type ScenarioOptions, seconds } from '../simulation/search/spec.ts';
 import { kv } from '../simulation/workloads/index.ts';
 import {
   badDisks,
@@ -31,8 +31,11 @@ const membersOf =
     paxos(members, { ...SMALL, ...drawn, ...options });
 
 /** Returns the general campaign of Paxos, which `polder hunt` runs. */
-export function generalPaxos(options: PaxosSimulationOptions = {}): Scenario<StoreTypes> {
-  return generalSearch('paxos', membersOf(options));
+export function generalPaxos(
+  options: PaxosSimulationOptions = {},
+  settings: Partial<ScenarioOptions<StoreTypes>> = {},
+): Scenario<StoreTypes> {
+  return generalSearch('paxos', membersOf(options), settings);
 }
 
 /**

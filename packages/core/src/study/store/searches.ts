@@ -35,6 +35,8 @@ const SPARES = 6;
  * disks, rot in the store and self-replacement.
  */
 const EDITION = 2;
+/** The zoo's figures were measured with this edition. */
+export const ZOO_SEARCH = { edition: 1 } as const;
 
 type Drawn = Pick<
   StoreOptions<never, never>,

@@ -1,6 +1,7 @@
 /** Mistakes in Multi-Paxos: those that break the zoo's rules M1 to M9, and others. */
 import { PAXOS_RULES, type PaxosMessage } from '../../../consensus/paxos/index.ts';
 import { noSabotage } from '../../store/sabotage.ts';
+import { ZOO_SEARCH } from '../../store/searches.ts';
 import type { StoreTypes } from '../../store/types.ts';
 import { halfIsEnough, wrappersOf } from '../../zoo/broken-parts.ts';
 import { mistakesOf } from '../../zoo/mistake.ts';
@@ -28,7 +29,7 @@ const MASTER_LEASES = 'Chandra, Griesemer and Redstone, "Paxos Made Live" (2007)
 export const PAXOS_BUGS = mistakesOf<Partial<PaxosSabotage>, PaxosSabotage, StoreTypes>(
   {
     breakWith: (change) => ({ ...noSabotage(), ...change }),
-    search: (sabotage) => generalPaxos({ sabotage }),
+    search: (sabotage) => generalPaxos({ sabotage }, ZOO_SEARCH),
   },
   {
     'm1-promise-omits-the-chosen': {

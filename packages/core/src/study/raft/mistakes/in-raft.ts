@@ -1,4 +1,5 @@
 import { noSabotage } from '../../store/sabotage.ts';
+import { ZOO_SEARCH } from '../../store/searches.ts';
 import type { StoreTypes } from '../../store/types.ts';
 import { type Bug, type Known, mistakesOf } from '../../zoo/mistake.ts';
 import { generalRaft } from '../searches.ts';
@@ -9,7 +10,7 @@ type Change = Partial<RaftSabotage>;
 /** Returns the mistakes of a table that members running Raft can make. */
 export function inRaft(table: Readonly<Record<string, Known<Change, RaftSabotage, StoreTypes>>>): readonly Bug[] {
   const breakWith = (change: Change): RaftSabotage => ({ ...noSabotage(), ...change });
-  const search = (sabotage: RaftSabotage) => generalRaft({ sabotage });
+  const search = (sabotage: RaftSabotage) => generalRaft({ sabotage }, ZOO_SEARCH);
   return mistakesOf({ breakWith, search }, table).map(({ change, caughtBy, ...known }) => ({
     ...known,
     change,
