@@ -14,6 +14,12 @@ export function isEmpty({ from, to }: KeyRange): boolean {
   return to !== null && compareBytes(from, to) >= 0;
 }
 
+/** Whether the range can contain no other key than `from`. */
+export function isSingleKey({ from, to }: KeyRange): boolean {
+  if (to === null || from.length === 0 || to.length !== from.length + 1 || to[from.length] !== 0) return false;
+  return from.every((byte, i) => byte === to[i]);
+}
+
 /** Returns the exclusive end of an etcd range; null: no end (etcd: KV API, "Key ranges"). */
 export function upperBound(key: Uint8Array, rangeEnd: Uint8Array | undefined): Uint8Array | null {
   // Without a range end, the range is `key` alone.

@@ -8,6 +8,7 @@ import { PolderError } from '../base/error.ts';
 import type { Membership } from '../consensus/epochs.ts';
 import type { Entry } from '../consensus/replica.ts';
 import type { DurableStateMachine, SnapshotSource, SnapshotStage } from '../consensus/state-machine.ts';
+import { isCorruptStore } from './integrity/damage.ts';
 import { INTEGRITY_RULES, type IntegrityRules } from './integrity/rules.ts';
 import { OpenStore, type OpenStoreOptions, type Position, readPosition, START, writePosition } from './open-store.ts';
 import type { LongQuery, LongRange } from './query.ts';
@@ -31,6 +32,9 @@ const MAX_WRITTEN_BYTES = MAX_OVERLAY_BYTES * 0.75;
 const COMPACTION_BYTES = 4 * 1024 * 1024;
 /** Number of steps between two checkpoints that are allowed even then. Otherwise many puts could prevent compaction. */
 const COMPACTION_STEPS = 4;
+
+/** Size of the entries that are indexed before the first read. The owner calls `buildIndexes` for the rest. */
+const INDEXED_AT_OPEN_BYTES = 16 * 1024 * 1024;
 
 export interface DurableKvOptions {
   readonly storage: Storage;
@@ -251,7 +255,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
       case 'idle':
         throw new AssertionError('an outcome belongs to a job');
       case 'opening':
-        if (outcome === 'done') this.#opened = this.#openEngine(job.name);
+        if (outcome === 'done') this.#opened = this.#openIndexed(job.name);
         if (outcome === 'done') this.#storage.keepOnly(job.name);
         return;
       case 'settingAside':
@@ -288,6 +292,17 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
 
   #openEngine(name: string): OpenStore {
     return new OpenStore(name, this.#storage.engine(name), this.#storeOptions);
+  }
+
+  #openIndexed(name: string): OpenStore {
+    const open = this.#openEngine(name);
+    try {
+      open.checksums.buildIndexes(INDEXED_AT_OPEN_BYTES);
+    } catch (error) {
+      // The store has recorded its damage.
+      if (!isCorruptStore(error)) throw error;
+    }
+    return open;
   }
 
   #newStaging(name: string): Staging {

@@ -50,6 +50,7 @@ export interface Transaction {
  */
 export interface NewTransaction {
   readonly changes: ReadonlyMap<string, Iterable<Change>>;
+  /** Must be read after all changes, because it has their digests. */
   readonly record: Uint8Array;
 }
 
@@ -67,6 +68,8 @@ export interface Engine {
   readonly memory?: ByteWriter;
   /** A native CRC-32 for large values, as zlib's `crc32`. */
   readonly crc32?: (bytes: Uint8Array, previous: number) => number;
+  /** A secret for hashes of keys in memory, so that clients cannot choose keys that collide. Missing: a constant. */
+  readonly hashSeed?: readonly [number, number];
   /** Damage that the engine has found outside of reads, with the code `CorruptStore`. */
   readonly damage?: PolderError | null;
   /**

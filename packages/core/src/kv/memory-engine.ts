@@ -43,9 +43,10 @@ export class MemoryEngine implements Engine {
     return new MemoryTree(this.#trees.get(name) ?? new MemoryStore());
   }
 
-  commit(token: number, { changes, record }: NewTransaction): void {
+  commit(token: number, transaction: NewTransaction): void {
     assert(this.#pending === null, 'one transaction at a time');
-    this.#pending = { changes: new Map([...changes].map(([name, list]) => [name, [...list]])), record };
+    const changes = new Map([...transaction.changes].map(([name, list]) => [name, [...list]]));
+    this.#pending = { changes, record: transaction.record };
     this.#begin(token, this.#pending);
   }
 

@@ -65,7 +65,7 @@ export class OpenStore {
       store: name,
       trees: KV_TREES,
       referencedTree: LARGE_VALUES_TREE,
-      searchedTrees: ['current', 'leases', 'leased'],
+      mutableTrees: ['current', 'leases', 'leased'],
       claimsChecksums,
       rules,
       onDamage: (error) => this.reportDamage(error),
@@ -157,7 +157,8 @@ export class OpenStore {
     writeFormat(writer, FORMAT, this.machine.rules.agreed);
     this.machine.saveRecord(writer);
     for (const [, overlay] of this.#overlays) overlay.saveOverlay(writer);
-    if (this.machine.rules.agreed >= CHECKSUM_RULES) this.checksums.save(writer);
+    writer.bool(this.#hasChecksumRules);
+    if (this.#hasChecksumRules) this.checksums.save(writer);
     writer.string(this.#damage?.message ?? '');
   }
 
@@ -167,7 +168,7 @@ export class OpenStore {
     open.durable = readPosition(reader);
     open.machine.loadRecord(reader, readFormat(reader, FORMAT) ?? 0);
     for (const [, overlay] of open.#overlays) overlay.loadOverlay(reader);
-    if (open.machine.rules.agreed >= CHECKSUM_RULES) open.checksums.load(reader);
+    if (reader.bool()) open.checksums.load(reader);
     const damage = reader.string();
     if (damage !== '') open.#damage = new PolderError('CorruptStore', damage);
     return open;

@@ -151,7 +151,8 @@ export class KvSnapshotSource implements SnapshotSource {
       write(writer, item);
       at.last = key;
       at.items++;
-      return writer.length < BLOCK_BYTES;
+      // A tree verifies its digest when a scan reaches its end, which must happen before the last item is sent.
+      return writer.length < BLOCK_BYTES || at.items === store.size;
     });
     // Such a snapshot could never be loaded, and the owner of a backup would learn that too late.
     if (writer.length === 0 && at.items !== store.size) {

@@ -2,6 +2,7 @@
  * Stores trees in one LMDB file. LMDB writes and syncs transactions on its own thread. All reads use a read transaction
  * from the last finished commit, so data changes only when a commit is reported.
  */
+import { randomInt } from 'node:crypto';
 import { open as openFile, rename, truncate } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { performance } from 'node:perf_hooks';
@@ -53,6 +54,7 @@ const MEMORY_BYTES = 32 * 1024 * 1024;
 
 export class LmdbEngine implements Engine {
   readonly crc32 = crc32;
+  readonly hashSeed = [randomInt(2 ** 32), randomInt(2 ** 32)] as const;
   readonly #options: LmdbEngineOptions;
   readonly #pageCheck: PageCheck;
   readonly #closing = new AbortController();
@@ -310,7 +312,7 @@ export class LmdbEngine implements Engine {
   }
 
   /** Queues the operations of a transaction one by one. */
-  *#operations({ changes, record }: NewTransaction): Generator<void> {
+  *#operations(transaction: NewTransaction): Generator<void> {
     const write: WriteEntry = (name, key, bytes) => {
       const table = this.#file.table(name);
       // Ignore this result: the batch reports failures, and removing a missing key is a mistake of the caller.
@@ -318,13 +320,13 @@ export class LmdbEngine implements Engine {
       this.#copy?.onWrite(name, key);
     };
     const sizes = new Map(this.#state.sizes);
-    for (const [name, list] of changes) {
+    for (const [name, list] of transaction.changes) {
       const writer = new TreeWriter(name, this.#view, this.#sizeOf(name), write);
       for (const change of list) yield writer.write(change);
       yield* writer.writeLinks();
       sizes.set(name, writer.size);
     }
-    write(META, STATE_KEY, encodeState({ record, sizes }));
+    write(META, STATE_KEY, encodeState({ record: transaction.record, sizes }));
   }
 
   #newView(): ReadView {

@@ -6,9 +6,10 @@
  */
 import { type ByteReader, type ByteWriter, compareBytes, EMPTY_BYTES } from '../../base/bytes.ts';
 import type { PolderError } from '../../base/error.ts';
-import type { Change, Engine, NewTransaction, Tree } from '../engine.ts';
+import type { Change, Engine, NewTransaction } from '../engine.ts';
 import { corruptStore } from './damage.ts';
-import { EntryFormat } from './entry-format.ts';
+import { EntryFormat, fingerprintOf, storedChecksum } from './entry-format.ts';
+import { EntryIndex } from './entry-index.ts';
 import { readBatch } from './read-batch.ts';
 import type { IntegrityRules } from './rules.ts';
 import { Scrub, type ScrubStep } from './scrub.ts';
@@ -21,6 +22,7 @@ import {
   type Watermark,
   writeWatermark,
 } from './store-record.ts';
+import { Tally, updateDigest } from './tally.ts';
 import { VerifiedTree } from './verified-tree.ts';
 
 /** Maximum size of the existing entries that one transaction rewrites. */
@@ -38,8 +40,8 @@ export interface ChecksummedEngineOptions {
   readonly trees: readonly string[];
   /** The tree whose keys are looked up only because another tree refers to them. */
   readonly referencedTree: string;
-  /** The trees in which absent keys are searched often. */
-  readonly searchedTrees: readonly string[];
+  /** The trees in which a key's value can be replaced by another one. Each has an index in memory. */
+  readonly mutableTrees: readonly string[];
   /** Whether the start of a record says that it has a checksum. */
   readonly claimsChecksums: (record: Uint8Array) => boolean;
   readonly rules: IntegrityRules;
@@ -50,13 +52,17 @@ export class ChecksummedEngine {
   readonly #engine: Engine;
   readonly #options: ChecksummedEngineOptions;
   readonly #scrub: Scrub;
+  /** By tree; null: the tree is not mutable. */
+  readonly #indexes: readonly (EntryIndex | null)[];
+  /** The trees' digests after the last settled transaction. */
+  #digests: readonly number[];
   #record: Uint8Array | null = null;
   /** The watermark of the last settled transaction. */
   #watermark = NO_CHECKSUMS;
   /** The watermark of the next transaction. */
   #planned: Watermark;
   #plannedBytes = 0;
-  /** The record of the transaction in progress; null: there is none. */
+  /** The record of the transaction in progress, which is final once the engine has read it; null: there is none. */
   #committing: Uint8Array | null = null;
   #hasVerifiedRecord = false;
   /** Number of transactions that this object has made durable. */
@@ -66,12 +72,12 @@ export class ChecksummedEngine {
   constructor(engine: Engine, options: ChecksummedEngineOptions) {
     this.#engine = engine;
     this.#options = options;
-    this.#scrub = new Scrub({
-      trees: options.trees,
-      searchedTrees: options.searchedTrees,
-      open: (name) => this.tree(name),
-      fail: (evidence) => this.#report(corruptStore(options.store, evidence)),
-    });
+    const { trees, mutableTrees } = options;
+    this.#scrub = new Scrub(trees, (name) => this.tree(name));
+    this.#indexes = trees.map((name) =>
+      mutableTrees.includes(name) ? new EntryIndex(engine.hashSeed ?? [0, 0]) : null,
+    );
+    this.#digests = trees.map(() => 0);
     const evidence = this.#readRecord(engine.record);
     if (evidence !== null) throw corruptStore(options.store, evidence);
     this.#planned = this.#watermark;
@@ -98,17 +104,19 @@ export class ChecksummedEngine {
     return this.#plannedBytes;
   }
 
-  tree(name: string): Tree {
+  tree(name: string): VerifiedTree {
     const { store, trees, referencedTree, rules, onDamage } = this.#options;
     const [index, commits] = [trees.indexOf(name), this.#commits];
+    const entries = this.#indexes[index] ?? null;
     return new VerifiedTree(this.#engine.tree(name), {
       store,
       name,
       format: new EntryFormat(index, this.#watermark, this.#engine, rules),
       verifiesNeighbours: rules.verifiesNeighbours,
       isReferenced: name === referencedTree,
-      // An older tree may have keys that a newer filter has forgotten.
-      rulesOut: (key) => commits === this.#commits && this.#scrub.rulesOut(index, key),
+      isMutable: entries !== null,
+      digest: this.#digests[index] as number,
+      index: () => (commits === this.#commits && entries?.isComplete === true ? entries : null),
       onDamage,
     });
   }
@@ -118,6 +126,33 @@ export class ChecksummedEngine {
     const { damage = null } = this.#engine;
     if (damage !== null) throw this.#report(damage);
     return this.#scrub.step(maxBytes);
+  }
+
+  /** Reads about `maxBytes` for the indexes that are not complete. Returns whether there is more to read. Throws `CorruptStore`. */
+  buildIndexes(maxBytes: number): boolean {
+    let leftBytes = maxBytes;
+    for (const [index, name] of this.#options.trees.slice(0, this.#watermark.tree).entries()) {
+      const entries = this.#indexes[index];
+      if (entries?.isComplete !== false) continue;
+      const tree = this.tree(name);
+      try {
+        leftBytes -= entries.build(tree, leftBytes);
+      } finally {
+        tree.close();
+      }
+      if (leftBytes <= 0) return true;
+    }
+    return false;
+  }
+
+  /** Verifies all trees as they are at the first step, about `stepBytes` in each one. Throws `CorruptStore`. */
+  *verifyAll(stepBytes: number): Generator<void> {
+    const trees = this.#options.trees.map((name) => this.tree(name));
+    try {
+      for (const tree of trees) for (const tally = new Tally(); !tree.advance(tally, stepBytes).isComplete; ) yield;
+    } finally {
+      for (const tree of trees) tree.close();
+    }
   }
 
   /** Moves the next transaction's watermark by about `maxBytes`. Returns false if it cannot move now. */
@@ -143,23 +178,35 @@ export class ChecksummedEngine {
     const before = trees.map((name) => this.#sizeOf(name));
     const isNew = sizes !== null && before.every((size) => size === 0);
     const watermark = isNew ? { tree: trees.length, key: EMPTY_BYTES } : this.#planned;
-    this.#scrub.onCommit(before);
+    this.#scrub.onCommit();
+    const digests = [...this.#digests];
     const changes = new Map<string, Iterable<Change>>();
     for (const [index, name] of trees.entries()) {
+      if (before[index] === 0 && index < watermark.tree) this.#indexes[index]?.onTreeEmpty();
       const own = transaction.changes.get(name);
       const isPassed = this.#plannedBytes > 0 && index >= this.#watermark.tree && index <= watermark.tree;
       const all = isPassed && before[index] !== 0 ? merge(own ?? [], this.#backfill(index, watermark)) : own;
-      if (all !== undefined) changes.set(name, this.#encode(index, all, watermark));
+      if (all !== undefined) changes.set(name, this.#encode(index, all, watermark, digests));
     }
-    const record = sizes === null ? transaction.record : encodeRecord({ state: transaction.record, watermark, sizes });
-    this.#committing = record;
-    this.#engine.commit(token, { changes, record });
+    const state = transaction.record;
+    const seal = (): Uint8Array => {
+      this.#committing = sizes === null ? state : encodeRecord({ state, watermark, sizes, digests });
+      return this.#committing;
+    };
+    this.#committing = state;
+    this.#engine.commit(token, {
+      changes,
+      get record() {
+        return seal();
+      },
+    });
   }
 
   settle(outcome: 'done' | 'error'): void {
     this.#engine.settle(outcome);
     // A process image under older rules does not have the transaction's record.
     const record = this.#committing ?? this.#engine.record;
+    for (const entries of this.#indexes) entries?.onSettled(outcome);
     this.#committing = null;
     this.#scrub.onSettled(outcome);
     if (outcome === 'error') return;
@@ -177,6 +224,7 @@ export class ChecksummedEngine {
     writer.bool(this.#committing !== null);
     if (this.#committing !== null) writer.bytes(this.#committing);
     this.#scrub.save(writer);
+    for (const entries of this.#indexes) entries?.save(writer);
   }
 
   load(reader: ByteReader): void {
@@ -184,14 +232,41 @@ export class ChecksummedEngine {
     this.#plannedBytes = reader.varint();
     this.#committing = reader.bool() ? reader.bytes() : null;
     this.#scrub.load(reader);
+    for (const entries of this.#indexes) entries?.load(reader);
   }
 
-  *#encode(index: number, changes: Iterable<Change>, watermark: Watermark): Generator<Change> {
+  /** Adds the checksums to a tree's changes, and accounts for each one in `digests`, the scrub and the index. */
+  *#encode(index: number, changes: Iterable<Change>, watermark: Watermark, digests: number[]): Generator<Change> {
+    const oldFormat = new EntryFormat(index, this.#watermark, this.#engine, this.#options.rules);
     const format = new EntryFormat(index, watermark, this.#engine, this.#options.rules);
-    for (const change of changes) {
+    const entries = format.hasChecksums ? (this.#indexes[index] ?? null) : null;
+    for (const { key, bytes, existed } of changes) {
+      const hash = entries?.hash(key);
+      let before: number | null = null;
+      if (existed && oldFormat.covers(key)) {
+        before =
+          hash === undefined
+            ? format.keyChecksum(key) | 0
+            : (entries?.checksumOf(hash) ?? this.#readChecksum(index, key));
+      }
+      const stored = bytes === null ? null : format.encode(key, bytes);
+      const after = stored === null ? null : fingerprintOf(format, entries !== null, key, stored);
+      const change = { key, addedKeys: Number(bytes !== null) - Number(existed), before, after };
+      digests[index] = updateDigest(digests[index] as number, before, after);
       this.#scrub.onChange(index, change);
-      const { key, bytes, existed } = change;
-      yield bytes === null ? change : { key, bytes: format.encode(key, bytes), existed };
+      if (hash !== undefined) entries?.onChange(hash, change);
+      yield { key, bytes: stored, existed };
+    }
+  }
+
+  /** If the entry is outdated or missing, the digest stays wrong from now on, so overwriting it hides no damage. */
+  #readChecksum(index: number, key: Uint8Array): number | null {
+    const tree = this.#engine.tree(this.#options.trees[index] as string);
+    try {
+      const stored = tree.get(key);
+      return stored === undefined ? null : storedChecksum(stored);
+    } finally {
+      tree.close();
     }
   }
 
@@ -223,6 +298,7 @@ export class ChecksummedEngine {
     this.#record = decoded.state;
     this.#hasVerifiedRecord = true;
     this.#watermark = decoded.watermark;
+    this.#digests = decoded.digests;
     const wrong = trees.find((name, index) => this.#sizeOf(name) !== decoded.sizes[index]);
     return wrong === undefined ? null : `the tree "${wrong}" does not have the recorded number of keys`;
   }

@@ -124,13 +124,13 @@ describe('a store with checksums', () => {
     );
   });
 
-  it('misses no damaged key that it has written or scrubbed itself, although its filter answers for absent ones (I2)', () => {
+  it('misses no damaged key that it has written or indexed itself, although its index answers for absent ones (I2)', () => {
     fc.assert(
       fc.property(fc.nat(), fc.nat(23), fc.array(fc.nat(400)), (which, bit, scrubSteps) => {
         const store = open(copyOf(intact));
         const model = open(copyOf(intact));
         for (const [i, maxBytes] of scrubSteps.entries()) {
-          store.checksums.scrub(1 + 5 * maxBytes);
+          store.checksums.buildIndexes(1 + 5 * maxBytes);
           for (const each of [store, model]) apply(each.machine, put(2 * (maxBytes % 40) + (i % 2)));
           checkpoint(store);
         }
@@ -231,10 +231,11 @@ describe('a store without checksums', () => {
           isCommitting = false;
         };
         for (const [kind, n] of list) {
+          if (n % 3 === 0) store.checksums.buildIndexes(1 + n);
           const request: KvRequest =
             kind === 0 ? { type: 'deleteRange', key: keyOf(n) } : put(n, n % 9 === 0 ? 3_000 : n);
           if (kind <= 2) expect(apply(store.machine, request)).toEqual(apply(model, request));
-          else if (kind <= 4) store.addChecksums(1 + 5 * n);
+          else if (kind <= 4) store.addChecksums(1 + 20 * n);
           else if (kind === 5) store.checksums.scrub(1 + 9 * n);
           else if (isCommitting) settle(n % 4 === 0 ? 'error' : 'done');
           else if (kind === 9) {

@@ -9,6 +9,27 @@ const CHECKSUM_BYTES = 4;
 /** From this size on, a native CRC gains more than its call costs. */
 const NATIVE_BYTES = 256;
 
+/** Returns the checksum at the end of an entry, as a signed integer. */
+export function storedChecksum(stored: Uint8Array): number {
+  const at = stored.length - CHECKSUM_BYTES;
+  const low = (stored[at] as number) | ((stored[at + 1] as number) << 8);
+  return low | ((stored[at + 2] as number) << 16) | ((stored[at + 3] as number) << 24);
+}
+
+/**
+ * Returns what an entry contributes to its tree's digest; null: it has no checksum. Only a mutable tree's entries contribute their
+ * values, so deleting from another tree needs no read.
+ */
+export function fingerprintOf(
+  format: EntryFormat,
+  isMutable: boolean,
+  key: Uint8Array,
+  stored: Uint8Array,
+): number | null {
+  if (!format.covers(key)) return null;
+  return isMutable ? storedChecksum(stored) : format.keyChecksum(key) | 0;
+}
+
 /** The format of one tree's entries at one watermark. */
 export class EntryFormat {
   readonly #tree: number;
@@ -30,7 +51,7 @@ export class EntryFormat {
   }
 
   encode(key: Uint8Array, value: Uint8Array): Uint8Array {
-    if (!this.#covers(key)) return value;
+    if (!this.covers(key)) return value;
     const writer = this.#engine.memory ?? new ByteWriter(value.length + CHECKSUM_BYTES);
     writer.clear();
     writer.raw(value);
@@ -40,23 +61,26 @@ export class EntryFormat {
 
   /** Returns null if the entry is damaged. */
   decode(key: Uint8Array, stored: Uint8Array): Uint8Array | null {
-    if (!this.#covers(key)) return stored;
+    if (!this.covers(key)) return stored;
     const end = stored.length - CHECKSUM_BYTES;
     if (end < 0) return null;
-    const low = (stored[end] as number) | ((stored[end + 1] as number) << 8);
-    const high = (stored[end + 2] as number) | ((stored[end + 3] as number) << 8);
     const value = stored.subarray(0, end);
-    return this.#rules.isIntact(low + high * 0x10000, this.#checksum(key, value)) ? value : null;
+    return this.#rules.isIntact(storedChecksum(stored) >>> 0, this.#checksum(key, value)) ? value : null;
   }
 
-  #covers(key: Uint8Array): boolean {
+  /** Whether the entry with this key has a checksum. */
+  covers(key: Uint8Array): boolean {
     const { tree } = this.#watermark;
     return this.#tree < tree || (this.#tree === tree && compareBytes(key, this.#watermark.key) < 0);
   }
 
-  #checksum(key: Uint8Array, value: Uint8Array): number {
+  keyChecksum(key: Uint8Array): number {
     // The length of the key is part of the seed, so the boundary between key and value cannot move unnoticed.
-    const ofKey = crc32(key, 0, key.length, ((this.#tree + 1) << 24) ^ key.length);
+    return crc32(key, 0, key.length, ((this.#tree + 1) << 24) ^ key.length);
+  }
+
+  #checksum(key: Uint8Array, value: Uint8Array): number {
+    const ofKey = this.keyChecksum(key);
     const native = value.length >= NATIVE_BYTES ? this.#engine.crc32 : undefined;
     return native === undefined ? crc32(value, 0, value.length, ofKey) : native(value, ofKey);
   }

@@ -2,7 +2,7 @@ import { successor } from '../bounds.ts';
 import type { Tree } from '../engine.ts';
 
 /** Size that is counted for each entry besides its key and value, so that a batch does not have too many small ones. */
-const ENTRY_BYTES = 64;
+export const ENTRY_BYTES = 64;
 
 export interface Batch {
   readonly entries: readonly (readonly [key: Uint8Array, value: Uint8Array])[];

@@ -1,7 +1,7 @@
 /**
  * The engine's record from version 4 of the rules on:
  *
- *   state record · watermark · number of keys per tree · length of the state record (4) · CRC-32C of all that (4) · magic (8)
+ *   state record · watermark · number of keys and digest (4) per tree · length of the state record (4) · CRC-32C of all that (4) · magic (8)
  *
  * The state record comes first and names its rules, so older programs reject it with `UnsupportedRules`. Both the rules at the
  * start and the magic at the end announce the checksum, so damage to one of them cannot pass for the older format.
@@ -26,13 +26,18 @@ export interface StoreRecord {
   readonly watermark: Watermark;
   /** Number of keys in each tree. */
   readonly sizes: readonly number[];
+  /** Digest of the entries before the watermark in each tree (`tally.ts`). */
+  readonly digests: readonly number[];
 }
 
-export function encodeRecord({ state, watermark, sizes }: StoreRecord): Uint8Array {
-  const writer = new ByteWriter(state.length + watermark.key.length + 64);
+export function encodeRecord({ state, watermark, sizes, digests }: StoreRecord): Uint8Array {
+  const writer = new ByteWriter(state.length + watermark.key.length + 96);
   writer.raw(state);
   writeWatermark(writer, watermark);
-  for (const size of sizes) writer.varint(size);
+  for (const [tree, size] of sizes.entries()) {
+    writer.varint(size);
+    writer.u32((digests[tree] as number) >>> 0);
+  }
   writer.u32(state.length);
   writer.u32(crc32c(writer.finish()));
   writer.raw(MAGIC);
@@ -53,8 +58,12 @@ export function decodeRecord(record: Uint8Array): StoreRecord | null {
   const reader = new ByteReader(record.subarray(stateBytes, end));
   const watermark = readWatermark(reader);
   const sizes: number[] = [];
-  while (reader.remaining > 0) sizes.push(reader.varint());
-  return { state: record.subarray(0, stateBytes), watermark, sizes };
+  const digests: number[] = [];
+  while (reader.remaining > 0) {
+    sizes.push(reader.varint());
+    digests.push(reader.u32() | 0);
+  }
+  return { state: record.subarray(0, stateBytes), watermark, sizes, digests };
 }
 
 export function writeWatermark(writer: ByteWriter, { tree, key }: Watermark): void {

@@ -1,13 +1,21 @@
 /**
  * Verifies every entry that a read returns, and every gap that it relies on. A damaged key stays at its position, and a binary search
  * that it misleads ends beside it. So a key is absent only if the entries on both sides of the gap are intact and in order.
+ *
+ * A damaged page can also hide intact entries, or bring back older ones. The index reveals that to point reads of the newest tree,
+ * and the digest to scans that together read a whole tree.
  */
 import { compareBytes, EMPTY_BYTES, equalBytes } from '../../base/bytes.ts';
 import type { PolderError } from '../../base/error.ts';
+import { isSingleKey } from '../bounds.ts';
 import type { Tree } from '../engine.ts';
 import type { Visit } from '../ordered-store.ts';
 import { corruptStore, isCorruptStore } from './damage.ts';
-import type { EntryFormat } from './entry-format.ts';
+import { type EntryFormat, fingerprintOf, storedChecksum } from './entry-format.ts';
+import type { EntryIndex } from './entry-index.ts';
+import type { KeyHash } from './key-hash.ts';
+import { ENTRY_BYTES } from './read-batch.ts';
+import { Tally } from './tally.ts';
 
 export interface TreeContext {
   readonly store: string;
@@ -16,9 +24,18 @@ export interface TreeContext {
   readonly verifiesNeighbours: boolean;
   /** Whether `get` is called only for keys that another tree refers to, so that a miss is damage. */
   readonly isReferenced: boolean;
-  /** Whether the key is known to be absent without reading the disk. */
-  readonly rulesOut: (key: Uint8Array) => boolean;
+  /** Whether a key's value can be replaced by another one. */
+  readonly isMutable: boolean;
+  readonly digest: number;
+  /** Returns the complete index of exactly this version of the tree; null: there is none. */
+  readonly index: () => EntryIndex | null;
   readonly onDamage: (error: PolderError) => void;
+}
+
+export interface TallyStep {
+  readonly sizeBytes: number;
+  /** Whether the tally has reached the end of the tree, and matches it. */
+  readonly isComplete: boolean;
 }
 
 /** Two adjacent keys; null: the start or the end of the tree. */
@@ -33,6 +50,8 @@ export class VerifiedTree implements Tree {
   readonly #verifiesGaps: boolean;
   /** The last verified gap. It stays empty, because the tree is immutable, and new keys often follow each other. */
   #gap: Gap | null = null;
+  /** What consecutive scans have read since one began at the first key. */
+  #scanned: Tally | null = null;
 
   constructor(tree: Tree, context: TreeContext) {
     this.#tree = tree;
@@ -47,12 +66,16 @@ export class VerifiedTree implements Tree {
   get(key: Uint8Array): Uint8Array | undefined {
     if (this.#gap !== null && isInside(this.#gap, key)) return undefined;
     try {
+      const index = this.#context.index();
+      const hash = index?.hash(key);
+      if (hash !== undefined && index?.has(hash, null) === false) return undefined;
       const stored = this.#tree.get(key);
-      if (stored !== undefined) return this.#decode(key, stored);
+      if (stored !== undefined) return this.#decode(key, stored, hash);
       if (this.#context.isReferenced) throw this.#damage('a value is missing');
-      if (!this.#verifiesGaps || this.#context.rulesOut(key)) return undefined;
+      if (!this.#verifiesGaps) return undefined;
       const gap = this.#gapAt(key);
       if (!isInside(gap, key)) throw this.#damage('a search misses an existing key');
+      if (index !== null) this.#proveAbsent(key);
       this.#gap = gap;
       return undefined;
     } catch (error) {
@@ -68,14 +91,40 @@ export class VerifiedTree implements Tree {
 
   scan(from: Uint8Array, to: Uint8Array | null, visit: Visit<Uint8Array>): void {
     if (to !== null && compareBytes(from, to) >= 0) return;
+    if (this.#isPointRead(from, to)) return this.#visitKey(from, visit);
     this.#guard(() => {
+      if (from.length === 0) this.#scanned = new Tally();
+      const tally = this.#scanned;
+      const isConsecutive = tally !== null && compareBytes(from, tally.next) <= 0;
+      const end = this.#verifiesGaps ? null : to;
       if (this.#verifiesGaps) this.#keyBefore(from);
-      this.#ascend(from, this.#verifiesGaps ? null : to, (key, value) => isBelow(key, to) && visit(key, value));
+      const isAtEnd = this.#ascend(from, end, (key, value, stored) => {
+        if (isConsecutive && !tally.hasPassed(key)) tally.add(key, this.#fingerprint(key, stored));
+        return isBelow(key, to) && visit(key, value);
+      });
+      if (isConsecutive && isAtEnd && end === null) this.#verifyTally(tally);
+    });
+  }
+
+  /** Adds about `maxBytes` of entries to a tally, which may have begun on an older version of the tree. */
+  advance(tally: Tally, maxBytes: number, visit?: (key: Uint8Array, fingerprint: number | null) => void): TallyStep {
+    return this.#guard(() => {
+      let sizeBytes = 0;
+      const isComplete = this.#ascend(tally.next, null, (key, value, stored) => {
+        const fingerprint = this.#fingerprint(key, stored);
+        tally.add(key, fingerprint);
+        visit?.(key, fingerprint);
+        sizeBytes += ENTRY_BYTES + key.length + value.length;
+        return sizeBytes < maxBytes;
+      });
+      if (isComplete) this.#verifyTally(tally);
+      return { sizeBytes, isComplete };
     });
   }
 
   scanBackward(from: Uint8Array, to: Uint8Array | null, visit: Visit<Uint8Array>): void {
     if (to !== null && compareBytes(from, to) >= 0) return;
+    if (this.#isPointRead(from, to)) return this.#visitKey(from, visit);
     this.#guard(() => {
       if (this.#verifiesGaps && to !== null) this.#keyFrom(to);
       const lowest = this.#verifiesGaps ? EMPTY_BYTES : from;
@@ -85,6 +134,7 @@ export class VerifiedTree implements Tree {
 
   /** Does not read the entries in between: the count is right if it leads from the verified first key to the verified last one. */
   count(from: Uint8Array, to: Uint8Array | null): number {
+    if (this.#isPointRead(from, to)) return Number(this.has(from));
     return this.#guard(() => {
       const count = this.#tree.count(from, to);
       if (this.#verifiesGaps && isBelow(from, to)) this.#verifyCount(from, to, count);
@@ -109,6 +159,32 @@ export class VerifiedTree implements Tree {
 
   close(): void {
     this.#tree.close();
+  }
+
+  /** Comparisons and deletions read a key as a range, and the index must vouch for those reads too. */
+  #isPointRead(from: Uint8Array, to: Uint8Array | null): boolean {
+    return isSingleKey({ from, to }) && this.#context.index() !== null;
+  }
+
+  #visitKey(key: Uint8Array, visit: Visit<Uint8Array>): void {
+    const value = this.get(key);
+    if (value !== undefined) this.#guard(() => visit(key, value));
+  }
+
+  /** The index has the key's hash, but a search misses it. Only the whole tree tells a hidden entry from a collision of hashes. */
+  #proveAbsent(key: Uint8Array): void {
+    this.advance(new Tally(), Number.POSITIVE_INFINITY, (found) => {
+      if (equalBytes(found, key)) throw this.#damage('a search misses an existing key');
+    });
+  }
+
+  #verifyTally({ keys, digest }: Tally): void {
+    if (keys !== this.size) throw this.#damage(`there are ${keys} keys instead of ${this.size}`);
+    if (digest !== this.#context.digest) throw this.#damage('the entries do not match their digest');
+  }
+
+  #fingerprint(key: Uint8Array, stored: Uint8Array): number | null {
+    return fingerprintOf(this.#context.format, this.#context.isMutable, key, stored);
   }
 
   #verifyCount(from: Uint8Array, to: Uint8Array | null, count: number): void {
@@ -143,14 +219,22 @@ export class VerifiedTree implements Tree {
     return found;
   }
 
-  #ascend(from: Uint8Array, to: Uint8Array | null, visit: Visit<Uint8Array>): void {
+  /** Returns false if `visit` has stopped it. */
+  #ascend(
+    from: Uint8Array,
+    to: Uint8Array | null,
+    visit: (key: Uint8Array, value: Uint8Array, stored: Uint8Array) => boolean,
+  ): boolean {
     let previous: Uint8Array | null = null;
+    let continues = true;
     this.#tree.scan(from, to, (key, stored) => {
       const isInOrder = previous === null ? compareBytes(from, key) <= 0 : compareBytes(previous, key) < 0;
       if (!isInOrder) throw this.#damage('keys are out of order');
       previous = key;
-      return visit(key, this.#decode(key, stored));
+      continues = visit(key, this.#decode(key, stored), stored);
+      return continues;
     });
+    return continues;
   }
 
   #descend(from: Uint8Array, to: Uint8Array | null, visit: Visit<Uint8Array>): void {
@@ -162,9 +246,12 @@ export class VerifiedTree implements Tree {
     });
   }
 
-  #decode(key: Uint8Array, stored: Uint8Array): Uint8Array {
+  #decode(key: Uint8Array, stored: Uint8Array, hash?: KeyHash): Uint8Array {
     const value = this.#context.format.decode(key, stored);
     if (value === null) throw this.#damage('an entry fails its checksum');
+    const index = this.#context.index();
+    if (index?.has(hash ?? index.hash(key), storedChecksum(stored)) === false)
+      throw this.#damage('an entry is outdated');
     return value;
   }
 

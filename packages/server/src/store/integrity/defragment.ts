@@ -1,13 +1,15 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { DurableKvStateMachine, isCorruptStore, type OpenStore } from '@polder/core/kv';
+import { nextTurn } from '../../base/next-turn.ts';
 import { LmdbEngine } from '../../storage/lmdb-engine.ts';
 import type { KvHost } from '../member-store.ts';
 
 const POLL_MS = 20;
+const VERIFY_STEP_BYTES = 256 * 1024;
 /** After this long the file is rewritten even if a compaction is not on disk yet. */
 const SETTLE_MS = 60_000;
 
-/** Rewrites the member's file, if it has one. Throws the errors of `LmdbEngine.defragment`. */
+/** Verifies and rewrites the member's file, if it has one. Throws the errors of `LmdbEngine.defragment`. */
 export async function defragmentStore({ machine, options }: KvHost, signal: AbortSignal): Promise<void> {
   const store = machine instanceof DurableKvStateMachine ? machine.openStore : null;
   if (store === null || !(store.engine instanceof LmdbEngine)) return;
@@ -15,6 +17,11 @@ export async function defragmentStore({ machine, options }: KvHost, signal: Abor
   await untilCompactionIsDurable(store, AbortSignal.any([signal, AbortSignal.timeout(SETTLE_MS)]));
   try {
     if (store.damage !== null) throw store.damage;
+    for (const _ of store.checksums.verifyAll(VERIFY_STEP_BYTES)) {
+      // The engine reports the abort.
+      if (signal.aborted) break;
+      await nextTurn();
+    }
     const { beforeBytes, afterBytes } = await engine.defragment(signal);
     options.logger.info({ store: store.name, beforeBytes, afterBytes }, 'defragmented the store');
   } catch (error) {

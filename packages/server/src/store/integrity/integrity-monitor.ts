@@ -1,5 +1,5 @@
 /**
- * Paces the background work that protects a member's data: the scrub, the comparison of hashes, and the backfill of checksums.
+ * Paces the background work that protects a member's data: the indexes, the scrub, the comparison of hashes, and the backfill of checksums.
  * The leader compares regularly. A member whose store has no checksums yet compares for itself, and begins the backfill only if
  * all members agree.
  */
@@ -26,6 +26,8 @@ const IDLE_MS = 1_000;
 const SCRUB = { stepBytes: 64 * 1024, pauseMs: 400, fastBytes: 8 * 1024 * 1024, fastPauseMs: 20 } as const;
 /** The pause between two passes is a multiple of a pass's duration. */
 const SCRUB_REST = { minMs: 10_000, factor: 4 } as const;
+/** Point reads are not fully verified until the indexes are complete, so they are built fast. */
+const INDEXING = { stepBytes: 256 * 1024, pauseMs: 1 } as const;
 const BACKFILL = { stepBytes: 64 * 1024, pauseMs: 2, waitMs: 50 } as const;
 /** The first comparison waits longer for a large store, so that it does not slow down a rolling restart. */
 const COMPARE = { firstMs: 3_000, firstMsPerByte: 1e-3, everyMs: 300_000, restFactor: 50, retryMs: 1_000 } as const;
@@ -154,6 +156,7 @@ export class IntegrityMonitor {
     if (store === null || isDamaged(this.#host)) return IDLE_MS;
     const { damage = null } = store.engine;
     if (damage !== null) throw damage;
+    if (store.checksums.buildIndexes(INDEXING.stepBytes)) return INDEXING.pauseMs;
     return this.#backfill(store) ?? this.#scrub(store);
   }
 

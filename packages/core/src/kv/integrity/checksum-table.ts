@@ -1,0 +1,126 @@
+/**
+ * A multiset of pairs of a key's hash and an entry's checksum, in typed arrays with linear probing. Keys whose hashes collide simply
+ * have a pair each. The table is sharded, so that no resize pauses the member for long.
+ */
+import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
+import type { KeyHash } from './key-hash.ts';
+
+/** A slot has the hash's high word (0: the slot is free), its low word, and the checksum. */
+const SLOT_WORDS = 3;
+const MIN_SLOTS = 4;
+const MAX_LOAD = 0.75;
+const MIN_LOAD = 0.125;
+const SHARD_BITS = 8;
+
+type Pair = readonly [high: number, low: number, checksum: number];
+
+export class ChecksumTable {
+  readonly #shards = new Array<Shard | undefined>(1 << SHARD_BITS);
+
+  /** `checksum` null: any. */
+  has(hash: KeyHash, checksum: number | null): boolean {
+    return (this.#shards[shardOf(hash)]?.find(hash, checksum) ?? -1) >= 0;
+  }
+
+  /** Returns null unless exactly one pair has the hash. */
+  soleChecksum(hash: KeyHash): number | null {
+    return this.#shards[shardOf(hash)]?.soleChecksum(hash) ?? null;
+  }
+
+  add(hash: KeyHash, checksum: number): void {
+    const shard = this.#shards[shardOf(hash)] ?? new Shard();
+    this.#shards[shardOf(hash)] = shard;
+    shard.add(hash, checksum);
+  }
+
+  remove(hash: KeyHash, checksum: number): void {
+    this.#shards[shardOf(hash)]?.remove(hash, checksum);
+  }
+
+  /** Sorts the pairs, so that the bytes do not depend on the table's history. */
+  save(writer: ByteWriter): void {
+    const pairs: Pair[] = [];
+    for (const shard of this.#shards) shard?.collect(pairs);
+    pairs.sort((a, b) => a[0] - b[0] || a[1] - b[1] || a[2] - b[2]);
+    writer.varint(pairs.length);
+    for (const pair of pairs) for (const word of pair) writer.u32(word >>> 0);
+  }
+
+  load(reader: ByteReader): void {
+    for (let left = reader.varint(); left > 0; left--) {
+      this.add({ high: reader.u32() | 0, low: reader.u32() | 0 }, reader.u32() | 0);
+    }
+  }
+}
+
+function shardOf({ high }: KeyHash): number {
+  return high >>> (32 - SHARD_BITS);
+}
+
+class Shard {
+  #words = new Int32Array(MIN_SLOTS * SLOT_WORDS);
+  /** The number of slots, which is a power of two, minus 1. */
+  #mask = MIN_SLOTS - 1;
+  #size = 0;
+
+  /** Returns the first matching slot from `start` on, or -1. */
+  find({ high, low }: KeyHash, checksum: number | null, start = low): number {
+    const words = this.#words;
+    for (let slot = start & this.#mask; words[slot * SLOT_WORDS] !== 0; slot = (slot + 1) & this.#mask) {
+      const at = slot * SLOT_WORDS;
+      if (words[at] === high && words[at + 1] === low && (checksum === null || words[at + 2] === checksum)) return slot;
+    }
+    return -1;
+  }
+
+  soleChecksum(hash: KeyHash): number | null {
+    const slot = this.find(hash, null);
+    return slot < 0 || this.find(hash, null, slot + 1) >= 0 ? null : (this.#words[slot * SLOT_WORDS + 2] as number);
+  }
+
+  add({ high, low }: KeyHash, checksum: number): void {
+    if (++this.#size > MAX_LOAD * (this.#mask + 1)) this.#resize(2 * (this.#mask + 1));
+    this.#insert(high, low, checksum);
+  }
+
+  /** Shifts later pairs back into the hole, so that no tombstones are needed (Knuth, Algorithm 6.4R). */
+  remove(hash: KeyHash, checksum: number): void {
+    let hole = this.find(hash, checksum);
+    if (hole < 0) return;
+    const words = this.#words;
+    const mask = this.#mask;
+    for (let slot = (hole + 1) & mask; words[slot * SLOT_WORDS] !== 0; slot = (slot + 1) & mask) {
+      const at = slot * SLOT_WORDS;
+      if (((slot - (words[at + 1] as number)) & mask) < ((slot - hole) & mask)) continue;
+      for (let i = 0; i < SLOT_WORDS; i++) words[hole * SLOT_WORDS + i] = words[at + i] as number;
+      hole = slot;
+    }
+    words[hole * SLOT_WORDS] = 0;
+    if (--this.#size < MIN_LOAD * (mask + 1) && mask >= MIN_SLOTS) this.#resize((mask + 1) / 2);
+  }
+
+  collect(pairs: Pair[]): void {
+    const words = this.#words;
+    for (let at = 0; at < words.length; at += SLOT_WORDS) {
+      if (words[at] !== 0) pairs.push([words[at] as number, words[at + 1] as number, words[at + 2] as number]);
+    }
+  }
+
+  #insert(high: number, low: number, checksum: number): void {
+    const words = this.#words;
+    let slot = low & this.#mask;
+    while (words[slot * SLOT_WORDS] !== 0) slot = (slot + 1) & this.#mask;
+    words[slot * SLOT_WORDS] = high;
+    words[slot * SLOT_WORDS + 1] = low;
+    words[slot * SLOT_WORDS + 2] = checksum;
+  }
+
+  #resize(slots: number): void {
+    const old = this.#words;
+    this.#words = new Int32Array(slots * SLOT_WORDS);
+    this.#mask = slots - 1;
+    for (let at = 0; at < old.length; at += SLOT_WORDS) {
+      if (old[at] !== 0) this.#insert(old[at] as number, old[at + 1] as number, old[at + 2] as number);
+    }
+  }
+}

@@ -1,0 +1,238 @@
+/** A damaged page hides intact entries, or brings back older ones. Their own checksums are valid in both cases. */
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { ByteReader, encoded, utf8 } from '../../base/bytes.ts';
+import { encodeRaise } from '../../consensus/rules-version.ts';
+import { encodeKvRequest } from '../codec.ts';
+import { DurableKvStateMachine } from '../durable-state-machine.ts';
+import type { Engine, Tree } from '../engine.ts';
+import { leaseIdBytes } from '../lease/lease.ts';
+import { MemoryEngine } from '../memory-engine.ts';
+import { MemoryStorage } from '../memory-storage.test-support.ts';
+import { OpenStore } from '../open-store.ts';
+import type { KvRequest } from '../request.ts';
+import { KvStateMachine } from '../state-machine.ts';
+import { ChecksumTable } from './checksum-table.ts';
+
+const corrupt = expect.objectContaining({ code: 'CorruptStore' });
+const keyOf = (n: number): Uint8Array => utf8(`dir/${String(n).padStart(3, '0')}`);
+const put = (n: number, value = 'old'): KvRequest => ({ type: 'put', key: keyOf(n), value: utf8(value) });
+const KEY = keyOf(7);
+const ALL: KvRequest = { type: 'range', key: utf8('a'), rangeEnd: utf8('z') };
+
+/** Shows other contents than it has written, also in trees that are already open, and keeps the true numbers of keys. */
+class MisleadingEngine extends MemoryEngine {
+  readonly #shown = new Map<string, Tree>();
+  lookups = 0;
+
+  /** `bytes` null: the entry is hidden. */
+  show(name: string, key: Uint8Array, bytes: Uint8Array | null): void {
+    const copy = new MemoryEngine(() => undefined);
+    copy.load(new ByteReader(encoded((writer) => this.save(writer))));
+    const existed = copy.tree(name).has(key);
+    copy.restore({ changes: new Map([[name, [{ key, bytes, existed }]]]), record: new Uint8Array(0) });
+    this.#shown.set(name, copy.tree(name));
+  }
+
+  override tree(name: string): Tree {
+    const real = super.tree(name);
+    const shown = (): Tree => {
+      this.lookups++;
+      return this.#shown.get(name) ?? real;
+    };
+    const tree: Tree = {
+      size: real.size,
+      get: (key) => shown().get(key),
+      has: (key) => shown().has(key),
+      scan: (...range) => shown().scan(...range),
+      scanBackward: (...range) => shown().scanBackward(...range),
+      count: (...range) => shown().count(...range),
+      skip: (...range) => shown().skip(...range),
+      snapshot: () => tree,
+      close: () => undefined,
+    };
+    return tree;
+  }
+}
+
+function open(engine: Engine): OpenStore {
+  return new OpenStore('store', engine, { supportedRules: 4, onDamage: () => undefined });
+}
+
+function apply(machine: KvStateMachine | DurableKvStateMachine, request: KvRequest | Uint8Array): unknown {
+  const index = machine.appliedIndex() + 1;
+  const origin = { member: 1, boot: 1, sequence: index, acknowledgedThrough: index - 1 };
+  const command = request instanceof Uint8Array ? request : encodeKvRequest(request);
+  return machine.apply({ term: 1, index, origin, command });
+}
+
+function checkpoint(store: OpenStore, ...requests: readonly (KvRequest | Uint8Array)[]): void {
+  for (const request of requests) apply(store.machine, request);
+  store.commit(1, 1);
+  store.settle('done', { index: store.machine.appliedIndex(), term: 1 });
+}
+
+/** `KEY` is hidden, or shown as it was before its last change. */
+function damaged(damage: 'hidden' | 'outdated' | 'resurrected'): { store: OpenStore; engine: MisleadingEngine } {
+  const engine = new MisleadingEngine(() => undefined);
+  const store = open(engine);
+  checkpoint(store, encodeRaise(4), ...Array.from({ length: 20 }, (_, n) => put(n)));
+  const old = engine.tree('current').get(KEY) as Uint8Array;
+  checkpoint(store, damage === 'resurrected' ? { type: 'deleteRange', key: KEY } : put(7, 'new'));
+  engine.show('current', KEY, damage === 'hidden' ? null : old);
+  return { store, engine };
+}
+
+function scrubAll(store: OpenStore): void {
+  while (!store.checksums.scrub(200).isPassComplete);
+}
+
+const WHOLE_READS: Record<string, (store: OpenStore) => unknown> = {
+  'the scrub': scrubAll,
+  'a snapshot': (store) => store.machine.openSnapshot().rest(),
+  'a full verification': (store) => [...store.checksums.verifyAll(200)],
+  'building the index': (store) => store.checksums.buildIndexes(1e9),
+};
+
+describe.each(['hidden', 'outdated'] as const)('an entry that is %s', (damage) => {
+  const isNew = { key: KEY, target: 'create', result: 'equal', createRevision: 0 } as const;
+
+  it.each<[string, KvRequest]>([
+    ['a get', { type: 'range', key: KEY }],
+    ['a count', { type: 'range', key: KEY, countOnly: true }],
+    ['a put', put(7)],
+    ['a deletion', { type: 'deleteRange', key: KEY }],
+    ['a comparison', { type: 'txn', compare: [isNew], success: [], failure: [] }],
+  ])('fails %s of its key (I9)', (_, request) => {
+    const { store } = damaged(damage);
+    expect(() => apply(store.machine, request)).toThrow(corrupt);
+    expect(store.damage).toEqual(corrupt);
+  });
+
+  it.each(Object.entries(WHOLE_READS))('is found by %s, without an index (I8)', (_, read) => {
+    const store = open(damaged(damage).engine);
+    expect(() => read(store)).toThrow(corrupt);
+    expect(store.damage).toEqual(corrupt);
+  });
+});
+
+it('an outdated entry fails a range that includes it (I9)', () => {
+  expect(() => damaged('outdated').store.machine.query(ALL)).toThrow(corrupt);
+});
+
+it('a deleted key that comes back stays absent, and fails a range that includes it (I9)', () => {
+  const { machine } = damaged('resurrected').store;
+  expect(machine.versions.get(KEY)).toBeUndefined();
+  expect(() => machine.query(ALL)).toThrow(corrupt);
+});
+
+it('a hidden lease is not reported as expired (I9)', () => {
+  const engine = new MisleadingEngine(() => undefined);
+  const store = open(engine);
+  checkpoint(store, encodeRaise(4), { type: 'leaseGrant', id: 7n, ttlSeconds: 60 });
+  engine.show('leases', leaseIdBytes(7n), null);
+  expect(() => store.machine.query({ type: 'leaseGet', id: 7n, keys: false })).toThrow(corrupt);
+});
+
+it('overwriting an outdated entry before the index is complete leaves the evidence (I8)', () => {
+  const { engine } = damaged('outdated');
+  const store = open(engine);
+  checkpoint(store, { type: 'compact', revision: store.machine.revision() }, put(7, 'newest'));
+  const healed = new MemoryEngine(() => undefined);
+  healed.load(new ByteReader(encoded((writer) => engine.save(writer))));
+  expect(() => scrubAll(open(healed))).toThrow(corrupt);
+});
+
+it('a snapshot with an outdated entry is never complete, wherever its blocks and the changes in memory lie (I8)', () => {
+  fc.assert(
+    fc.property(fc.array(fc.tuple(fc.nat(30), fc.constantFrom(-1, 1, 40_000))), (changes) => {
+      const { machine } = open(damaged('outdated').engine);
+      for (const [n, size] of changes) {
+        apply(machine, size < 0 ? { type: 'deleteRange', key: keyOf(n) } : put(n, 'x'.repeat(size)));
+      }
+      const [source, stage] = [machine.openSnapshot(), new KvStateMachine().stageSnapshot()];
+      expect(() => {
+        while (!stage.whole) stage.write(source.read(10_000));
+      }).toThrow(corrupt);
+    }),
+    { numRuns: 20 },
+  );
+});
+
+it('a miss reads nothing from the engine', () => {
+  const { store, engine } = damaged('hidden');
+  const { lookups } = engine;
+  expect([store.machine.versions.get(keyOf(99)), engine.lookups]).toEqual([undefined, lookups]);
+});
+
+it('an intact store reports no damage through writes, old snapshots, failed checkpoints, restarts and process images (I8 I9)', () => {
+  fc.assert(
+    fc.property(fc.array(fc.tuple(fc.nat(11), fc.nat(40)), { maxLength: 150, size: 'max' }), (steps) => {
+      const engine = new MemoryEngine(() => undefined);
+      const storage = Object.assign(new MemoryStorage(), { engine: () => engine });
+      const model = new KvStateMachine();
+      let store = open(engine);
+      let isCommitting = false;
+      for (const machine of [store.machine, model]) apply(machine, encodeRaise(4));
+      const views = [[store.machine.versions.view(), model.versions.view()] as const];
+      for (const [kind, n] of steps) {
+        const request: KvRequest = kind === 0 ? { type: 'deleteRange', key: keyOf(n) } : put(n, `${kind}`);
+        if (kind <= 4) expect(apply(store.machine, request)).toEqual(apply(model, request));
+        else if (kind === 5) store.checksums.scrub(1 + 9 * n);
+        else if (kind === 6) store.checksums.buildIndexes(1 + 9 * n);
+        else if (kind === 7) views.push([store.machine.versions.view(), model.versions.view()]);
+        else if (kind === 8) {
+          const image = encoded((writer) => store.save(writer));
+          store = OpenStore.load(new ByteReader(image), storage, { supportedRules: 4, onDamage: () => undefined });
+          expect(encoded((writer) => store.save(writer))).toEqual(image);
+        } else if (kind === 9 && !isCommitting) {
+          checkpoint(store);
+          store = open(engine);
+        } else {
+          if (isCommitting) store.settle(n % 4 === 0 ? 'error' : 'done', { index: 0, term: 1 });
+          else store.commit(1, 1);
+          isCommitting = !isCommitting;
+        }
+        for (const [view, expected] of views.slice(-2)) {
+          expect(view.current.get(keyOf(n))?.modRevision).toBe(expected.current.get(keyOf(n))?.modRevision);
+        }
+      }
+      store.checksums.buildIndexes(1e9);
+      const directory: KvRequest = { type: 'range', key: utf8('dir/'), rangeEnd: utf8('dir0') };
+      expect(store.machine.query(directory)).toEqual(model.query(directory));
+      store.machine.openSnapshot().rest();
+      expect([[...store.checksums.verifyAll(1e9)], store.damage]).toEqual([[], null]);
+    }),
+    { numRuns: 40 },
+  );
+});
+
+it('a durable machine has indexed a small store before its first read (I9)', () => {
+  const { engine } = damaged('outdated');
+  const machine = new DurableKvStateMachine({ storage: Object.assign(new MemoryStorage(), { engine: () => engine }) });
+  machine.open(1, 'store-0-0');
+  machine.settle('done');
+  expect(machine.damage).toEqual(corrupt);
+});
+
+it('the table of checksums behaves like a list of pairs, also when hashes collide', () => {
+  const step = fc.tuple(fc.boolean(), fc.constantFrom(1, 3), fc.integer({ min: -4, max: 4 }), fc.nat(2));
+  fc.assert(
+    fc.property(fc.array(step, { maxLength: 200, size: 'max' }), (steps) => {
+      const table = new ChecksumTable();
+      const model = new Map<string, number[]>();
+      return steps.every(([adds, high, low, checksum]) => {
+        const hash = { high, low };
+        const list = model.get(`${high} ${low}`) ?? [];
+        model.set(`${high} ${low}`, list);
+        const isRight =
+          table.has(hash, checksum) === list.includes(checksum) &&
+          table.soleChecksum(hash) === (list.length === 1 ? list[0] : null);
+        if (adds) list.push(checksum);
+        else if (list.includes(checksum)) list.splice(list.indexOf(checksum), 1);
+        table[adds ? 'add' : 'remove'](hash, checksum);
+        return isRight;
+      });
+    }),
+  );
+});

@@ -1,0 +1,83 @@
+/**
+ * A tree's digest is the sum of its entries' mixed fingerprints, modulo 2^32. It does not depend on their order, so a transaction
+ * updates it without reading other entries. It reveals what no entry's checksum can: that an entry is missing or outdated.
+ */
+import { type ByteReader, type ByteWriter, compareBytes, EMPTY_BYTES } from '../../base/bytes.ts';
+import { successor } from '../bounds.ts';
+
+/** What a transaction does to one key. */
+export interface EntryChange {
+  readonly key: Uint8Array;
+  /** 1: the key is added; -1: it is deleted. */
+  readonly addedKeys: number;
+  /** The entry's fingerprints; null: it does not exist, or has no checksum. */
+  readonly before: number | null;
+  readonly after: number | null;
+}
+
+/** Returns the digest after an entry's fingerprint has changed. */
+export function updateDigest(digest: number, before: number | null, after: number | null): number {
+  return (digest - mix(before) + mix(after)) | 0;
+}
+
+/** CRCs are linear, so without mixing, similar changes to two entries could cancel out. */
+function mix(fingerprint: number | null): number {
+  if (fingerprint === null) return 0;
+  const once = Math.imul(fingerprint ^ (fingerprint >>> 16), 0x85ebca6b);
+  const twice = Math.imul(once ^ (once >>> 13), 0xc2b2ae35);
+  return twice ^ (twice >>> 16);
+}
+
+/** The number and the digest of a tree's entries up to a cursor. */
+export class Tally {
+  keys = 0;
+  digest = 0;
+  /** The last key that was counted; empty: none. */
+  #last: Uint8Array = EMPTY_BYTES;
+
+  /** Where to continue reading. */
+  get next(): Uint8Array {
+    return this.#last.length === 0 ? EMPTY_BYTES : successor(this.#last);
+  }
+
+  hasPassed(key: Uint8Array): boolean {
+    return compareBytes(key, this.#last) <= 0;
+  }
+
+  add(key: Uint8Array, fingerprint: number | null): void {
+    this.#last = key;
+    this.keys++;
+    this.digest = updateDigest(this.digest, null, fingerprint);
+  }
+
+  /** Accounts for a change behind the cursor. */
+  apply({ addedKeys, before, after }: EntryChange): void {
+    this.keys += addedKeys;
+    this.digest = updateDigest(this.digest, before, after);
+  }
+
+  clone(): Tally {
+    const copy = new Tally();
+    copy.keys = this.keys;
+    copy.digest = this.digest;
+    copy.#last = this.#last;
+    return copy;
+  }
+
+  static save(writer: ByteWriter, tally: Tally | null): void {
+    writer.bool(tally !== null);
+    if (tally === null) return;
+    writer.u32(tally.keys >>> 0);
+    writer.u32(tally.digest >>> 0);
+    writer.bytes(tally.#last);
+  }
+
+  static load(reader: ByteReader): Tally | null {
+    if (!reader.bool()) return null;
+    const tally = new Tally();
+    tally.keys = reader.u32() | 0;
+    tally.digest = reader.u32() | 0;
+    tally.#last = reader.bytes();
+    return tally;
+  }
+}

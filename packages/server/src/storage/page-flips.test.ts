@@ -1,0 +1,114 @@
+/** Flips bits in the pages of an open store, where no check of the pages at the start can find them. */
+import { closeSync, openSync, readFileSync, writeSync } from 'node:fs';
+import { join } from 'node:path';
+import { defined, encodeRaise, utf8 } from '@polder/core';
+import { CHECKSUM_RULES } from '@polder/core/kv';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { expect, test } from 'vitest';
+import { TestStore } from './test-store.test-support.ts';
+
+const corrupt = expect.objectContaining({ code: 'CorruptStore' });
+const PAGE_BYTES = 4_096;
+/** Offsets in a page: its flags, twice its number of nodes, and the offsets of these nodes. */
+const [FLAGS, COUNT, NODES] = [18, 20, 24];
+const [BRANCH, LEAF] = [1, 2];
+const keyOf = (n: number): string => `inv/${String(n).padStart(6, '0')}`;
+
+interface Page {
+  readonly number: number;
+  readonly at: number;
+  readonly flags: number;
+  /** A branch's node begins with the number of its child. */
+  readonly nodes: readonly { readonly at: number; readonly key: string }[];
+}
+
+/** Returns live and free pages alike. */
+function pagesOf(file: Buffer): Page[] {
+  return Array.from({ length: file.length / PAGE_BYTES }, (_, number) => {
+    const at = number * PAGE_BYTES;
+    const flags = file.readUInt16LE(at + FLAGS);
+    const length = flags === BRANCH || flags === LEAF ? file.readUInt16LE(at + COUNT) / 2 : 0;
+    const nodes = Array.from({ length }, (_, i) => {
+      const node = at + NODES + file.readUInt16LE(at + NODES + 2 * i);
+      return { at: node, key: file.toString('latin1', node + 8, node + 8 + file.readUInt16LE(node + 6)) };
+    });
+    return { number, at, flags, nodes };
+  });
+}
+
+/** Updates one key in a second transaction, so that the file has both copies of its leaf. */
+async function filled() {
+  const path = join(temporaryDirectory(), 'store-0-0');
+  const store = await TestStore.open(path);
+  store.apply(encodeRaise(CHECKSUM_RULES));
+  for (let n = 0; n < 400; n++) store.apply({ type: 'put', key: utf8(keyOf(n)), value: new Uint8Array(200) });
+  await store.checkpoint();
+  store.apply({ type: 'put', key: utf8(keyOf(200)), value: utf8('balance-2') });
+  await store.checkpoint();
+  const file = readFileSync(path);
+  const pages = pagesOf(file);
+  const copies = pages.filter(({ flags, nodes }) => flags === LEAF && nodes.some(({ key }) => key === keyOf(200)));
+  const isLive = ({ at }: Page): boolean => file.subarray(at, at + PAGE_BYTES).includes('balance-2');
+  const leaf = defined(copies.find(isLive), 'the file has the new leaf');
+  const oldLeaf = defined(
+    copies.find((page) => !isLive(page)),
+    'the file has the old leaf',
+  );
+  const pointsToLeaf = ({ at }: { at: number }): boolean => file.readUInt32LE(at) === leaf.number;
+  const branch = defined(
+    pages.find(({ flags, nodes }) => flags === BRANCH && nodes.some(pointsToLeaf)),
+    'the leaf has a parent',
+  );
+  const write = (at: number, bytes: Uint8Array): void => {
+    const descriptor = openSync(path, 'r+');
+    writeSync(descriptor, bytes, 0, bytes.length, at);
+    closeSync(descriptor);
+  };
+  return {
+    store,
+    leaf,
+    oldLeaf,
+    branch,
+    /** Clears the lowest set bit of the page's number of nodes. */
+    hideNodes: ({ at, nodes }: Page) => write(at + COUNT, Uint8Array.of(2 * (nodes.length & (nodes.length - 1) || 1))),
+    redirect: (to: number) => write(defined(branch.nodes.find(pointsToLeaf), 'it was found').at, Uint8Array.of(to)),
+  };
+}
+
+type Filled = Awaited<ReturnType<typeof filled>>;
+
+/** Each one returns a key that it affects. */
+const DAMAGE: Record<string, (file: Filled) => string> = {
+  'a leaf has lost entries': ({ leaf, hideNodes }) => {
+    hideNodes(leaf);
+    return leaf.nodes.at(-1)?.key ?? '';
+  },
+  'a branch has lost children': ({ branch, hideNodes }) => {
+    hideNodes(branch);
+    return keyOf(399);
+  },
+  'a branch points to another leaf': ({ oldLeaf, redirect }) => {
+    redirect(oldLeaf.number - 2);
+    return keyOf(200);
+  },
+  'a branch points to an older copy of its leaf': ({ oldLeaf, redirect }) => {
+    redirect(oldLeaf.number);
+    return keyOf(200);
+  },
+};
+
+test.each(Object.entries(DAMAGE))('reads, writes, snapshots and the scrub fail if %s (T10)', async (_, damage) => {
+  const file = await filled();
+  const { store } = file;
+  const { machine, checksums } = store.store;
+  const key = utf8(damage(file));
+  const isNew = { key, target: 'create', result: 'equal', createRevision: 0 } as const;
+  const source = machine.openSnapshot();
+  expect(() => machine.query({ type: 'range', key })).toThrow(corrupt);
+  expect(() => source.rest()).toThrow(corrupt);
+  expect(() => store.scrub()).toThrow(corrupt);
+  expect(() => [...checksums.verifyAll(10_000)]).toThrow(corrupt);
+  expect(() => store.apply({ type: 'txn', compare: [isNew], success: [], failure: [] })).toThrow(corrupt);
+  source.close();
+  await store.close();
+});
