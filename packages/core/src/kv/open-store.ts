@@ -5,9 +5,10 @@ import { readFormat, writeFormat } from '../consensus/rules-version.ts';
 import type { Engine } from './engine.ts';
 import { ChecksummedEngine } from './integrity/checksummed-engine.ts';
 import { corruptStore } from './integrity/damage.ts';
+import { byDirectory } from './integrity/group-counts.ts';
 import { INTEGRITY_RULES, type IntegrityRules } from './integrity/rules.ts';
 import { LARGE_VALUES, VersionsWithValues } from './large-values.ts';
-import type { Lease } from './lease/lease.ts';
+import { LEASE_ID_BYTES, type Lease } from './lease/lease.ts';
 import { LEASED_KEYS, LEASES } from './lease/lease-table.ts';
 import { OverlayStore } from './overlay-store.ts';
 import { CHECKSUM_RULES } from './rules.ts';
@@ -65,7 +66,7 @@ export class OpenStore {
       store: name,
       trees: KV_TREES,
       referencedTree: LARGE_VALUES_TREE,
-      mutableTrees: ['current', 'leases', 'leased'],
+      mutableTrees: { current: byDirectory, leases: () => 0, leased: () => LEASE_ID_BYTES },
       claimsChecksums,
       rules,
       onDamage: (error) => this.reportDamage(error),

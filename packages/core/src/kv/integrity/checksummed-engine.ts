@@ -10,6 +10,7 @@ import type { Change, Engine, NewTransaction } from '../engine.ts';
 import { corruptStore } from './damage.ts';
 import { EntryFormat, fingerprintOf, storedChecksum } from './entry-format.ts';
 import { EntryIndex } from './entry-index.ts';
+import type { Grouping } from './group-counts.ts';
 import { readBatch } from './read-batch.ts';
 import type { IntegrityRules } from './rules.ts';
 import { Scrub, type ScrubStep } from './scrub.ts';
@@ -40,8 +41,8 @@ export interface ChecksummedEngineOptions {
   readonly trees: readonly string[];
   /** The tree whose keys are looked up only because another tree refers to them. */
   readonly referencedTree: string;
-  /** The trees in which a key's value can be replaced by another one. Each has an index in memory. */
-  readonly mutableTrees: readonly string[];
+  /** The trees in which a key's value can be replaced by another one. Each has an index in memory, with these groups. */
+  readonly mutableTrees: Readonly<Record<string, Grouping>>;
   /** Whether the start of a record says that it has a checksum. */
   readonly claimsChecksums: (record: Uint8Array) => boolean;
   readonly rules: IntegrityRules;
@@ -74,9 +75,10 @@ export class ChecksummedEngine {
     this.#options = options;
     const { trees, mutableTrees } = options;
     this.#scrub = new Scrub(trees, (name) => this.tree(name));
-    this.#indexes = trees.map((name) =>
-      mutableTrees.includes(name) ? new EntryIndex(engine.hashSeed ?? [0, 0]) : null,
-    );
+    this.#indexes = trees.map((name) => {
+      const grouping = mutableTrees[name];
+      return grouping === undefined ? null : new EntryIndex(grouping, engine.hashSeed ?? [0, 0]);
+    });
     this.#digests = trees.map(() => 0);
     const evidence = this.#readRecord(engine.record);
     if (evidence !== null) throw corruptStore(options.store, evidence);

@@ -6,19 +6,22 @@
  */
 import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { ChecksumTable } from './checksum-table.ts';
+import { GroupCounts, type Grouping } from './group-counts.ts';
 import { type HashSeed, hashKey, type KeyHash } from './key-hash.ts';
 import { type EntryChange, Tally } from './tally.ts';
 import type { VerifiedTree } from './verified-tree.ts';
 
 export class EntryIndex {
+  readonly groups: GroupCounts;
   readonly #seed: HashSeed;
-  #table = new ChecksumTable();
+  readonly #table = new ChecksumTable();
   /** The entries that the table has so far; null: it is complete. */
   #built: Tally | null = new Tally();
   /** The changes of the transaction in progress. */
   #pending: (readonly [KeyHash, EntryChange])[] = [];
 
-  constructor(seed: HashSeed) {
+  constructor(grouping: Grouping, seed: HashSeed) {
+    this.groups = new GroupCounts(grouping, seed);
     this.#seed = seed;
   }
 
@@ -45,15 +48,14 @@ export class EntryIndex {
     if (this.#built === null) return 0;
     const { sizeBytes, isComplete } = tree.advance(this.#built, maxBytes, (key, checksum) => {
       if (checksum !== null) this.#table.add(this.hash(key), checksum);
+      this.groups.update(key, 1);
     });
     if (isComplete) this.#built = null;
     return sizeBytes;
   }
 
-  /** Completes the index without a pass. */
+  /** Completes the index without a pass. Whatever it had read so far was deleted from it again. */
   onTreeEmpty(): void {
-    if (this.#built === null) return;
-    this.#table = new ChecksumTable();
     this.#built = null;
   }
 
@@ -67,6 +69,7 @@ export class EntryIndex {
     for (const [hash, change] of changes) {
       if (this.#built?.hasPassed(change.key) === false) continue;
       this.#built?.apply(change);
+      this.groups.update(change.key, change.addedKeys);
       if (change.after !== null) this.#table.add(hash, change.after);
       if (change.before !== null) this.#table.remove(hash, change.before);
     }
@@ -74,6 +77,7 @@ export class EntryIndex {
 
   save(writer: ByteWriter): void {
     this.#table.save(writer);
+    this.groups.save(writer);
     Tally.save(writer, this.#built);
     writer.varint(this.#pending.length);
     for (const [, { key, addedKeys, before, after }] of this.#pending) {
@@ -86,6 +90,7 @@ export class EntryIndex {
   /** The index must be new, and have the seed of the saved one. */
   load(reader: ByteReader): void {
     this.#table.load(reader);
+    this.groups.load(reader);
     this.#built = Tally.load(reader);
     const readChecksum = (): number | null => {
       const value = reader.varint();

@@ -126,6 +126,25 @@ it('a deleted key that comes back stays absent, and fails a range that includes 
   expect(() => machine.query(ALL)).toThrow(corrupt);
 });
 
+it.each([{}, { sortTarget: 'create', sortOrder: 'ascend', limit: 1 }] as const)(
+  'a hidden entry fails a range %j over its directory (I9)',
+  (options) => {
+    const { machine } = damaged('hidden').store;
+    expect(() => machine.query({ type: 'range', key: utf8('dir/'), rangeEnd: utf8('dir0'), ...options })).toThrow(
+      corrupt,
+    );
+  },
+);
+
+it('a hidden key of a lease does not survive the revocation unnoticed (I9)', () => {
+  const engine = new MisleadingEngine(() => undefined);
+  const store = open(engine);
+  const puts = [6, 7, 8].map((n): KvRequest => ({ type: 'put', key: keyOf(n), lease: 7n }));
+  checkpoint(store, encodeRaise(4), { type: 'leaseGrant', id: 7n, ttlSeconds: 60 }, ...puts);
+  engine.show('leased', Uint8Array.of(...leaseIdBytes(7n), ...KEY), null);
+  expect(() => apply(store.machine, { type: 'leaseRevoke', id: 7n })).toThrow(corrupt);
+});
+
 it('a hidden lease is not reported as expired (I9)', () => {
   const engine = new MisleadingEngine(() => undefined);
   const store = open(engine);
@@ -163,6 +182,26 @@ it('a miss reads nothing from the engine', () => {
   const { store, engine } = damaged('hidden');
   const { lookups } = engine;
   expect([store.machine.versions.get(keyOf(99)), engine.lookups]).toEqual([undefined, lookups]);
+});
+
+it('a range over a directory reads no other part of an intact tree, after its keys and subdirectories have changed', () => {
+  const engine = new MisleadingEngine(() => undefined);
+  const store = open(engine);
+  const nested: KvRequest = { type: 'put', key: utf8('dir/sub/key') };
+  checkpoint(
+    store,
+    encodeRaise(4),
+    put(1),
+    put(2),
+    nested,
+    ...['x', 'y'].map((key): KvRequest => ({ type: 'put', key: utf8(key) })),
+  );
+  checkpoint(store, put(1, 'new'), put(3), { type: 'deleteRange', key: keyOf(2) });
+  // A pass over the whole tree would notice this.
+  engine.show('current', utf8('y'), null);
+  expect(store.machine.query({ type: 'range', key: utf8('dir/'), rangeEnd: utf8('dir0') })).toMatchObject({
+    response: { count: 3 },
+  });
 });
 
 it('an intact store reports no damage through writes, old snapshots, failed checkpoints, restarts and process images (I8 I9)', () => {

@@ -13,6 +13,7 @@ import type { Visit } from '../ordered-store.ts';
 import { corruptStore, isCorruptStore } from './damage.ts';
 import { type EntryFormat, fingerprintOf, storedChecksum } from './entry-format.ts';
 import type { EntryIndex } from './entry-index.ts';
+import type { GroupCounts } from './group-counts.ts';
 import type { KeyHash } from './key-hash.ts';
 import { ENTRY_BYTES } from './read-batch.ts';
 import { Tally } from './tally.ts';
@@ -98,11 +99,15 @@ export class VerifiedTree implements Tree {
       const isConsecutive = tally !== null && compareBytes(from, tally.next) <= 0;
       const end = this.#verifiesGaps ? null : to;
       if (this.#verifiesGaps) this.#keyBefore(from);
+      const countInGroup = this.#groupCounter(from);
       const isAtEnd = this.#ascend(from, end, (key, value, stored) => {
+        countInGroup?.(key);
         if (isConsecutive && !tally.hasPassed(key)) tally.add(key, this.#fingerprint(key, stored));
         return isBelow(key, to) && visit(key, value);
       });
-      if (isConsecutive && isAtEnd && end === null) this.#verifyTally(tally);
+      if (!isAtEnd || end !== null) return;
+      countInGroup?.(null);
+      if (isConsecutive) this.#verifyTally(tally);
     });
   }
 
@@ -176,6 +181,32 @@ export class VerifiedTree implements Tree {
     this.advance(new Tally(), Number.POSITIVE_INFINITY, (found) => {
       if (equalBytes(found, key)) throw this.#damage('a search misses an existing key');
     });
+  }
+
+  /**
+   * Returns a function that takes the keys from `prefix` on, and null at the end of the tree. It verifies their number when they leave
+   * the group. null: `prefix` names no group.
+   */
+  #groupCounter(prefix: Uint8Array): ((key: Uint8Array | null) => void) | null {
+    const groups = this.#context.index()?.groups;
+    if (groups?.isGroup(prefix) !== true) return null;
+    let members = 0;
+    let hasLeft = false;
+    return (key) => {
+      if (hasLeft) return;
+      hasLeft = key === null || !startsWith(key, prefix);
+      if (key !== null && !hasLeft) members += Number(groups.isMember(prefix, key));
+      else if (members !== groups.sizeOf(prefix)) this.#proveGroupSize(groups, prefix, members);
+    };
+  }
+
+  /** Only the whole tree tells hidden entries from a collision of two groups' hashes. */
+  #proveGroupSize(groups: GroupCounts, prefix: Uint8Array, members: number): void {
+    let found = 0;
+    this.advance(new Tally(), Number.POSITIVE_INFINITY, (key) => {
+      if (startsWith(key, prefix) && groups.isMember(prefix, key)) found++;
+    });
+    if (found !== members) throw this.#damage('a scan misses existing keys');
   }
 
   #verifyTally({ keys, digest }: Tally): void {
@@ -275,6 +306,11 @@ export class VerifiedTree implements Tree {
 
 function isBelow(key: Uint8Array, bound: Uint8Array | null): boolean {
   return bound === null || compareBytes(key, bound) < 0;
+}
+
+function startsWith(key: Uint8Array, prefix: Uint8Array): boolean {
+  for (let i = prefix.length - 1; i >= 0; i--) if (key[i] !== prefix[i]) return false;
+  return true;
 }
 
 function isInside({ before, after }: Gap, key: Uint8Array): boolean {
