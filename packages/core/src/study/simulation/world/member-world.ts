@@ -134,8 +134,9 @@ export class MemberWorld extends Archived implements World {
    */
   setDiskStall(prefix: string | null): void {
     this.#stalledPrefix = prefix;
-    const { queue, nowUs } = this.#shared;
-    for (const _ of this.#held) queue.push(nowUs(), { type: 'disk', member: this.#member, epoch: this.#epoch });
+    const nowUs = this.#shared.nowUs();
+    for (const _ of this.#held)
+      this.#shared.queue.push(nowUs, { type: 'disk', member: this.#member, epoch: this.#epoch });
     this.#releaseHeld();
   }
 
