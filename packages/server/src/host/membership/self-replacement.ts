@@ -101,6 +101,7 @@ export class SelfReplacement {
   /** Whether this member has no number yet. It then talks to nobody. */
   readonly isApplicant: boolean;
   #appliesWhileRunning = false;
+  #successor: 'none' | 'writing' | 'durable' = 'none';
   #failure: Error | null = null;
   #hasStarted = false;
   #isClosed = false;
@@ -136,17 +137,27 @@ export class SelfReplacement {
    */
   applyWhileRunning(damage: PolderError): boolean {
     if (!this.#isEnabled || this.#failure !== null || this.isApplicant) return false;
+    if (this.#successor !== 'durable') {
+      if (this.#successor === 'none') void this.#recordSuccessor();
+      return false;
+    }
     // A leader admits only others.
     if (this.#host.status().role === 'leader') this.#host.transferLeadership().catch(() => undefined);
     if (this.#appliesWhileRunning) return false;
     this.#appliesWhileRunning = true;
-    if (this.#disk.identity.successor === undefined) this.#disk.keep({ successor: newDirectoryId() });
     const { logger } = this.#host.options;
     logger.warn(
       { code: 'AwaitsAdmission', reason: damage.code },
       'replacement: asking the leader to replace this member',
     );
     return true;
+  }
+
+  /** If the whole directory is gone, this fails. The leader would admit a directory that never exists, and use up the hour. */
+  async #recordSuccessor(): Promise<void> {
+    this.#successor = 'writing';
+    const { successor = newDirectoryId() } = this.#disk.identity;
+    this.#successor = (await this.#disk.keepDurably({ successor })) ? 'durable' : 'none';
   }
 
   onNotice(notice: ReplacementNotice): void {

@@ -18,6 +18,8 @@ import {
 } from './identity.ts';
 import { syncDirectory } from './sync-directory.ts';
 
+type IdentityUpdate = Pick<Identity, 'number' | 'recovered' | 'lostSegment' | 'unusable' | 'successor'>;
+
 const MAX_OPEN_FILES = 64;
 const MAX_READ_BYTES = 256 * 1024 * 1024;
 /** Time between attempts to append while the disk is full. */
@@ -117,20 +119,30 @@ export class FileDisk implements Disk {
   }
 
   /** Adds to the identity. Without success, the next start tries again. */
-  keep(more: Pick<Identity, 'number' | 'recovered' | 'lostSegment' | 'unusable' | 'successor'>): void {
-    if (this.#loss !== null || this.#closed) return;
+  keep(more: IdentityUpdate): void {
+    void this.keepDurably(more);
+  }
+
+  /** As `keep`. Resolves with whether the next start will find the addition. */
+  keepDurably(more: IdentityUpdate): Promise<boolean> {
+    if (this.#loss !== null || this.#closed) return Promise.resolve(false);
     const identity = { ...this.identity, ...more };
     this.identity = identity;
     const before = this.#tails.get(IDENTITY_FILE) ?? Promise.resolve();
-    const written = before.then(async () => {
-      // Another directory at this path would get this identity on top of its own log.
-      if (await this.#watch.isInPlace()) await writeIdentity(this.directory, identity, this.#fileSystem);
-    });
+    const isWritten = before
+      .then(async () => {
+        // Another directory at this path would get this identity on top of its own log.
+        if (!(await this.#watch.isInPlace())) return false;
+        await writeIdentity(this.directory, identity, this.#fileSystem);
+        return true;
+      })
+      .catch(() => false);
     // The directory is released only after this.
     this.#tails.set(
       IDENTITY_FILE,
-      written.catch(() => undefined),
+      isWritten.then(() => undefined),
     );
+    return isWritten;
   }
 
   /** Sets who is told, with `DirectoryLost`, that the directory or a log segment was deleted, moved or replaced. */
