@@ -1,6 +1,6 @@
 /** Executes reads of the state machine once a majority has confirmed that it is current. */
 import { performance } from 'node:perf_hooks';
-import { PolderError } from '@polder/core';
+import { isCorruptStore } from '@polder/core/kv';
 import { OperationError, unread } from '../base/errors.ts';
 import type { CallWatch } from '../metrics/requests.ts';
 import { type CallOptions, Calls, type Placed } from './calls.ts';
@@ -74,7 +74,7 @@ export class CurrentReads {
     try {
       this.#calls.done(id, { term, index, value: read() });
     } catch (error) {
-      if (!(error instanceof PolderError) || error.code !== 'CorruptStore') throw error;
+      if (!isCorruptStore(error)) throw error;
       this.#calls.fail(id, new OperationError(error.code, 'notApplied', error.message, { cause: error }));
     }
   }

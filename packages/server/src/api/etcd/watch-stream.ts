@@ -9,6 +9,7 @@ import {
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import { compareBytes, PolderError } from '@polder/core';
 import {
+  isCorruptStore,
   KV_ERRORS,
   type KvErrorCode,
   type OwnRequest,
@@ -21,7 +22,6 @@ import {
 } from '@polder/core/kv';
 import type { Store } from '../../store/store.ts';
 import { TurnQueue } from '../../store/turn-queue.ts';
-import { isCorruptStore } from '../grpc/final-status.ts';
 import type { DuplexClient } from '../grpc/server.ts';
 import { clamp } from './from-wire.ts';
 import { decode, headerFields, headerOf } from './method.ts';
@@ -131,7 +131,7 @@ export class WatchStream {
       this.#onNews(entry);
     } catch (error) {
       // Clients give up a canceled watch, but resume the watches of a failed stream at another member.
-      if (!(error instanceof PolderError) || isCorruptStore(error)) throw error;
+      if (isCorruptStore(error) || !(error instanceof PolderError)) throw error;
       if (error.code === 'Stopped') throw serverStopped();
       this.#answer({ watchId: NO_WATCH, created: true, canceled: true, cancelReason: error.message }, revision);
     }

@@ -6,7 +6,7 @@
  * get neither. It gets etcd's "request timed out", after which that client retries only idempotent calls.
  */
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
-import { PolderError } from '@polder/core';
+import { isCorruptStore } from '@polder/core/kv';
 import { timerMs } from '../../host/calls.ts';
 
 /** The registers are not among these: their clients read the outcome from the status details. */
@@ -41,10 +41,6 @@ function isEtcdWrite(path: string): boolean {
 /** Returns how long the server waits before it ends a call whose client has set this timeout. */
 export function serverTimeoutMs(path: string, timeoutMs: number): number {
   return isEtcdWrite(path) ? timerMs(timeoutMs + WRITE_GRACE_MS) : timeoutMs;
-}
-
-export function isCorruptStore(error: unknown): boolean {
-  return error instanceof PolderError && error.code === 'CorruptStore';
 }
 
 /** Returns null if the error is a bug of the server. */

@@ -1,11 +1,11 @@
 /** Finds out which user a client is, and gives it the services as that user may use them. */
 
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
-import { type Caller, NOBODY } from '@polder/core/kv';
+import { type Caller, isCorruptStore, NOBODY } from '@polder/core/kv';
 import type { Access, Requester } from '../auth/access.ts';
 import type { Services } from '../auth/services.ts';
 import { authMethods } from '../etcd/auth.ts';
-import { isCorruptStore, STORE_DAMAGED } from '../grpc/final-status.ts';
+import { STORE_DAMAGED } from '../grpc/final-status.ts';
 import type { GrpcMethod, GrpcMethods } from '../grpc/server.ts';
 
 export interface Client extends Services {
