@@ -307,6 +307,11 @@ describe('migrations', () => {
   });
 });
 
+it('answers one query after another', async () => {
+  const { db } = await start('a', {}, ALONE);
+  for (const n of [1, 2, 3]) expect(await db.query('select ? as n', [n])).toEqual([{ n }]);
+});
+
 it('a database is made durable on demand', async () => {
   const { db } = await start('a', {}, ALONE);
   await db.migrate(SEATS);

@@ -49,7 +49,7 @@ export class Thread {
     } finally {
       clearTimeout(timer);
       signal?.removeEventListener('abort', onAbort);
-      worker.removeAllListeners();
+      worker.off('message', answer.resolve).off('error', answer.reject).off('exit', onExit);
     }
   }
 
