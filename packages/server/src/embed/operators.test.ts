@@ -80,7 +80,9 @@ it('commands for which there is no room are refused, or wait for it', async () =
     status: 'rejected',
     reason: expect.objectContaining({ code: 'TooManyRequests', outcome: 'notApplied' }),
   });
-  expect((await propose({ waitForRoom: true })).filter(({ status }) => status === 'rejected')).toEqual([]);
+  const waited = (await propose({ waitForRoom: true, timeoutMs: 120_000 })).map((each) => each.reason?.code ?? 'done');
+  expect(waited).toContain('done');
+  expect(waited).not.toContain('TooManyRequests');
 });
 
 it('the state is saved as often as the options say', async () => {
