@@ -29,6 +29,10 @@ export interface MemberStatus {
   readonly pid: number;
   /** Why the member refuses writes. null if it accepts them; undefined from older members. */
   readonly whyNoSpace?: string | null;
+  /** Why the alarm CORRUPT affects this member. null if it does not; undefined from older members. */
+  readonly whyCorrupt?: string | null;
+  /** undefined from older members. */
+  readonly isDiskStalled?: boolean;
   /** `alone`: the member has restarted without a majority, and its reads may be old. undefined: it does not say. */
   readonly catchUp?: 'underWay' | 'alone' | 'done';
   /** The version of the rules that the cluster has agreed on; undefined: an older member does not say. */

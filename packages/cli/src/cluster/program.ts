@@ -24,7 +24,9 @@ States:
   partitioned  cannot reach a majority, so it cannot accept writes
   joining      waits to be added to the cluster
   unreachable  does not answer: stopped, paused or cut off ("failed" in the JSON)
-  no space     refuses writes until there is space ("healthy" in the JSON, with "whyNoSpace")`;
+  no space     refuses writes until there is space ("healthy" in the JSON, with "whyNoSpace")
+  corrupt      has the alarm CORRUPT ("healthy" in the JSON, with "whyCorrupt")
+  stalled      its disk does not answer ("healthy" in the JSON, with "isDiskStalled")`;
 
 export function addStatus(program: Command, terminal: Terminal): void {
   clusterCommand(program, 'status')

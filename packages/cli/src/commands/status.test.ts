@@ -59,6 +59,8 @@ test('status --json has exactly the documented fields, also for stopped members'
         clientUrl: 'http://127.0.0.1:2001',
         pid: 100,
         whyNoSpace: null,
+        whyCorrupt: null,
+        isDiskStalled: false,
         rulesVersion: 1,
       },
       {
@@ -74,6 +76,8 @@ test('status --json has exactly the documented fields, also for stopped members'
         clientUrl: 'http://127.0.0.1:2002',
         pid: null,
         whyNoSpace: null,
+        whyCorrupt: null,
+        isDiskStalled: false,
         rulesVersion: null,
       },
       expect.objectContaining({ name: 'm5', state: 'partitioned', peersReachable: ['m4'] }),
@@ -121,6 +125,15 @@ test('a member that refuses writes is shown with the reason, not as healthy', ()
   expect(text).toContain('m1 refuses writes: the quota is reached');
   // The state in the JSON is public and stays.
   expect(full.state).toBe('healthy');
+});
+
+test('a member with the alarm CORRUPT or a stalled disk is not shown as healthy', () => {
+  const corrupt = statusRow(at('m1', 100), { ...leader, whyCorrupt: 'the hashes differ' }, voters(5));
+  const stalled = statusRow(at('m2', 100), { ...leader, name: 'm2', isDiskStalled: true }, voters(5));
+  const text = statusTable([corrupt, stalled]);
+  expect(text).toMatch(/^m1 +corrupt .*\nm2 +stalled /m);
+  expect(text).toContain('m1 has the alarm CORRUPT: the hashes differ');
+  expect(JSON.parse(statusJson([corrupt])).members).toMatchObject([{ whyCorrupt: 'the hashes differ' }]);
 });
 
 test('treats an invalid status like no answer', () => {

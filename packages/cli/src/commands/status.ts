@@ -25,6 +25,9 @@ export interface StatusRow {
   readonly pid: number | null;
   /** Why the member refuses writes for lack of space. null if it accepts them or does not answer. */
   readonly whyNoSpace: string | null;
+  /** Why the alarm CORRUPT affects the member. null if it does not, or if the member does not answer. */
+  readonly whyCorrupt: string | null;
+  readonly isDiskStalled: boolean;
   /** The version of the rules that the cluster has agreed on; null: the member does not answer, or is of the first release. */
   readonly rulesVersion: number | null;
 }
@@ -57,6 +60,8 @@ export function statusRow(
       clientUrl: member.url,
       pid: member.pid,
       whyNoSpace: null,
+      whyCorrupt: null,
+      isDiskStalled: false,
       rulesVersion: null,
     };
   }
@@ -76,6 +81,8 @@ export function statusRow(
     clientUrl: member.url,
     pid: status.pid,
     whyNoSpace: status.whyNoSpace ?? null,
+    whyCorrupt: status.whyCorrupt ?? null,
+    isDiskStalled: status.isDiskStalled ?? false,
     rulesVersion: status.rulesVersion ?? null,
   };
 }
@@ -113,14 +120,19 @@ export function statusTable(rows: readonly StatusRow[]): string {
       cell(row.pid),
     ]),
   );
-  const refusals = rows.flatMap(({ name, whyNoSpace }) =>
-    whyNoSpace === null ? [] : visibleLine(`${name} refuses writes: ${whyNoSpace}`),
-  );
-  return [table, ...refusals].join('\n');
+  const alarms = rows.flatMap(({ name, whyNoSpace, whyCorrupt }) => [
+    ...(whyCorrupt === null ? [] : [`${name} has the alarm CORRUPT: ${whyCorrupt}`]),
+    ...(whyNoSpace === null ? [] : [`${name} refuses writes: ${whyNoSpace}`]),
+  ]);
+  return [table, ...alarms.map((line) => visibleLine(line))].join('\n');
 }
 
 /** The state in the table. The names in the JSON are public and stay. */
-function shownState({ state, whyNoSpace }: StatusRow): string {
+function shownState({ state, whyNoSpace, whyCorrupt, isDiskStalled }: StatusRow): string {
   if (state === 'failed') return 'unreachable';
-  return state === 'healthy' && whyNoSpace !== null ? 'no space' : state;
+  if (state !== 'healthy') return state;
+  if (whyCorrupt !== null) return 'corrupt';
+  // A write that waits for free space also stalls.
+  if (whyNoSpace !== null) return 'no space';
+  return isDiskStalled ? 'stalled' : state;
 }

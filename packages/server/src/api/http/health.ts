@@ -192,6 +192,7 @@ export function statusOf({ store, faults, registers }: HealthContext): Record<st
     faults: faults?.list() ?? [],
     registersFailure: registers?.failure() ?? null,
     whyNoSpace: status.whyNoSpace,
+    whyCorrupt: store.alarms.corruption.reason,
     rulesVersion: status.rulesVersion,
     pid: process.pid,
     members: store.members().map(({ number, name, isLearner, peerUrls, clientUrls }) => ({

@@ -138,6 +138,7 @@ test('the status describes the member and what it knows', async () => {
     revision: 1,
     registersFailure: null,
     whyNoSpace: null,
+    whyCorrupt: null,
     rulesVersion: 0,
     peersReachable: [],
     faults: ['all: block'],
