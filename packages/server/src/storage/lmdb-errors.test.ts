@@ -9,3 +9,10 @@ it('an incomplete write on a full disk counts as "disk full", even if space was 
   expect(await commitFailure(path, cutShort, true)).toMatchObject({ code: 'ENOSPC' });
   expect(await commitFailure(path, cutShort, false)).toMatchObject({ code: 'EIO' });
 });
+
+it('an aborted transaction is damage, unless the disk was full (T8 T10)', async () => {
+  const aborted = Object.assign(new Error('MDB_BAD_TXN'), { code: -30_782 });
+  const path = join(tmpdir(), 'store-0-0');
+  expect(await commitFailure(path, aborted, true)).toMatchObject({ code: 'ENOSPC' });
+  expect(await commitFailure(path, aborted, false)).toMatchObject({ code: 'CorruptStore' });
+});

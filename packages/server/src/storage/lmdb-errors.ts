@@ -15,8 +15,24 @@ const NEW_STORE_BYTES = 256 * 1024;
 const MDB_INVALID = -30_793;
 const MDB_VERSION_MISMATCH = -30_794;
 const MDB_MAP_FULL = -30_792;
-/** The errors by which LMDB reports damage: MDB_PAGE_NOTFOUND, MDB_CORRUPTED, MDB_CURSOR_FULL and MDB_PAGE_FULL. */
-const MDB_DAMAGE = [-30_797, -30_796, -30_787, -30_786];
+/**
+ * LMDB returns it for a node with invalid flags, for an invalid free list, and for every operation of a transaction after one
+ * that has failed. A write transaction reports only its last error, so there it can also hide a full disk.
+ */
+const MDB_BAD_TXN = -30_782;
+/** The errors by which LMDB reports damage. */
+const MDB_DAMAGE: readonly number[] = Object.values({
+  MDB_PAGE_NOTFOUND: -30_797,
+  MDB_CORRUPTED: -30_796,
+  MDB_CURSOR_FULL: -30_787,
+  MDB_PAGE_FULL: -30_786,
+  MDB_INCOMPATIBLE: -30_784,
+  MDB_BAD_TXN,
+  MDB_PROBLEM: -30_779,
+  MDB_BAD_CHECKSUM: -30_778,
+});
+/** The LMDB library throws this without a code if a node has a longer key than any that can be written. */
+const INVALID_KEY_SIZE = 'Invalid key size';
 const ENOSPC = 28;
 const EDQUOT = 122;
 
@@ -30,9 +46,9 @@ export async function commitFailure(
   wasNearlyFull: boolean,
 ): Promise<Extract<DiskResult, { type: 'error' }>> {
   const cause = await causeOf(error);
-  const damage = readFailure(path, cause);
-  if (isCorruptStore(damage)) return { type: 'error', code: damage.code, message: damage.message };
   const isFull = wasNearlyFull || [ENOSPC, EDQUOT, MDB_MAP_FULL].includes(codeOf(cause)) || (await isNearlyFull(path));
+  const damage = writeFailure(path, cause, isFull);
+  if (isCorruptStore(damage)) return { type: 'error', code: damage.code, message: damage.message };
   return {
     type: 'error',
     code: isFull ? 'ENOSPC' : 'EIO',
@@ -44,7 +60,9 @@ export async function openFailure(path: string, error: unknown): Promise<unknown
   if (error instanceof PolderError) return error;
   const cause = await causeOf(error);
   const code = codeOf(cause);
-  if (MDB_DAMAGE.includes(code)) return readFailure(path, cause);
+  const isFull = code === ENOSPC || code === EDQUOT || (await isNearlyFull(path));
+  const damage = writeFailure(path, cause, isFull);
+  if (isCorruptStore(damage)) return damage;
   if (code === MDB_INVALID || cause.message.includes('MDB_INVALID')) {
     return new PolderError('ForeignStore', `${path} is not one of Polder’s stores. ${AWAY}`, { cause });
   }
@@ -53,7 +71,7 @@ export async function openFailure(path: string, error: unknown): Promise<unknown
       cause,
     });
   }
-  if (code === ENOSPC || code === EDQUOT || (await isNearlyFull(path))) return noSpaceFor(path, { cause });
+  if (isFull) return noSpaceFor(path, { cause });
   return new PolderError('DiskError', `Cannot open ${path}: ${cause.message}. Check the disk and its permissions.`, {
     cause,
   });
@@ -61,8 +79,14 @@ export async function openFailure(path: string, error: unknown): Promise<unknown
 
 /** Returns `CorruptStore` if LMDB has found damage, and any other error as it is. */
 export function readFailure(path: string, error: unknown): unknown {
-  const isDamage = error instanceof Error && MDB_DAMAGE.includes(codeOf(error));
+  const isDamage =
+    error instanceof Error && (MDB_DAMAGE.includes(codeOf(error)) || error.message.startsWith(INVALID_KEY_SIZE));
   return isDamage ? corruptStore(path, `LMDB reports "${error.message}"`, error) : error;
+}
+
+/** Like `readFailure`, but a full disk is never taken for damage. */
+function writeFailure(path: string, cause: Error, isFull: boolean): unknown {
+  return isFull && codeOf(cause) === MDB_BAD_TXN ? cause : readFailure(path, cause);
 }
 
 export function stateReplaced(): PolderError {
@@ -84,10 +108,11 @@ function noSpaceToCopy(path: string, options?: ErrorOptions): PolderError {
 /** Explains why a defragmentation has failed. */
 export async function copyFailure(path: string, error: unknown, signal: AbortSignal): Promise<unknown> {
   const cause = await causeOf(error);
-  const known = readFailure(path, cause);
+  const isFull = [ENOSPC, EDQUOT].includes(codeOf(cause)) || (await isNearlyFull(path));
+  const known = writeFailure(path, cause, isFull);
   if (known instanceof PolderError) return known;
   if (signal.aborted) return aborted(signal, false);
-  if ([ENOSPC, EDQUOT].includes(codeOf(cause))) return noSpaceToCopy(path, { cause });
+  if (isFull) return noSpaceToCopy(path, { cause });
   return new PolderError('DiskError', `Cannot defragment ${path}: ${cause.message}. Check the disk.`, { cause });
 }
 

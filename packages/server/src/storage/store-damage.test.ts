@@ -1,8 +1,10 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { type DiskResult, PolderError, utf8 } from '@polder/core';
 import { temporaryDirectory } from '@polder/test-support/directories';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { LmdbEngine } from './lmdb-engine.ts';
 import { fillStore, TestStore } from './test-store.test-support.ts';
 
 const corrupt = { code: 'CorruptStore' };
@@ -84,6 +86,37 @@ describe('a file that is too large to verify at every start', () => {
     await expect.poll(() => store.engine.damage).toMatchObject(corrupt);
     await store.close();
     await expect(TestStore.open(path, large)).rejects.toMatchObject(corrupt);
+  });
+
+  // A node's flags are four bytes before its key.
+  test.each([
+    ['duplicates', -4, 0x04],
+    ['a table', -4, 0x02],
+  ])('reports CorruptStore if a flipped bit makes LMDB take a node for %s (T10)', async (_, offset, bit) => {
+    const path = join(temporaryDirectory(), 'store-0-0');
+    const key = utf8('the only key');
+    let onResult = (_result: DiskResult): void => undefined;
+    const deliver = (_token: number, result: DiskResult): void => onResult(result);
+    const open = () => LmdbEngine.open({ ...large, path, owner: 'me', trees: ['tree'], deliver });
+    const write = async (engine: LmdbEngine, existed: boolean): Promise<void> => {
+      const result = await new Promise<DiskResult>((resolve) => {
+        onResult = resolve;
+        engine.commit(1, { changes: new Map([['tree', [{ key, bytes: utf8('v'), existed }]]]), record: utf8('r') });
+      });
+      engine.settle(result.type === 'done' ? 'done' : 'error');
+      if (result.type === 'error') throw new PolderError(result.code, result.message);
+    };
+    const intact = await open();
+    await write(intact, false);
+    await intact.close();
+    flipAll(path, 'the only key', offset, bit);
+    const damaged = await open();
+    onTestFinished(() => damaged.close());
+    const scanAndWrite = async (): Promise<void> => {
+      damaged.tree('tree').scan(key, null, () => true);
+      await write(damaged, true);
+    };
+    await expect(scanAndWrite()).rejects.toMatchObject(corrupt);
   });
 
   test('is not called damaged after a kill, while it is written during the check (T11)', async () => {
