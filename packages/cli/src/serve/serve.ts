@@ -2,6 +2,7 @@ import { AssertionError, PolderError } from '@polder/core';
 import { type Member, type MemberConfig, type MemberEnvironment, optionsToRejoin, startMember } from '@polder/server';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
 import { makeDirectory } from '../files/make-directory.ts';
+import { StopRequest } from './stop-request.ts';
 import { Systemd } from './systemd.ts';
 import { collectGarbageOnceStarted, tuneV8 } from './tune-v8.ts';
 
@@ -15,19 +16,27 @@ export interface ServeHooks {
 /** Runs one member until a request to stop, or until it stops after a failure that replacing it cannot mend. */
 export async function serve(config: MemberConfig, stopWithStdin: boolean, hooks: ServeHooks = {}): Promise<void> {
   tuneV8();
-  const asked = stopRequest(stopWithStdin);
+  const stop = new StopRequest(config.name, stopWithStdin);
+  try {
+    await serveUntil(stop, config, hooks);
+  } finally {
+    stop.release();
+  }
+}
+
+async function serveUntil(stop: StopRequest, config: MemberConfig, hooks: ServeHooks): Promise<void> {
   const systemd = new Systemd(process.env['NOTIFY_SOCKET']);
-  const stop = new AbortController();
-  void asked.then(() => stop.abort());
   const environment = { ...hooks.environment, signal: stop.signal };
   let member = await systemd.whenStarted(started(config, environment));
   collectGarbageOnceStarted();
   for (let current = config; member !== null; member = await started(current, environment)) {
     hooks.onStarted?.(member);
-    const ended = await Promise.race([asked.then(() => 'asked' as const), member.stopped]);
+    const ended = await Promise.race([stop.asked, member.stopped]);
     if (ended === 'asked') {
       await systemd.stopping();
-      return member.close();
+      await member.close();
+      if (codeOf(await member.stopped) === 'CloseTimeout') stop.killProcess();
+      return;
     }
     if (ended === null) return;
     const next = optionsToRejoin(current, ended);
@@ -73,16 +82,4 @@ function codeOf(error: unknown): string | null {
   if (!(error instanceof Error)) return null;
   if ('code' in error && typeof error.code === 'string') return error.code;
   return error instanceof AssertionError ? error.name : null;
-}
-
-/** Resolves on SIGTERM and SIGINT, and optionally when stdin ends, which means that the parent process has ended. */
-function stopRequest(stopWithStdin: boolean): Promise<void> {
-  return new Promise((resolve) => {
-    process.once('SIGTERM', () => resolve());
-    process.once('SIGINT', () => resolve());
-    if (!stopWithStdin) return;
-    process.stdin.once('end', () => resolve());
-    process.stdin.once('error', () => resolve());
-    process.stdin.resume();
-  });
 }

@@ -1,0 +1,48 @@
+/** The request to stop `polder serve`, and the time limit for it. */
+import { once } from 'node:events';
+
+/** Shorter than the 15 s after which the deployment examples send SIGKILL, so that the log says why. */
+const STOP_LIMIT_MS = 12_000;
+const SIGNALS = ['SIGTERM', 'SIGINT'] as const;
+
+/** Fires on SIGTERM and SIGINT, and optionally when stdin ends, which means that the parent process has ended. */
+export class StopRequest {
+  readonly #controller = new AbortController();
+  readonly asked: Promise<'asked'> = once(this.#controller.signal, 'abort').then(() => 'asked');
+  readonly #name: string;
+  #deadline: NodeJS.Timeout | undefined;
+  #isReleased = false;
+
+  /** `name`: the member's. */
+  constructor(name: string, stopWithStdin: boolean) {
+    this.#name = name;
+    for (const signal of SIGNALS) process.once(signal, this.#onRequest);
+    if (stopWithStdin) process.stdin.once('end', this.#onRequest).once('error', this.#onRequest).resume();
+  }
+
+  get signal(): AbortSignal {
+    return this.#controller.signal;
+  }
+
+  readonly #onRequest = (): void => {
+    if (this.#isReleased) return;
+    this.#deadline ??= setTimeout(() => this.killProcess(), STOP_LIMIT_MS);
+    this.#controller.abort();
+  };
+
+  /** Ends a process whose disk hangs. `process.exit` cannot, because it joins libuv's threads, and one of them is blocked. */
+  killProcess(): never {
+    const why = 'did not release its files in time (CloseTimeout), so the process kills itself';
+    process.stderr.write(`error: ${this.#name} ${why}. No acknowledged write is lost. Check the disk.\n`);
+    process.kill(process.pid, 'SIGKILL');
+    // The first process of a container is immune to its own SIGKILL.
+    return process.abort();
+  }
+
+  /** Restores the signals' default action, which also ends a process that hangs while it exits. */
+  release(): void {
+    this.#isReleased = true;
+    clearTimeout(this.#deadline);
+    for (const signal of SIGNALS) process.off(signal, this.#onRequest);
+  }
+}
