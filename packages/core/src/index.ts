@@ -4,6 +4,7 @@ export * as argumentChecks from './base/argument-checks.ts';
 export { AssertionError, assert, defined, unreachable } from './base/assert.ts';
 export { ByteReader, ByteWriter, compareBytes, equalBytes, text, utf8 } from './base/bytes.ts';
 export { crc32c } from './base/crc32c.ts';
+export { LOG_DAMAGE, STATE_DAMAGE } from './base/damage-codes.ts';
 export { decodeText } from './base/decode-text.ts';
 export { PolderError } from './base/error.ts';
 export { isExactNumber, parseExactJson } from './base/exact-json.ts';

@@ -69,6 +69,7 @@ export { writeEtcdFile } from './storage/backup/etcd-file.ts';
 export { type FileSystem, type OpenFile, realFileSystem } from './storage/disk/file-system.ts';
 export { LmdbStorage } from './storage/lmdb-storage.ts';
 export { type RestoreOptions, restoreMember } from './storage/restore/restore-member.ts';
+export { isStoreName } from './storage/store-name.ts';
 export type { Bytes, LeaseReference, RangeInput, Span, TxnInput } from './store/kv-requests.ts';
 export type { HeldLease } from './store/lease/held-lease.ts';
 export type {

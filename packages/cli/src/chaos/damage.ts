@@ -1,8 +1,8 @@
 /** Damages the files of real members, one member at a time: a majority must keep its data. */
 import { closeSync, existsSync, openSync, readdirSync, readFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
+import { isStoreName } from '@polder/server';
 
-const STORE_FILE = /^store-\d+-\d+$/;
 /** With fewer members, the others are no majority. */
 const MIN_MEMBERS = 3;
 
@@ -11,7 +11,7 @@ const MIN_MEMBERS = 3;
  * mapped the file, and sees the change. Returns false if there is no store yet.
  */
 export function flipStoreBit(directory: string, pick: number): boolean {
-  const name = existsSync(directory) ? readdirSync(directory).find((each) => STORE_FILE.test(each)) : undefined;
+  const name = existsSync(directory) ? readdirSync(directory).find(isStoreName) : undefined;
   const file = name === undefined ? null : openIfExists(join(directory, name));
   if (file === null) return false;
   try {

@@ -7,9 +7,8 @@ import { syncDirectory } from './disk/sync-directory.ts';
 import { LmdbEngine } from './lmdb-engine.ts';
 import { PageCheck } from './page-check.ts';
 import { removeCopy } from './store-copy.ts';
+import { isStoreName } from './store-name.ts';
 
-/** Only stores have such names in a member's directory. */
-const STORE_FILE = /^store-[0-9]+-[0-9]+(-lock)?$/;
 /** The last store that was found damaged. It is kept for diagnosis, and never opened again. */
 const DAMAGED_STORE = 'damaged-store';
 
@@ -79,8 +78,8 @@ export class LmdbStorage implements MemberStorage {
   keepOnly(name: string): void {
     this.#work = this.#work.then(async () => {
       const { directory } = this.#options;
-      const files = (await readdir(directory)).filter((file) => STORE_FILE.test(file));
-      const others = new Set([...this.#engines.keys(), ...files.map((file) => file.replace(/-lock$/, ''))]);
+      const files = (await readdir(directory)).map((file) => file.replace(/-lock$/, ''));
+      const others = new Set([...this.#engines.keys(), ...files.filter(isStoreName)]);
       others.delete(name);
       for (const other of others) await this.#remove(other);
     });
@@ -116,7 +115,7 @@ export class LmdbStorage implements MemberStorage {
   }
 
   async #open(name: string): Promise<void> {
-    assert(STORE_FILE.test(name) && !this.#engines.has(name), 'a store is opened once, under a name of its kind');
+    assert(isStoreName(name) && !this.#engines.has(name), 'a store is opened once, under a name of its kind');
     const { directory, owner, deliver, onCommitted } = this.#options;
     const path = join(directory, name);
     const engine = await LmdbEngine.open({

@@ -25,6 +25,7 @@ import type {
   Readable,
   RunContext,
 } from '../simulation/protocol.ts';
+import { flipBit } from '../simulation/world/flip-bit.ts';
 import { LeaseLiveness } from './held-lease.ts';
 import { Identities } from './identities.ts';
 import type { StoreInvariants } from './invariants.ts';
@@ -282,14 +283,6 @@ function same(a: Uint8Array | null, b: Uint8Array | null): boolean {
 }
 
 // ── Frames ────────────────────────────────────────────────────────────────────────────────────────────────
-
-/** Returns what a connection without checksums delivers: the frame with one flipped bit. */
-function flipBit(frame: Uint8Array, word: number): Uint8Array {
-  const flipped = frame.slice();
-  const bit = word % (flipped.length * 8);
-  flipped[bit >> 3] = (flipped[bit >> 3] as number) ^ (1 << (bit & 7));
-  return flipped;
-}
 
 /** Reads the kind of a frame, which follows the sender's directory. */
 function kindOf(frame: Uint8Array): number {

@@ -1,5 +1,6 @@
 /** A member that may replace itself: what a real host does around its driver, with the same decisions. */
 import { ByteReader, type ByteWriter } from '../../base/bytes.ts';
+import { LOG_DAMAGE } from '../../base/damage-codes.ts';
 import { PolderError } from '../../base/error.ts';
 import { loadingFrom, savingTo } from '../../consensus/codecs.ts';
 import { judgeNotice, type ReplacementRules, Replacements } from '../../consensus/replacement.ts';
@@ -16,7 +17,7 @@ const INTERVAL_US = 500_000;
 const CHECK_EVERY_US = 25_000;
 
 /** Errors after which a directory can never take part again. An empty one starts under its first number, which may be removed. */
-const UNUSABLE = ['CorruptLog', 'LogBehindStore', 'DirectoryReplaced', 'Removed'];
+const UNUSABLE = [...LOG_DAMAGE, 'DirectoryReplaced', 'Removed'];
 /** Errors after which the host, or its service manager, starts the member again on its directory. */
 const RESTARTS = ['Admitted', 'CorruptSnapshot', 'ReusedBoot'];
 

@@ -3,6 +3,7 @@ import { EMPTY_BYTES, equalBytes } from '../../base/bytes.ts';
 import { type Archive, Archived, orNull, varint } from '../../consensus/codecs.ts';
 import type { Change, Engine, NewTransaction, Transaction } from '../../kv/engine.ts';
 import { MemoryEngine } from '../../kv/memory-engine.ts';
+import { flipBit } from '../simulation/world/flip-bit.ts';
 
 /** Waits for the next transaction, and adds the damage to it. So the damage is durable, as on a real disk. */
 export class StoreRot extends Archived {
@@ -24,7 +25,7 @@ export class StoreRot extends Archived {
     this.#pick = null;
     const { tree, key, bytes, existed } = victim;
     const others = (changes.get(tree) ?? []).filter((change) => !equalBytes(change.key, key));
-    changes.set(tree, [...others, { key, bytes: flipped(bytes, pick >> 8), existed }]);
+    changes.set(tree, [...others, { key, bytes: flipBit(bytes, pick >> 8), existed }]);
     return { changes, record: transaction.record };
   }
 
@@ -56,11 +57,4 @@ function recordsAfter(engine: Pick<Engine, 'tree'>, tree: string, changes: reado
     return true;
   });
   return records.filter(({ bytes }) => bytes.length > 0);
-}
-
-function flipped(bytes: Uint8Array, word: number): Uint8Array {
-  const copy = bytes.slice();
-  const bit = word % (copy.length * 8);
-  copy[bit >> 3] = (copy[bit >> 3] as number) ^ (1 << (bit & 7));
-  return copy;
 }

@@ -1,14 +1,14 @@
 /** Raises CORRUPT for a member that finds damage before its `AlarmBoard` exists, and therefore does not start. */
 import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { PolderError, protocolOf, utf8 } from '@polder/core';
+import { LOG_DAMAGE, PolderError, protocolOf, STATE_DAMAGE, utf8 } from '@polder/core';
 import { CHANNELS } from '../../base/channels.ts';
 import { unicode } from '../../base/unicode.ts';
 import { optionsToRejoin } from '../../host/membership/self-replacement.ts';
 import { type AlarmHost, parseNews } from './alarm-board.ts';
 import { NONE_RAISED } from './raised-alarms.ts';
 
-const DAMAGE: readonly string[] = ['CorruptLog', 'CorruptSnapshot', 'CorruptStore', 'LogBehindStore', 'StoreBehindLog'];
+const DAMAGE = [...LOG_DAMAGE, ...STATE_DAMAGE];
 const RETRANSMIT_MS = 100;
 /** Enough to connect to running peers. */
 const CONNECT_MS = 1_000;

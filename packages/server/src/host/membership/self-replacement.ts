@@ -5,20 +5,14 @@
  *   damaged or refused ── restart: files set aside ──► applies ── the leader's notice, restart ──► learner with a new number
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { judgeNotice, PolderError, protocolOf, type ReplacementNotice } from '@polder/core';
+import { judgeNotice, LOG_DAMAGE, PolderError, protocolOf, type ReplacementNotice } from '@polder/core';
 import type { FileDisk } from '../../storage/disk/file-disk.ts';
 import { newDirectoryId, REPLACE_ADVICE } from '../../storage/disk/identity.ts';
 import type { Host } from '../host.ts';
 import type { EmbeddedOptions, HostOptions } from '../options.ts';
 
 /** Errors after which a directory can never take part again. */
-const UNUSABLE: readonly string[] = [
-  'CorruptLog',
-  'CorruptIdentity',
-  'CorruptSnapshot',
-  'LogBehindStore',
-  'DirectoryReplaced',
-];
+const UNUSABLE = [...LOG_DAMAGE, 'CorruptIdentity', 'CorruptSnapshot', 'DirectoryReplaced'];
 /** An empty directory needs three starts. More than this in a row means that the disk keeps nothing. */
 const STARTS_MAX = 6;
 const POLL_MS = 20;

@@ -5,14 +5,13 @@
 import { join } from 'node:path';
 import { firstCommand, PolderError, segmentNumber } from '@polder/core';
 import { decodeKvRequest } from '@polder/core/kv';
+import { isStoreName } from '../store-name.ts';
 import type { FileSystem } from './file-system.ts';
 
 /** A user's state machine may have a name, which distinguishes it from others. */
 export type StateKind = 'store' | 'machine' | `machine ${string}`;
 
 const MACHINE = 'machine';
-/** Files that only members with a store create: the store's own, and the directory of the registers. */
-const STORE_FILE = /^(store-[0-9]+-[0-9]+|registers)$/;
 const SNAPSHOT_FILE = /^snapshot-[0-9]{16}$/;
 /** Size of the header that core's snapshot-file writes, and of everything besides the state's own bytes. */
 const SNAPSHOT_HEADER_BYTES = 28;
@@ -43,7 +42,8 @@ export function describeState(kind: string): string {
  */
 export async function findStateKind(path: string, fileSystem: FileSystem): Promise<StateKind | null> {
   const names = (await fileSystem.readdir(path)).sort();
-  if (names.some((name) => STORE_FILE.test(name))) return 'store';
+  // Only members with a store have the directory of the registers.
+  if (names.some((name) => isStoreName(name) || name === 'registers')) return 'store';
   for (const name of names) {
     const number = segmentNumber(name);
     const command = number === null ? null : firstCommand(await fileSystem.readFile(join(path, name)), number);

@@ -9,6 +9,7 @@ import { type Archive, Archived, archivePart, bytes, list, map, record, varint }
 import { FrameReader, MAX_FRAME_BYTES, wrapFrame } from '../../../driver/index.ts';
 import { json } from '../json-codecs.ts';
 import type { EventQueue, QueuedFrame } from './event-queue.ts';
+import { flipBit } from './flip-bit.ts';
 import { FrameNames, type FrameOverride, PlannedFrames } from './frame-names.ts';
 import { checkLatency, type Latency, sampleUs } from './latency.ts';
 import { CONCERN, type RandomStreams } from './random-streams.ts';
@@ -328,9 +329,7 @@ function archiveSparse(field: Archive, values: Uint32Array | Float64Array): void
  * the length reveals the damage. The connection is then closed and the frame is lost.
  */
 export function damageFrame(frame: Uint8Array, word: number): Uint8Array | null {
-  const wire = wrapFrame(0, frame);
-  const bit = word % (wire.length * 8);
-  wire[bit >> 3] = (wire[bit >> 3] as number) ^ (1 << (bit & 7));
+  const wire = flipBit(wrapFrame(0, frame), word);
   let payload: Uint8Array | null = null;
   new FrameReader(MAX_FRAME_BYTES).push(wire, (result) => {
     if (result.type === 'frame') payload = result.payload;

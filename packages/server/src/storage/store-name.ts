@@ -1,0 +1,4 @@
+/** Whether a file in a member's directory is a store, named `store-INDEX-TERM`. */
+export function isStoreName(name: string): boolean {
+  return /^store-[0-9]+-[0-9]+$/.test(name);
+}
