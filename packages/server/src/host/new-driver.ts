@@ -32,10 +32,11 @@ export function newDriver<Result, Query, Answer>(
   { self, members, timing = {}, join = false, leaseReads = false, consensus, seals, network }: HostOptions,
   parts: DriverParts<Result, Query, Answer>,
 ): AnyDriver<Result, Query, Answer> {
-  const { directory, world, awaits, admission, recovery, hosted, clients, observer, sizes } = parts;
+  const { directory, world, awaits, admission, recovery, hosted, clients, observer } = parts;
+  const { snapshots = {}, ...sizes } = parts.sizes;
   // A joining member learns from its peers who the members are.
   const first = { members: join ? [] : members.map(({ id }) => id), contextOf: contextOf(members.map(whole)) };
-  const own = { member: self.id, directory, leaseReads, timing, reaches: awaits, random: new RealRandom() };
+  const own = { member: self.id, directory, leaseReads, timing, snapshots, reaches: awaits, random: new RealRandom() };
   const { machine: stateMachine, durable, timekeeper } = hosted;
   const common = {
     member: self.id,

@@ -121,7 +121,7 @@ export interface MemberEnvironment {
   readonly sizes?: Pick<
     AnyDriverOptions,
     'snapshotEntries' | 'snapshotBytes' | 'trailingEntries' | 'trailingBytes' | 'segmentBytes' | 'checkpoints'
-  >;
+  > & { readonly snapshots?: { readonly heldBytes: number } };
 }
 
 export interface ResolvedOptions extends EmbeddedOptions {

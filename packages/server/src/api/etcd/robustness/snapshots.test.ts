@@ -9,7 +9,13 @@ import { LmdbStorage, type LmdbStorageOptions } from '../../../storage/lmdb-stor
 import { guard } from '../../../testing/client.ts';
 import { ALL_KEYS, clientOf, openWatch, revisionsThrough, sequence, stateOf } from './calls.test-support.ts';
 
-const SHORT_LOG = { snapshotEntries: 5, trailingEntries: 1, checkpoints: { checkpointUs: 5_000 } };
+const SHORT_LOG = {
+  snapshotEntries: 5,
+  trailingEntries: 1,
+  checkpoints: { checkpointUs: 5_000 },
+  // Otherwise the leader keeps its log for a follower that is catching up, which then needs no second snapshot.
+  snapshots: { heldBytes: 0 },
+};
 const PUTS = 40;
 
 afterEach(closeMembers);
@@ -17,12 +23,18 @@ afterEach(closeMembers);
 async function setUp() {
   /** Stores created by each member. Each snapshot is installed into a new one. */
   const created = new Map<string, number>();
+  /** While `isOn`, an installation waits for its store until `resume`. */
+  const pause = { isOn: false, waiting: [] as (() => void)[] };
+  const resume = (): void => {
+    for (const create of pause.waiting.splice(0)) create();
+  };
   const storageOf = (name: string) => (options: LmdbStorageOptions) => {
     const storage = new LmdbStorage(options);
     const create = storage.create.bind(storage);
     storage.create = (...given) => {
       created.set(name, (created.get(name) ?? 0) + 1);
-      create(...given);
+      if (pause.isOn && name === lagging.name) pause.waiting.push(() => create(...given));
+      else create(...given);
     };
     return storage;
   };
@@ -35,23 +47,20 @@ async function setUp() {
     (member) => member.put('ready', '', { timeoutMs: 60_000 }),
     { transport: 'mixed', directory: temporaryDirectory() },
   );
-  const [lagging] = followers;
+  const [lagging, other] = followers;
   await lagging.get('ready');
   const storesOfLagging = (): number => created.get(lagging.name) ?? 0;
   /** Runs `during` in a partition, and returns once the follower has begun to install a snapshot. */
   const forceSnapshot = async (during = async (): Promise<void> => undefined): Promise<void> => {
     // How soon the leader drops its log depends on its disk.
     for (let puts = PUTS, hasSnapshot = false; !hasSnapshot; puts *= 2) {
-      // After a snapshot, the leader keeps its log until one of its compactions finds the follower caught up.
-      if (storesOfLagging() > 0) {
-        await expect.poll(() => isCurrent(lagging, leader)).toBe(true);
-        for (let at = 0; at < puts; at++) await lagging.put(`key${at % 7}`, 'v');
-      }
       network.cut(lagging.name);
       const before = storesOfLagging();
       if (puts === PUTS) await during();
       for (let at = 0; at < puts; at++) await leader.put(`key${at % 7}`, 'v');
       network.heal();
+      await expect.poll(() => lagging.leader()?.name).toBe(leader.leader()?.name);
+      resume();
       await expect.poll(() => storesOfLagging() > before || isCurrent(lagging, leader), { interval: 1 }).toBe(true);
       hasSnapshot = storesOfLagging() > before;
     }
@@ -63,7 +72,7 @@ async function setUp() {
     for (const client of anonymous) states.push(await stateOf(user === undefined ? client : await client.as(user)));
     expect(states).toEqual([states[0], states[0], states[0]]);
   };
-  return { leader, lagging, forceSnapshot, expectEqualMembers };
+  return { leader, lagging, other, pause, resume, forceSnapshot, expectEqualMembers };
 }
 
 function isCurrent(member: Member, leader: Member): boolean {
@@ -100,9 +109,24 @@ test('a watch of a future revision gets no older event from a snapshot', async (
   expect(seen).toEqual(starts.map((start) => sequence(start, revision)));
 });
 
-test('several snapshots in a row leave equal members', async () => {
-  const { forceSnapshot, expectEqualMembers } = await setUp();
-  for (let round = 0; round < 4; round++) await forceSnapshot();
+test('several snapshots in a row, each needed before the last one is installed, leave equal members', async () => {
+  const { leader, other, pause, resume, forceSnapshot, expectEqualMembers } = await setUp();
+  pause.isOn = true;
+  await forceSnapshot();
+  // A leader completes its transfer first, but a new leader sends its own snapshot into the installation.
+  for (const [from, to] of [
+    [leader, leader],
+    [leader, other],
+    [other, other],
+    [other, leader],
+  ] as const) {
+    expect(pause.waiting).toHaveLength(1);
+    await forceSnapshot(async () => {
+      if (from !== to) await from.transferLeadership(to.name);
+    });
+  }
+  pause.isOn = false;
+  resume();
   await expectEqualMembers();
 });
 
