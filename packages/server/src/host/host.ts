@@ -366,6 +366,13 @@ export class Host<Result, Query, Answer, Machine extends StateMachine<Result, Qu
     return outcome;
   }
 
+  /** Proposes a command for which the state machine has no result, so that there is no outcome to wait for. It may be lost. */
+  submit(command: Uint8Array): void {
+    if (this.#refusal(undefined) !== null || this.isCutOff) return;
+    this.#driver.propose(command);
+    this.#world.schedule();
+  }
+
   /** Executes a linearizable read. */
   read(query: Query, options: CallOptions = {}): Promise<Placed<Answer>> {
     return this.whenCurrent(() => this.#driver.query(query), options);

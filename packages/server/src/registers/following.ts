@@ -18,7 +18,7 @@ const RULES = 2;
 export interface FollowedCluster {
   readonly machine: { readonly registers: Membership | null; readonly rules: Pick<Rules, 'agreed'> };
   status(): Pick<DriverStatus, 'role' | 'leader' | 'configuration'>;
-  propose(command: Uint8Array, options: { readonly timeoutMs: number }): Promise<unknown>;
+  submit(command: Uint8Array): void;
 }
 
 /** This member's registers. */
@@ -93,8 +93,7 @@ export class Following {
 
   #propose({ epoch, first }: Membership, voting: readonly number[]): void {
     this.#againMs = performance.now() + AGAIN_MS;
-    // If it fails, the next check proposes it again.
-    this.#cluster.propose(encodeMove({ epoch, first, voting }), { timeoutMs: AGAIN_MS }).catch(() => undefined);
+    this.#cluster.submit(encodeMove({ epoch, first, voting }));
   }
 
   /**

@@ -209,7 +209,8 @@ export class Connection {
   #refuse(refusal: Refusal): void {
     const { counters, logger, dialled, socket } = this.#options;
     counters[refusal.code]++;
-    logger.warn({ code: refusal.code, remote: remoteOf(socket) }, `peer refused: ${refusal.message}`);
+    const level = refusal.isExpected === true ? 'debug' : 'warn';
+    logger[level]({ code: refusal.code, remote: remoteOf(socket) }, `peer refused: ${refusal.message}`);
     this.#closed = true;
     if (dialled) socket.destroy();
     else socket.end(encodeRefusal(refusal), () => socket.destroy());

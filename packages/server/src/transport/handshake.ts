@@ -40,6 +40,8 @@ export interface Refusal {
   readonly code: RefusalCode;
   /** What differs, and what to do about it. */
   readonly message: string;
+  /** True if the rejecting member has already logged its reason, so that it needs no warning. It is not sent. */
+  readonly isExpected?: boolean;
 }
 
 export function encodeHello(hello: Hello, version = PROTOCOL_VERSION): Uint8Array {
@@ -109,6 +111,8 @@ export interface Expectation {
   readonly member: number;
   /** Returns why the other side is refused, or null. `greeting`: the frame that followed its hello. */
   readonly refuses: (hello: Hello, greeting: Uint8Array | null) => Refusal | null;
+  /** Returns why peers may look for this member under another number, or null. */
+  readonly renumbering?: () => Refusal | null;
 }
 
 export function refuseVersion(version: number): Refusal | null {
@@ -127,10 +131,10 @@ export function refuseHello(hello: Hello, expect: Expectation, greeting: Uint8Ar
     };
   }
   if (hello.to !== expect.member && hello.to !== ANYONE) {
-    return {
-      code: 'WrongMember',
-      message: `Member ${hello.member} wanted to reach member ${hello.to} but found ${expect.member}. Check the peer addresses.`,
-    };
+    const what = `Member ${hello.member} wanted to reach member ${hello.to} but found ${expect.member}`;
+    return (
+      expect.renumbering?.() ?? wrongMember(`${what}. Unless that member is being replaced, check the peer addresses.`)
+    );
   }
   return expect.refuses(hello, greeting);
 }

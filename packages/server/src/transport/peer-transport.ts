@@ -67,6 +67,8 @@ export interface PeerTransportOptions {
     greeting(): Uint8Array;
     /** Returns why a connecting member is refused, or null. `greeting`: the frame that followed its hello. */
     refusal(hello: Hello, greeting: Uint8Array | null): Refusal | null;
+    /** Returns why peers may look for this member under another number, or null. */
+    renumbering?(): Refusal | null;
   };
   /** Called when the connection for sending opens or closes. */
   readonly onLink?: (peer: number, up: boolean) => void;
@@ -398,7 +400,7 @@ export class PeerTransport implements Network {
         about: { ...about, peerHost: host, peerPort },
       },
       ...(admission === undefined ? {} : { greeting: admission.greeting() }),
-      expect: { cluster, member, refuses },
+      expect: { cluster, member, refuses, renumbering: () => admission?.renumbering?.() ?? null },
       counters: this.#counters,
       logger,
       onFrame: (hello: Hello, channel: number, payload: Uint8Array) => this.#onFrame(hello, channel, payload),

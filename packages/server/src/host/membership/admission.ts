@@ -252,7 +252,7 @@ export class Admission implements RulesPeers {
     const notice = greeting?.notice;
     if (notice !== undefined && notice.name === this.#options.self?.name) this.#newcomer?.onNotice(notice);
     if (to === ANYONE) return null;
-    if (this.#newcomer?.isApplicant === true) return APPLICANT;
+    if (this.#newcomer?.isApplicant === true) return beingReplaced(this.#options.self?.name);
     const present = this.#peers.get(member)?.greeting?.process ?? greeting?.process;
     // The other process must not take the place of the one that is connected.
     if (present !== greeting?.process && this.#transport?.hears?.(member) === true) return secondProcess(member);
@@ -263,6 +263,11 @@ export class Admission implements RulesPeers {
       this.#peers.set(member, { ...newPeer(joins), greeting, refusal, refusedMs: this.#nowMs() });
     }
     return refusal;
+  }
+
+  /** Peers learn the new number of a member that applies before it does itself. */
+  renumbering(): Refusal | null {
+    return (this.#newcomer?.appliesFor ?? 0) === 0 ? null : beingReplaced(this.#options.self?.name);
   }
 
   /** Returns whether a frame may be passed on to the other parts of this member. */
@@ -412,10 +417,10 @@ export class Admission implements RulesPeers {
   }
 }
 
-const APPLICANT: Refusal = {
-  code: 'DirectoryMismatch',
-  message: 'This process has lost the data of its member, and waits for the leader to admit it with a new number.',
-};
+function beingReplaced(name = 'That member'): Refusal {
+  const message = `${name} has lost data and is being replaced. It connects once the leader has admitted it with a new number.`;
+  return { code: 'DirectoryMismatch', message, isExpected: true };
+}
 
 function notAdded(peer: number): string {
   const why = `Member ${peer} has data of a cluster that this new member is not in, so this one founds no other cluster`;

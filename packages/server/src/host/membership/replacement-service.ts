@@ -86,8 +86,16 @@ export class ReplacementService {
     const { options } = this.#host;
     this.#closed.abort();
     if (optionsToRejoin(options, error) === null) options.logger.fatal({ err: cause }, 'stopped');
-    else options.logger.warn({ err: error }, 'replacement: stopping for the next step');
+    else this.#logRestart(error);
     return error;
+  }
+
+  /** Logs only the first sentence of the error. The rest tells an operator to do what this member does by itself. */
+  #logRestart(error: Error): void {
+    const code = error instanceof PolderError ? error.code : undefined;
+    const [what] = error.message.split(/\.(?: |$)/);
+    const level = code === 'Admitted' ? 'info' : 'warn';
+    this.#host.options.logger[level]({ code }, `replacement: ${what}. The next start continues by itself.`);
   }
 
   /** `failure` returns the error that has stopped this member's registers. */

@@ -1,12 +1,14 @@
 /** Members that lose their data and come back under the same name and address, with real sockets and files. */
 import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { encodeMove } from '@polder/core';
 import { DurableKvStateMachine } from '@polder/core/kv';
 import { TestAuthority } from '@polder/test-support/certificates';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { freePort } from '@polder/test-support/ports';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { type Member, type MemberOptions, optionsToRejoin, startMember, text } from '../../index.ts';
+import { Host } from '../host.ts';
 
 const TIMING = { electionTimeoutUs: 500_000, heartbeatUs: 50_000, proposalTimeoutUs: 5_000_000 };
 const PATIENT = { timeout: 60_000, interval: 50 };
@@ -163,6 +165,23 @@ describe.each(['raft', 'paxos'] as const)('with %s', (consensus) => {
 });
 
 describe('a member that may replace itself', () => {
+  it('leaves logs that ask nothing of an operator', async () => {
+    const cluster = await founded();
+    await cluster.wipe('c');
+    cluster.logs.length = 0;
+    const awaited = vi.spyOn(Host.prototype, 'propose');
+    onTestFinished(() => awaited.mockRestore());
+    cluster.start('c');
+    await cluster.expectVoters({ a: 1, b: 2, c: 4 });
+    // A move of the registers has no result, so waiting for one would end as a slow request.
+    const [move] = encodeMove({ epoch: 0, first: [], voting: [] });
+    expect(awaited.mock.calls.filter(([command]) => command[0] === move)).toEqual([]);
+    expect(
+      cluster.logs.filter((line) => /"stack"|--replace|Start it again|Check the peer|"peer refused: c /.test(line)),
+    ).toEqual([]);
+    await cluster.expectLog(/replacement: The leader has admitted this member with the new number 4\. The next start/);
+  });
+
   it('keeps a damaged log or identity aside, and at most two sets of files', async () => {
     const cluster = await founded();
     for (const [i, file] of ['log-1.wal', 'identity.json', 'log-1.wal'].entries()) {
