@@ -26,6 +26,20 @@ describe('crc32c', () => {
     expect(crc32c(bytes)).toBe(crc);
   });
 
+  it('is the same for a large array and for its small pieces, at any offset, length and initial value', () => {
+    const bytes = Uint8Array.from({ length: 70_000 }, (_, i) => Math.imul(i * i, 0x9e3779b1) >>> 24).subarray(3);
+    // Around the shortest folded length, and around the end of a block.
+    for (const around of [8_192, 16_384 + 1_672, 2 * 16_384 + 1_672, 65_536]) {
+      for (let length = around - 9; length <= around + 17; length++) {
+        const [start, previous] = [length % 11, length % 2 === 0 ? 0 : Math.imul(length, 0x85ebca6b) >>> 0];
+        let crc = previous;
+        for (let at = 0; at < length; at += 200)
+          crc = crc32c(bytes, start + at, start + Math.min(at + 200, length), crc);
+        expect(crc32c(bytes, start, start + length, previous), `${length} bytes`).toBe(crc);
+      }
+    }
+  });
+
   it('changes with every single flipped bit', () => {
     const bytes = utf8('a batch of records');
     const whole = crc32c(bytes);

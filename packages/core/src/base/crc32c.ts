@@ -11,6 +11,20 @@ const IEEE = SLICES * 256;
 const VIEWED_BYTES = 256;
 const tables = new Int32Array(POLYNOMIALS.flatMap((polynomial) => [...makeTables(polynomial)]));
 
+/** From this length on, `fold` and its remainder take less time than the tables alone. */
+const FOLDED_BYTES = 8 * 1024;
+const WORD_BYTES = 8;
+/** The degree of the divisor in `fold`, and how far below it the other terms are. */
+const DEGREE = 209;
+const LAGS = [65, 155, 170, 195, DEGREE];
+const REMAINDER_BYTES = DEGREE * WORD_BYTES;
+/** Fits the processor's first-level cache. */
+const BLOCK_BYTES = 16 * 1024;
+/** The last `DEGREE` words of the quotient, followed by the block that is being divided. */
+const words = new BigInt64Array(DEGREE + BLOCK_BYTES / WORD_BYTES);
+const windowBytes = new Uint8Array(words.buffer);
+const windowView = new DataView(words.buffer);
+
 function makeTables(polynomial: number): Int32Array {
   const made = new Int32Array(SLICES * 256);
   for (let byte = 0; byte < 256; byte++) {
@@ -29,7 +43,47 @@ function makeTables(polynomial: number): Int32Array {
  * Returns the unsigned checksum of `bytes[start, end)`. `previous` is the checksum of the bytes before, to continue it.
  */
 export function crc32c(bytes: Uint8Array, start = 0, end: number = bytes.length, previous = 0): number {
-  return checksum(CASTAGNOLI, bytes, start, end, previous);
+  if (end - start < FOLDED_BYTES) return checksum(CASTAGNOLI, bytes, start, end, previous);
+  const wordsEnd = end - ((end - start) % WORD_BYTES);
+  // The initial value is already in the remainder, so its checksum starts from a register of zeros.
+  const crc = checksum(CASTAGNOLI, fold(bytes, start, wordsEnd, previous), 0, REMAINDER_BYTES, ~0);
+  return checksum(CASTAGNOLI, bytes, wordsEnd, end, crc);
+}
+
+/**
+ * Returns the remainder of the words in `bytes[start, end)` modulo y^209 + y^144 + y^54 + y^39 + y^14 + 1, where y = x^64. That is a
+ * multiple of the Castagnoli polynomial, so the remainder has the same checksum, and dividing by it takes five XORs per word and no
+ * table. The result is valid until the next call.
+ */
+function fold(bytes: Uint8Array, start: number, end: number, previous: number): Uint8Array {
+  const quotientEnd = end - REMAINDER_BYTES;
+  windowBytes.fill(0, 0, REMAINDER_BYTES);
+  for (let at = start; at < quotientEnd; at += BLOCK_BYTES) {
+    const length = Math.min(BLOCK_BYTES, quotientEnd - at);
+    windowBytes.set(bytes.subarray(at, at + length), REMAINDER_BYTES);
+    if (at === start)
+      windowView.setInt32(REMAINDER_BYTES, windowView.getInt32(REMAINDER_BYTES, true) ^ ~previous, true);
+    divide(length / WORD_BYTES);
+    windowBytes.copyWithin(0, length, length + REMAINDER_BYTES);
+  }
+  windowBytes.set(bytes.subarray(quotientEnd, end), REMAINDER_BYTES);
+  for (const lag of LAGS) {
+    for (let i = DEGREE; i < DEGREE + lag; i++) words[i] = (words[i] as bigint) ^ (words[i - lag] as bigint);
+  }
+  return windowBytes.subarray(REMAINDER_BYTES);
+}
+
+/** Replaces the first `count` words of the block by those of the quotient. V8 compiles these bigints to 64-bit integers. */
+function divide(count: number): void {
+  for (let i = DEGREE; i < DEGREE + count; i++) {
+    words[i] =
+      (words[i] as bigint) ^
+      (words[i - 65] as bigint) ^
+      (words[i - 155] as bigint) ^
+      (words[i - 170] as bigint) ^
+      (words[i - 195] as bigint) ^
+      (words[i - DEGREE] as bigint);
+  }
 }
 
 /** CRC-32 as in zlib. Stores use it, because Node computes it natively, which matters for large values. */
