@@ -15,6 +15,7 @@ import { benchExpress, formatExpress } from './express/express.ts';
 import { benchElections, formatElections } from './figure-16.ts';
 import { benchKubernetes, formatKubernetes } from './kubernetes.ts';
 import { benchAgainst, tableOfAgainst } from './kv/against.ts';
+import { benchCpuAgainst, tableOfCpuAgainst } from './kv/cpu-against.ts';
 import { benchCpuRatio, tableOfCpuRatio } from './kv/cpu-ratio.ts';
 import { benchFailover, formatFailover, tableOfFailover } from './kv/failover.ts';
 import { benchGrowth, formatGrowth, tableOfGrowth } from './kv/growth.ts';
@@ -50,6 +51,7 @@ interface Part {
 const PARTS: ReadonlyMap<string, Part> = new Map([
   ['kv', { usual: true, run: withTable(benchKv, formatKv, tableOfKv) }],
   ['against', { usual: false, run: withTable(benchAgainst, tableOfAgainst, tableOfAgainst) }],
+  ['cpu-against', { usual: false, run: withTable(benchCpuAgainst, tableOfCpuAgainst, tableOfCpuAgainst) }],
   ['cpu-ratio', { usual: false, run: withTable(benchCpuRatio, tableOfCpuRatio, tableOfCpuRatio) }],
   ['embedded', { usual: true, run: withTable(benchEmbedded, formatEmbedded, tableOfEmbedded) }],
   ['sqlite', { usual: false, run: withTable(benchSqlite, formatSqlite, tableOfSqlite) }],

@@ -1,0 +1,39 @@
+/** Runs one embedded member of the built checkout in argv, and prints the µs of processor time per small put and read. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import type { startMember } from '@polder/server';
+
+const KEYS = 10_000;
+const BURST = 250;
+const WARM_UP = 20_000;
+const MEASURED = 40_000;
+
+const [checkout = '.'] = process.argv.slice(2);
+const entry = pathToFileURL(join(checkout, 'packages/server/dist/index.js'));
+const server = (await import(entry.href)) as { startMember: typeof startMember };
+const dataDirectory = mkdtempSync(join(tmpdir(), 'polder-'));
+const value = new Uint8Array(256).fill(0x61);
+const member = await server.startMember({ name: 'a', members: [{ name: 'a', id: 1, peerPort: 0 }], dataDirectory });
+
+async function cpuUsOf(call: (key: string) => Promise<unknown>, count: number): Promise<number> {
+  const before = process.cpuUsage();
+  for (let done = 0; done < count; done += BURST) {
+    await Promise.all(Array.from({ length: BURST }, (_, i) => call(`key-${((done + i) * 7_919) % KEYS}`)));
+  }
+  const { user, system } = process.cpuUsage(before);
+  return (user + system) / count;
+}
+
+try {
+  const us: number[] = [];
+  for (const call of [(key: string) => member.put(key, value), (key: string) => member.get(key)]) {
+    await cpuUsOf(call, WARM_UP);
+    us.push(await cpuUsOf(call, MEASURED));
+  }
+  process.stdout.write(`${JSON.stringify({ put: us[0], read: us[1] })}\n`);
+} finally {
+  await member.close();
+  rmSync(dataDirectory, { recursive: true });
+}

@@ -1,0 +1,55 @@
+/**
+ * Processor time of small requests in this checkout and in another built one. Two single members do the same work at the
+ * same time, under the same noise. No network dilutes the cost of the store.
+ */
+import { execFile } from 'node:child_process';
+import { loadavg } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { markdownTable } from '../markdown.ts';
+import type { BenchOptions } from '../options.ts';
+import { median } from './kv.ts';
+
+const OPERATIONS = ['put', 'read'] as const;
+const HERE = join(import.meta.dirname, '../..');
+const MEMBER = join(import.meta.dirname, 'cpu-against-member.ts');
+const RUN_TIMEOUT_MS = 300_000;
+
+type CpuUs = Readonly<Record<(typeof OPERATIONS)[number], number>>;
+
+export interface CpuAgainstReport {
+  /** Several pairs of processes, because V8 compiles each process in its own way. */
+  readonly pairs: readonly { readonly here: CpuUs; readonly there: CpuUs }[];
+  readonly load: number;
+}
+
+export async function benchCpuAgainst(
+  progress: (line: string) => void,
+  quick: boolean,
+  { against }: BenchOptions,
+): Promise<CpuAgainstReport> {
+  if (against === null) throw new Error('name the other checkout: --against CHECKOUT');
+  const pairs: CpuAgainstReport['pairs'][number][] = [];
+  while (pairs.length < (quick ? 5 : 15)) {
+    const [here, there] = await Promise.all([measure(HERE), measure(against)]);
+    pairs.push({ here, there });
+    progress(`pair ${pairs.length}: ${JSON.stringify({ here, there })}`);
+  }
+  return { pairs, load: loadavg()[0] ?? 0 };
+}
+
+async function measure(checkout: string): Promise<CpuUs> {
+  const { stdout } = await promisify(execFile)(process.execPath, [MEMBER, checkout], { timeout: RUN_TIMEOUT_MS });
+  return JSON.parse(stdout) as CpuUs;
+}
+
+export function tableOfCpuAgainst({ pairs, load }: CpuAgainstReport): string {
+  const rows = OPERATIONS.map((operation) => {
+    const us = (['here', 'there'] as const).map((side) => median(pairs.map((pair) => pair[side][operation])));
+    const ratios = pairs.map(({ here, there }) => here[operation] / there[operation]);
+    const spread = [median(ratios), Math.min(...ratios), Math.max(...ratios)];
+    return [`${operation}, 256 B`, ...us.map((each) => each.toFixed(1)), ...spread.map((each) => each.toFixed(2))];
+  });
+  const table = markdownTable(['', 'this µs', 'other µs', 'median ratio', 'min', 'max'], rows);
+  return `${table}\n\nLoad of the machine at the end: ${load.toFixed(1)}`;
+}
