@@ -1,4 +1,5 @@
 /** Decides whether a damaged state is repaired, and with which snapshot. The safety argument is in raft/SPEC.md, "Repairing a store". */
+import { STATE_DAMAGE } from '../base/damage-codes.ts';
 import { PolderError } from '../base/error.ts';
 import { type Archive, Archived, bool, string, varint } from '../consensus/codecs.ts';
 import { decodeConfiguration, isConfiguration } from '../consensus/configuration.ts';
@@ -9,8 +10,6 @@ import { REPLACE_MEMBER } from '../log/index.ts';
 const PATIENCE_TIMEOUTS = 300;
 /** Election time-outs for which a member that may be alone waits for a leader to contact it. */
 const ALONE_TIMEOUTS = 10;
-/** Errors that show, at a start, that the state which the log names is lost. */
-const LOST_AT_START: ReadonlySet<string> = new Set(['CorruptStore', 'StoreBehindLog', 'CorruptSnapshot']);
 
 /** Only tests replace these rules, one at a time. */
 export interface RepairRules {
@@ -27,7 +26,7 @@ export const REPAIR_RULES: RepairRules = {
 
 export function isDamage(error: unknown, isStarting: boolean): error is PolderError {
   if (!(error instanceof PolderError)) return false;
-  return isStarting ? LOST_AT_START.has(error.code) : error.code === 'CorruptStore';
+  return isStarting ? STATE_DAMAGE.includes(error.code) : error.code === 'CorruptStore';
 }
 
 /** Returns the size of the newest configuration in the log, or null if it has none. */
