@@ -65,6 +65,8 @@ interface Arriving extends SnapshotName {
   writtenBytes: number;
   /** Size of the whole snapshot. 0 until the last chunk has come. */
   sizeBytes: number;
+  /** Offset of the latest chunk that arrived more than once. */
+  duplicateOffset: number;
   appends: { readonly token: number; readonly end: number }[];
 }
 
@@ -74,6 +76,7 @@ const ARRIVING = record<Arriving>({
   submittedBytes: varint,
   writtenBytes: varint,
   sizeBytes: varint,
+  duplicateOffset: varint,
   appends: list(record({ token: varint, end: varint })),
 });
 
@@ -119,7 +122,10 @@ export class SnapshotArrival extends Archived {
     return this.#arriving?.appends.some((append) => append.token === token) === true;
   }
 
-  /** Writes a chunk. Returns null if the reply must wait for the disk. A chunk out of order is dropped, and the reply says where to continue. */
+  /**
+   * Writes a chunk. Returns null if the reply must wait for the disk, or none is due. A chunk out of order is dropped, and the reply says
+   * where to continue.
+   */
   store(chunk: Chunk): Stored | null {
     const { index, term, offset, data, done } = chunk;
     if (this.whole !== null) return null;
@@ -127,6 +133,7 @@ export class SnapshotArrival extends Archived {
     if (!same && offset > 0) return { index, term, nextOffset: 0, whole: false };
     const arriving = same && this.#arriving !== null ? this.#arriving : this.#begin(index, term);
     const fits = this.#rules.fits(offset, arriving.submittedBytes) && arriving.sizeBytes === 0;
+    if (!fits && offset < arriving.submittedBytes && !this.#answersDuplicate(arriving, offset)) return null;
     if (!fits || arriving.appends.length >= APPENDS_MAX) {
       return { index, term, nextOffset: arriving.writtenBytes, whole: false };
     }
@@ -137,10 +144,21 @@ export class SnapshotArrival extends Archived {
     return null;
   }
 
+  /**
+   * The leader takes a repeated acknowledgement for a gap and retransmits its window, so answering every duplicate would cause new ones
+   * until the transfer ends (Sorcerer's Apprentice syndrome, RFC 1123 §4.2.3.1). The leader needs an answer only if it starts from 0, or
+   * retransmits the same chunks again because acknowledgements were lost, and only if no write is about to be acknowledged.
+   */
+  #answersDuplicate(arriving: Arriving, offset: number): boolean {
+    const hasGoneBack = offset <= arriving.duplicateOffset;
+    arriving.duplicateOffset = offset;
+    return hasGoneBack && arriving.appends.length === 0;
+  }
+
   #begin(index: number, term: number): Arriving {
     this.#submit({ type: 'append', file: ARRIVING_FILE, bytes: EMPTY_BYTES });
     this.#submit({ type: 'truncate', file: ARRIVING_FILE, length: 0 });
-    this.#arriving = { index, term, submittedBytes: 0, writtenBytes: 0, sizeBytes: 0, appends: [] };
+    this.#arriving = { index, term, submittedBytes: 0, writtenBytes: 0, sizeBytes: 0, duplicateOffset: 0, appends: [] };
     return this.#arriving;
   }
 

@@ -1,0 +1,99 @@
+import { describe, expect, it } from 'vitest';
+import { SnapshotTransfer } from '../consensus/snapshot-transfer.ts';
+import { SNAPSHOT_RULES, SnapshotArrival, type Stored } from './snapshot-install.ts';
+
+const CHUNKS = 200;
+const WINDOW = 4;
+const STALL_US = 1_000_000;
+
+/** A leader's transfer of one-byte chunks and its receiver, joined by a link that keeps the order, as TCP does. */
+class Link {
+  sent = 0;
+  losesReplies = false;
+  #nowUs = 0;
+  #tokens = 0;
+  #transfer = Link.#newTransfer();
+  readonly #offsets: number[] = [];
+  readonly #arrival = new SnapshotArrival(() => ++this.#tokens, SNAPSHOT_RULES);
+
+  static #newTransfer(): SnapshotTransfer {
+    const transfer = new SnapshotTransfer({ chunkBytes: 1, windowChunks: WINDOW, heldBytes: 0 }, 0);
+    transfer.onRead(9, CHUNKS, 0, 0);
+    return transfer;
+  }
+
+  constructor() {
+    this.#send();
+  }
+
+  get isComplete(): boolean {
+    return this.#arrival.whole !== null;
+  }
+
+  /** Delivers up to `count` chunks. The receiver writes each one before the next arrives. */
+  deliver(count = Number.POSITIVE_INFINITY): void {
+    for (let left = count; left > 0; left--) {
+      const offset = this.#offsets.shift();
+      if (offset === undefined) return;
+      const chunk = { index: 9, term: 1, offset, data: Uint8Array.of(1), done: offset === CHUNKS - 1 };
+      this.#reply(this.#arrival.store(chunk) ?? this.#arrival.onDisk(this.#tokens));
+    }
+  }
+
+  stall(): void {
+    this.#nowUs += STALL_US;
+    this.#transfer.resume(this.#nowUs, STALL_US);
+    this.#send();
+  }
+
+  changeLeader(): void {
+    this.#offsets.length = 0;
+    this.#transfer = Link.#newTransfer();
+    this.#send();
+  }
+
+  #reply(stored: Stored | null): void {
+    if (stored === null || this.losesReplies) return;
+    this.#transfer.onReply(stored.index, stored.nextOffset, this.#nowUs);
+    this.#send();
+  }
+
+  #send(): void {
+    const wanted = this.#transfer.wanted();
+    this.sent += wanted.length;
+    this.#offsets.push(...wanted.map(({ offset }) => offset));
+  }
+}
+
+describe('a snapshot transfer', () => {
+  it.each([1, 2, 10])('repeats only a few windows after its receiver has paused for %i time-outs (RI31)', (stalls) => {
+    const link = new Link();
+    link.deliver(3);
+    for (let i = 0; i < stalls; i++) link.stall();
+    link.deliver();
+    expect(link.isComplete).toBe(true);
+    expect(link.sent).toBeLessThanOrEqual(CHUNKS + (stalls + 1) * WINDOW);
+  });
+
+  it('continues after all acknowledgements of a window were lost (RI31)', () => {
+    const link = new Link();
+    link.deliver(3);
+    link.losesReplies = true;
+    link.deliver();
+    link.losesReplies = false;
+    for (let i = 0; i < 2; i++) {
+      link.stall();
+      link.deliver();
+    }
+    expect(link.isComplete).toBe(true);
+  });
+
+  it('continues under a new leader without a time-out (RI31)', () => {
+    const link = new Link();
+    link.deliver(100);
+    link.changeLeader();
+    link.deliver();
+    expect(link.isComplete).toBe(true);
+    expect(link.sent).toBeLessThanOrEqual(CHUNKS + 3 * WINDOW);
+  });
+});
