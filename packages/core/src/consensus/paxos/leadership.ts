@@ -293,13 +293,13 @@ export class Leadership extends Archived implements ReadLeader {
   // ── membership changes (SPEC.md, "Membership") ────────────────────────────────────────────────────────────────
 
   changeMembership(id: number, changes: readonly MembershipChange[]): void {
-    const { membership, rules } = this.#options;
+    const { membership, rules, slots } = this.#options;
     const { commitIndex } = this.#context;
     if (!this.#isSettled || membership.configuration.joint || this.#changeId !== 0) {
       return this.#context.reject(id, 'ChangeUnderWay');
     }
     const throughOf = (member: number): number => this.#progress.get(member)?.throughIndex ?? 0;
-    const next = membership.next(changes, (learner) => rules.isCaughtUp(throughOf(learner), commitIndex));
+    const next = membership.next(changes, (learner) => rules.isCaughtUp(throughOf(learner), commitIndex, slots));
     if (typeof next === 'string') return this.#context.reject(id, next);
     this.#changeId = id;
     this.#configurationIndex = this.#options.propose(next);

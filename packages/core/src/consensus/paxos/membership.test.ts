@@ -96,6 +96,17 @@ describe('a membership change', () => {
     expect(reasonOf(change(lagging.leadChosen(), [{ type: 'promote', id: 4 }]))).toBe('LearnerBehind');
   });
 
+  it('waits for a learner that lacks a few large entries (PI18)', () => {
+    const leader = leading();
+    for (let id = 1; id <= 3; id++) leader.propose(id, 'x'.repeat(700_000));
+    leader.persisted();
+    leader.acceptedBy(2);
+    const promote = (id: number) => of(change(leader, [{ type: 'promote', id: 4 }], id), 'rejected');
+    expect(promote(50)).toMatchObject([{ reason: 'LearnerBehind' }]);
+    leader.acceptedBy(4, leader.lastIndex - 1);
+    expect(promote(51)).toEqual([]);
+  });
+
   it('lets a leader without a vote hand over, and stop if it was removed (R16, PI20)', () => {
     const leader = leading();
     change(leader, [

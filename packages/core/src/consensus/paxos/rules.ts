@@ -1,3 +1,4 @@
+import { isWithinOneMessage, type LeaderLog } from '../learner-lag.ts';
 import type { ReplicaOptions } from '../log-protocol.ts';
 import type { Accepted } from '../replica.ts';
 
@@ -46,7 +47,7 @@ export interface PaxosRules {
   /** A leader changes the members only after the first own entry of its ballot is chosen, and the change before (zoo rule R13). */
   readonly mayChangeMembership: (commitIndex: number, openedAt: number, configurationIndex: number) => boolean;
   /** A learner becomes a voter only once it has caught up. Otherwise nothing might be chosen until it has. */
-  readonly isCaughtUp: (throughIndex: number, commitIndex: number) => boolean;
+  readonly isCaughtUp: (throughIndex: number, commitIndex: number, log: LeaderLog) => boolean;
   /** Old voters leave only once a majority of the new ones know durably that they are the voters. Until then they may be needed. */
   readonly mayLeave: (isKnownToNewVoters: boolean) => boolean;
   /** The last index that the log may drop while it sends snapshots, the oldest of them at `sentIndex` (zoo rule R18). */
@@ -54,9 +55,6 @@ export interface PaxosRules {
 }
 
 export type PaxosOptions = ReplicaOptions<PaxosRules>;
-
-/** A learner may be promoted at most this many entries behind. Any usual network carries them within an election time-out. */
-const LEARNER_LAG_MAX = 1024;
 
 export const PAXOS_RULES: PaxosRules = {
   majority: (members) => Math.floor(members / 2) + 1,
@@ -77,7 +75,7 @@ export const PAXOS_RULES: PaxosRules = {
   asksToldVoters: () => true,
   mayChangeMembership: (commitIndex, openedAt, configurationIndex) =>
     commitIndex >= openedAt && commitIndex >= configurationIndex,
-  isCaughtUp: (throughIndex, commitIndex) => throughIndex > 0 && commitIndex - throughIndex <= LEARNER_LAG_MAX,
+  isCaughtUp: isWithinOneMessage,
   mayLeave: (isKnownToNewVoters) => isKnownToNewVoters,
   mayForget: (through, sentIndex) => Math.min(through, sentIndex),
 };

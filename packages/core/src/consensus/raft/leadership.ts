@@ -391,7 +391,7 @@ export class Leadership extends Archived implements ReadLeader {
     const mayChange = this.#rules.mayChangeMembership(this.#log.termAt(commitIndex) ?? 0, this.#term);
     const next = this.#membership.next(changes, {
       mayChange: mayChange && this.#changeId === 0,
-      isCaughtUp: (learner) => this.#rules.isCaughtUp(this.#matchIndexOf(learner), commitIndex),
+      isCaughtUp: (learner) => this.#rules.isCaughtUp(this.#matchIndexOf(learner), commitIndex, this.#log),
     });
     if (typeof next === 'string') return this.#context.reject(id, next);
     this.#changeId = id;

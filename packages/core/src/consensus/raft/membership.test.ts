@@ -100,6 +100,26 @@ describe('a change of membership', () => {
     expect(outcome(leader, 9002)).toBe('under way');
   });
 
+  it('does not promote a learner that lacks a few large entries (RI40)', () => {
+    const leader = leaderWith(4);
+    for (let id = 1; id <= 3; id++) leader.propose(1000 + id, 'x'.repeat(700_000));
+    stored(leader, 2, 3);
+    change(leader, 1, { type: 'promote', id: 4 });
+    expect(outcome(leader, 1)).toBe('LearnerBehind');
+    leader.receive(4, { type: 'appended', term: leader.term, round: 1, matchIndex: leader.lastIndex - 1 });
+    change(leader, 2, { type: 'promote', id: 4 });
+    expect(outcome(leader, 2)).toBe('under way');
+  });
+
+  it('does not promote a learner that needs a snapshot (RI40)', () => {
+    const leader = leaderWith(4);
+    leader.propose(1000);
+    stored(leader, 2, 3);
+    leader.step({ type: 'compacted', index: leader.lastIndex, term: leader.term, through: leader.lastIndex });
+    change(leader, 1, { type: 'promote', id: 4 });
+    expect(outcome(leader, 1)).toBe('LearnerBehind');
+  });
+
   it('does not promote a learner that has acknowledged nothing, however short the log', () => {
     const leader = new RaftBench().leadCommitted();
     change(leader, 1, add(4));

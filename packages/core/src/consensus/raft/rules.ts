@@ -1,4 +1,5 @@
 import { votingSets } from '../configuration.ts';
+import { isWithinOneMessage, type LeaderLog } from '../learner-lag.ts';
 import type { ReplicaOptions } from '../log-protocol.ts';
 import type { Configuration } from '../replica.ts';
 import type { Timing } from '../timing.ts';
@@ -48,7 +49,7 @@ export interface RaftRules {
   /** §6: truncating a configuration entry restores the previous configuration. */
   readonly revertsConfiguration: () => boolean;
   /** Dissertation §4.2.1: a learner becomes a voter only once it has caught up. Otherwise commits might have to wait for it. */
-  readonly isCaughtUp: (matchIndex: number, commitIndex: number) => boolean;
+  readonly isCaughtUp: (matchIndex: number, commitIndex: number, log: LeaderLog) => boolean;
   /**
    * Dissertation §4.2.2: a member campaigns if it votes in any configuration that may be in force. The newest configuration may
    * still be truncated.
@@ -73,9 +74,6 @@ export interface RaftRules {
 export type RaftOptions = ReplicaOptions<RaftRules>;
 export type RaftTiming = Timing;
 
-/** A learner may be promoted at most this many entries behind. Any usual network carries them within an election time-out. */
-const LEARNER_LAG_MAX = 1024;
-
 export const RAFT_RULES: RaftRules = {
   asksFirst: () => true,
   isUpToDate: (candidate, voter) =>
@@ -93,7 +91,7 @@ export const RAFT_RULES: RaftRules = {
   isSettled: (configurationIndex, commitIndex) => configurationIndex <= commitIndex,
   mayLeaveJoint: (configurationIndex, commitIndex) => configurationIndex <= commitIndex,
   revertsConfiguration: () => true,
-  isCaughtUp: (matchIndex, commitIndex) => matchIndex > 0 && commitIndex - matchIndex <= LEARNER_LAG_MAX,
+  isCaughtUp: isWithinOneMessage,
   mayCampaign: (_, votesInAny) => votesInAny,
   sticksToLeader: () => true,
   leaseFromUs: (roundSentUs) => roundSentUs,

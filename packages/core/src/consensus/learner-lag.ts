@@ -1,0 +1,18 @@
+import type { Entry } from './replica.ts';
+
+/** Maximum lag of a learner that is promoted. One message carries this much, so commits wait for the new voter for one round trip at most. */
+const LAG_ENTRIES_MAX = 1024;
+const LAG_BYTES_MAX = 1024 * 1024;
+
+/** The entries that a leader has in memory. */
+export interface LeaderLog {
+  readonly firstIndex: number;
+  /** Returns entries within both limits, but at least one however large. */
+  slice(fromIndex: number, countMax: number, bytesMax: number): readonly Entry[];
+}
+
+/** Whether a learner that has confirmed all entries up to `matchIndex` needs no snapshot, and at most one message to reach `commitIndex`. */
+export function isWithinOneMessage(matchIndex: number, commitIndex: number, log: LeaderLog): boolean {
+  if (matchIndex === 0 || matchIndex + 1 < log.firstIndex) return false;
+  return matchIndex + log.slice(matchIndex + 1, LAG_ENTRIES_MAX, LAG_BYTES_MAX).length >= commitIndex;
+}
