@@ -199,6 +199,12 @@ export class WatchReaders {
 
   /** Called after each turn of the member. */
   readNews(): void {
+    this.#readOnce();
+    // A reader whose revision was compacted connects again now, because the run may end before the member's next turn.
+    if (this.#seen === null) this.#readOnce();
+  }
+
+  #readOnce(): void {
     const store = this.#machine.versions;
     const { revision } = store;
     const isOld = this.#seen?.revision === revision && this.#seen.store === store;
