@@ -204,7 +204,10 @@ function sizeContract(start: StartWorld, serve: Serve): void {
 
   test('reads only the front of a long queue, and counts it once for the list of queues', async (scene) => {
     const store = await scene.open();
-    await Promise.all(Array.from({ length: JOBS }, (_, at) => store.queue('long').add(at)));
+    // Each add has a time limit, which the last of all of them together would miss on a busy machine.
+    for (let first = 0; first < JOBS; first += 100) {
+      await Promise.all(Array.from({ length: 100 }, (_, at) => store.queue('long').add(first + at)));
+    }
     for (const name of ['a', 'b', 'z']) await store.queue(name).add(1);
     const meter = metered(store);
     const ask = await serve(queuePage(meter.store, everybody));
