@@ -1,0 +1,103 @@
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { expect, it } from 'vitest';
+import { readMigrations } from './folder.ts';
+
+function folderWith(files: Record<string, string | Uint8Array>): string {
+  const folder = temporaryDirectory();
+  for (const [name, content] of Object.entries(files)) {
+    mkdirSync(dirname(join(folder, name)), { recursive: true });
+    writeFileSync(join(folder, name), content);
+  }
+  return folder;
+}
+
+const journal = (...tags: string[]) => JSON.stringify({ entries: tags.map((tag) => ({ tag })) });
+const namesIn = async (path: string | URL) => (await readMigrations(path)).map(({ name }) => name);
+
+it('follows the order and the list of a drizzle-kit journal', async () => {
+  const folder = folderWith({
+    'meta/_journal.json': `\ufeff${journal('0001_b', '0000_a')}`,
+    '0000_a.sql': 'select 0',
+    '0001_b.sql': 'select 1;--> statement-breakpoint\nselect 2',
+    '0002_dropped.sql': 'select 3',
+  });
+  expect(await readMigrations(folder)).toEqual([
+    { name: '0001_b', sql: 'select 1;--> statement-breakpoint\nselect 2' },
+    { name: '0000_a', sql: 'select 0' },
+  ]);
+});
+
+it('sorts a folder per migration by name as Prisma does, also with timestamps of different lengths', async () => {
+  const folder = folderWith({
+    'migration_lock.toml': 'provider = "sqlite"',
+    'notes.sql': 'select 9',
+    '20240301_c/migration.sql': 'select 2',
+    '20240101120000_b/migration.sql': 'select 1',
+    '20240101120000_b/down.sql': 'select -1',
+    '0_init/migration.sql': 'select 0',
+  });
+  expect(await readMigrations(folder)).toEqual([
+    { name: '0_init', sql: 'select 0' },
+    { name: '20240101120000_b', sql: 'select 1' },
+    { name: '20240301_c', sql: 'select 2' },
+  ]);
+});
+
+it('sorts plain files naturally, and ignores down migrations, hidden files and other files', async () => {
+  const names = ['10_c.SQL', '2_b.up.sql', '2_b.down.sql', '1_countdown.sql', '._1_countdown.sql', 'README.md'];
+  const folder = folderWith(Object.fromEntries(names.map((name) => [name, 'select 1'])));
+  for (const path of [folder, pathToFileURL(folder), pathToFileURL(folder).href]) {
+    expect(await namesIn(path)).toEqual(['1_countdown', '2_b', '10_c']);
+  }
+});
+
+it.each([
+  ['-- migrate:up', '-- migrate:down'],
+  ['-- +goose Up', '-- +goose Down'],
+  ['-- +migrate Up', '-- +migrate Down'],
+  ['-- Up', '-- Down'],
+])('leaves out the section that undoes a file with "%s"', async (up, down) => {
+  const folder = folderWith({ '1.sql': `${up}\ncreate table t (a);\n${down}\ndrop table t;\n` });
+  expect(await readMigrations(folder)).toEqual([{ name: '1', sql: `${up}\ncreate table t (a);\n` }]);
+});
+
+it('keeps what follows a comment that only looks like a down section', async () => {
+  const sql = 'create table votes (\n-- down\ndown integer);';
+  expect(await readMigrations(folderWith({ '1.sql': sql }))).toEqual([{ name: '1', sql }]);
+});
+
+it('reads the same SQL from UTF-8 and UTF-16, with a byte-order mark and either line end', async () => {
+  const windows = "\ufeffselect 'é';\r\nselect 2;";
+  const folder = folderWith({
+    '1.sql': windows,
+    '2.sql': Buffer.from(windows, 'utf16le'),
+    '3.sql': Buffer.from(windows, 'utf16le').swap16(),
+  });
+  expect((await readMigrations(folder)).map(({ sql }) => sql)).toEqual(Array(3).fill("select 'é';\nselect 2;"));
+});
+
+it.each<[string, Record<string, string | Uint8Array>, RegExp]>([
+  ['an empty folder', { 'README.md': '' }, /has no migrations/],
+  ['an empty journal', { 'meta/_journal.json': journal() }, /has no migrations/],
+  ['a journal entry without its file', { 'meta/_journal.json': journal('0000_a') }, /0000_a\.sql.*missing/],
+  ['a journal with a merge conflict', { 'meta/_journal.json': '<<<<<<< HEAD' }, /not JSON/],
+  ['a journal without tags', { 'meta/_journal.json': '{"entries":[null]}' }, /"tag"/],
+  ['two migrations with one name', { '1.sql': '', '1.up.sql': '' }, /two migrations named "1"/],
+  ['a mix of layouts', { '1.sql': '', '2/migration.sql': '' }, /one layout/],
+  ['Latin-1', { '1.sql': Buffer.from("select 'é'", 'latin1') }, /1\.sql.*not UTF-8/],
+])('rejects %s', async (_, files, message) => {
+  await expect(readMigrations(folderWith(files))).rejects.toMatchObject({
+    code: 'InvalidMigrationFolder',
+    message: expect.stringMatching(message),
+  });
+});
+
+it('rejects a missing folder, a file and a URL that is not a file URL', async () => {
+  const folder = folderWith({ '1.sql': '' });
+  for (const path of [join(folder, 'missing'), join(folder, '1.sql'), new URL('data:,migrations')]) {
+    await expect(readMigrations(path)).rejects.toMatchObject({ code: 'InvalidMigrationFolder' });
+  }
+});
