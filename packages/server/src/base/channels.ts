@@ -20,6 +20,6 @@ export const CHANNELS = {
   hashes: 7,
   /** The store's question whether authentication is off. */
   authState: 8,
-  /** Calls to the leader of a replicated SQLite. Its members run no store, so the number is free there. */
-  sqliteCalls: 8,
+  /** Calls and the write lock of a replicated SQLite. Its members used 8 under version 0 of their rules. */
+  sqlite: 9,
 } as const;

@@ -1,5 +1,6 @@
 /** Backups of a user's replicated state, and the data directories of new clusters that begin with them. */
-import { mkdir, open, readdir, rename } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
+import { mkdir, open, readdir, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import {
   ByteReader,
@@ -17,7 +18,8 @@ import { Backup, readBackup, sumOfBackup } from '../storage/backup/backup.ts';
 import { FileDisk } from '../storage/disk/file-disk.ts';
 import type { Owner } from '../storage/disk/identity.ts';
 import { machineKind } from '../storage/disk/state-kind.ts';
-import { Completions, FIRST_INDEX, firstStore, firstTerm, nameInLog, syncPath } from '../storage/restore/first-log.ts';
+import { syncDirectory } from '../storage/disk/sync-directory.ts';
+import { Completions, FIRST_INDEX, firstStore, firstTerm, nameInLog } from '../storage/restore/first-log.ts';
 import { jsonCodec } from './codec.ts';
 import { ArrivingCopy } from './disk-copy.ts';
 import { Execution, type ExecutionRecord } from './execution.ts';
@@ -62,7 +64,7 @@ export async function writeBackup(snapshot: Sealer, path: string): Promise<void>
       await file.close();
     }
     await rename(draft, path);
-    await syncPath(dirname(path));
+    await syncDirectory(dirname(path));
   } finally {
     backup.close();
   }
@@ -92,7 +94,7 @@ export async function restoreReplicated(options: RestoreReplicatedOptions): Prom
 
 /**
  * Makes a member's data directory. `sum` returns a checksum of what it is made from. `fill` writes the state, and returns
- * the name of the file that holds it. Throws `NotEmpty` and the errors of `FileDisk.open`.
+ * the name of the file that holds it. If that fails, nothing is left. Throws `NotEmpty` and the errors of `FileDisk.open`.
  */
 export async function newDirectory(
   path: string,
@@ -100,22 +102,27 @@ export async function newDirectory(
   sum: () => Promise<number>,
   fill: (directory: string, term: number) => Promise<string>,
 ): Promise<void> {
-  const found = await readdir(path).catch(() => []);
+  const isNew = !existsSync(path);
   // ext4 creates that directory on each new disk.
-  if (found.some((each) => each !== 'lost+found')) {
+  const contents = async () => (await readdir(path).catch(() => [])).filter((name) => name !== 'lost+found');
+  if ((await contents()).length > 0) {
     throw new PolderError('NotEmpty', `${path} has files already. Nothing was changed. Choose a new directory.`);
   }
   const term = firstTerm(await sum());
   const disk = await FileDisk.open(path, owner);
   try {
     const file = await fill(disk.directory, term);
-    await syncPath(disk.directory);
+    await syncDirectory(disk.directory);
     const completions = new Completions();
     disk.onComplete((token, result) => completions.deliver(token, result));
     await nameInLog(disk, completions, term, file);
-  } finally {
+  } catch (error) {
     await disk.close();
+    const created = isNew ? [path] : (await contents()).map((name) => join(path, name));
+    for (const each of created) await rm(each, { recursive: true, force: true });
+    throw error;
   }
+  await disk.close();
 }
 
 /** Writes a snapshot with the same state, which belongs to no cluster yet. */

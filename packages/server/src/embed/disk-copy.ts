@@ -7,7 +7,7 @@
  *   └─────────── repeated ────────────┘
  */
 import { createHash, type Hash } from 'node:crypto';
-import { assert, PolderError, type SnapshotSource } from '@polder/core';
+import { assert, isCorruptStore, PolderError, type SnapshotSource } from '@polder/core';
 import { joined } from './codec.ts';
 import { failed } from './execution.ts';
 
@@ -55,6 +55,7 @@ export class CopySource implements SnapshotSource {
       do piece = this.#pull();
       while (piece?.length === 0);
     } catch (cause) {
+      if (isCorruptStore(cause)) throw cause;
       const what = `the state machine gave no copy of its state after entry ${this.index}`;
       throw failed('SnapshotFailed', what, cause, 'Nothing is lost: start again with the state machine corrected');
     }

@@ -2,7 +2,8 @@
  * Adapts a user's state machine that keeps its state on disk. Each state has a directory of its own, which the log
  * names. A leader's copy is restored into another directory, while the old state stays in use.
  */
-import { mkdir, readdir, rm } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
+import { mkdir, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import {
   assert,
@@ -11,19 +12,32 @@ import {
   type DiskResult,
   type DurableStateMachine,
   type Entry,
+  isCorruptStore,
   PolderError,
   type RulesVersion,
   type SnapshotSource,
   type SnapshotStage,
 } from '@polder/core';
 import { asError } from '../base/errors.ts';
+import { syncDirectory } from '../storage/disk/sync-directory.ts';
 import { ArrivingCopy, CopySource } from './disk-copy.ts';
 import { type Applied, Execution, type ExecutionOptions, failed } from './execution.ts';
 import { type Answered, answerOf, type Query } from './replicated-machine.ts';
 import type { DiskStateMachine, ValueCodec } from './state-machine.ts';
 
 const STORE = /^store-[0-9]+-[0-9]+$/;
+const DAMAGED_STORE = 'damaged-store';
 const NOTHING_LOST = 'Nothing is lost: start again once the cause is removed';
+
+/** A state machine that finds damage in its files, and is then replaced by a copy from the leader. */
+export interface SelfCheckingMachine<Command, Result, View> extends DiskStateMachine<Command, Result, View> {
+  /** Called before `open`, to verify the files. Throws `CorruptStore`, as its other methods may. */
+  load(directory: string): Promise<void>;
+  /** The first evidence of damage. */
+  readonly damage: PolderError | null;
+  /** False while no entry may be applied. */
+  readonly mayApply: boolean;
+}
 
 export interface DiskMachineOptions<Command, Result, View>
   extends Pick<ExecutionOptions<Result>, 'results' | 'version' | 'skips'> {
@@ -31,6 +45,8 @@ export interface DiskMachineOptions<Command, Result, View>
   readonly commands: ValueCodec<Command>;
   /** Directory of the member, which this process has locked. */
   readonly directory: string;
+  /** Whether `create` returns a `SelfCheckingMachine`. Default: false. */
+  readonly isSelfChecking?: boolean;
   /** Receives the outcomes of operations. */
   readonly deliver: (token: number, result: DiskResult) => void;
 }
@@ -63,22 +79,45 @@ export class DiskMachine<Command, Result, View> implements DurableStateMachine<A
   #staged: OpenState<Command, Result, View> | null = null;
   /** Resolves when nothing writes a copy that is not needed any more. */
   #dropped: Promise<unknown> = Promise.resolve();
-  /** Answers questions before the state is open. */
-  readonly #nothing: Execution<Result>;
   /** What a successful outcome of the operation in progress changes. */
   #onDone: (() => void) | null = null;
   durable: Position = { index: 0, term: 0 };
   #lastTerm = 0;
   /** Size of the commands that are applied but not committed. */
   overlayBytes = 0;
-  readonly mayApply = true;
+  /** The operation in progress, or the last one. */
+  #operation: Promise<unknown> = Promise.resolve();
+  /** A machine that is open, but neither in use nor staged yet. */
+  #loading: DiskStateMachine<Command, Result, View> | null = null;
+  /** The directory of the state, also if it could not be opened. */
+  #store = '';
+  /** The version of the rules while there is no state. */
+  #rules: RulesVersion;
+  readonly setAside?: (token: number) => void;
 
   constructor(options: DiskMachineOptions<Command, Result, View>) {
     this.#options = options;
     const run = (): never => {
       throw new Error('the state is not open');
     };
-    this.#nothing = new Execution<Result>({ ...options, run });
+    this.#rules = new Execution<Result>({ ...options, run }).rules;
+    if (options.isSelfChecking === true) this.setAside = (token) => this.#setAside(token);
+  }
+
+  #asSelfChecking(
+    machine?: DiskStateMachine<Command, Result, View>,
+  ): SelfCheckingMachine<Command, Result, View> | undefined {
+    return this.#options.isSelfChecking === true
+      ? (machine as SelfCheckingMachine<Command, Result, View> | undefined)
+      : undefined;
+  }
+
+  get damage(): PolderError | null {
+    return this.#asSelfChecking(this.#opened?.machine)?.damage ?? null;
+  }
+
+  get mayApply(): boolean {
+    return this.#asSelfChecking(this.#opened?.machine)?.mayApply ?? true;
   }
 
   // ── the state and its directory ───────────────────────────────────────────────────────────────────────────
@@ -89,13 +128,14 @@ export class DiskMachine<Command, Result, View> implements DurableStateMachine<A
   }
 
   get store(): string {
-    return this.#state.name;
+    return this.#store;
   }
 
   open(token: number, store: string): void {
+    this.#store = store;
     this.#do(token, async () => {
       await mkdir(this.#pathOf(store), { recursive: true });
-      const state = this.#load(store, this.#options.create());
+      const state = await this.#load(store, this.#options.create());
       return () => {
         this.#use(state);
         this.#keepOnly(store);
@@ -104,7 +144,10 @@ export class DiskMachine<Command, Result, View> implements DurableStateMachine<A
   }
 
   /** Throws `RestoreFailed`. */
-  #load(name: string, machine: DiskStateMachine<Command, Result, View>): OpenState<Command, Result, View> {
+  async #load(
+    name: string,
+    machine: DiskStateMachine<Command, Result, View>,
+  ): Promise<OpenState<Command, Result, View>> {
     const { commands, results, version, skips } = this.#options;
     const execution = new Execution<Result>({
       run: (command, context) => machine.apply(commands.decode(command), context),
@@ -113,7 +156,10 @@ export class DiskMachine<Command, Result, View> implements DurableStateMachine<A
       skips,
     });
     try {
+      if (this.#options.isSelfChecking === true) this.#loading = machine;
+      await this.#asSelfChecking(machine)?.load(this.#pathOf(name));
       const record = machine.open(this.#pathOf(name));
+      this.#loading = machine;
       if (record === null) return { name, machine, execution, committed: { index: 0, term: 0 } };
       const reader = new ByteReader(record);
       const term = reader.varint();
@@ -127,9 +173,27 @@ export class DiskMachine<Command, Result, View> implements DurableStateMachine<A
 
   #use(state: OpenState<Command, Result, View>): void {
     this.#opened = state;
+    this.#loading = null;
+    this.#store = state.name;
+    this.#rules = state.execution.rules;
     this.durable = state.committed;
     this.#lastTerm = state.committed.term;
     this.overlayBytes = 0;
+  }
+
+  /** Keeps the damaged files for an examination, in place of earlier ones. */
+  #setAside(token: number): void {
+    for (const machine of [this.#opened?.machine, this.#loading]) machine?.close();
+    this.#opened = null;
+    this.#loading = null;
+    this.durable = { index: 0, term: 0 };
+    this.overlayBytes = 0;
+    this.#do(token, async () => {
+      await rm(this.#pathOf(DAMAGED_STORE), { recursive: true, force: true });
+      if (existsSync(this.#pathOf(this.#store))) await rename(this.#pathOf(this.#store), this.#pathOf(DAMAGED_STORE));
+      await syncDirectory(this.#options.directory);
+      return () => undefined;
+    });
   }
 
   #pathOf(store: string): string {
@@ -157,6 +221,7 @@ export class DiskMachine<Command, Result, View> implements DurableStateMachine<A
     try {
       machine.commit(writer.finish());
     } catch (cause) {
+      if (isCorruptStore(cause)) throw cause;
       const what = `the state machine did not commit its state after entry ${execution.appliedIndex}`;
       throw failed('CommitFailed', what, cause, NOTHING_LOST);
     }
@@ -192,7 +257,7 @@ export class DiskMachine<Command, Result, View> implements DurableStateMachine<A
         return { type: 'error', code, message };
       }
     };
-    void finish().then((result) => this.#options.deliver(token, result));
+    this.#operation = finish().then((result) => this.#options.deliver(token, result));
   }
 
   // ── a copy from the leader ────────────────────────────────────────────────────────────────────────────────
@@ -240,10 +305,11 @@ export class DiskMachine<Command, Result, View> implements DurableStateMachine<A
     copy.end();
     this.#do(token, async () => {
       await restored;
-      const state = this.#load(name, machine);
+      const state = await this.#load(name, machine);
       assert(name.startsWith(`store-${state.committed.index}-`), 'a copy holds the state that its name says');
       return () => {
         this.#staged = state;
+        this.#loading = null;
         this.#staging = null;
       };
     });
@@ -267,7 +333,7 @@ export class DiskMachine<Command, Result, View> implements DurableStateMachine<A
   adopt(): void {
     const staged = this.#staged;
     assert(staged !== null && staged.committed.index > this.appliedIndex(), 'a copy never takes the state back');
-    this.#state.machine.close();
+    this.#opened?.machine.close();
     this.#use(staged);
     this.#staged = null;
     this.#keepOnly(staged.name);
@@ -276,7 +342,7 @@ export class DiskMachine<Command, Result, View> implements DurableStateMachine<A
   // ── the state machine ─────────────────────────────────────────────────────────────────────────────────────
 
   get rules(): Pick<RulesVersion, 'first' | 'agreed' | 'supported'> {
-    return this.#opened?.execution.rules ?? this.#nothing.rules;
+    return this.#rules;
   }
 
   appliedIndex(): number {
@@ -286,7 +352,11 @@ export class DiskMachine<Command, Result, View> implements DurableStateMachine<A
   apply(entry: Entry): Applied | null {
     this.#lastTerm = entry.term;
     this.overlayBytes += entry.command.length;
-    return this.#state.execution.apply(entry);
+    const { agreed } = this.#rules;
+    const applied = this.#state.execution.apply(entry);
+    // A state machine may store the state of a new version elsewhere, so no commit spans two versions.
+    if (this.#rules.agreed !== agreed) this.commit();
+    return applied;
   }
 
   query(query: Query<View>): Answered {
@@ -303,7 +373,7 @@ export class DiskMachine<Command, Result, View> implements DurableStateMachine<A
   }
 
   configuration(): Uint8Array {
-    return this.#state.execution.configuration;
+    return this.#opened?.execution.configuration ?? new Uint8Array(0);
   }
 
   openSnapshot(): SnapshotSource {
@@ -313,8 +383,8 @@ export class DiskMachine<Command, Result, View> implements DurableStateMachine<A
 
   async close(): Promise<void> {
     this.#dropCopy();
-    await this.#dropped;
-    this.#opened?.machine.close();
+    await Promise.all([this.#dropped, this.#operation]);
+    for (const machine of [this.#opened?.machine, this.#loading]) machine?.close();
   }
 
   // ── only for states in memory, and for the simulator ──────────────────────────────────────────────────────

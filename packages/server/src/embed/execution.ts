@@ -26,7 +26,7 @@ const FORMAT = 1;
  */
 const FIRST_RELEASE = -1;
 /** Errors that do not blame the state machine. */
-const OWN_ERRORS = ['NotDeterministic', 'DiskFull', 'StateDiverged'];
+const OWN_ERRORS = ['NotDeterministic', 'DiskFull', 'CorruptStore'];
 
 export type Applied =
   /** A result that cannot change, so it is not encoded. */

@@ -30,12 +30,15 @@ const { compareStatesMs: _, verifyDeterminism: __, ...OPTIONS } = REPLICATED_OPT
 export interface HostedOnDisk<Command, Result, View> {
   readonly host: Host<Applied, Query<View>, Answered, DiskMachine<Command, Result, View>>;
   readonly member: Replicated<Command, Result, View>;
+  /** Lets the driver look at the machine's `damage` and `mayApply` again. */
+  readonly wake: () => void;
 }
 
 /** Starts the member without opening it for callers. `begin` of the host does that. */
 export async function hostOnDisk<Command, Result, View>(
   options: OnDiskOptions<Command, Result, View>,
   environment: MemberEnvironment = {},
+  { isSelfChecking = false } = {},
 ): Promise<HostedOnDisk<Command, Result, View>> {
   const resolved = resolveOptions(options, { ...OPTIONS, ...REFUSED }, 'stateMachine', 'dataDirectory');
   if (protocolOf(options.consensus).signs) {
@@ -46,10 +49,12 @@ export async function hostOnDisk<Command, Result, View>(
   const create = checkedFactory(options.stateMachine, 'open', 'apply', 'commit');
   const commands = ownBytes(codecs.command) ?? jsonCodec<Command>();
   const results = ownBytes(codecs.result) ?? jsonCodec<Result>();
+  let wake = (): void => undefined;
   const hosted = (place: Place) => {
     if (place === null) throw new Error('a member with a data directory has a place for its state');
     const { directory, deliver } = place;
-    const machine = new DiskMachine({ create, commands, results, version, skips, directory, deliver });
+    wake = place.onDamage;
+    const machine = new DiskMachine({ create, commands, results, version, skips, directory, deliver, isSelfChecking });
     return { machine, durable: machine, revision: () => machine.appliedIndex(), close: () => machine.close() };
   };
   const host = await Host.start<Applied, Query<View>, Answered, DiskMachine<Command, Result, View>>(
@@ -62,7 +67,7 @@ export async function hostOnDisk<Command, Result, View>(
     encode: (command) => encodeCommand(command, rules),
     decode: (result) => results.decode(result),
   });
-  return { host, member };
+  return { host, member, wake };
 }
 
 /**

@@ -345,6 +345,11 @@ export class Host<Result, Query, Answer, Machine extends StateMachine<Result, Qu
     return this.#contact.isCutOff;
   }
 
+  /** The newest version of the rules that a connected peer can execute, or null if it is unknown. */
+  supportOf(peer: number): number | null {
+    return this.#admission.supportOf(peer);
+  }
+
   reachable(): MemberAddresses[] {
     return this.#transport.reachable().flatMap((id) => this.addressesOf(id) ?? []);
   }

@@ -1,29 +1,36 @@
 /** Starts a member of a replicated SQLite database in the caller's process. */
 
-import { randomInt } from 'node:crypto';
-import { resolve } from 'node:path';
-import { PolderError } from '@polder/core';
-import { accept, FLAG, FUNCTION, fields, TEXT, WAITING } from '../base/accepted.ts';
-import { CHANNELS } from '../base/channels.ts';
+import { accept, FLAG, FUNCTION, fields, kind, listOf, TEXT, WAITING } from '../base/accepted.ts';
 import type { Health } from '../embed/health.ts';
-import type { ReplicaStatus, Replicated } from '../embed/replicated.ts';
-import { answerOf, type Query } from '../embed/replicated-machine.ts';
+import type { ReplicaStatus } from '../embed/replicated.ts';
+import { answerOf } from '../embed/replicated-machine.ts';
 import { hostOnDisk, type OnDiskOptions } from '../embed/replicated-on-disk.ts';
 import type { NotAsync } from '../embed/state-machine.ts';
-import { type CallOptions, whileRefused } from '../host/calls.ts';
+import type { CallOptions } from '../host/calls.ts';
 import { HostedMember } from '../host/hosted-member.ts';
 import type { MemberEnvironment } from '../host/options.ts';
-import { Calls } from './calls.ts';
-import { Leader, type Run } from './leader.ts';
-import { type Effect, SqliteMachine } from './machine.ts';
-import { type Batch, type Command, decodeCall, encodeBatch, encodeCall, encodeCommand } from './messages.ts';
+import { writeBackup } from './backup.ts';
+import { PAGES_VERSION } from './machine/commands.ts';
+import { type MachineListener, SqliteMachine } from './machine/machine.ts';
+import { Maintenance } from './maintenance.ts';
+import { type Hosted, SqliteMember } from './member.ts';
+import { readMigrations } from './migrations/folder.ts';
+import { migrate, VACUUM } from './migrations/migrate.ts';
+import { type MigrateOptions, type Migration, planMigrations } from './migrations/migration.ts';
+import { Rewriter, type RewriterOptions } from './migrations/rewrite.ts';
 import { STATE_NAME } from './restore.ts';
-import { rehearse } from './schema.ts';
-import type { Row, SQLInputValue, Sql, StatementOptions } from './sql.ts';
-import { Thread } from './thread.ts';
+import { executeStatement } from './sql/execute.ts';
+import { checkStatement, isReportingPragma } from './sql/rules.ts';
+import { isSelect, leadingWords } from './sql/tokens.ts';
+import type { BoundStatement, Row, SQLInputValue, Sql, StatementOptions, StatementResult } from './sql/types.ts';
+import { Subprocess } from './subprocess/subprocess.ts';
+import type { TransactionFunction } from './write/transaction-runner.ts';
+import { STATEMENTS, Writes } from './write/writes.ts';
+
+type MachineOptions = OnDiskOptions<Uint8Array, boolean, null>;
 
 export type SqliteOptions = Omit<
-  OnDiskOptions<Uint8Array, Effect, Sql>,
+  MachineOptions,
   'stateMachine' | 'codecs' | 'check' | 'version' | 'stateName' | 'skipEntries'
 >;
 
@@ -35,171 +42,160 @@ export interface Transaction<Args extends unknown[], Result> {
   within(options: CallOptions): (...args: Args) => Promise<Result>;
 }
 
+export interface TransactionOptions {
+  /** The leader runs a call only if it has the same version. Default: the function's source text, without what it calls. */
+  readonly version?: string;
+}
+
 export interface SqliteReadOptions extends CallOptions {
-  /** Read this member's own data at once. It may be stale. */
+  /** Read this member's own data immediately. It may be stale. */
   readonly local?: boolean;
 }
 
-const PART_BYTES = 1_000_000;
-const BACKUP_MS = 3_600_000;
-const MIGRATE_MS = 30_000;
-const RETRY_MS = 100;
+const QUERY_TIMEOUT_MS = 60_000;
+const BACKUP_TIMEOUT_MS = 3_600_000;
+const SUBPROCESS_IDLE_MS = 30_000;
 const BYTES = { encode: (bytes: Uint8Array) => bytes, decode: (bytes: Uint8Array) => bytes };
+const VALUES = kind(Array.isArray, 'an array of values');
 const CALL_OPTIONS = fields<CallOptions>(WAITING);
 const READ_OPTIONS = fields<SqliteReadOptions>({ ...WAITING, local: FLAG });
-
-type Hosted = Awaited<ReturnType<typeof hostOnDisk<Uint8Array, Effect, Sql>>>;
+const STATEMENT_OPTIONS = fields<SqliteReadOptions & StatementOptions>({ ...WAITING, local: FLAG, readBigInts: FLAG });
+const TRANSACTION_OPTIONS = fields<TransactionOptions>({ version: TEXT });
+const MIGRATE_OPTIONS = fields<MigrateOptions>({ ...WAITING, baseline: TEXT, onProgress: FUNCTION });
+const BOUND_STATEMENTS = listOf(fields<BoundStatement>({ text: TEXT, values: VALUES, readBigInts: FLAG }, 'text'));
+const MIGRATIONS = kind(
+  (value) => typeof value === 'string' || [value].flat().every(isMigration),
+  'SQL, a migration { name, sql } or { name, run }, or an array of migrations',
+);
 
 /** A member of a replicated database. Created by `replicatedSqlite`. */
 export class ReplicatedSqlite extends HostedMember {
-  readonly #hosted: Hosted;
-  readonly #machine: () => SqliteMachine;
-  readonly #transactions = new Map<string, Run>();
-  readonly #calls: Calls;
-  readonly #leader: Leader;
-  #thread: { readonly path: string; readonly thread: Thread } | null = null;
+  readonly #member: SqliteMember;
+  readonly #writes: Writes;
+  readonly #queries = new Subprocess(SUBPROCESS_IDLE_MS);
+  /** Migrations and backups, whose child processes must be gone before the directory is released. */
+  readonly #longOperations = new Set<Promise<unknown>>();
 
-  constructor(hosted: Hosted, machine: () => SqliteMachine, onOutcomes: (calls: Calls) => void) {
+  constructor(hosted: Hosted, listener: MachineListener) {
     super(hosted.host);
-    this.#hosted = hosted;
-    this.#machine = machine;
-    const { host } = hosted;
-    const network = host.openChannel(CHANNELS.sqliteCalls, (_from, _directory, frame) => this.#onFrame(frame));
-    this.#leader = new Leader({
-      machine: () => {
-        host.machine.commit();
-        return machine();
-      },
-      transactions: this.#transactions,
-      propose: (batch) => this.#proposeBatch(batch),
-      onBug: (error) => host.onStopped(error),
-    });
-    this.#calls = new Calls({
-      member: host.options.self.id,
-      boot: async () => (await this.#replicated.proposeAt(encodeCommand({ type: 'begin' }))).index,
-      contains: (id) => machine().contains(id),
-      send: (call) => {
-        const { role, leader } = host.status();
-        if (role === 'leader') this.#leader.add(call);
-        else if (leader !== 0) network.send(leader, encodeCall(call));
-      },
-    });
-    onOutcomes(this.#calls);
-    host.notifications.on('leader', () => {
-      if (host.status().role !== 'leader') this.#leader.clear();
-      this.#calls.repeat();
-    });
-    host.onClose(async () => {
-      this.#calls.end(null);
-      this.#leader.clear();
-      this.#leader.disconnect();
-      await this.#thread?.thread.close();
+    const member = new SqliteMember(hosted);
+    const writes = new Writes(member);
+    const maintenance = new Maintenance(member, writes, this.#queries);
+    this.#member = member;
+    this.#writes = writes;
+    listener.onBatch = (batch) => writes.onBatch(batch);
+    listener.onDamage = member.wake;
+    hosted.host.onClose(async () => {
+      member.close();
+      writes.calls.end();
+      await Promise.allSettled([maintenance.close(), ...this.#longOperations]);
     });
   }
 
-  get #replicated(): Replicated<Uint8Array, Effect, Sql> {
-    return this.#hosted.member;
-  }
-
-  #onFrame(frame: Uint8Array): void {
-    if (this.#hosted.host.status().role !== 'leader') return;
-    try {
-      this.#leader.add(decodeCall(frame.slice()));
-    } catch (error) {
-      // A newer version may send other frames.
-      if (!(error instanceof PolderError)) throw error;
-    }
-  }
-
-  async #proposeBatch(batch: Batch): Promise<boolean> {
-    const bytes = encodeBatch(batch);
-    const of = Math.max(1, Math.ceil(bytes.length / PART_BYTES));
-    const id = randomInt(2 ** 47);
-    const effects = await Promise.all(
-      Array.from({ length: of }, (_, part) => {
-        const piece = bytes.subarray(part * PART_BYTES, (part + 1) * PART_BYTES);
-        return this.#propose({ type: 'part', batch: id, part, of, bytes: piece }, { forward: false });
-      }),
-    );
-    return effects.at(-1)?.type === 'done';
-  }
-
-  #propose(command: Command, options: CallOptions & { forward?: boolean } = {}): Promise<Effect> {
-    return this.#replicated.propose(encodeCommand(command), options);
+  /** The path of this member's database, which other programs may read. It changes when the member fetches a copy. */
+  get file(): string {
+    return this.#member.publish().path;
   }
 
   status(): ReplicaStatus {
-    return this.#replicated.status();
+    return this.#member.replicated.status();
   }
 
   /** Makes this member's database durable now and shortens its log, so that the next start is quick. */
   snapshot(options: CallOptions = {}): Promise<void> {
-    return this.#replicated.snapshot(options);
+    return this.#member.replicated.snapshot(options);
   }
 
   /** Returns this member's metrics in Prometheus' text format. */
   metrics(): string {
-    return this.#replicated.metrics();
+    return this.#member.replicated.metrics();
   }
 
   /** Returns the most important of these metrics as values. */
   health(): Health {
-    return this.#replicated.health();
+    return this.#member.replicated.health();
   }
 
   /**
-   * Defines a transaction, at every member under the same name. Name and arguments travel to the leader, which calls
-   * `run`. It may use the clock, random numbers and everything else, because only its effect is replicated. But it may run
-   * more than once before it has its effect, so it must change nothing outside of the database. If it throws, nothing
-   * changes and the caller gets the error.
+   * Defines a transaction. Its arguments travel to the leader, which calls `run`; if the leader lacks this version, this member
+   * does. `run` may use the clock and randomness, because only its effect is replicated. But it may run more than once before
+   * it has that effect, so it must change nothing outside the database. It may be asynchronous if it waits only for its own
+   * statements. If it throws, nothing changes and the caller gets the error.
    */
   transaction<Args extends unknown[], Result>(
     name: string,
-    run: (sql: Sql, ...args: Args) => Result & NotAsync<Result, 'a transaction must not be asynchronous'>,
-  ): Transaction<Args, Result> {
+    run: (sql: Sql, ...args: Args) => Result,
+    options: TransactionOptions = {},
+  ): Transaction<Args, Awaited<Result>> {
     accept(TEXT, name, 'name');
     accept(FUNCTION, run, 'run');
-    if (this.#transactions.has(name)) {
-      throw new PolderError(
-        'InvalidOptions',
-        `There is a transaction ${JSON.stringify(name)} already. Use another name.`,
-      );
-    }
-    this.#transactions.set(name, run as Run);
+    accept(TRANSACTION_OPTIONS, options, 'options');
+    const definition = this.#writes.define(name, options.version ?? String(run), run as unknown as TransactionFunction);
     const within =
-      (options: CallOptions) =>
-      async (...args: Args): Promise<Result> => {
-        accept(CALL_OPTIONS, options, 'options');
-        return (await this.#calls.call(name, args, options)) as Result;
+      (limits: CallOptions) =>
+      async (...args: Args): Promise<Awaited<Result>> => {
+        accept(CALL_OPTIONS, limits, 'options');
+        return (await this.#writes.calls.call(definition, args, limits)) as Awaited<Result>;
       };
     return Object.assign(within({}), { within });
   }
 
-  /**
-   * Changes the schema. Each text is executed once, however many members and starts ask for it. It also may contain
-   * `insert` and others. Throws `MigrationFailed`, `MigrationRefused`, `NoPrimaryKey` or `DeferredKey`, and then nothing was changed.
-   */
-  async migrate(sql: string, { timeoutMs = MIGRATE_MS, ...options }: CallOptions = {}): Promise<void> {
-    accept(TEXT, sql, 'sql');
-    accept(CALL_OPTIONS, options, 'options');
-    // Programs migrate when they start, and a new member is added only then.
-    await whileRefused({ code: 'NoLeader', timeoutMs, everyMs: RETRY_MS }, (leftMs) =>
-      this.#migrate(sql, { ...options, timeoutMs: leftMs }),
-    );
+  /** Runs one statement, as a database driver does: a `select` as a read, and any other as a transaction of its own. */
+  async execute(
+    text: string,
+    values: readonly SQLInputValue[] = [],
+    options: SqliteReadOptions & StatementOptions = {},
+  ): Promise<StatementResult> {
+    accept(TEXT, text, 'text');
+    accept(VALUES, values, 'values');
+    accept(STATEMENT_OPTIONS, options, 'options');
+    const { readBigInts = false, local = false, ...limits } = options;
+    const statement = { text, values, readBigInts };
+    if (isSelect(text) || isReportingPragma(text)) {
+      return this.read((sql) => executeStatement(sql, statement), { ...limits, local });
+    }
+    if (leadingWords(text, 2).join() !== 'vacuum') return (await this.batch([statement], limits))[0] as StatementResult;
+    await this.vacuum(limits);
+    return { columns: [], rows: [], changes: 0, lastInsertRowid: 0 };
   }
 
-  async #migrate(sql: string, options: CallOptions): Promise<void> {
-    const { host } = this.#hosted;
-    await host.whenCurrent(() => host.machine.commit(), options);
-    const machine = this.#machine();
-    if (machine.knows(sql)) return;
-    try {
-      rehearse(machine.database, sql);
-    } catch (cause) {
-      throw cause instanceof PolderError ? cause : migrationFailed((cause as Error).message);
-    }
-    const effect = await this.#propose({ type: 'migrate', sql, atMs: Date.now() }, options);
-    if (effect.type === 'failed') throw migrationFailed(effect.message);
+  /** Runs the statements as one transaction. */
+  async batch(statements: readonly BoundStatement[], options: CallOptions = {}): Promise<StatementResult[]> {
+    accept(BOUND_STATEMENTS, statements, 'statements');
+    accept(CALL_OPTIONS, options, 'options');
+    return (await this.#writes.calls.call(STATEMENTS, [statements], options)) as StatementResult[];
+  }
+
+  /**
+   * Runs the migrations that the database lacks, in order, each atomically and once in the cluster. A string is recognized by
+   * its content, whatever its line ends. Throws `MigrationFailed` or `MigrationRefused`, and after ten minutes `Timeout`.
+   */
+  async migrate(migrations: string | Migration | readonly Migration[], options: MigrateOptions = {}): Promise<void> {
+    accept(typeof migrations === 'string' ? TEXT : MIGRATIONS, migrations, 'migrations');
+    accept(MIGRATE_OPTIONS, options, 'options');
+    const planned = planMigrations(migrations, options.baseline);
+    await this.#rewrite(options, (rewriter) => migrate(this.#member, rewriter, planned));
+  }
+
+  /** Like `migrate`, for a folder of `.sql` files as drizzle-kit or Prisma write it. */
+  async migrateFolder(folder: string | URL, options: MigrateOptions = {}): Promise<void> {
+    await this.migrate(await readMigrations(folder), options);
+  }
+
+  /** Rebuilds the database, which frees its unused pages. Like a migration, it holds up writes but not reads. */
+  async vacuum(options: CallOptions = {}): Promise<void> {
+    accept(CALL_OPTIONS, options, 'options');
+    await this.#rewrite(options, (rewriter) => rewriter.perform(VACUUM));
+  }
+
+  #rewrite(options: RewriterOptions, use: (rewriter: Rewriter) => Promise<void>): Promise<void> {
+    const rewriter = new Rewriter(this.#member, this.#writes.lock, options);
+    return this.#track(use(rewriter).finally(() => rewriter.close()));
+  }
+
+  #track(operation: Promise<void>): Promise<void> {
+    this.#longOperations.add(operation);
+    return operation.finally(() => this.#longOperations.delete(operation));
   }
 
   /** Calls `query` with the data of this moment, whichever member this is. It blocks this process while it runs. */
@@ -208,79 +204,77 @@ export class ReplicatedSqlite extends HostedMember {
     options: SqliteReadOptions = {},
   ): Promise<Result> {
     accept(FUNCTION, query, 'query');
-    const answer = await this.#whenReadable(() => answerOf(() => this.#machine().view(), query as Query<Sql>), options);
+    accept(READ_OPTIONS, options, 'options');
+    const answer = await this.#whenReadable(
+      (machine) =>
+        answerOf(
+          () => null,
+          () => machine.reader.read(query),
+        ),
+      options,
+    );
     if (answer.type === 'threw') throw answer.error;
     return answer.value as Result;
   }
 
-  /** Returns the rows of one `select`, which runs in a thread of its own. So it may take long. */
+  /** Returns the rows of one `select`, which runs in a child process. So it may take long, and its time limit interrupts it. */
   async query(
     text: string,
     values: readonly SQLInputValue[] = [],
-    { readBigInts = false, ...options }: SqliteReadOptions & StatementOptions = {},
+    options: SqliteReadOptions & StatementOptions = {},
   ): Promise<Row[]> {
     accept(TEXT, text, 'text');
-    const path = await this.#whenReadable(() => this.#machine().path, options);
-    if (this.#thread?.path !== path) {
-      await this.#thread?.thread.close();
-      this.#thread = { path, thread: new Thread(() => path) };
-    }
-    return (await this.#thread.thread.run({ type: 'query', text, values, readBigInts }, options)) as Row[];
+    accept(VALUES, values, 'values');
+    accept(STATEMENT_OPTIONS, options, 'options');
+    checkStatement(text, 'read');
+    const { readBigInts = false, signal, timeoutMs = QUERY_TIMEOUT_MS } = options;
+    const endMs = performance.now() + timeoutMs;
+    const path = await this.#whenReadable((machine) => machine.path, { ...options, timeoutMs });
+    return this.#queries.run(
+      { type: 'query', path, text, values, readBigInts },
+      { signal, timeoutMs: endMs - performance.now() },
+    );
   }
 
   /**
-   * Writes a copy of the data into a new file, an ordinary SQLite database, while transactions go on. Throws the errors of
-   * SQLite if the file exists. `restoreSqlite` begins a new cluster with it.
+   * Writes a copy of the data into a new file, an ordinary SQLite database, while transactions go on. Throws `NotEmpty` if the
+   * file exists. `restoreSqlite` begins a new cluster with it.
    */
-  async backup(file: string, { timeoutMs = BACKUP_MS, ...options }: SqliteReadOptions = {}): Promise<void> {
+  async backup(file: string, options: SqliteReadOptions = {}): Promise<void> {
     accept(TEXT, file, 'file');
-    const path = await this.#whenReadable(() => this.#machine().path, options);
-    const thread = new Thread(() => path);
-    try {
-      await thread.run({ type: 'backup', file: resolve(file) }, { ...options, timeoutMs });
-    } finally {
-      await thread.close();
-    }
+    accept(READ_OPTIONS, options, 'options');
+    const { timeoutMs = BACKUP_TIMEOUT_MS } = options;
+    const machine = await this.#whenReadable((current) => current, options);
+    const signal = AbortSignal.any([this.#member.closed, ...(options.signal === undefined ? [] : [options.signal])]);
+    await this.#track(writeBackup(machine, file, { signal, timeoutMs }));
   }
 
-  async #whenReadable<Value>(read: () => Value, options: SqliteReadOptions): Promise<Value> {
-    accept(READ_OPTIONS, options, 'options');
-    const { host } = this.#hosted;
-    const committed = (): Value => {
-      host.machine.commit();
-      return read();
-    };
-    const { local = false, ...waiting } = options;
-    return local ? committed() : (await host.whenCurrent(committed, waiting)).value;
+  #whenReadable<Value>(use: (machine: SqliteMachine) => Value, options: SqliteReadOptions): Value | Promise<Value> {
+    return options.local === true ? use(this.#member.publish()) : this.#member.whenCurrent(use, options);
   }
 }
 
-function migrationFailed(why: string): PolderError {
-  return new PolderError('MigrationFailed', `The schema was not changed: ${why}. Correct the SQL.`);
+function isMigration(value: unknown): boolean {
+  const { name, sql, run } = Object(value) as Record<string, unknown>;
+  return (
+    typeof name === 'string' && name !== '' && (sql === undefined ? typeof run === 'function' : typeof sql === 'string')
+  );
 }
 
 /**
  * Starts a member: alone, or in a cluster with `members` and `name`. It needs Node 22.13 or later. Resolves like
- * `startReplicated`, and throws the same errors.
+ * `startReplicated`, and throws the same errors, `DatabaseLocked` and `UnsupportedSystem`.
  */
 export async function replicatedSqlite(
   options: SqliteOptions,
   environment: MemberEnvironment = {},
 ): Promise<ReplicatedSqlite> {
-  let calls: Calls | null = null;
-  const stateMachine = (): SqliteMachine => new SqliteMachine((outcome) => calls?.settle(outcome));
-  const hosted = await hostOnDisk<Uint8Array, Effect, Sql>(
-    { ...options, stateMachine, stateName: STATE_NAME, codecs: { command: BYTES } } as OnDiskOptions<
-      Uint8Array,
-      Effect,
-      Sql
-    >,
-    environment,
-  );
-  const machine = (): SqliteMachine => hosted.host.machine.machine as SqliteMachine;
-  const database = new ReplicatedSqlite(hosted, machine, (own) => {
-    calls = own;
-  });
+  // Batches that are applied during the start belong to earlier incarnations.
+  const listener: MachineListener = { onBatch: () => undefined, onDamage: () => undefined };
+  const own = { stateName: STATE_NAME, version: PAGES_VERSION, codecs: { command: BYTES } };
+  const all = { ...options, ...own, stateMachine: () => new SqliteMachine(listener) } as MachineOptions;
+  const hosted = await hostOnDisk(all, environment, { isSelfChecking: true });
+  const database = new ReplicatedSqlite(hosted, listener);
   await hosted.host.begin();
   return database;
 }

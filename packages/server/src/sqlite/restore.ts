@@ -1,19 +1,31 @@
 /** Creates the data directory of a new cluster's member from a database file. */
 import { createHash } from 'node:crypto';
-import { createReadStream } from 'node:fs';
-import { copyFile, mkdir } from 'node:fs/promises';
+import { createReadStream, createWriteStream, existsSync } from 'node:fs';
+import { mkdir, realpath, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { accept, fields, TEXT } from '../base/accepted.ts';
+import { pipeline } from 'node:stream/promises';
+import { PolderError, SessionTable } from '@polder/core';
+import { accept, fields, TEXT, WAITING } from '../base/accepted.ts';
 import { firstRecord, newDirectory } from '../embed/backup.ts';
+import type { CallOptions } from '../host/calls.ts';
 import { machineKind } from '../storage/disk/state-kind.ts';
-import { FIRST_INDEX, firstStore, syncPath } from '../storage/restore/first-log.ts';
-import { FILE, SqliteMachine } from './machine.ts';
+import { syncFile } from '../storage/disk/sync-directory.ts';
+import { firstStore } from '../storage/restore/first-log.ts';
+import { PAGES_VERSION } from './machine/commands.ts';
+import { REPLICA_FILE } from './machine/copy.ts';
+import { encodeState, writeState } from './machine/state-file.ts';
+import { Replica } from './pages/replica.ts';
+import { isCorruption } from './sql/database.ts';
+import { Subprocess } from './subprocess/subprocess.ts';
 
 /** Name of the replicated state, by which members recognize each other. */
 export const STATE_NAME = 'sqlite';
+/** A WAL may hold commits that the main file lacks, and a journal what undoes an unfinished one. */
+const SUFFIXES = ['', '-wal', '-journal'];
+const TIMEOUT_MS = 3_600_000;
 
-export interface RestoreSqliteOptions {
-  /** A file from `backup`, or any other SQLite database that nobody uses. */
+export interface RestoreSqliteOptions extends CallOptions {
+  /** A file from `backup`, or any other SQLite database that nobody uses. Its WAL or journal must lie beside it. */
   readonly file: string;
   /** Must be missing or empty. */
   readonly dataDirectory: string;
@@ -24,44 +36,67 @@ export interface RestoreSqliteOptions {
 }
 
 const OPTIONS = fields<RestoreSqliteOptions>(
-  { file: TEXT, dataDirectory: TEXT, name: TEXT, cluster: TEXT },
+  { ...WAITING, file: TEXT, dataDirectory: TEXT, name: TEXT, cluster: TEXT },
   'file',
   'dataDirectory',
 );
 
 /**
- * Resolves when the directory is durable. All first members of the new cluster must be restored from the same file. Throws
- * `NotEmpty`, `NoPrimaryKey`, and the errors of SQLite and of `FileDisk.open`.
+ * Resolves when the directory is durable, and leaves nothing in it after a failure. All first members of the new cluster must
+ * be restored from the same file. Throws `NotEmpty`, `DamagedDatabase`, and the errors of the file system and of `FileDisk.open`.
  */
 export async function restoreSqlite(options: RestoreSqliteOptions): Promise<void> {
   accept(OPTIONS, options, 'options');
-  const { file, dataDirectory, name = 'm1', cluster = 'polder' } = options;
+  const { dataDirectory, name = 'm1', cluster = 'polder' } = options;
+  const file = await realpath(options.file);
+  // SQLite would take it for a new database.
+  if ((await stat(file)).size === 0) throw damagedDatabase(file, 'it is empty');
+  const suffixes = SUFFIXES.filter((suffix) => existsSync(`${file}${suffix}`));
   const owner = { cluster, member: name, state: machineKind(STATE_NAME) };
   await newDirectory(
     dataDirectory,
     owner,
-    () => sumOf(file),
+    () => sumOf(suffixes.map((suffix) => `${file}${suffix}`)),
     async (directory, term) => {
       const store = join(directory, firstStore(term));
-      await mkdir(store);
-      await copyFile(file, join(store, FILE));
-      const machine = new SqliteMachine(() => undefined);
-      try {
-        machine.open(store);
-        machine.beginAnew(FIRST_INDEX);
-        machine.commit(firstRecord(term));
-        await machine.sync();
-      } finally {
-        machine.close();
+      const path = join(store, REPLICA_FILE);
+      await mkdir(store, { mode: 0o700 });
+      for (const suffix of suffixes) {
+        await pipeline(createReadStream(`${file}${suffix}`), createWriteStream(`${path}${suffix}`, { mode: 0o600 }));
       }
-      for (const path of [join(store, FILE), store]) await syncPath(path);
+      await adopt(path, options);
+      const replica = await Replica.open(path);
+      replica.close();
+      await syncFile(path);
+      const position = { sequence: 0, checksum: replica.checksums.total, calls: new SessionTable(), spool: null };
+      await writeState(store, encodeState({ ...position, record: firstRecord(term, PAGES_VERSION), usesPages: true }));
       return firstStore(term);
     },
   );
 }
 
-async function sumOf(file: string): Promise<number> {
+async function adopt(path: string, { file, signal, timeoutMs = TIMEOUT_MS }: RestoreSqliteOptions): Promise<void> {
+  const subprocess = new Subprocess();
+  try {
+    const problems = await subprocess.run({ type: 'adopt', path }, { signal, timeoutMs });
+    if (problems.length > 0) throw damagedDatabase(file, problems.join('; ').replaceAll('\n', ' '));
+  } catch (cause) {
+    throw isCorruption(cause) ? damagedDatabase(file, (cause as Error).message, cause) : cause;
+  } finally {
+    await subprocess.close();
+  }
+}
+
+function damagedDatabase(file: string, evidence: string, cause?: unknown): PolderError {
+  return new PolderError(
+    'DamagedDatabase',
+    `${file} is no intact SQLite database: ${evidence}. Nothing was restored. Use another copy.`,
+    { cause },
+  );
+}
+
+async function sumOf(files: readonly string[]): Promise<number> {
   const hash = createHash('sha256');
-  for await (const piece of createReadStream(file)) hash.update(piece as Uint8Array);
+  for (const file of files) for await (const piece of createReadStream(file)) hash.update(piece as Uint8Array);
   return hash.digest().readUInt32LE();
 }

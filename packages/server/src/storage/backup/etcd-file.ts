@@ -12,7 +12,7 @@ import { KeyValue } from '@polder/client/generated/mvccpb/kv';
 import { SnapshotOpener } from '@polder/core';
 import { KvSnapshotInspector, type KvSnapshotSummary, type Lease, type Version } from '@polder/core/kv';
 import { accept, TEXT } from '../../base/accepted.ts';
-import { syncPath } from '../restore/first-log.ts';
+import { syncDirectory } from '../disk/sync-directory.ts';
 import { readBackup } from './backup.ts';
 import { BoltFile, type BoltItem } from './bolt-file.ts';
 
@@ -55,8 +55,7 @@ export async function writeEtcdFile(backup: string, to: string): Promise<KvSnaps
     const hash = createHash('sha256');
     for await (const piece of createReadStream(to)) hash.update(piece as Uint8Array);
     await appendFile(to, hash.digest(), { flush: true });
-    // Windows cannot sync a directory that is opened like this.
-    if (process.platform !== 'win32') await syncPath(dirname(to));
+    await syncDirectory(dirname(to));
     return summary;
   } finally {
     closeSync(versions);

@@ -1,5 +1,6 @@
 /** Makes the names in a directory durable. */
 import { closeSync, fsyncSync, openSync } from 'node:fs';
+import { open } from 'node:fs/promises';
 import { type FileSystem, realFileSystem } from './file-system.ts';
 
 export async function syncDirectory(path: string, fileSystem: FileSystem = realFileSystem): Promise<void> {
@@ -8,6 +9,16 @@ export async function syncDirectory(path: string, fileSystem: FileSystem = realF
     await directory.sync();
   } finally {
     await directory.close();
+  }
+}
+
+/** Makes a file's content durable. Windows syncs only files that are open for writing. */
+export async function syncFile(path: string): Promise<void> {
+  const file = await open(path, 'r+');
+  try {
+    await file.sync();
+  } finally {
+    await file.close();
   }
 }
 

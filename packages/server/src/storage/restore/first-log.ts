@@ -1,5 +1,4 @@
 /** Begins the log of a restored member, whose state is complete already. */
-import { open } from 'node:fs/promises';
 import { assert, type DiskOperation, type DiskResult, Log } from '@polder/core';
 import type { FileDisk } from '../disk/file-disk.ts';
 
@@ -18,16 +17,6 @@ export function firstTerm(sum: number): number {
 
 export function firstStore(term: number): string {
   return `store-${FIRST_INDEX}-${term}`;
-}
-
-/** Makes a file, or the names in a directory, survive a loss of power. */
-export async function syncPath(path: string): Promise<void> {
-  const file = await open(path);
-  try {
-    await file.sync();
-  } finally {
-    await file.close();
-  }
 }
 
 /**

@@ -1,0 +1,80 @@
+/** Turns a database of version 0, or a backup of one, into the present format, and compares the two. It runs in the child process. */
+import type { DatabaseSync } from 'node:sqlite';
+import { openDatabase, quoteName } from '../sql/database.ts';
+import { createOwnTables, hasTable, nameOfDigest, readSequence, recordMigration } from '../sql/own-tables.ts';
+
+const MAX_REPORTED_ROWS = 1_000;
+const USER_TABLES = `select name from pragma_table_list where schema = ? and type = 'table'
+  and name not like 'polder\\_%' escape '\\' and name not like 'sqlite\\_%' escape '\\'`;
+
+/** Leaves any database with its triggers, its history of migrations, and a new `polder_state`. */
+export function adoptDatabase(database: DatabaseSync): void {
+  const isLegacy = hasTable(database, 'polder_triggers') && hasTable(database, 'polder_parts');
+  const column = (text: string): string[] =>
+    (isLegacy ? database.prepare(text).all() : []).map(({ value }) => String(value));
+  const triggers = column('select sql as value from polder_triggers');
+  const digests = column('select lower(hex(digest)) as value from polder_migrations');
+  database.exec('begin; drop table if exists polder_state');
+  if (isLegacy) database.exec('drop table polder_triggers; drop table polder_parts; drop table polder_migrations');
+  createOwnTables(database);
+  for (const trigger of triggers) database.exec(trigger);
+  for (const digest of digests) recordMigration(database, { name: nameOfDigest(digest), digest });
+  database.exec('commit');
+}
+
+export interface TableDifference {
+  readonly table: string;
+  /** The first rows that only one side has, as SQL literals. */
+  readonly onlyInOld: readonly string[];
+  readonly onlyInConverted: readonly string[];
+}
+
+export interface Comparison {
+  readonly tableCount: number;
+  /** Null if the converted database has changed already. */
+  readonly differences: readonly TableDifference[] | null;
+}
+
+/** Calls `onPinned` once later changes of the converted database no longer affect the result. */
+export function compareWithConverted(oldPath: string, convertedPath: string, onPinned: () => void): Comparison {
+  const database = openDatabase(convertedPath, { readOnly: true });
+  try {
+    database.prepare('attach ? as old').run(oldPath);
+    database.exec('begin');
+    const isUnchanged = readSequence(database) === 1;
+    onPinned();
+    const tablesOf = (schema: string): string[] =>
+      database
+        .prepare(USER_TABLES)
+        .all(schema)
+        .map(({ name }) => String(name));
+    const tables = tablesOf('old');
+    if (!isUnchanged) return { tableCount: tables.length, differences: null };
+    const differences = [...new Set([...tables, ...tablesOf('main')])]
+      .map((table) => compareTable(database, table))
+      .filter(({ onlyInOld, onlyInConverted }) => onlyInOld.length + onlyInConverted.length > 0);
+    return { tableCount: tables.length, differences };
+  } finally {
+    database.close();
+  }
+}
+
+function compareTable(database: DatabaseSync, table: string): TableDifference {
+  const [old, converted] = ['old', 'main'].map((schema) => {
+    const columns = database.prepare('select name from pragma_table_info(?, ?)').all(table, schema);
+    const row = `concat_ws(', ', ${columns.map(({ name }) => `quote(${quoteName(String(name))})`).join(', ')})`;
+    return columns.length === 0
+      ? 'select null as row where false'
+      : `select ${row} as row from ${schema}.${quoteName(table)}`;
+  });
+  const rowsOf = (text: string): string[] =>
+    database
+      .prepare(`${text} limit ${MAX_REPORTED_ROWS}`)
+      .all()
+      .map(({ row }) => String(row));
+  return {
+    table,
+    onlyInOld: rowsOf(`${old} except ${converted}`),
+    onlyInConverted: rowsOf(`${converted} except ${old}`),
+  };
+}

@@ -1,0 +1,75 @@
+/**
+ * Copies a database of version 0 while it is used. The copy consists of the database file and the valid part of its write-ahead log
+ * at one moment. SQLite changes neither as long as a read transaction of that moment is open:
+ *
+ * - A checkpoint writes only pages to the file that are in the copied part of the log, which replaces them.
+ * - If the log was in the file completely, SQLite may begin the log anew, but does not change the file. The copied part
+ *   of the log is then worth nothing, so the copy ends by saying so.
+ */
+
+import { fstatSync, readSync } from 'node:fs';
+import { PIECE } from '../machine/copy.ts';
+import {
+  FRAME_HEADER_BYTES,
+  FRAME_SALTS_AT,
+  SALTS_BYTES,
+  WAL_HEADER_BYTES,
+  WAL_PAGE_SIZE_AT,
+  WAL_SALTS_AT,
+} from '../pages/format.ts';
+
+const PIECE_BYTES = 256 * 1024;
+
+export interface DatabaseFiles {
+  readonly database: number;
+  readonly log: number;
+}
+
+/** The caller has opened a read transaction. `end` closes it. */
+export function* copyOf({ database, log }: DatabaseFiles, end: () => void): Generator<Uint8Array> {
+  try {
+    const databaseBytes = fstatSync(database).size;
+    const salts = read(log, WAL_SALTS_AT, SALTS_BYTES);
+    const logBytes = validBytes(log, salts);
+    const isSameLog = (): boolean => read(log, WAL_SALTS_AT, SALTS_BYTES).equals(salts);
+    for (let at = 0; at < databaseBytes; at += PIECE_BYTES) {
+      yield piece(PIECE.legacyDatabase, database, at, Math.min(PIECE_BYTES, databaseBytes - at));
+    }
+    for (let at = 0; at < logBytes && isSameLog(); at += PIECE_BYTES) {
+      yield piece(PIECE.legacyWal, log, at, Math.min(PIECE_BYTES, logBytes - at));
+    }
+    yield Uint8Array.of(isSameLog() ? PIECE.end : PIECE.endWithoutLegacyWal);
+  } finally {
+    end();
+  }
+}
+
+/** Returns the size of the log's part that belongs to the present round. What follows was left by earlier ones. */
+function validBytes(log: number, salts: Buffer): number {
+  const { size } = fstatSync(log);
+  if (size < WAL_HEADER_BYTES) return 0;
+  const frameBytes = FRAME_HEADER_BYTES + read(log, WAL_PAGE_SIZE_AT, 4).readUInt32BE();
+  const isValid = (frame: number): boolean =>
+    read(log, WAL_HEADER_BYTES + frame * frameBytes + FRAME_SALTS_AT, SALTS_BYTES).equals(salts);
+  let [valid, invalid] = [0, Math.floor((size - WAL_HEADER_BYTES) / frameBytes)];
+  while (valid < invalid) {
+    const middle = Math.floor((valid + invalid) / 2);
+    if (isValid(middle)) valid = middle + 1;
+    else invalid = middle;
+  }
+  return WAL_HEADER_BYTES + valid * frameBytes;
+}
+
+function read(file: number, at: number, length: number): Buffer {
+  const bytes = Buffer.alloc(length);
+  readSync(file, bytes, 0, length, at);
+  return bytes;
+}
+
+/** A checkpoint can shorten the file. The missing pages are then unused, or in the log. */
+function piece(type: number, file: number, at: number, length: number): Uint8Array {
+  const bytes = new Uint8Array(1 + length);
+  bytes[0] = type;
+  readSync(file, bytes, 1, length, at);
+  return bytes;
+}

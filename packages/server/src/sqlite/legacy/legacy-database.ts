@@ -1,0 +1,209 @@
+/**
+ * A database under version 0 of the rules, which replicated changesets and ran each migration at every member. It replays
+ * such entries and serves reads until it is converted. Its triggers are rows of `polder_triggers`, because applying a
+ * changeset must not fire them.
+ */
+import { closeSync, fsync, openSync } from 'node:fs';
+import type { DatabaseSync } from 'node:sqlite';
+import { promisify } from 'node:util';
+import { ByteReader, ByteWriter, PolderError, SessionTable } from '@polder/core';
+import { isInTransaction, openDatabase, quoteName, SQLITE, sqliteCodeOf } from '../sql/database.ts';
+import { digestOf, nameOfDigest } from '../sql/own-tables.ts';
+import { Reader } from '../sql/reader.ts';
+import { readCallId } from '../write/call.ts';
+import { replaceClock } from './clock.ts';
+import { copyOf, type DatabaseFiles } from './copy.ts';
+
+const SETUP = `
+  pragma busy_timeout = 5000; pragma journal_mode = wal; pragma synchronous = normal;
+  create table if not exists polder_state (id integer primary key, base integer not null, calls blob not null, record blob not null);
+  create table if not exists polder_parts (part integer primary key, batch integer not null, bytes blob not null);
+  create table if not exists polder_triggers (name text not null primary key, sql text not null) without rowid;
+  create table if not exists polder_migrations (digest blob not null primary key, entry integer not null) without rowid;`;
+/** Finds what made version 0 reject a migration: a deferred foreign key, or a table without a primary key. */
+const UNSUPPORTED_SCHEMA = `select 1 from sqlite_schema where sql like '%initially%deferred%' union all
+  select 1 from pragma_table_list as t where schema = 'main' and type = 'table' and name not like 'sqlite\\_%' escape '\\'
+  and not exists (select 1 from pragma_table_info(t.name) where pk > 0)`;
+const MIGRATE = 1;
+
+export class LegacyDatabase {
+  readonly path: string;
+  /** The record of the last commit before this start. */
+  readonly record: Uint8Array | null = null;
+  readonly #database: DatabaseSync;
+  readonly #reader: Reader;
+  /** Closing these descriptors would drop SQLite's locks, so they stay open as long as the database. */
+  readonly #files: DatabaseFiles;
+  readonly #setClock: ReturnType<typeof replaceClock>;
+  /** Members of version 0 need it in a copy. */
+  readonly #calls = new SessionTable();
+  /** The last entry that changed the data. */
+  #base = 0;
+  /** The commands of the open transaction, which must be repeated if a migration rolls it back. */
+  #uncommitted: (readonly [command: Uint8Array, index: number])[] = [];
+  #copies = 0;
+  /** Whether a leader has built on an entry that had no effect here. */
+  hasDiverged = false;
+
+  constructor(path: string) {
+    this.path = path;
+    closeSync(openSync(path, 'a', 0o600));
+    this.#database = openDatabase(path, { enableForeignKeyConstraints: false });
+    this.#database.exec(SETUP);
+    this.#setClock = replaceClock(this.#database);
+    const state = this.#database.prepare('select base, calls, record from polder_state').get();
+    this.#files = { database: openSync(path, 'r+'), log: openSync(`${path}-wal`, 'r+') };
+    this.#reader = new Reader(path);
+    if (state === undefined) return;
+    this.#base = Number(state['base']);
+    this.#calls.load(new ByteReader(state['calls'] as Uint8Array));
+    this.record = state['record'] as Uint8Array;
+  }
+
+  /** Throws `StateDiverged`. */
+  get reader(): Reader {
+    if (!this.hasDiverged) return this.#reader;
+    const what = "This member's database differs from the leader's, through a fault of the previous release";
+    throw new PolderError('StateDiverged', `${what}. Finish the upgrade of all members, which replaces it.`);
+  }
+
+  findMigration(name: string): string | null {
+    const digest = name.slice(nameOfDigest('').length);
+    const find = this.#database.prepare('select 1 from polder_migrations where digest = ?');
+    return name === nameOfDigest(digest) && find.get(Buffer.from(digest, 'hex')) !== undefined ? digest : null;
+  }
+
+  /** Returns whether the command had an effect. One that stopped the members of version 0 has none. */
+  apply(command: Uint8Array, index: number): boolean {
+    this.#begin();
+    const reader = new ByteReader(command);
+    const hasEffect = reader.u8() === MIGRATE ? this.#migrate(reader, index) : this.#applyPart(reader, index);
+    if (isInTransaction(this.#database)) this.#uncommitted.push([command, index]);
+    else this.#repeatUncommitted();
+    return hasEffect;
+  }
+
+  #begin(): void {
+    if (!isInTransaction(this.#database)) this.#database.exec('begin immediate');
+  }
+
+  #repeatUncommitted(): void {
+    this.#base = Number(this.#database.prepare('select base from polder_state').get()?.['base'] ?? 0);
+    for (const [command, index] of this.#uncommitted.splice(0)) this.apply(command, index);
+  }
+
+  #applyPart(reader: ByteReader, index: number): boolean {
+    const [batch, part, partCount, bytes] = [reader.varint(), reader.varint(), reader.varint(), reader.rest()];
+    if (partCount === 1) return this.#applyBatch(new ByteReader(bytes), index);
+    const database = this.#database;
+    database.prepare('delete from polder_parts where batch <> ?').run(batch);
+    database.prepare('insert or replace into polder_parts values (?, ?, ?)').run(part, batch, bytes);
+    if (part < partCount - 1) return true;
+    const parts = database.prepare('select bytes from polder_parts order by part').all() as { bytes: Uint8Array }[];
+    database.exec('delete from polder_parts');
+    return (
+      parts.length === partCount &&
+      this.#applyBatch(new ByteReader(Buffer.concat(parts.map((each) => each.bytes))), index)
+    );
+  }
+
+  #applyBatch(reader: ByteReader, index: number): boolean {
+    const [base, changeset] = [reader.varint(), reader.bytes()];
+    this.hasDiverged ||= base > this.#base;
+    const applies = (): boolean => changeset.length === 0 || this.#database.applyChangeset(changeset);
+    if (base !== this.#base || !this.#attempt(applies)) return false;
+    const counterCount = reader.varint();
+    for (let at = 0; at < counterCount; at++) {
+      const [table, counter] = [reader.string(), reader.varint()];
+      this.#database.prepare('delete from sqlite_sequence where name = ?').run(table);
+      this.#database.prepare('insert into sqlite_sequence values (?, ?)').run(table, BigInt(counter));
+    }
+    if (changeset.length > 0 || counterCount > 0) this.#base = index;
+    for (let outcomes = reader.varint(); outcomes > 0; outcomes--) {
+      this.#calls.admit(readCallId(reader));
+      reader.bool();
+      reader.bytes();
+    }
+    return true;
+  }
+
+  #migrate(reader: ByteReader, index: number): boolean {
+    const database = this.#database;
+    this.#setClock(reader.varint(), index);
+    const sql = reader.string();
+    const triggers = () =>
+      database.prepare('select name, sql from polder_triggers').all() as { name: string; sql: string }[];
+    const hasEffect = this.#attempt(() => {
+      database.prepare('insert into polder_migrations values (?, ?)').run(Buffer.from(digestOf(sql), 'hex'), index);
+      for (const trigger of triggers()) database.exec(trigger.sql);
+      database.exec('delete from polder_triggers');
+      database.exec(sql);
+      database.exec("insert into polder_triggers select name, sql from sqlite_schema where type = 'trigger'");
+      for (const { name } of triggers()) database.exec(`drop trigger ${quoteName(name)}`);
+      return database.prepare(UNSUPPORTED_SCHEMA).get() === undefined;
+    });
+    if (hasEffect) this.#base = index;
+    this.#reader.onHeaderChanged();
+    return hasEffect;
+  }
+
+  /** Undoes the work unless it returns true. Throws only the errors of the disk. */
+  #attempt(work: () => boolean): boolean {
+    let isKept = false;
+    this.#database.exec('savepoint attempt');
+    try {
+      isKept = work();
+    } catch (error) {
+      if (sqliteCodeOf(error) === SQLITE.full || sqliteCodeOf(error) === SQLITE.ioError) throw error;
+    }
+    if (isInTransaction(this.#database))
+      this.#database.exec(isKept ? 'release attempt' : 'rollback to attempt; release attempt');
+    return isKept;
+  }
+
+  commit(record: Uint8Array): void {
+    this.#begin();
+    const calls = new ByteWriter();
+    this.#calls.save(calls);
+    this.#database
+      .prepare('insert or replace into polder_state values (1, ?, ?, ?)')
+      .run(this.#base, calls.finish(), record);
+    this.#database.exec('commit');
+    this.#uncommitted = [];
+  }
+
+  sync(): Promise<void> {
+    return promisify(fsync)(this.#files.log);
+  }
+
+  /** Keeps the database from being moved away until `release`. */
+  retain(): void {
+    this.#copies++;
+  }
+
+  release(): void {
+    this.#copies--;
+  }
+
+  get isRetained(): boolean {
+    return this.#copies > 0;
+  }
+
+  copy(): Iterable<Uint8Array> {
+    const pin = openDatabase(this.path, { readOnly: true });
+    // The first read fixes the moment.
+    pin.exec('begin; select 1 from polder_state');
+    this.retain();
+    return copyOf(this.#files, () => {
+      pin.close();
+      this.release();
+    });
+  }
+
+  close(): void {
+    this.#reader.close();
+    this.#database.close();
+    closeSync(this.#files.database);
+    closeSync(this.#files.log);
+  }
+}

@@ -1,0 +1,71 @@
+/** Compares a member's database of version 0 with the converted one, and moves it out of the store. */
+import { renameSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { PolderError } from '@polder/core';
+import { syncDirectorySync } from '../../storage/disk/sync-directory.ts';
+import type { SqliteMachine } from '../machine/machine.ts';
+import type { SqliteMember } from '../member.ts';
+import { Subprocess } from '../subprocess/subprocess.ts';
+import type { Comparison } from './convert.ts';
+
+const KEPT_FILE = 'before-conversion.db';
+const REPORT_FILE = 'conversion-differences.json';
+const TIMEOUT_MS = 3_600_000;
+
+/** Resolves when the file is moved. Throws if the member stops or replaces the machine first. */
+export async function retireLegacyDatabase(member: SqliteMember, machine: SqliteMachine): Promise<void> {
+  const { legacy } = machine;
+  if (legacy === null) return;
+  const dataDirectory = dirname(dirname(legacy.path));
+  const kept = join(dataDirectory, KEPT_FILE);
+  const comparison = await compare(member, machine, legacy.path);
+  if (comparison === null || comparison.differences === null) {
+    member.logger.warn({ kept }, 'the database was converted, but could not be compared with the old one');
+  } else if (comparison.differences.length > 0) {
+    const report = join(dataDirectory, REPORT_FILE);
+    writeFileSync(report, `${JSON.stringify(comparison.differences, null, 2)}\n`, { mode: 0o600, flush: true });
+    const tables = comparison.differences.map(({ table }) => table).join(', ');
+    const what = `Before its conversion, this member's database differed from the one that the cluster now uses (tables: ${tables})`;
+    member.reportDivergence(
+      new PolderError('StateDiverged', `${what}. ${report} lists the rows, and ${kept} has the old data.`),
+    );
+  }
+  await member.until(() => !machine.isUsable || (machine.isFirstBatchDurable && !legacy.isRetained), member.closed);
+  if (!machine.isUsable) return;
+  machine.legacy = null;
+  legacy.close();
+  // The WAL remains if another connection has the database open.
+  for (const suffix of ['-wal', ''])
+    moveIfPresent(`${legacy.path}${suffix}`, comparison?.tableCount === 0 ? null : `${kept}${suffix}`);
+  rmSync(`${legacy.path}-shm`, { force: true });
+  for (const directory of [dataDirectory, dirname(legacy.path)]) syncDirectorySync(directory);
+  member.logger.info({ kept }, 'the database was converted');
+}
+
+async function compare(member: SqliteMember, machine: SqliteMachine, oldPath: string): Promise<Comparison | null> {
+  const resume = (): void => {
+    machine.isPaused = false;
+    member.wake();
+  };
+  const subprocess = new Subprocess();
+  try {
+    member.publish();
+    const job = { type: 'compare', oldPath, path: machine.replica.path } as const;
+    return await subprocess.run(job, { signal: member.closed, timeoutMs: TIMEOUT_MS, onProgress: resume });
+  } catch (error) {
+    if (member.closed.aborted) throw error;
+    return null;
+  } finally {
+    resume();
+    await subprocess.close();
+  }
+}
+
+function moveIfPresent(from: string, to: string | null): void {
+  try {
+    if (to === null) rmSync(from);
+    else renameSync(from, to);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
+  }
+}

@@ -1,0 +1,129 @@
+/** Applies batches to the replica, each sequence number once. SPEC.md has the invariants. */
+import { join } from 'node:path';
+import { ByteReader, type SessionTable } from '@polder/core';
+import { applyPatch } from '../pages/patch.ts';
+import type { Replica } from '../pages/replica.ts';
+import { type BatchEnd, decodeOutcomes, decodePart, type Outcome, type Part } from './commands.ts';
+import { appendToSpool, recoverSpool, spoolName } from './spool.ts';
+import type { StoredState } from './state-file.ts';
+
+export interface AppliedBatch extends BatchEnd {
+  readonly batchId: number;
+  readonly pageNumbers: readonly number[];
+  readonly outcomes: readonly Outcome[];
+}
+
+interface UnfinishedBatch {
+  readonly batchId: number;
+  readonly pageNumbers: number[];
+  readonly outcomes: Uint8Array[];
+  spoolBytes: number;
+}
+
+export class Batches {
+  readonly #directory: string;
+  readonly #replica: Replica;
+  /** The batch that last changed the file before this start. The replica already has the pages of all batches up to it. */
+  readonly #fileSequence: number;
+  #unfinished: UnfinishedBatch | null = null;
+  #sequence: number;
+  #checksum: number;
+  /** The calls that have an outcome, for dedup. */
+  readonly calls: SessionTable;
+
+  /** Throws `CorruptStore`. */
+  constructor(
+    directory: string,
+    replica: Replica,
+    fileSequence: number,
+    stored: Pick<StoredState, 'sequence' | 'checksum' | 'calls'>,
+  ) {
+    this.#directory = directory;
+    this.#replica = replica;
+    this.#fileSequence = fileSequence;
+    this.#sequence = stored.sequence;
+    this.#checksum = stored.checksum;
+    this.calls = stored.calls;
+    this.#verifyChecksum();
+  }
+
+  /** The sequence number of the last applied batch. */
+  get sequence(): number {
+    return this.#sequence;
+  }
+
+  /** Whether the log has yet to repeat batches that the file already has. */
+  get isReplaying(): boolean {
+    return this.#sequence < this.#fileSequence;
+  }
+
+  get state(): Omit<StoredState, 'record' | 'usesPages'> {
+    const batch = this.#unfinished;
+    const spool = batch === null ? null : { batchId: batch.batchId, bytes: batch.spoolBytes };
+    return { sequence: this.#sequence, checksum: this.#checksum, calls: this.calls, spool };
+  }
+
+  /** Stages the parts of the batch that was unfinished at the last stop. */
+  async recover({ batchId, bytes }: NonNullable<StoredState['spool']>): Promise<void> {
+    const batch = { batchId, pageNumbers: [], outcomes: [], spoolBytes: bytes };
+    for await (const command of recoverSpool(join(this.#directory, spoolName(batchId)), bytes)) {
+      this.#stage(batch, decodePart(command));
+      this.#replica.spill();
+    }
+    this.#unfinished = batch;
+  }
+
+  /** Returns the batch that the part completes, or whether the part counts. Throws `CorruptStore`. */
+  apply(command: Uint8Array): AppliedBatch | boolean {
+    const part = decodePart(command);
+    const batch = this.#batchOf(part);
+    if (batch === null) return false;
+    // Patches must not be applied to other pages than the writer's, whose size may even differ.
+    if (part.checksumBefore !== this.#checksum) this.#replica.fail("its checksum differs from the cluster's");
+    this.#stage(batch, part);
+    if (part.end !== null) return this.#finish(batch, part.end);
+    batch.spoolBytes = appendToSpool(join(this.#directory, spoolName(batch.batchId)), batch.spoolBytes, command);
+    this.#replica.spill();
+    return true;
+  }
+
+  #batchOf({ sequence, batchId, index }: Part): UnfinishedBatch | null {
+    if (sequence <= this.#sequence) return null;
+    if (sequence > this.#sequence + 1)
+      this.#replica.fail(`it lacks the batches from ${this.#sequence + 1} to ${sequence - 1}`);
+    if (index === 0) {
+      this.#replica.rollback();
+      this.#unfinished = { batchId, pageNumbers: [], outcomes: [], spoolBytes: 0 };
+    }
+    const batch = this.#unfinished;
+    return batch?.batchId === batchId && batch.outcomes.length === index ? batch : null;
+  }
+
+  #stage(batch: UnfinishedBatch, { patches, outcomes }: Part): void {
+    batch.outcomes.push(outcomes);
+    if (this.isReplaying) return;
+    for (const reader = new ByteReader(patches, 'shared'); reader.remaining > 0; ) {
+      const pageNumber = reader.varint();
+      const page = new Uint8Array(this.#replica.readPage(pageNumber));
+      applyPatch(reader, page);
+      this.#replica.stage(pageNumber, page);
+      batch.pageNumbers.push(pageNumber);
+    }
+  }
+
+  #finish({ batchId, pageNumbers, outcomes: fragments }: UnfinishedBatch, end: BatchEnd): AppliedBatch {
+    if (!this.isReplaying) this.#replica.commit(end.pageCount, end.checksumAfter);
+    this.#unfinished = null;
+    this.#sequence++;
+    this.#checksum = end.checksumAfter;
+    this.#verifyChecksum();
+    const outcomes = decodeOutcomes(fragments.length === 1 ? (fragments[0] as Uint8Array) : Buffer.concat(fragments));
+    for (const { id } of outcomes) this.calls.admit(id);
+    return { ...end, batchId, pageNumbers, outcomes };
+  }
+
+  #verifyChecksum(): void {
+    if (this.isReplaying || this.#replica.checksums.total === this.#checksum) return;
+    this.#replica.fail('its checksum differs from the recorded one, so a disk or another program has changed it');
+  }
+}

@@ -1,0 +1,99 @@
+/** The commands in the log of a replicated database. SPEC.md explains how they are applied. */
+import { ByteReader, ByteWriter, PolderError } from '@polder/core';
+import { type CallId, readCallId, writeCallId } from '../write/call.ts';
+
+/** The version of the rules from which on pages are replicated. Version 0 replicated changesets. */
+export const PAGES_VERSION = 1;
+
+/** The first byte of a command. 1 and 2 belong to version 0. */
+const BEGIN = 0;
+const PART = 3;
+
+/** Changes nothing. Its index becomes the number of the proposer's incarnation. */
+export const BEGIN_COMMAND = Uint8Array.of(BEGIN);
+
+export interface Outcome {
+  readonly id: CallId;
+  /** Whether the transaction failed, so that `value` describes its error. */
+  readonly threw: boolean;
+  readonly value: Uint8Array;
+}
+
+/** A batch is the common effect of some transactions, or that of a migration. A large one takes several commands. */
+export interface Part {
+  /** Follows the sequence number of the state on which the batch was made. */
+  readonly sequence: number;
+  /** Random, because several batches may compete for one sequence number. */
+  readonly batchId: number;
+  readonly index: number;
+  /** Checksum of the database on which the batch was made. */
+  readonly checksumBefore: number;
+  /** Page numbers, each followed by its patch. */
+  readonly patches: Uint8Array;
+  /** A fragment of the encoded outcomes. */
+  readonly outcomes: Uint8Array;
+  /** Only the last part has it. */
+  readonly end: BatchEnd | null;
+}
+
+export interface BatchEnd {
+  readonly pageCount: number;
+  readonly checksumAfter: number;
+  /** The version of the writer's SQLite. */
+  readonly sqliteVersion: string;
+}
+
+export function commandType(command: Uint8Array): 'begin' | 'changesets' | 'part' {
+  const [type = BEGIN] = command;
+  if (type > PART)
+    throw new PolderError('MalformedBytes', `An entry has the unknown type ${type}. Update this member.`);
+  if (type === PART) return 'part';
+  return type === BEGIN ? 'begin' : 'changesets';
+}
+
+export function encodePart({ sequence, batchId, index, checksumBefore, patches, outcomes, end }: Part): Uint8Array {
+  const writer = new ByteWriter(patches.length + outcomes.length + 96);
+  writer.u8(PART);
+  for (const number of [sequence, batchId, index, checksumBefore]) writer.varint(number);
+  writer.bytes(patches);
+  writer.bytes(outcomes);
+  writer.bool(end !== null);
+  if (end !== null) {
+    for (const number of [end.pageCount, end.checksumAfter]) writer.varint(number);
+    writer.string(end.sqliteVersion);
+  }
+  return writer.finish();
+}
+
+/** The part shares the command's memory. Throws `MalformedBytes`. */
+export function decodePart(command: Uint8Array): Part {
+  const reader = new ByteReader(command, 'shared');
+  reader.u8();
+  const head = {
+    sequence: reader.varint(),
+    batchId: reader.varint(),
+    index: reader.varint(),
+    checksumBefore: reader.varint(),
+  };
+  const [patches, outcomes] = [reader.bytes(), reader.bytes()];
+  if (!reader.bool()) return { ...head, patches, outcomes, end: null };
+  const end = { pageCount: reader.varint(), checksumAfter: reader.varint(), sqliteVersion: reader.string() };
+  return { ...head, patches, outcomes, end };
+}
+
+export function encodeOutcomes(outcomes: readonly Outcome[]): Uint8Array {
+  const writer = new ByteWriter(1024);
+  for (const { id, threw, value } of outcomes) {
+    writeCallId(writer, id);
+    writer.bool(threw);
+    writer.bytes(value);
+  }
+  return writer.finish();
+}
+
+export function decodeOutcomes(bytes: Uint8Array): Outcome[] {
+  const reader = new ByteReader(bytes, 'shared');
+  const outcomes: Outcome[] = [];
+  while (reader.remaining > 0) outcomes.push({ id: readCallId(reader), threw: reader.bool(), value: reader.bytes() });
+  return outcomes;
+}

@@ -1,0 +1,59 @@
+/** The stream in which a member's files travel to another member. The first byte of each piece says where the rest belongs. */
+import { type FileHandle, open, unlink } from 'node:fs/promises';
+import { join } from 'node:path';
+import { PolderError } from '@polder/core';
+import { syncDirectory } from '../../storage/disk/sync-directory.ts';
+import { spoolName } from './spool.ts';
+import { decodeState, writeState } from './state-file.ts';
+
+export const REPLICA_FILE = 'replica.sqlite';
+/** The database of version 0, until it is converted. */
+export const LEGACY_FILE = 'database.sqlite';
+
+/** Version 0 knows the first four. The state comes before the spool. */
+export const PIECE = {
+  legacyDatabase: 0,
+  legacyWal: 1,
+  end: 2,
+  endWithoutLegacyWal: 3,
+  state: 4,
+  replica: 5,
+  spool: 6,
+} as const;
+
+export function makePiece(type: number, bytes: Uint8Array): Uint8Array {
+  return Buffer.concat([Uint8Array.of(type), bytes]);
+}
+
+/** Writes the pieces into an empty directory, durably. Throws `MalformedBytes` if the copy is incomplete. */
+export async function restoreCopy(directory: string, copy: AsyncIterable<Uint8Array>): Promise<void> {
+  const names = new Map<number, string>([
+    [PIECE.legacyDatabase, LEGACY_FILE],
+    [PIECE.legacyWal, `${LEGACY_FILE}-wal`],
+    [PIECE.replica, REPLICA_FILE],
+  ]);
+  const files = new Map<number, FileHandle>();
+  let type = -1;
+  try {
+    for await (const piece of copy) {
+      type = piece[0] ?? -1;
+      const [bytes, name] = [piece.subarray(1), names.get(type)];
+      if (type === PIECE.state) {
+        await writeState(directory, bytes);
+        names.set(PIECE.spool, spoolName(decodeState(bytes).spool?.batchId ?? 0));
+      } else if (name !== undefined) {
+        if (!files.has(type)) files.set(type, await open(join(directory, name), 'wx', 0o600));
+        await files.get(type)?.writeFile(bytes);
+      }
+    }
+    for (const file of files.values()) await file.sync();
+  } finally {
+    for (const file of files.values()) await file.close();
+  }
+  if (type !== PIECE.end && type !== PIECE.endWithoutLegacyWal) {
+    throw new PolderError('MalformedBytes', 'The copy of the database is incomplete. Use another copy.');
+  }
+  if (type === PIECE.endWithoutLegacyWal && files.has(PIECE.legacyWal))
+    await unlink(join(directory, `${LEGACY_FILE}-wal`));
+  await syncDirectory(directory);
+}

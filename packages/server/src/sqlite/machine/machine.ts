@@ -1,0 +1,271 @@
+/** The replicated state machine whose state is an SQLite database. */
+import { closeSync, existsSync, openSync } from 'node:fs';
+import { rename, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { defined, PolderError, SessionTable } from '@polder/core';
+import type { SelfCheckingMachine } from '../../embed/disk-machine.ts';
+import type { ApplyContext } from '../../embed/state-machine.ts';
+import { syncDirectory, syncFile } from '../../storage/disk/sync-directory.ts';
+import { LegacyDatabase } from '../legacy/legacy-database.ts';
+import { readAt } from '../pages/file-io.ts';
+import { createEmptyDatabase } from '../pages/format.ts';
+import { checksumPage, PageChecksums } from '../pages/page-checksums.ts';
+import { corruptDatabase, Replica } from '../pages/replica.ts';
+import { testPublishing } from '../pages/self-test.ts';
+import { Shadow } from '../pages/shadow.ts';
+import { isCorruption, SQLITE, sqliteCodeOf } from '../sql/database.ts';
+import { findMigration, readSequence } from '../sql/own-tables.ts';
+import { Reader } from '../sql/reader.ts';
+import { type AppliedBatch, Batches } from './batches.ts';
+import { commandType, PAGES_VERSION } from './commands.ts';
+import { LEGACY_FILE, makePiece, PIECE, REPLICA_FILE, restoreCopy } from './copy.ts';
+import { removeSpools, spoolName } from './spool.ts';
+import { decodeState, encodeState, readState, type StoredState, writeState } from './state-file.ts';
+
+const SHADOW_FILE = 'shadow.db';
+const SPOOL_PIECE_BYTES = 1024 * 1024;
+
+export interface MachineListener {
+  /** Called for each batch when it is applied, whichever member has made it. */
+  onBatch(batch: AppliedBatch): void;
+  /** Called when `damage` is set. */
+  onDamage(): void;
+}
+
+interface Parts {
+  readonly replica: Replica;
+  readonly shadow: Shadow;
+  readonly reader: Reader;
+  readonly batches: Batches;
+}
+
+/** A command's result says whether it had its effect. */
+export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, null> {
+  readonly #listener: MachineListener;
+  #directory = '';
+  readonly #opened: Partial<{ -readonly [Name in keyof Parts]: Parts[Name] }> = {};
+  /** The database of version 0, which holds the data until the first batch, and stays until it is compared with that. */
+  legacy: LegacyDatabase | null = null;
+  #usesPages = false;
+  #record: Uint8Array | null = null;
+  /** The encoded state of the last commit. */
+  #committed: Uint8Array | null = null;
+  #durableSequence = 0;
+  #isClosed = false;
+  damage: PolderError | null = null;
+  /** The batch whose pages the shadow has already, because it was made there. */
+  ownBatchId = 0;
+  /** Whether entries must wait, because the converted database is about to be compared with `legacy`. */
+  isPaused = false;
+
+  constructor(listener: MachineListener) {
+    this.#listener = listener;
+  }
+
+  get replica(): Replica {
+    return defined(this.#opened.replica, 'the database is open');
+  }
+
+  get shadow(): Shadow {
+    return defined(this.#opened.shadow, 'the database is open');
+  }
+
+  get batches(): Batches {
+    return defined(this.#opened.batches, 'the database is open');
+  }
+
+  /** The database of version 0 if the replica does not have its data yet. */
+  get unconverted(): LegacyDatabase | null {
+    return this.batches.sequence === 0 ? this.legacy : null;
+  }
+
+  /** Whether a crash cannot bring back the state before the first batch. */
+  get isFirstBatchDurable(): boolean {
+    return this.#durableSequence > 0;
+  }
+
+  /** The reader of the data, which sees the last `commit`. */
+  get reader(): Reader {
+    return this.unconverted?.reader ?? defined(this.#opened.reader, 'the database is open');
+  }
+
+  /** The file that has the data. */
+  get path(): string {
+    return this.unconverted?.path ?? this.replica.path;
+  }
+
+  /** Returns the digest with which a migration was recorded, or null if it has not run. */
+  findMigration(name: string): string | null {
+    const legacy = this.unconverted;
+    return legacy === null ? findMigration(this.reader.database, name) : legacy.findMigration(name);
+  }
+
+  get mayApply(): boolean {
+    return !this.isPaused && this.replica.ensureLock() && this.damage === null;
+  }
+
+  get isUsable(): boolean {
+    return !this.#isClosed && this.damage === null;
+  }
+
+  async load(directory: string): Promise<void> {
+    this.#directory = directory;
+    await testPublishing(directory);
+    this.#committed = await readState(directory);
+    const stored = this.#committed === null ? null : decodeState(this.#committed);
+    const path = join(directory, REPLICA_FILE);
+    if (!existsSync(path)) await createEmptyReplica(path);
+    const replica = await Replica.open(path, (error) => this.#onDamage(error));
+    this.#opened.replica = replica;
+    const fileSequence = this.#openReader(path);
+    const position = stored ?? initialState();
+    this.#opened.batches = new Batches(directory, replica, fileSequence, position);
+    this.#opened.shadow = new Shadow(join(directory, SHADOW_FILE), replica);
+    if (stored !== null && stored.spool !== null) await this.batches.recover(stored.spool);
+    if (existsSync(join(directory, LEGACY_FILE))) this.legacy = new LegacyDatabase(join(directory, LEGACY_FILE));
+    // What an earlier process has left counts as durable from now on, and SQLite has just created the WAL's file.
+    await Promise.all([replica.sync(), this.legacy?.sync(), syncDirectory(directory)]);
+    this.#usesPages = stored?.usesPages ?? false;
+    this.#durableSequence = position.sequence;
+    this.#record = (this.#usesPages ? null : this.legacy?.record) ?? stored?.record ?? null;
+  }
+
+  /** Returns the sequence number in the file. */
+  #openReader(path: string): number {
+    try {
+      this.#opened.reader = new Reader(path);
+      return readSequence(this.#opened.reader.database) ?? this.replica.fail('its table polder_state has no valid row');
+    } catch (cause) {
+      // Damage to the schema's text makes SQLite report a plain error.
+      if (isCorruption(cause) || sqliteCodeOf(cause) === SQLITE.error)
+        throw corruptDatabase(path, (cause as Error).message, cause);
+      throw cause;
+    }
+  }
+
+  #onDamage(error: PolderError): void {
+    if (this.#isClosed) return;
+    this.damage ??= error;
+    this.#listener.onDamage();
+  }
+
+  open(): Uint8Array | null {
+    return this.#record;
+  }
+
+  apply(command: Uint8Array, { index, version = 0 }: ApplyContext): boolean {
+    const type = commandType(command);
+    if (type === 'begin') return true;
+    if ((type === 'part') !== version >= PAGES_VERSION) return false;
+    return this.#write(() => {
+      if (type === 'part') return this.#applyPart(command);
+      this.legacy ??= new LegacyDatabase(join(this.#directory, LEGACY_FILE));
+      return this.legacy.apply(command, index);
+    });
+  }
+
+  #applyPart(command: Uint8Array): boolean {
+    this.#usesPages = true;
+    const batch = this.batches.apply(command);
+    if (typeof batch === 'boolean') return batch;
+    if (batch.batchId !== this.ownBatchId) this.shadow.markStale(batch.pageNumbers);
+    if (batch.pageNumbers.includes(1)) this.reader.onHeaderChanged();
+    this.isPaused = this.legacy !== null && this.batches.sequence === 1;
+    this.#listener.onBatch(batch);
+    return true;
+  }
+
+  /** Throws `CorruptStore`, or `DiskFull`: the member then stops, and loses nothing, because it applies the entry again. */
+  #write<Value>(work: () => Value): Value {
+    if (this.damage !== null) throw this.damage;
+    try {
+      return work();
+    } catch (cause) {
+      const code = sqliteCodeOf(cause);
+      if (code !== SQLITE.full && code !== SQLITE.ioError && !(cause instanceof Error && 'syscall' in cause))
+        throw cause;
+      const what = `The database cannot be written: ${(cause as Error).message}. Nothing is lost`;
+      throw new PolderError('DiskFull', `${what}. Free space on the disk, and start this member again.`, { cause });
+    }
+  }
+
+  commit(record: Uint8Array): void {
+    this.#write(() => {
+      if (this.legacy !== null && !this.#usesPages) return this.legacy.commit(record);
+      this.replica.publish();
+      this.#committed = encodeState({ ...this.batches.state, record, usesPages: this.#usesPages });
+    });
+  }
+
+  async sync(): Promise<void> {
+    const committed = this.#committed;
+    if (!this.isFirstBatchDurable) await this.legacy?.sync();
+    if (committed === null) return;
+    const { spool, sequence } = decodeState(committed);
+    await this.replica.sync();
+    if (spool !== null) await syncFile(join(this.#directory, spoolName(spool.batchId)));
+    await writeState(this.#directory, committed);
+    this.#durableSequence = sequence;
+    const isNeeded = (name: string): boolean =>
+      [spool, this.#committedSpool, this.batches.state.spool].some(
+        (each) => each !== null && spoolName(each.batchId) === name,
+      );
+    await removeSpools(this.#directory, isNeeded);
+  }
+
+  get #committedSpool(): Batches['state']['spool'] {
+    return this.#committed === null ? null : decodeState(this.#committed).spool;
+  }
+
+  view(): null {
+    return null;
+  }
+
+  *copy(): Generator<Uint8Array> {
+    // Members of version 0 understand this.
+    if (this.legacy !== null && !this.#usesPages) return yield* this.legacy.copy();
+    const [legacy, spool] = [this.unconverted, this.#committedSpool];
+    const snapshot = this.replica.snapshot();
+    let spoolFile: number | null = null;
+    try {
+      if (spool !== null) spoolFile = openSync(join(this.#directory, spoolName(spool.batchId)), 'r');
+      legacy?.retain();
+      yield makePiece(PIECE.state, defined(this.#committed ?? undefined, 'a copy follows a commit'));
+      for (const slice of snapshot.slices()) yield makePiece(PIECE.replica, slice);
+      for (let at = 0; spoolFile !== null && at < (spool?.bytes ?? 0); at += SPOOL_PIECE_BYTES) {
+        const length = Math.min(SPOOL_PIECE_BYTES, (spool?.bytes ?? 0) - at);
+        yield makePiece(PIECE.spool, readAt(spoolFile, Buffer.allocUnsafe(length), at));
+      }
+      if (legacy === null) yield Uint8Array.of(PIECE.end);
+      else yield* legacy.copy();
+    } finally {
+      snapshot.close();
+      legacy?.release();
+      if (spoolFile !== null) closeSync(spoolFile);
+    }
+  }
+
+  restore(directory: string, copy: AsyncIterable<Uint8Array>): Promise<void> {
+    return restoreCopy(directory, copy);
+  }
+
+  close(): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    const { reader, shadow, replica } = this.#opened;
+    // The last connection to close moves the WAL into the database file, if it may write.
+    for (const part of [this.legacy, reader, shadow, replica]) part?.close();
+  }
+}
+
+/** The state before the first batch. */
+function initialState(): Pick<StoredState, 'sequence' | 'checksum' | 'calls'> {
+  const checksums = new PageChecksums();
+  checksums.update(new Map([[1, checksumPage(1, createEmptyDatabase())]]), 1);
+  return { sequence: 0, checksum: checksums.total, calls: new SessionTable() };
+}
+
+async function createEmptyReplica(path: string): Promise<void> {
+  await writeFile(`${path}.part`, createEmptyDatabase(), { mode: 0o600, flush: true });
+  await rename(`${path}.part`, path);
+}

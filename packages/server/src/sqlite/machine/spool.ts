@@ -1,0 +1,53 @@
+/**
+ * Keeps the first parts of a large batch, because the log may be compacted before the last one arrives.
+ *
+ *   (length (4), CRC-32 (4), command)*
+ */
+import { appendFileSync, existsSync } from 'node:fs';
+import { open, readdir, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { crc32 } from 'node:zlib';
+import { corruptDatabase } from '../pages/replica.ts';
+
+const HEADER_BYTES = 8;
+const SPOOL_FILE = /^batch-\d+\.spool$/;
+
+export function spoolName(batchId: number): string {
+  return `batch-${batchId}.spool`;
+}
+
+/** `offset` is the spool's size so far. Returns its new size. */
+export function appendToSpool(path: string, offset: number, command: Uint8Array): number {
+  const header = Buffer.alloc(HEADER_BYTES);
+  header.writeUInt32LE(command.length, 0);
+  header.writeUInt32LE(crc32(command), 4);
+  appendFileSync(path, Buffer.concat([header, command]), { flag: offset === 0 ? 'w' : 'a', mode: 0o600 });
+  return offset + HEADER_BYTES + command.length;
+}
+
+/** Yields the commands in the first `bytes`, and removes the rest, which the log repeats. Throws `CorruptStore`. */
+export async function* recoverSpool(path: string, bytes: number): AsyncGenerator<Uint8Array> {
+  if (!existsSync(path)) throw corruptDatabase(path, 'the file is missing');
+  const file = await open(path, 'r+');
+  try {
+    await file.truncate(bytes);
+    for (let offset = 0; offset < bytes; ) {
+      const { buffer: header } = await file.read(Buffer.alloc(HEADER_BYTES), 0, HEADER_BYTES, offset);
+      const command = new Uint8Array(Math.min(header.readUInt32LE(0), bytes - offset));
+      await file.read(command, 0, command.length, offset + HEADER_BYTES);
+      const isIntact = command.length > 0 && crc32(command) === header.readUInt32LE(4);
+      if (!isIntact) throw corruptDatabase(path, `the part at offset ${offset} fails its checksum`);
+      yield command;
+      offset += HEADER_BYTES + command.length;
+    }
+  } finally {
+    await file.close();
+  }
+}
+
+/** `isNeeded` is asked right before each removal, because a new batch may begin meanwhile. */
+export async function removeSpools(directory: string, isNeeded: (name: string) => boolean): Promise<void> {
+  for (const name of await readdir(directory)) {
+    if (SPOOL_FILE.test(name) && !isNeeded(name)) await rm(join(directory, name), { force: true });
+  }
+}

@@ -1,0 +1,67 @@
+/** What a member stores beside its database. The database may be ahead of it, but never behind. */
+import { readFile, rename, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { crc32 } from 'node:zlib';
+import { ByteReader, ByteWriter, SessionTable } from '@polder/core';
+import { syncDirectory } from '../../storage/disk/sync-directory.ts';
+import { corruptDatabase } from '../pages/replica.ts';
+
+export const STATE_FILE = 'state';
+const FORMAT = 1;
+const CHECKSUM_BYTES = 4;
+
+export interface StoredState {
+  /** The record of `DiskStateMachine.commit`. */
+  readonly record: Uint8Array;
+  /** Whether the log has reached its first command with pages. Until then a database of version 0 holds the newest record. */
+  readonly usesPages: boolean;
+  readonly sequence: number;
+  /** Checksum of the database after the batch with that sequence number. */
+  readonly checksum: number;
+  readonly calls: SessionTable;
+  /** The unfinished batch, whose first parts are in a spool file. */
+  readonly spool: { readonly batchId: number; readonly bytes: number } | null;
+}
+
+export function encodeState({ record, usesPages, sequence, checksum, calls, spool }: StoredState): Uint8Array {
+  const writer = new ByteWriter(record.length + 256);
+  writer.u8(FORMAT);
+  writer.bytes(record);
+  writer.bool(usesPages);
+  for (const number of [sequence, checksum, spool?.batchId ?? 0, spool?.bytes ?? 0]) writer.varint(number);
+  calls.save(writer);
+  return writer.finish();
+}
+
+/** Replaces the file atomically and durably. */
+export async function writeState(directory: string, state: Uint8Array): Promise<void> {
+  const draft = join(directory, `${STATE_FILE}.part`);
+  const checksum = Buffer.alloc(CHECKSUM_BYTES);
+  checksum.writeUInt32LE(crc32(state));
+  await writeFile(draft, Buffer.concat([checksum, state]), { mode: 0o600, flush: true });
+  await rename(draft, join(directory, STATE_FILE));
+  await syncDirectory(directory);
+}
+
+/** Returns the bytes of `encodeState`, or null if there is no file. Throws `CorruptStore`. */
+export async function readState(directory: string): Promise<Uint8Array | null> {
+  const path = join(directory, STATE_FILE);
+  const bytes = await readFile(path).catch((error: NodeJS.ErrnoException) => {
+    if (error.code === 'ENOENT') return null;
+    throw error;
+  });
+  if (bytes === null) return null;
+  const state = new Uint8Array(bytes.subarray(CHECKSUM_BYTES));
+  if (state[0] === FORMAT && bytes.readUInt32LE() === crc32(state)) return state;
+  throw corruptDatabase(directory, `${path} fails its checksum`);
+}
+
+export function decodeState(state: Uint8Array): StoredState {
+  const reader = new ByteReader(state);
+  reader.u8();
+  const [record, usesPages, sequence, checksum] = [reader.bytes(), reader.bool(), reader.varint(), reader.varint()];
+  const spool = { batchId: reader.varint(), bytes: reader.varint() };
+  const calls = new SessionTable();
+  calls.load(reader);
+  return { record, usesPages, sequence, checksum, calls, spool: spool.bytes === 0 ? null : spool };
+}

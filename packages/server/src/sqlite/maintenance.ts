@@ -1,0 +1,117 @@
+/** The background work of a member: checkpoints, the scrub, and the upgrade from version 0. */
+import { encodeRaise } from '@polder/core';
+import { retireLegacyDatabase } from './legacy/retire.ts';
+import { PAGES_VERSION } from './machine/commands.ts';
+import type { SqliteMachine } from './machine/machine.ts';
+import type { SqliteMember } from './member.ts';
+import { CONVERSION } from './migrations/migrate.ts';
+import { Rewriter } from './migrations/rewrite.ts';
+import type { Subprocess } from './subprocess/subprocess.ts';
+import type { Writes } from './write/writes.ts';
+
+const TICK_MS = 250;
+/** The scrub reads one slice in each tick, but starts over at most once in this many ticks. */
+const SCRUB_TICKS = 20;
+const RETRY_MS = 5_000;
+const LONG_TIMEOUT_MS = 86_400_000;
+const RAISE_TIMEOUT_MS = 1_000;
+
+type Task = 'checkpoint' | 'shadow' | 'scrub' | 'upgrade' | 'retirement';
+
+export class Maintenance {
+  readonly #member: SqliteMember;
+  readonly #writes: Writes;
+  readonly #subprocess: Subprocess;
+  readonly #timer = setInterval(() => this.tick(), TICK_MS).unref();
+  readonly #running = new Map<Task, Promise<void>>();
+  readonly #retryAtMs = new Map<Task, number>();
+  #scrubbedSlices = 0;
+
+  /** `subprocess` also runs the queries, so that a checkpoint finds a gap between two of them. */
+  constructor(member: SqliteMember, writes: Writes, subprocess: Subprocess) {
+    this.#member = member;
+    this.#writes = writes;
+    this.#subprocess = subprocess;
+  }
+
+  tick(): void {
+    this.#writes.tick();
+    const { machine } = this.#member;
+    if (machine === null) return;
+    if (machine.legacy !== null && machine.unconverted === null) {
+      this.#start('retirement', () => retireLegacyDatabase(this.#member, machine));
+    }
+    this.#start('upgrade', () => this.#upgrade(machine));
+    this.#start('scrub', async () => this.#scrub(machine));
+    this.#start('checkpoint', () => this.#checkpoint(machine));
+    this.#start('shadow', () => this.#updateShadow(machine));
+  }
+
+  #start(task: Task, run: () => Promise<void>): void {
+    if (this.#running.has(task) || performance.now() < (this.#retryAtMs.get(task) ?? 0)) return;
+    const { machine, closed, logger } = this.#member;
+    const onError = (error: unknown): void => {
+      // The host reports damage itself.
+      if (closed.aborted || machine?.isUsable !== true) return;
+      logger.warn({ err: error, task }, 'background work on the database failed, and is retried');
+      this.#retryAtMs.set(task, performance.now() + RETRY_MS);
+    };
+    this.#running.set(
+      task,
+      run()
+        .catch(onError)
+        .finally(() => this.#running.delete(task)),
+    );
+  }
+
+  /** Finds damage in pages that no batch changes. Reads through SQLite verify no checksums. */
+  #scrub(machine: SqliteMachine): void {
+    if (!machine.mayApply) return;
+    const { replica, shadow } = machine;
+    const first = this.#scrubbedSlices++ * replica.slicePages + 1;
+    if (first > replica.pageCount) {
+      if (this.#scrubbedSlices >= SCRUB_TICKS) this.#scrubbedSlices = 0;
+      return;
+    }
+    const pages = shadow.scrub(replica.readSlice(first));
+    if (pages > 0)
+      this.#member.logger.warn({ pages }, `${shadow.path} differs from the database, and is restored from it`);
+  }
+
+  async #checkpoint(machine: SqliteMachine): Promise<void> {
+    const { replica } = machine;
+    if (!replica.isCheckpointDue || !machine.mayApply) return;
+    const job = { type: 'checkpoint', path: replica.path } as const;
+    // Without the child process, this thread does all the work.
+    await replica.checkpoint(() => this.#subprocess.run(job, { timeoutMs: LONG_TIMEOUT_MS }).catch(() => undefined));
+  }
+
+  /** Keeps a follower's shadow close to its replica, so that it can take over quickly. */
+  async #updateShadow({ shadow }: SqliteMachine): Promise<void> {
+    if (shadow.isFarBehind) await this.#writes.lock.holdLocally(async () => void (await shadow.catchUp()));
+  }
+
+  async #upgrade(machine: SqliteMachine): Promise<void> {
+    const member = this.#member;
+    const { host } = member;
+    if (!member.isLeader || !host.catchUp.isDone) return;
+    if (host.machine.rules.agreed < PAGES_VERSION) {
+      // The core waits for every member. A database without data must not, because its cluster may start with a majority.
+      if (machine.legacy !== null || !host.reachable().every(({ id }) => (host.supportOf(id) ?? -1) >= PAGES_VERSION))
+        return;
+      // This proposal gets no response.
+      await host.propose(encodeRaise(PAGES_VERSION), { timeoutMs: RAISE_TIMEOUT_MS }).catch(() => undefined);
+    } else if (machine.unconverted?.hasDiverged === true) await host.transferLeadership();
+    else if (machine.unconverted !== null) {
+      const rewriter = new Rewriter(member, this.#writes.lock, { timeoutMs: LONG_TIMEOUT_MS });
+      await rewriter.perform(CONVERSION).finally(() => rewriter.close());
+    }
+  }
+
+  /** The member's signal `closed` must have aborted. */
+  async close(): Promise<void> {
+    clearInterval(this.#timer);
+    await this.#subprocess.close();
+    await Promise.all(this.#running.values());
+  }
+}

@@ -1,0 +1,105 @@
+/** The parts of a member's host that the components of a replicated database use. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { PolderError } from '@polder/core';
+import { OperationError, stopped } from '../base/errors.ts';
+import type { HostedOnDisk } from '../embed/replicated-on-disk.ts';
+import type { CallOptions } from '../host/calls.ts';
+import { repairing } from '../host/not-serving.ts';
+import { PAGES_VERSION } from './machine/commands.ts';
+import type { SqliteMachine } from './machine/machine.ts';
+import { CALL_TIMEOUT_MS } from './write/calls.ts';
+
+export type Hosted = HostedOnDisk<Uint8Array, boolean, null>;
+
+const POLL_MS = 10;
+const RETRY_MS = 100;
+/** The errors of a read that reached no leader. */
+const LEADERLESS_CODES = new Set(['NoLeader', 'NotApplied', 'Unknown']);
+
+export class SqliteMember {
+  readonly host: Hosted['host'];
+  readonly replicated: Hosted['member'];
+  readonly wake: () => void;
+  readonly #closed = new AbortController();
+
+  constructor({ host, member, wake }: Hosted) {
+    this.host = host;
+    this.replicated = member;
+    this.wake = wake;
+  }
+
+  get id(): number {
+    return this.host.options.self.id;
+  }
+
+  get logger(): Hosted['host']['options']['logger'] {
+    return this.host.options.logger;
+  }
+
+  get isLeader(): boolean {
+    return this.host.status().role === 'leader';
+  }
+
+  /** Aborts when the member closes or stops. */
+  get closed(): AbortSignal {
+    return this.#closed.signal;
+  }
+
+  close(): void {
+    this.#closed.abort();
+  }
+
+  /** Null while the database is damaged or being repaired, and after closing. A copy from the leader replaces it by another. */
+  get machine(): SqliteMachine | null {
+    if (this.closed.aborted || this.host.status().isRepairing) return null;
+    const machine = this.host.machine.machine as SqliteMachine;
+    return machine.isUsable ? machine : null;
+  }
+
+  /** The machine if batches can be made on it. */
+  get writableMachine(): SqliteMachine | null {
+    const { machine } = this;
+    const usesPages = this.host.machine.rules.agreed >= PAGES_VERSION;
+    return usesPages && machine?.mayApply === true && !machine.batches.isReplaying ? machine : null;
+  }
+
+  /** Shows all that is applied to SQLite's connections. Throws `NoLeader` during a repair. */
+  publish(): SqliteMachine {
+    const { machine } = this;
+    if (machine === null) throw this.closed.aborted ? stopped() : repairing();
+    this.host.machine.commit();
+    return machine;
+  }
+
+  /** Calls `use` once this member has applied all that was committed before the call. It waits for a leader until its time is over. */
+  async whenCurrent<Value>(use: (machine: SqliteMachine) => Value, options: CallOptions): Promise<Value> {
+    const endMs = performance.now() + (options.timeoutMs ?? CALL_TIMEOUT_MS);
+    for (let limits = options; ; limits = { ...options, timeoutMs: endMs - performance.now() }) {
+      try {
+        return (await this.host.whenCurrent(() => use(this.publish()), limits)).value;
+      } catch (error) {
+        const isTransient = error instanceof OperationError && LEADERLESS_CODES.has(error.code);
+        if (!isTransient || this.closed.aborted || performance.now() + 2 * RETRY_MS > endMs) throw error;
+      }
+      await sleep(RETRY_MS);
+    }
+  }
+
+  /** Resolves with the first truthy result of `find`. Throws the signal's reason. */
+  async until<Value>(find: () => Value | null | false, signal: AbortSignal): Promise<Value> {
+    for (;;) {
+      signal.throwIfAborted();
+      const found = find();
+      if (found !== null && found !== false) return found;
+      await sleep(POLL_MS);
+    }
+  }
+
+  reportDivergence(error: PolderError): void {
+    this.host.reportDivergence({
+      index: this.host.status().appliedIndex,
+      members: [this.host.options.self.name],
+      error,
+    });
+  }
+}

@@ -1,0 +1,113 @@
+/** The rewrites that users and upgrades ask for. */
+import { OperationError } from '../../base/errors.ts';
+import type { SqliteMachine } from '../machine/machine.ts';
+import type { SqliteMember } from '../member.ts';
+import { describeError } from '../sql/error-fields.ts';
+import { checkStatement } from '../sql/rules.ts';
+import { splitStatements } from '../sql/tokens.ts';
+import type { StatementResult } from '../sql/types.ts';
+import type { ExecuteStatement, Migration, PlannedMigration } from './migration.ts';
+import type { Rewrite, Rewriter, RunJob } from './rewrite.ts';
+
+const NO_RESULT: StatementResult = { columns: [], rows: [], changes: 0, lastInsertRowid: 0 };
+
+/** Runs the migrations that are not recorded yet, each as a batch of its own. */
+export async function migrate(
+  member: SqliteMember,
+  rewriter: Rewriter,
+  planned: readonly PlannedMigration[],
+): Promise<void> {
+  const digests = await rewriter.read((machine) => planned.map((migration) => findDigest(machine, migration)));
+  for (const [at, { name, digest, source }] of planned.entries()) {
+    if (source?.name !== name || [null, '', digest].includes(digests[at] ?? null)) continue;
+    member.logger.warn(
+      { migration: name },
+      'a migration was edited after it ran, and does not run again: add a new one instead',
+    );
+  }
+  const missing = planned.filter((_, at) => digests[at] === null);
+  const baseline = missing.filter(({ source }) => source === null);
+  if (baseline.length > 0) await rewriter.perform(rewriteOf(baseline, null));
+  for (const migration of missing) {
+    if (migration.source !== null) await rewriter.perform(rewriteOf([migration], migration.source));
+  }
+}
+
+function findDigest(machine: SqliteMachine, { aliases }: PlannedMigration): string | null {
+  return aliases.map((name) => machine.findMigration(name)).find((digest) => digest !== null) ?? null;
+}
+
+function rewriteOf(migrations: readonly PlannedMigration[], source: Migration | null): Rewrite {
+  return {
+    name: source?.name ?? '',
+    isDone: (machine) => migrations.every((migration) => findDigest(machine, migration) !== null),
+    records: migrations.map(({ name, digest }) => ({ name, digest })),
+    change: async (run, { shadow, replica }) => {
+      await run({ type: 'beginMigration', shadowPath: shadow.path });
+      if (source === null) return;
+      try {
+        await runSource(source, run);
+        await run({ type: 'checkMigration', path: replica.path });
+      } catch (error) {
+        throw migrationFailed(source.name, error);
+      }
+    },
+  };
+}
+
+/** `pragma foreign_keys` is left out: generated migrations switch it on again before they rebuild the next table. */
+function isKept(text: string): boolean {
+  return checkStatement(text, 'migration') !== 'foreignKeys';
+}
+
+async function runSource(source: Migration, run: RunJob): Promise<void> {
+  if ('sql' in source) return run({ type: 'exec', statements: splitStatements(source.sql).filter(isKept) });
+  let hasEnded = false;
+  const execute: ExecuteStatement = async (text, values = [], { readBigInts = false } = {}) => {
+    if (hasEnded)
+      throw new OperationError(
+        'TransactionEnded',
+        'notApplied',
+        'The statement did not run, because its migration has ended. Await each statement.',
+      );
+    return isKept(text) ? run({ type: 'execute', text, values, readBigInts }) : NO_RESULT;
+  };
+  try {
+    await source.run(execute);
+  } finally {
+    hasEnded = true;
+  }
+}
+
+function migrationFailed(name: string, cause: unknown): OperationError {
+  const { message, code, ...sqliteFields } = describeError(cause);
+  const what = `The migration${name === '' ? '' : ` ${JSON.stringify(name)}`} failed, and changed nothing: ${message}`;
+  if (code === 'MigrationRefused' || code === 'SubprocessFailed')
+    return new OperationError(code, 'notApplied', what, { cause });
+  return Object.assign(
+    new OperationError('MigrationFailed', 'notApplied', `${what}. Correct the migration.`, { cause }),
+    sqliteFields,
+  );
+}
+
+export const VACUUM: Rewrite = {
+  name: '',
+  isDone: () => false,
+  records: [],
+  change: async (run, { shadow }) => {
+    await run({ type: 'beginMigration', shadowPath: shadow.path });
+    await run({ type: 'exec', statements: ['vacuum'] });
+  },
+};
+
+/** Replicates this member's database of version 0 as the first batch. */
+export const CONVERSION: Rewrite = {
+  name: '',
+  isDone: (machine) => machine.unconverted === null,
+  converts: true,
+  records: [],
+  change: async (run, { path, shadow }) => {
+    await run({ type: 'convert', oldPath: path, shadowPath: shadow.path });
+    await run({ type: 'beginMigration', shadowPath: shadow.path });
+  },
+};

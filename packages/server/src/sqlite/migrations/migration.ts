@@ -1,0 +1,82 @@
+/** Migrations as users give them, and how each is recognized. */
+import { PolderError } from '@polder/core';
+import type { CallOptions } from '../../host/calls.ts';
+import { digestOf, type MigrationRecord, nameOfDigest } from '../sql/own-tables.ts';
+import type { SQLInputValue, StatementOptions, StatementResult } from '../sql/types.ts';
+
+export type ExecuteStatement = (
+  text: string,
+  values?: readonly SQLInputValue[],
+  options?: StatementOptions,
+) => Promise<StatementResult>;
+
+export type Migration =
+  | { readonly name: string; readonly sql: string }
+  /** `run` may wait for anything but this database's writes, and may be called again after a change of the leader. */
+  | { readonly name: string; readonly run: (execute: ExecuteStatement) => Promise<void> };
+
+export interface MigrationProgress {
+  readonly name: string;
+  /** It waits for a leader or for another member's migration, runs its statements, or sends the changed pages. */
+  readonly stage: 'waiting' | 'running' | 'replicating';
+  /** Size of the pages that were written or sent so far. */
+  readonly bytes: number;
+  readonly elapsedMs: number;
+}
+
+export interface MigrateOptions extends CallOptions {
+  /** The last migration that an existing database has already. It and the earlier ones are recorded without running. */
+  readonly baseline?: string;
+  /** Called when the stage changes, and twice a second. */
+  readonly onProgress?: (progress: MigrationProgress) => void;
+}
+
+export interface PlannedMigration extends MigrationRecord {
+  /** The names under which it may be recorded. */
+  readonly aliases: readonly string[];
+  /** Null if it is only recorded. */
+  readonly source: Migration | null;
+}
+
+/** Throws `InvalidOptions`. */
+export function planMigrations(
+  given: string | Migration | readonly Migration[],
+  baseline?: string,
+): PlannedMigration[] {
+  const planned = typeof given === 'string' ? [planUnnamed(given)] : [given].flat().map(planNamed);
+  const names = new Set<string>();
+  for (const { name } of planned) {
+    if (names.has(name))
+      throw new PolderError('InvalidOptions', `Two migrations are named ${JSON.stringify(name)}. Rename one.`);
+    names.add(name);
+  }
+  if (baseline === undefined) return planned;
+  const last = planned.findIndex(({ name }) => name === baseline);
+  if (last < 0)
+    throw new PolderError(
+      'InvalidOptions',
+      `The baseline ${JSON.stringify(baseline)} names none of the migrations. Give one of their names.`,
+    );
+  return planned.map((migration, at) => (at <= last ? { ...migration, source: null } : migration));
+}
+
+function withLineFeeds(text: string): string {
+  return text.replaceAll('\r\n', '\n');
+}
+
+function planNamed(source: Migration): PlannedMigration {
+  return {
+    name: source.name,
+    digest: 'sql' in source ? digestOf(withLineFeeds(source.sql)) : '',
+    aliases: [source.name],
+    source,
+  };
+}
+
+/** Version 0 recorded the digest of the exact string, with whichever line ends it had. */
+function planUnnamed(sql: string): PlannedMigration {
+  const normalized = withLineFeeds(sql);
+  const aliases = [normalized, sql, normalized.replaceAll('\n', '\r\n')].map((text) => nameOfDigest(digestOf(text)));
+  const digest = digestOf(normalized);
+  return { name: nameOfDigest(digest), digest, aliases, source: { name: '', sql } };
+}

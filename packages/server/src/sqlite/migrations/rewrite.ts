@@ -1,0 +1,182 @@
+/** Lets a child process change the shadow, and replicates the result as one batch. Migrations, VACUUM and the conversion do. */
+import { statSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { PolderError } from '@polder/core';
+import { aborted, OperationError, stopped, stoppedMeanwhile, timedOut } from '../../base/errors.ts';
+import { type CallOptions, timerMs } from '../../host/calls.ts';
+import type { SqliteMachine } from '../machine/machine.ts';
+import type { SqliteMember } from '../member.ts';
+import type { MigrationRecord } from '../sql/own-tables.ts';
+import type { Job, JobResult, JobType } from '../subprocess/jobs.ts';
+import { Subprocess } from '../subprocess/subprocess.ts';
+import { proposeBatch } from '../write/propose-batch.ts';
+import type { WriteLock } from '../write/write-lock.ts';
+import type { MigrationProgress } from './migration.ts';
+
+const DEFAULT_TIMEOUT_MS = 600_000;
+const RETRY_MS = 100;
+const PROGRESS_MS = 500;
+/** Errors of the cluster, after which a rewrite starts again. */
+const TRANSIENT_CODES = new Set(['NoLeader', 'NotApplied', 'NotLeader', 'TooManyRequests', 'Unknown', 'Stopped']);
+
+export type RunJob = <Type extends JobType>(job: Job<Type>) => Promise<JobResult<Type>>;
+
+export interface Rewrite {
+  readonly name: string;
+  /** Whether the rewrite is unnecessary. It is asked when this member is current, also under the write lock. */
+  readonly isDone: (machine: SqliteMachine) => boolean;
+  /** Only the conversion runs before the database is converted. */
+  readonly converts?: boolean;
+  readonly records: readonly MigrationRecord[];
+  /** Must run the job `beginMigration`, and may run others. */
+  readonly change: (run: RunJob, machine: SqliteMachine) => Promise<void>;
+}
+
+export interface RewriterOptions extends CallOptions {
+  readonly onProgress?: ((progress: MigrationProgress) => void) | undefined;
+}
+
+/** Performs rewrites one after another, within one time limit. */
+export class Rewriter {
+  readonly #member: SqliteMember;
+  readonly #lock: WriteLock;
+  readonly #options: RewriterOptions;
+  readonly #abort = new AbortController();
+  readonly #signal: AbortSignal;
+  readonly #timers: NodeJS.Timeout[];
+  #subprocess = new Subprocess();
+  #progress = { name: '', stage: 'waiting' as MigrationProgress['stage'], startedMs: 0, bytes: (): number => 0 };
+  /** Whether the last part of a batch was proposed, and its fate is unknown. */
+  #mayBeApplied = false;
+
+  constructor(member: SqliteMember, lock: WriteLock, options: RewriterOptions) {
+    const { signal, timeoutMs = DEFAULT_TIMEOUT_MS } = options;
+    this.#member = member;
+    this.#lock = lock;
+    this.#options = options;
+    this.#signal = AbortSignal.any([this.#abort.signal, member.closed, ...(signal === undefined ? [] : [signal])]);
+    this.#timers = [
+      setTimeout(() => this.#abort.abort(timedOut()), timerMs(timeoutMs)),
+      setInterval(() => this.#report(), PROGRESS_MS),
+    ];
+  }
+
+  /** Calls `read` once this member is current, and waits for a leader if necessary. */
+  read<Value>(read: (machine: SqliteMachine) => Value): Promise<Value> {
+    return this.#withRetries(() => this.#member.whenCurrent(read, { signal: this.#signal }));
+  }
+
+  /** Throws the errors of `change`, `Timeout`, `Aborted` and `Stopped`. */
+  async perform(rewrite: Rewrite): Promise<void> {
+    const member = this.#member;
+    this.#mayBeApplied = false;
+    this.#progress = { name: rewrite.name, stage: 'waiting', startedMs: performance.now(), bytes: () => 0 };
+    const isReady = (): boolean =>
+      rewrite.converts === true ? member.writableMachine !== null : member.writableMachine?.unconverted === null;
+    const attempt = async (): Promise<boolean> => {
+      this.#enter('waiting', () => 0);
+      await member.until(isReady, this.#signal);
+      return this.#lock.hold(this.#signal, () => this.#attempt(rewrite));
+    };
+    for (let isDone = false; !isDone; ) isDone = await this.#withRetries(attempt);
+  }
+
+  async #withRetries<Value>(attempt: () => Promise<Value>): Promise<Value> {
+    for (;;) {
+      try {
+        return await attempt();
+      } catch (error) {
+        if (this.#signal.aborted) throw this.#cancellation();
+        const isTransient =
+          error instanceof PolderError && (TRANSIENT_CODES.has(error.code) || error.code === 'CorruptStore');
+        if (!isTransient) throw error;
+      }
+      await sleep(RETRY_MS);
+    }
+  }
+
+  /** Returns false if another batch came first. */
+  async #attempt({ isDone, change, records }: Rewrite): Promise<boolean> {
+    const [member, signal] = [this.#member, this.#signal];
+    if (await member.whenCurrent(isDone, { signal })) return true;
+    const machine = member.writableMachine;
+    if (machine === null) return false;
+    const { shadow, batches } = machine;
+    const base = batches.sequence;
+    const subprocess = this.#subprocess;
+    const run: RunJob = (job) => subprocess.run(job, { signal, timeoutMs: Number.POSITIVE_INFINITY });
+    let isApplied = false;
+    try {
+      await shadow.lend();
+      if (batches.sequence !== base || isDone(member.publish())) return false;
+      const sizeBefore = sizeOf(shadow.path);
+      this.#enter('running', () => Math.max(0, sizeOf(shadow.path) - sizeBefore) + sizeOf(`${shadow.path}-wal`));
+      await untilAborted(change(run, machine), signal);
+      await run({ type: 'endMigration', records, sequence: base + 1 });
+      const changes = await shadow.changesOfBorrower();
+      const onPart = (pageBytes: number, isLast: boolean): void => {
+        this.#mayBeApplied ||= isLast;
+        this.#enter('replicating', () => pageBytes);
+      };
+      isApplied = await proposeBatch(member, { machine, base, changes, outcomes: [] }, { signal, onPart });
+      return isApplied;
+    } finally {
+      if (!isApplied) {
+        this.#subprocess = new Subprocess();
+        await subprocess.close();
+      }
+      shadow.takeBack(isApplied);
+    }
+  }
+
+  #enter(stage: MigrationProgress['stage'], bytes: () => number): void {
+    const hasChanged = stage !== this.#progress.stage;
+    this.#progress = { ...this.#progress, stage, bytes };
+    if (hasChanged) this.#report();
+  }
+
+  #report(): void {
+    const { name, stage, startedMs, bytes } = this.#progress;
+    if (startedMs === 0) return;
+    try {
+      this.#options.onProgress?.({ name, stage, bytes: bytes(), elapsedMs: Math.round(performance.now() - startedMs) });
+    } catch (error) {
+      this.#member.logger.warn({ err: error }, 'the callback onProgress has thrown');
+    }
+  }
+
+  #cancellation(): OperationError {
+    const { signal } = this.#options;
+    if (this.#member.closed.aborted) return this.#mayBeApplied ? stoppedMeanwhile(null) : stopped();
+    if (this.#mayBeApplied) return signal?.aborted === true ? aborted(signal, true) : timedOut();
+    const { name, stage } = this.#progress;
+    const what = `${name === '' ? 'The operation' : `The migration ${JSON.stringify(name)}`} was cancelled while it was ${stage}, and had no effect`;
+    if (signal?.aborted === true)
+      return new OperationError('Aborted', 'notApplied', `${what}.`, { cause: signal.reason as unknown });
+    const remedy =
+      stage === 'waiting' ? 'Check that a majority is running, and that all members are upgraded' : 'Raise timeoutMs';
+    return new OperationError('Timeout', 'notApplied', `${what}: its time was over. ${remedy}.`);
+  }
+
+  async close(): Promise<void> {
+    for (const timer of this.#timers) clearTimeout(timer);
+    await this.#subprocess.close();
+  }
+}
+
+function sizeOf(path: string): number {
+  return statSync(path, { throwIfNoEntry: false })?.size ?? 0;
+}
+
+/** A migration's function may wait for anything, so it is abandoned rather than awaited. */
+async function untilAborted(work: Promise<void>, signal: AbortSignal): Promise<void> {
+  const { promise, reject } = Promise.withResolvers<never>();
+  const onAbort = (): void => reject(signal.reason);
+  if (signal.aborted) onAbort();
+  signal.addEventListener('abort', onAbort);
+  try {
+    await Promise.race([work, promise]);
+  } finally {
+    signal.removeEventListener('abort', onAbort);
+  }
+}

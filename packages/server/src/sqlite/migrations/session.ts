@@ -1,0 +1,134 @@
+/**
+ * Runs one migration on the shadow, in the child process. It needs no transaction of its own: nothing is replicated before
+ * it has ended, and after a failure the shadow is restored.
+ */
+import type { DatabaseSync } from 'node:sqlite';
+import { isInTransaction, openDatabase, openShadowDatabase, quoteName } from '../sql/database.ts';
+import { executeStatement } from '../sql/execute.ts';
+import {
+  createOwnTables,
+  guardOwnTables,
+  type MigrationRecord,
+  recordMigration,
+  STORE_SEQUENCE,
+  unguardOwnTables,
+} from '../sql/own-tables.ts';
+import type { BoundStatement, SQLOutputValue, Statement, StatementResult } from '../sql/types.ts';
+
+/** The `errcode` of a violated foreign key. */
+const SQLITE_CONSTRAINT_FOREIGNKEY = 787;
+const EXCERPT_LENGTH = 120;
+
+export class MigrationSession {
+  readonly #database: DatabaseSync;
+
+  constructor(shadowPath: string) {
+    // With foreign keys on, dropping a table in order to rebuild it would delete the rows that refer to it.
+    this.#database = openShadowDatabase(shadowPath, { enableForeignKeyConstraints: false });
+    createOwnTables(this.#database);
+    guardOwnTables(this.#database);
+  }
+
+  exec(statements: readonly string[]): void {
+    for (const text of statements) {
+      try {
+        this.#database.exec(text);
+      } catch (error) {
+        const excerpt = text
+          .replace(/^(\s*--.*)*/, '')
+          .trim()
+          .replaceAll(/\s+/g, ' ')
+          .slice(0, EXCERPT_LENGTH);
+        throw Object.assign(error as Error, { message: `${(error as Error).message}, in ${JSON.stringify(excerpt)}` });
+      }
+    }
+  }
+
+  execute(statement: BoundStatement): StatementResult {
+    const prepare = (text: string, { readBigInts = false }): Statement<SQLOutputValue[]> => {
+      const prepared = this.#database.prepare(text);
+      prepared.setReadBigInts(readBigInts);
+      prepared.setReturnArrays(true);
+      return prepared as unknown as Statement<SQLOutputValue[]>;
+    };
+    return executeStatement({ prepare }, statement);
+  }
+
+  /** Throws if a transaction is open, or if a row lacks its parent and the database at `originalPath` has no such row. */
+  check(originalPath: string): void {
+    if (isInTransaction(this.#database)) {
+      throw Object.assign(new Error('it begins a transaction, and does not commit it. Add COMMIT.'), {
+        code: 'MigrationRefused',
+      });
+    }
+    const found = findViolations(this.#database);
+    if (found.length === 0) return;
+    const original = openDatabase(originalPath, { readOnly: true });
+    const tolerated = new Map<string, number>();
+    for (const { key } of findViolations(original)) tolerated.set(key, (tolerated.get(key) ?? 0) + 1);
+    original.close();
+    for (const { table, parent, key } of found) {
+      const count = tolerated.get(key) ?? 0;
+      tolerated.set(key, count - 1);
+      if (count > 0) continue;
+      const what = `FOREIGN KEY constraint failed: a row of ${table} has no parent in ${parent}`;
+      const message = `${what} (foreign keys are off in migrations, so nothing cascades)`;
+      throw Object.assign(new Error(message), { errcode: SQLITE_CONSTRAINT_FOREIGNKEY, errstr: 'constraint failed' });
+    }
+  }
+
+  /** Leaves all changes in the shadow's main file. */
+  end(records: readonly MigrationRecord[], sequence: number): void {
+    const database = this.#database;
+    database.exec('pragma query_only = off');
+    unguardOwnTables(database);
+    for (const record of records) recordMigration(database, record);
+    database.prepare(STORE_SEQUENCE).run({ sequence });
+    // Unlike the checkpoint at closing, this one reports a failure.
+    const { busy } = database.prepare('pragma main.wal_checkpoint(truncate)').get() ?? {};
+    if (busy !== 0) throw new Error('SQLite could not write its changes to the file');
+    database.close();
+  }
+}
+
+interface Violation {
+  readonly table: string;
+  readonly parent: string;
+  /** The values that refer to no parent. Unlike names and rowids, they survive a rebuild of the table. */
+  readonly key: string;
+}
+
+function findViolations(database: DatabaseSync): Violation[] {
+  const tables = database.prepare("select name from pragma_table_list where schema = 'main' and type = 'table'").all();
+  return tables.flatMap(({ name }) => {
+    try {
+      return findViolationsIn(database, String(name));
+    } catch (error) {
+      // A key that refers to no unique index fails the whole check. SQLite rejects each write to its table anyway.
+      if ((error as { errcode?: number }).errcode === 1) return [];
+      throw error;
+    }
+  });
+}
+
+function findViolationsIn(database: DatabaseSync, table: string): Violation[] {
+  const check = database.prepare('select "rowid", parent, fkid from pragma_foreign_key_check(?)');
+  check.setReadBigInts(true);
+  const byKey = Map.groupBy(check.all(table), ({ fkid }) => fkid ?? null);
+  return [...byKey].flatMap(([fkid, rows]) => {
+    const columns = database
+      .prepare('select "from" as name from pragma_foreign_key_list(?) where id = ?')
+      .all(table, fkid);
+    const values = columns.map(({ name }) => `hex(${quoteName(String(name))})`).join(" || ',' || ");
+    // A table WITHOUT ROWID does not say which row is meant, so its violations are only counted.
+    const select =
+      rows[0]?.['rowid'] === null
+        ? null
+        : database.prepare(`select ${values} as key from ${quoteName(table)} where _rowid_ = ?`);
+    return rows.map(({ rowid = null, parent }) => ({
+      table,
+      parent: String(parent),
+      key: String(select?.get(rowid)?.['key'] ?? ''),
+    }));
+  });
+}

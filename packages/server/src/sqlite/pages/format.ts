@@ -1,0 +1,105 @@
+/** The parts of SQLite's file format that Polder reads and writes (https://www.sqlite.org/fileformat2.html). */
+import { endianness } from 'node:os';
+
+export const DEFAULT_PAGE_SIZE = 4096;
+const DATABASE_HEADER_BYTES = 100;
+export const WAL_HEADER_BYTES = 32;
+export const FRAME_HEADER_BYTES = 24;
+export const SALTS_BYTES = 8;
+/** Offsets in the header of the write-ahead log (WAL). */
+export const WAL_PAGE_SIZE_AT = 8;
+export const WAL_SALTS_AT = 16;
+/** Offsets in the header of a frame, after its page number. Only a commit frame has a page count. */
+export const FRAME_PAGE_COUNT_AT = 4;
+export const FRAME_SALTS_AT = 8;
+export const WAL_VERSION = 3_007_000;
+export const IS_BIG_ENDIAN = endianness() === 'BE';
+
+const WAL_MAGIC = 0x377f0682;
+const LOCK_BYTE_AT = 2 ** 30;
+
+export type WalChecksum = readonly [number, number];
+
+/** SQLite never uses the page that holds its lock bytes, and Windows forbids writing it. */
+export function lockPageNumber(pageSize: number): number {
+  return LOCK_BYTE_AT / pageSize + 1;
+}
+
+/** Returns a database in WAL mode without tables. SQLite would write its own version into it, and members must start equal. */
+export function createEmptyDatabase(): Buffer {
+  const page = Buffer.alloc(DEFAULT_PAGE_SIZE);
+  page.write('SQLite format 3\0', 'latin1');
+  page.writeUInt16BE(DEFAULT_PAGE_SIZE, 16);
+  // Write and read version (WAL), reserved bytes per page, and the three fixed payload fractions.
+  page.set([2, 2, 0, 64, 32, 32], 18);
+  const [changeCounterAt, pageCountAt, versionValidForAt] = [24, 28, 92];
+  for (const at of [changeCounterAt, pageCountAt, versionValidForAt]) page.writeUInt32BE(1, at);
+  // The schema table: an empty leaf whose cell content area starts at the end of the page.
+  page[DATABASE_HEADER_BYTES] = 0x0d;
+  page.writeUInt16BE(DEFAULT_PAGE_SIZE, DATABASE_HEADER_BYTES + 5);
+  return page;
+}
+
+/** Frames count from 1. */
+export function frameOffset(frame: number, pageSize: number): number {
+  return WAL_HEADER_BYTES + (frame - 1) * (FRAME_HEADER_BYTES + pageSize);
+}
+
+/** Continues the checksum that chains the WAL's header and all its frames (section 4.2). */
+export function walChecksum(bytes: Uint8Array, previous: WalChecksum, isBigEndian: boolean): WalChecksum {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+  const isLittleEndian = !isBigEndian;
+  let first = previous[0] | 0;
+  let second = previous[1] | 0;
+  for (let at = 0; at < bytes.length; at += 8) {
+    first = (first + view.getInt32(at, isLittleEndian) + second) | 0;
+    second = (second + view.getInt32(at + 4, isLittleEndian) + first) | 0;
+  }
+  return [first >>> 0, second >>> 0];
+}
+
+/** Returns the header of a WAL with checksums in this machine's byte order. */
+export function encodeWalHeader(pageSize: number, salts: Uint8Array): { bytes: Buffer; checksum: WalChecksum } {
+  const bytes = Buffer.alloc(WAL_HEADER_BYTES);
+  bytes.writeUInt32BE(WAL_MAGIC + Number(IS_BIG_ENDIAN), 0);
+  bytes.writeUInt32BE(WAL_VERSION, 4);
+  bytes.writeUInt32BE(pageSize, WAL_PAGE_SIZE_AT);
+  bytes.set(salts, WAL_SALTS_AT);
+  const checksum = walChecksum(bytes.subarray(0, 24), [0, 0], IS_BIG_ENDIAN);
+  bytes.writeUInt32BE(checksum[0], 24);
+  bytes.writeUInt32BE(checksum[1], 28);
+  return { bytes, checksum };
+}
+
+/** The end of a WAL, from which the next frame continues. */
+export interface WalTail {
+  readonly frameCount: number;
+  readonly salts: Uint8Array;
+  readonly checksum: WalChecksum;
+  readonly isBigEndian: boolean;
+}
+
+export type NumberedPage = readonly [pageNumber: number, page: Uint8Array];
+
+/** Encodes the frames that follow `tail`. The last one is a commit frame unless `pageCount` is 0. */
+export function encodeFrames(
+  pages: readonly NumberedPage[],
+  pageCount: number,
+  tail: WalTail,
+): { bytes: Buffer; tail: WalTail } {
+  const frameBytes = FRAME_HEADER_BYTES + (pages[0]?.[1].length ?? 0);
+  const bytes = Buffer.allocUnsafe(pages.length * frameBytes);
+  let { checksum } = tail;
+  for (const [index, [pageNumber, page]] of pages.entries()) {
+    const at = index * frameBytes;
+    bytes.writeUInt32BE(pageNumber, at);
+    bytes.writeUInt32BE(index === pages.length - 1 ? pageCount : 0, at + FRAME_PAGE_COUNT_AT);
+    bytes.set(tail.salts, at + FRAME_SALTS_AT);
+    checksum = walChecksum(bytes.subarray(at, at + FRAME_SALTS_AT), checksum, tail.isBigEndian);
+    checksum = walChecksum(page, checksum, tail.isBigEndian);
+    bytes.writeUInt32BE(checksum[0], at + 16);
+    bytes.writeUInt32BE(checksum[1], at + 20);
+    bytes.set(page, at + FRAME_HEADER_BYTES);
+  }
+  return { bytes, tail: { ...tail, frameCount: tail.frameCount + pages.length, checksum } };
+}

@@ -1,0 +1,64 @@
+/** The checksum of each page, and that of the whole database, which follows from them. */
+import { crc32 } from 'node:zlib';
+
+const MODULUS = 2 ** 52;
+const WEIGHTS = 2 ** 19;
+
+export function checksumPage(pageNumber: number, page: Uint8Array): number {
+  return crc32(page, pageNumber);
+}
+
+/** CRCs are linear, so without the weight two pages that swap places would often keep their sum. */
+function weigh(pageNumber: number, checksum: number): number {
+  return checksum * (2 * (pageNumber % WEIGHTS) + 1);
+}
+
+export class PageChecksums {
+  #byPage = new Uint32Array(1024);
+  #pageCount = 0;
+  #total = 0;
+
+  get pageCount(): number {
+    return this.#pageCount;
+  }
+
+  /** The database's checksum: the weighted sum over its pages. */
+  get total(): number {
+    return this.#total;
+  }
+
+  get(pageNumber: number): number {
+    return pageNumber <= this.#pageCount ? (this.#byPage[pageNumber] ?? 0) : 0;
+  }
+
+  /** Returns what `total` would be after `update`. `changed` has all new pages, and none beyond `pageCount`. */
+  totalAfter(changed: ReadonlyMap<number, number>, pageCount: number): number {
+    let total = this.#total;
+    const replace = (pageNumber: number, checksum: number): void => {
+      total = (total + MODULUS - weigh(pageNumber, this.get(pageNumber))) % MODULUS;
+      total = (total + weigh(pageNumber, checksum)) % MODULUS;
+    };
+    for (const [pageNumber, checksum] of changed) replace(pageNumber, checksum);
+    for (let pageNumber = pageCount + 1; pageNumber <= this.#pageCount; pageNumber++) replace(pageNumber, 0);
+    return total;
+  }
+
+  update(changed: ReadonlyMap<number, number>, pageCount: number): void {
+    this.#total = this.totalAfter(changed, pageCount);
+    if (pageCount >= this.#byPage.length) {
+      const larger = new Uint32Array(2 * pageCount);
+      larger.set(this.#byPage);
+      this.#byPage = larger;
+    }
+    for (const [pageNumber, checksum] of changed) this.#byPage[pageNumber] = checksum;
+    this.#pageCount = pageCount;
+  }
+
+  clone(): PageChecksums {
+    const clone = new PageChecksums();
+    clone.#byPage = this.#byPage.slice();
+    clone.#pageCount = this.#pageCount;
+    clone.#total = this.#total;
+    return clone;
+  }
+}

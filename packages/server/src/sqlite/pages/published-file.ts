@@ -1,0 +1,193 @@
+/**
+ * An SQLite database in WAL mode into which Polder writes pages itself, while ordinary connections read it. A connection
+ * holds SQLite's write lock all the time, which keeps other programs from changing the file or restarting its WAL.
+ */
+import { randomBytes } from 'node:crypto';
+import { closeSync, fstatSync, fsync, fsyncSync, openSync } from 'node:fs';
+import type { DatabaseSync } from 'node:sqlite';
+import { promisify } from 'node:util';
+import { openDatabase, SQLITE, sqliteCodeOf } from '../sql/database.ts';
+import { readAt, writeAt } from './file-io.ts';
+import {
+  encodeFrames,
+  encodeWalHeader,
+  FRAME_HEADER_BYTES,
+  frameOffset,
+  IS_BIG_ENDIAN,
+  type NumberedPage,
+  SALTS_BYTES,
+  type WalTail,
+} from './format.ts';
+import { type IndexHeader, WalIndex } from './wal-index.ts';
+
+const fsyncAsync = promisify(fsync);
+
+/** Reads consecutive pages into a new buffer. */
+export type PageReader = (firstPageNumber: number, count: number) => Buffer;
+
+export class PublishedFile {
+  readonly pageSize: number;
+  readonly #lockHolder: DatabaseSync;
+  /** Closing any descriptor of these files drops the POSIX locks of the whole process, so they stay open until `close`. */
+  readonly #files: { readonly database: number; readonly wal: number; readonly index: number };
+  readonly #index: WalIndex;
+  #header: IndexHeader;
+  /** Includes uncommitted frames. */
+  #tail: WalTail;
+  #uncommitted: number[] = [];
+  /** The newest committed frame of each page that is in the WAL. */
+  #frames = new Map<number, number>();
+  #hasLock = true;
+  /** Whether another program has committed while the write lock was released for a checkpoint. */
+  hasForeignCommit = false;
+
+  /** Throws the errors of SQLite, such as SQLITE_BUSY if another program holds the write lock. */
+  constructor(path: string) {
+    this.#lockHolder = openDatabase(path);
+    const opened: number[] = [];
+    try {
+      this.#lockHolder.exec('pragma synchronous = normal; begin immediate');
+      this.pageSize = Number(this.#lockHolder.prepare('pragma page_size').get()?.['page_size']);
+      for (const suffix of ['', '-wal', '-shm']) opened.push(openSync(`${path}${suffix}`, 'r+'));
+    } catch (error) {
+      this.#lockHolder.close();
+      for (const file of opened) closeSync(file);
+      throw error;
+    }
+    const [database, wal, index] = opened as [number, number, number];
+    this.#files = { database, wal, index };
+    this.#index = new WalIndex(index);
+    this.#header = this.#loadIndex();
+    this.#tail = this.#header;
+  }
+
+  #loadIndex(): IndexHeader {
+    const { header, pageNumbers } = this.#index.load();
+    this.#frames = new Map(pageNumbers.map((pageNumber, at) => [pageNumber, at + 1]));
+    if (header.frameCount > 0) return header;
+    return { ...header, pageCount: Math.ceil(fstatSync(this.#files.database).size / this.pageSize) };
+  }
+
+  get pageCount(): number {
+    return this.#header.pageCount;
+  }
+
+  get walBytes(): number {
+    return frameOffset(this.#header.frameCount + 1, this.pageSize);
+  }
+
+  get hasUncommittedFrames(): boolean {
+    return this.#uncommitted.length > 0;
+  }
+
+  /** Reads committed pages. */
+  readonly read: PageReader = (first, count) => this.#read(this.#frames, first, count);
+
+  /** Returns a reader of the present pages. It stays valid until the next `renewLock` or `restartWal`. */
+  snapshot(): PageReader {
+    const frames = new Map(this.#frames);
+    return (first, count) => this.#read(frames, first, count);
+  }
+
+  #read(frames: ReadonlyMap<number, number>, first: number, count: number): Buffer {
+    const { pageSize } = this;
+    const pages = Buffer.allocUnsafeSlow(count * pageSize);
+    if (count > 1 || !frames.has(first)) readAt(this.#files.database, pages, (first - 1) * pageSize);
+    for (let at = 0; at < count; at++) {
+      const frame = frames.get(first + at);
+      if (frame === undefined) continue;
+      const page = pages.subarray(at * pageSize, (at + 1) * pageSize);
+      readAt(this.#files.wal, page, frameOffset(frame, pageSize) + FRAME_HEADER_BYTES);
+    }
+    return pages;
+  }
+
+  /** Appends frames that neither readers nor recovery see before `commit`. */
+  append(pages: readonly NumberedPage[]): void {
+    this.#writeFrames(pages, 0);
+  }
+
+  /** Appends at least one more page, and shows all appended pages to readers at once. */
+  commit(pages: readonly NumberedPage[], pageCount: number): void {
+    this.#writeFrames(pages, pageCount);
+    const header = { ...this.#tail, pageCount, commitCount: (this.#header.commitCount + 1) >>> 0 };
+    this.#index.append(this.#uncommitted, header, this.pageSize);
+    for (const [at, pageNumber] of this.#uncommitted.entries()) {
+      this.#frames.set(pageNumber, this.#header.frameCount + at + 1);
+    }
+    this.#header = header;
+    this.#uncommitted = [];
+  }
+
+  /** Forgets the uncommitted frames. The next ones overwrite them. */
+  rollback(): void {
+    this.#tail = this.#header;
+    this.#uncommitted = [];
+  }
+
+  #writeFrames(pages: readonly NumberedPage[], pageCount: number): void {
+    if (this.#tail.frameCount === 0) this.#writeWalHeader();
+    const { bytes, tail } = encodeFrames(pages, pageCount, this.#tail);
+    writeAt(this.#files.wal, bytes, frameOffset(this.#tail.frameCount + 1, this.pageSize));
+    this.#tail = tail;
+    for (const [pageNumber] of pages) this.#uncommitted.push(pageNumber);
+  }
+
+  #writeWalHeader(): void {
+    const salts = randomBytes(SALTS_BYTES);
+    const { bytes, checksum } = encodeWalHeader(this.pageSize, salts);
+    writeAt(this.#files.wal, bytes, 0);
+    // Without this, recovery after a power loss could replay a prefix of the previous WAL over newer pages.
+    fsyncSync(this.#files.wal);
+    this.#tail = { frameCount: 0, salts, checksum, isBigEndian: IS_BIG_ENDIAN };
+  }
+
+  /** Makes all commits durable. */
+  sync(): Promise<void> {
+    return fsyncAsync(this.#files.wal);
+  }
+
+  /** Returns whether this process holds the write lock, after trying to get it back. Nothing may be written without it. */
+  ensureLock(): boolean {
+    if (this.#hasLock) return true;
+    try {
+      this.#lockHolder.exec('begin immediate');
+    } catch (error) {
+      if (sqliteCodeOf(error) === SQLITE.busy) return false;
+      throw error;
+    }
+    this.#hasLock = true;
+    const header = this.#loadIndex();
+    if (header.commitCount !== this.#header.commitCount) this.hasForeignCommit = true;
+    this.#header = header;
+    this.#tail = header;
+    return true;
+  }
+
+  /** Lets a checkpoint of another connection copy all present frames, which the lock holder's older snapshot would prevent. */
+  renewLock(): void {
+    this.#releaseLock();
+    this.ensureLock();
+  }
+
+  /** Copies the remaining frames into the database file, and empties the WAL unless a reader still needs it. */
+  restartWal(): void {
+    this.#releaseLock();
+    try {
+      this.#lockHolder.exec('pragma wal_checkpoint(truncate)');
+    } finally {
+      this.ensureLock();
+    }
+  }
+
+  #releaseLock(): void {
+    // A rollback would adopt the newest index header and keep the connection's outdated cache.
+    if (this.#hasLock) this.#lockHolder.exec('commit');
+    this.#hasLock = false;
+  }
+
+  close(): void {
+    this.#lockHolder.close();
+    for (const file of Object.values(this.#files)) closeSync(file);
+  }
+}

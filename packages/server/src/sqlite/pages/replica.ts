@@ -1,0 +1,236 @@
+/**
+ * This member's copy of the replicated pages. It verifies each page that it reads, and keeps recent commits in memory until
+ * they are published, so that a page which changes often is written once.
+ *
+ *   stage … (spill) … stage ──► commit ──► publish ──► sync
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { PolderError } from '@polder/core';
+import { nextTurn } from '../../base/next-turn.ts';
+import { isCorruption, SQLITE, sqliteCodeOf } from '../sql/database.ts';
+import { lockPageNumber, type NumberedPage } from './format.ts';
+import { checksumPage, PageChecksums } from './page-checksums.ts';
+import { type PageReader, PublishedFile } from './published-file.ts';
+
+/** Scans read this much between two turns of the event loop. */
+const SLICE_BYTES = 1024 * 1024;
+const MAX_UNPUBLISHED_BYTES = 8 * 1024 * 1024;
+const CHECKPOINT_WAL_BYTES = 16 * 1024 * 1024;
+const LOCK_TIMEOUT_MS = 30_000;
+const LOCK_RETRY_MS = 100;
+
+/** The pages of one moment. No checkpoint runs before `close`. */
+export interface ReplicaSnapshot {
+  slices(): Iterable<Buffer>;
+  close(): void;
+}
+
+export class Replica {
+  readonly path: string;
+  readonly checksums = new PageChecksums();
+  readonly #file: PublishedFile;
+  readonly #onDamage: (error: PolderError) => void;
+  readonly #unpublished = new Map<number, Uint8Array>();
+  #hasUnpublishedCommit = false;
+  readonly #staged = new Map<number, Uint8Array>();
+  /** Also covers the staged pages that were spilled. */
+  readonly #stagedChecksums = new Map<number, number>();
+  #openSnapshots = 0;
+  #isClosed = false;
+
+  private constructor(path: string, file: PublishedFile, onDamage: (error: PolderError) => void) {
+    this.path = path;
+    this.#file = file;
+    this.#onDamage = onDamage;
+  }
+
+  /** Reads the whole file to compute its checksums. Throws `CorruptStore` or `DatabaseLocked`. */
+  static async open(path: string, onDamage: (error: PolderError) => void = () => undefined): Promise<Replica> {
+    const replica = new Replica(path, await openPublishedFile(path), onDamage);
+    try {
+      await replica.#scan();
+      return replica;
+    } catch (error) {
+      replica.close();
+      throw error;
+    }
+  }
+
+  async #scan(): Promise<void> {
+    const { pageCount } = this.#file;
+    for (let first = 1; first <= pageCount; first += this.slicePages) {
+      if (first > 1) await nextTurn();
+      const count = Math.min(this.slicePages, pageCount - first + 1);
+      const pages = this.#split(first, this.#file.read(first, count));
+      const checksums = new Map(pages.map(([pageNumber, page]) => [pageNumber, checksumPage(pageNumber, page)]));
+      this.checksums.update(checksums, first + count - 1);
+    }
+  }
+
+  get pageSize(): number {
+    return this.#file.pageSize;
+  }
+
+  get pageCount(): number {
+    return this.checksums.pageCount;
+  }
+
+  /** Number of pages that a scan should handle at a time. */
+  get slicePages(): number {
+    return SLICE_BYTES / this.pageSize;
+  }
+
+  /** Returns a committed page, or zeros beyond the end. The caller must not change it. Throws `CorruptStore`. */
+  readPage(pageNumber: number): Uint8Array {
+    if (pageNumber > this.pageCount) return new Uint8Array(this.pageSize);
+    return this.#unpublished.get(pageNumber) ?? this.#readVerified(this.#file.read, this.checksums, pageNumber, 1);
+  }
+
+  /** Publishes, and returns the pages of the slice that starts at `first`. Throws `CorruptStore`. */
+  readSlice(first: number): NumberedPage[] {
+    this.publish();
+    const count = Math.max(0, Math.min(this.slicePages, this.pageCount - first + 1));
+    return this.#split(first, this.#readVerified(this.#file.read, this.checksums, first, count));
+  }
+
+  #readVerified(read: PageReader, checksums: PageChecksums, first: number, count: number): Buffer {
+    if (this.#isClosed)
+      throw new PolderError('Stopped', `${this.path} is closed, because its member stops or has replaced it.`);
+    const pages = read(first, count);
+    for (const [pageNumber, page] of this.#split(first, pages)) {
+      if (checksumPage(pageNumber, page) !== checksums.get(pageNumber))
+        this.fail(`page ${pageNumber} fails its checksum`);
+    }
+    return pages;
+  }
+
+  #split(first: number, pages: Buffer): NumberedPage[] {
+    const { pageSize } = this;
+    const split: NumberedPage[] = [];
+    for (let at = 0; at < pages.length; at += pageSize)
+      split.push([first + at / pageSize, pages.subarray(at, at + pageSize)]);
+    return split;
+  }
+
+  /** Reports the file as damaged, and throws `CorruptStore`. */
+  fail(evidence: string): never {
+    const error = corruptDatabase(this.path, evidence);
+    this.#onDamage(error);
+    throw error;
+  }
+
+  /** Adds a page to the next commit, which may contain each page once. */
+  stage(pageNumber: number, page: Uint8Array): void {
+    this.#stagedChecksums.set(pageNumber, checksumPage(pageNumber, page));
+    if (pageNumber !== lockPageNumber(this.pageSize)) this.#staged.set(pageNumber, page);
+  }
+
+  /** Moves staged pages from memory into the WAL, where nobody sees them yet. One stays for the commit frame. */
+  spill(): void {
+    const pages = [...this.#staged].slice(1);
+    if (pages.length === 0) return;
+    this.publish();
+    this.#file.append(pages);
+    for (const [pageNumber] of pages) this.#staged.delete(pageNumber);
+  }
+
+  /** Throws `CorruptStore`, without any change, unless the database then has the expected checksum. */
+  commit(pageCount: number, expectedChecksum: number): void {
+    if (this.checksums.totalAfter(this.#stagedChecksums, pageCount) !== expectedChecksum) {
+      this.fail("its checksum differs from the cluster's");
+    }
+    if (this.#stagedChecksums.size === 0) return;
+    this.checksums.update(this.#stagedChecksums, pageCount);
+    for (const [pageNumber, page] of this.#staged) this.#unpublished.set(pageNumber, page);
+    this.#staged.clear();
+    this.#stagedChecksums.clear();
+    this.#hasUnpublishedCommit = true;
+    if (this.#file.hasUncommittedFrames || this.#unpublished.size * this.pageSize > MAX_UNPUBLISHED_BYTES)
+      this.publish();
+  }
+
+  rollback(): void {
+    this.#staged.clear();
+    this.#stagedChecksums.clear();
+    this.#file.rollback();
+  }
+
+  /** Shows all commits to SQLite's connections. */
+  publish(): void {
+    if (!this.#hasUnpublishedCommit) return;
+    this.#file.commit(
+      [...this.#unpublished].filter(([pageNumber]) => pageNumber <= this.pageCount),
+      this.pageCount,
+    );
+    this.#unpublished.clear();
+    this.#hasUnpublishedCommit = false;
+  }
+
+  /** Makes what is published durable. */
+  sync(): Promise<void> {
+    return this.#file.sync();
+  }
+
+  snapshot(): ReplicaSnapshot {
+    this.publish();
+    const [read, checksums, { slicePages }] = [this.#file.snapshot(), this.checksums.clone(), this];
+    const readSlice = (first: number): Buffer =>
+      this.#readVerified(read, checksums, first, Math.min(slicePages, checksums.pageCount - first + 1));
+    this.#openSnapshots++;
+    return {
+      *slices() {
+        for (let first = 1; first <= checksums.pageCount; first += slicePages) yield readSlice(first);
+      },
+      close: () => void this.#openSnapshots--,
+    };
+  }
+
+  /** Returns false while another program holds the write lock. Reports the file as damaged if that program has committed. */
+  ensureLock(): boolean {
+    const hasLock = this.#file.ensureLock();
+    if (this.#file.hasForeignCommit) this.#onDamage(corruptDatabase(this.path, 'another program has changed it'));
+    return hasLock;
+  }
+
+  get isCheckpointDue(): boolean {
+    const isBusy = this.#isClosed || this.#openSnapshots > 0 || this.#file.hasUncommittedFrames;
+    return !isBusy && this.#file.walBytes >= CHECKPOINT_WAL_BYTES;
+  }
+
+  /** `backfill` runs a passive checkpoint elsewhere, so that little is left for this thread. */
+  async checkpoint(backfill: () => Promise<unknown>): Promise<void> {
+    this.publish();
+    this.#file.renewLock();
+    await backfill();
+    if (!this.isCheckpointDue) return;
+    this.publish();
+    this.#file.restartWal();
+  }
+
+  close(): void {
+    if (!this.#isClosed) this.#file.close();
+    this.#isClosed = true;
+  }
+}
+
+export function corruptDatabase(path: string, evidence: string, cause?: unknown): PolderError {
+  return new PolderError('CorruptStore', `The database ${path} is damaged: ${evidence}.`, { cause });
+}
+
+async function openPublishedFile(path: string): Promise<PublishedFile> {
+  for (let waitedMs = 0; ; waitedMs += LOCK_RETRY_MS) {
+    try {
+      return new PublishedFile(path);
+    } catch (cause) {
+      // SQLite creates no WAL if the header names another journal mode.
+      const isDamaged = isCorruption(cause) || (cause as NodeJS.ErrnoException).code === 'ENOENT';
+      if (isDamaged) throw corruptDatabase(path, (cause as Error).message, cause);
+      if (sqliteCodeOf(cause) !== SQLITE.busy) throw cause;
+      if (waitedMs >= LOCK_TIMEOUT_MS) {
+        const message = `Another program holds the write lock of ${path}. End that program, and start this member again.`;
+        throw new PolderError('DatabaseLocked', message, { cause });
+      }
+    }
+    await sleep(LOCK_RETRY_MS);
+  }
+}

@@ -1,0 +1,56 @@
+/** Checks that this system's SQLite sees the pages that Polder publishes. That needs writes and memory maps to be coherent. */
+import { mkdir, rm, stat, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { PolderError } from '@polder/core';
+import { asError } from '../../base/errors.ts';
+import { openDatabase } from '../sql/database.ts';
+import { createEmptyDatabase } from './format.ts';
+import { PublishedFile } from './published-file.ts';
+
+const USER_VERSION_AT = 60;
+/** Devices on which the test has passed in this process. */
+const passedDevices = new Set<number>();
+
+/** Works in a subdirectory, and removes it. Throws `UnsupportedSystem`, or the errors of the file system. */
+export async function testPublishing(directory: string): Promise<void> {
+  const { dev } = await stat(directory);
+  if (passedDevices.has(dev)) return;
+  const scratch = join(directory, 'self-test');
+  const path = join(scratch, 'self-test.db');
+  await rm(scratch, { recursive: true, force: true });
+  await mkdir(scratch, { mode: 0o700 });
+  try {
+    await writeFile(path, createEmptyDatabase(), { mode: 0o600 });
+    publishAndRead(path, directory);
+    passedDevices.add(dev);
+  } finally {
+    await rm(scratch, { recursive: true, force: true });
+  }
+}
+
+function publishAndRead(path: string, directory: string): void {
+  const opened: { close(): void }[] = [];
+  try {
+    const file = new PublishedFile(path);
+    opened.push(file);
+    const reader = openDatabase(path, { readOnly: true });
+    opened.unshift(reader);
+    for (const version of [1, 2, 3, 4]) {
+      const page = file.read(1, 1);
+      page.writeUInt32BE(version, USER_VERSION_AT);
+      file.commit([[1, page]], 1);
+      if (version === 3) file.restartWal();
+      const found = reader.prepare('pragma user_version').get()?.['user_version'];
+      if (found !== version) throw new Error(`SQLite read version ${String(found)} of a page instead of ${version}`);
+    }
+  } catch (cause) {
+    const what = `The self-test of replicated SQLite failed in ${directory}: ${asError(cause).message}`;
+    throw new PolderError(
+      'UnsupportedSystem',
+      `${what}. No data was changed. Use a local disk with free space on Linux.`,
+      { cause },
+    );
+  } finally {
+    for (const each of opened) each.close();
+  }
+}

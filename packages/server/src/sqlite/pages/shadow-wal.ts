@@ -1,0 +1,72 @@
+/** Follows the commits that SQLite appends to the shadow's WAL. */
+import { closeSync, openSync } from 'node:fs';
+import { readAt } from './file-io.ts';
+import {
+  FRAME_HEADER_BYTES,
+  FRAME_PAGE_COUNT_AT,
+  FRAME_SALTS_AT,
+  frameOffset,
+  SALTS_BYTES,
+  WAL_SALTS_AT,
+} from './format.ts';
+
+export class ShadowWal {
+  readonly #file: number;
+  readonly #pageSize: number;
+  readonly #frameHeader = Buffer.alloc(FRAME_HEADER_BYTES);
+  /** The newest commit frame that `follow` has seen. */
+  #frameCount = 0;
+  #salts: Buffer = Buffer.alloc(SALTS_BYTES);
+  /** The newest frame of each page that the database file lacks. */
+  readonly frames = new Map<number, number>();
+  /** Size of the database after the newest commit. */
+  pageCount: number;
+  /** Whether frames of a rolled-back transaction follow the newest commit, which each `follow` must skip. */
+  hasDeadFrames = false;
+
+  constructor(path: string, pageSize: number, pageCount: number) {
+    this.#file = openSync(path, 'r');
+    this.#pageSize = pageSize;
+    this.pageCount = pageCount;
+  }
+
+  get bytes(): number {
+    return frameOffset(this.#frameCount + 1, this.#pageSize);
+  }
+
+  /** Reads the commits since the last call. `onPage` is called for each of their frames, before `frames` has it. */
+  follow(onPage: (pageNumber: number) => void): void {
+    const salts = readAt(this.#file, Buffer.alloc(SALTS_BYTES), WAL_SALTS_AT);
+    // The first write after a checkpoint restarts the WAL with new salts.
+    if (!salts.equals(this.#salts)) this.#frameCount = 0;
+    this.#salts = salts;
+    let uncommitted: number[] = [];
+    for (let frame = this.#frameCount + 1; ; frame++) {
+      const header = readAt(this.#file, this.#frameHeader, frameOffset(frame, this.#pageSize));
+      const pageNumber = header.readUInt32BE(0);
+      if (pageNumber === 0 || salts.compare(header, FRAME_SALTS_AT, FRAME_SALTS_AT + SALTS_BYTES) !== 0) break;
+      uncommitted.push(pageNumber);
+      const pageCount = header.readUInt32BE(FRAME_PAGE_COUNT_AT);
+      if (pageCount === 0) continue;
+      for (const committed of uncommitted) {
+        onPage(committed);
+        this.frames.set(committed, ++this.#frameCount);
+      }
+      uncommitted = [];
+      this.pageCount = pageCount;
+    }
+    this.hasDeadFrames = uncommitted.length > 0;
+  }
+
+  /** Returns null if the page has no frame. */
+  readPage(pageNumber: number): Buffer | null {
+    const frame = this.frames.get(pageNumber);
+    if (frame === undefined) return null;
+    const position = frameOffset(frame, this.#pageSize) + FRAME_HEADER_BYTES;
+    return readAt(this.#file, Buffer.allocUnsafeSlow(this.#pageSize), position);
+  }
+
+  close(): void {
+    closeSync(this.#file);
+  }
+}

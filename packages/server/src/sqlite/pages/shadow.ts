@@ -1,0 +1,250 @@
+/**
+ * A private copy of the replica, on which SQL runs before its effect is replicated. It is never synced, and whatever is
+ * wrong with it is restored from the replica.
+ *
+ *   idle ── connect ──► connected ── disconnect ──► idle       (transactions, in this process)
+ *   idle ── lend ─────► lent ─────── takeBack ────► idle       (migrations, in a child process)
+ */
+import { closeSync, constants, fstatSync, ftruncateSync, openSync, rmSync } from 'node:fs';
+import type { DatabaseSync } from 'node:sqlite';
+import { PolderError } from '@polder/core';
+import { nextTurn } from '../../base/next-turn.ts';
+import { openShadowDatabase } from '../sql/database.ts';
+import { readAt, writeAt } from './file-io.ts';
+import type { NumberedPage } from './format.ts';
+import { checksumPage } from './page-checksums.ts';
+import type { Replica } from './replica.ts';
+import { ShadowWal } from './shadow-wal.ts';
+
+const CHECKPOINT_WAL_BYTES = 4 * 1024 * 1024;
+
+/** The difference between the shadow and the replica. */
+export interface PageChanges {
+  /** Includes every page beyond the replica's end. */
+  readonly pageNumbers: readonly number[];
+  readonly pageCount: number;
+  read(pageNumber: number): Uint8Array;
+}
+
+export class Shadow {
+  readonly path: string;
+  readonly #replica: Replica;
+  readonly #file: number;
+  /** Pages that must be copied from the replica before SQLite uses the file again. */
+  readonly #stale = new Set<number>();
+  #connection: { readonly database: DatabaseSync; readonly wal: ShadowWal } | null = null;
+  /** Pages that the connection has committed since `acceptChanges`. */
+  readonly #changed = new Set<number>();
+  #isLent = false;
+  /** False if pages that are not marked as stale may differ from the replica. */
+  #isVerified = false;
+  #isClosed = false;
+
+  constructor(path: string, replica: Replica) {
+    this.path = path;
+    this.#replica = replica;
+    this.#file = openSync(path, constants.O_RDWR | constants.O_CREAT, 0o600);
+    this.#removeJournals();
+  }
+
+  #removeJournals(): void {
+    for (const suffix of ['-wal', '-shm', '-journal']) rmSync(`${this.path}${suffix}`, { force: true });
+  }
+
+  #readFile(first: number, count = 1): Buffer {
+    this.#assertOpen();
+    const { pageSize } = this.#replica;
+    return readAt(this.#file, Buffer.allocUnsafeSlow(count * pageSize), (first - 1) * pageSize);
+  }
+
+  #assertOpen(): void {
+    if (this.#isClosed)
+      throw new PolderError('Stopped', `${this.path} is closed, because its member stops or has replaced it.`);
+  }
+
+  /** Called for the pages of a batch that was not made on this shadow. */
+  markStale(pageNumbers: Iterable<number>): void {
+    for (const pageNumber of pageNumbers) this.#stale.add(pageNumber);
+  }
+
+  /** Makes the next `catchUp` compare all pages. */
+  distrust(): void {
+    this.#isVerified = false;
+  }
+
+  /** Compares a slice of the replica with the file, and marks the pages that differ as stale. Returns their number. */
+  scrub(pages: readonly NumberedPage[]): number {
+    if (this.#isLent) return 0;
+    const isExpected = (pageNumber: number): boolean =>
+      this.#stale.has(pageNumber) || this.#connection?.wal.frames.has(pageNumber) === true;
+    const damaged = this.#findDifferences(pages).filter((pageNumber) => !isExpected(pageNumber));
+    this.markStale(damaged);
+    return this.#isVerified ? damaged.length : 0;
+  }
+
+  #findDifferences(pages: readonly NumberedPage[]): number[] {
+    const { pageSize } = this.#replica;
+    const own = this.#readFile(pages[0]?.[0] ?? 1, pages.length);
+    const isEqual = (page: Uint8Array, at: number): boolean =>
+      own.compare(page, 0, pageSize, at * pageSize, (at + 1) * pageSize) === 0;
+    return pages.filter(([, page], at) => !isEqual(page, at)).map(([pageNumber]) => pageNumber);
+  }
+
+  /** Whether `connect` or `lend` may be called without `catchUp`. */
+  get isCurrent(): boolean {
+    return this.#isVerified && this.#stale.size === 0;
+  }
+
+  /** Whether `catchUp` has so much to do that it should not wait for the next write. */
+  get isFarBehind(): boolean {
+    return !this.#isVerified || this.#stale.size > this.#replica.slicePages;
+  }
+
+  /** Disconnects, and makes the file equal to the replica. Returns the number of pages that differed unexpectedly. */
+  async catchUp(): Promise<number> {
+    this.disconnect();
+    let differing = 0;
+    for (let first = 1; !this.#isVerified && first <= this.#replica.pageCount; first += this.#replica.slicePages) {
+      const found = this.#findDifferences(this.#replica.readSlice(first));
+      differing += found.filter((pageNumber) => !this.#stale.has(pageNumber)).length;
+      this.markStale(found);
+      await nextTurn();
+    }
+    this.#isVerified = true;
+    while (!this.#copyStalePages()) await nextTurn();
+    return differing;
+  }
+
+  /** Returns whether none is left. */
+  #copyStalePages(): boolean {
+    this.#assertOpen();
+    const { pageSize, pageCount, slicePages } = this.#replica;
+    let copied = 0;
+    for (const pageNumber of this.#stale) {
+      if (copied++ === 4 * slicePages) return false;
+      if (pageNumber <= pageCount) writeAt(this.#file, this.#replica.readPage(pageNumber), (pageNumber - 1) * pageSize);
+      this.#stale.delete(pageNumber);
+    }
+    ftruncateSync(this.#file, pageCount * pageSize);
+    return true;
+  }
+
+  /** Returns the connection, which stays the same until `disconnect`. The shadow must be current. */
+  connect(): DatabaseSync {
+    if (this.#connection !== null) return this.#connection.database;
+    this.#assertOpen();
+    const database = openShadowDatabase(this.path);
+    try {
+      database.exec(`pragma wal_autocheckpoint = 0; pragma journal_size_limit = ${4 * CHECKPOINT_WAL_BYTES}`);
+      const wal = new ShadowWal(`${this.path}-wal`, this.#replica.pageSize, this.#replica.pageCount);
+      this.#connection = { database, wal };
+      return database;
+    } catch (error) {
+      database.close();
+      throw error;
+    }
+  }
+
+  /**
+   * Returns what the connection has committed since `acceptChanges`. Throws `ShadowDamaged` if SQLite has changed a page
+   * that was damaged, because that damage would replicate with a valid checksum.
+   */
+  changes(): PageChanges {
+    const wal = this.#connection?.wal;
+    if (wal === undefined) throw new PolderError('Stopped', `${this.path} was closed during a transaction.`);
+    const damaged: number[] = [];
+    wal.follow((pageNumber) => {
+      this.#changed.add(pageNumber);
+      if (!wal.frames.has(pageNumber) && !this.#isIntact(pageNumber)) damaged.push(pageNumber);
+    });
+    if (damaged.length > 0) {
+      throw new PolderError(
+        'ShadowDamaged',
+        `Page ${damaged[0]} of ${this.path} is damaged. It is restored from the database.`,
+      );
+    }
+    const { pageSize } = this.#replica;
+    // SQLite does not write pages that one transaction has allocated and freed again.
+    const read = (pageNumber: number): Uint8Array => wal.readPage(pageNumber) ?? new Uint8Array(pageSize);
+    return this.#withNewPages([...this.#changed], wal.pageCount, read);
+  }
+
+  #isIntact(pageNumber: number): boolean {
+    const { pageCount, checksums } = this.#replica;
+    return pageNumber > pageCount || checksumPage(pageNumber, this.#readFile(pageNumber)) === checksums.get(pageNumber);
+  }
+
+  #withNewPages(changed: readonly number[], pageCount: number, read: PageChanges['read']): PageChanges {
+    const lastOld = Math.min(pageCount, this.#replica.pageCount);
+    const pageNumbers = changed.filter((pageNumber) => pageNumber <= lastOld);
+    for (let pageNumber = lastOld + 1; pageNumber <= pageCount; pageNumber++) pageNumbers.push(pageNumber);
+    return { pageNumbers, pageCount, read };
+  }
+
+  /** Called once the replica has the connection's changes, too. */
+  acceptChanges(): void {
+    this.#changed.clear();
+    if (this.#connection === null) return;
+    const { database, wal } = this.#connection;
+    if (wal.bytes < CHECKPOINT_WAL_BYTES && !wal.hasDeadFrames) return;
+    database.exec('pragma wal_checkpoint(restart)');
+    wal.frames.clear();
+  }
+
+  /** Closes the connection, and marks all that it has written as stale. */
+  disconnect(): void {
+    const connection = this.#connection;
+    if (connection === null) return;
+    this.#connection = null;
+    this.#changed.clear();
+    const { database, wal } = connection;
+    try {
+      wal.follow(() => undefined);
+      this.markStale(wal.frames.keys());
+    } finally {
+      wal.close();
+      database.close();
+      this.#removeJournals();
+    }
+    // The checkpoint at closing shortens the file if the discarded changes have shrunk the database.
+    for (let pageNumber = wal.pageCount + 1; pageNumber <= this.#replica.pageCount; pageNumber++)
+      this.#stale.add(pageNumber);
+  }
+
+  /** Verifies the whole file, and leaves it to another process until `takeBack`. */
+  async lend(): Promise<void> {
+    this.distrust();
+    await this.catchUp();
+    this.#isLent = true;
+  }
+
+  /** Compares the whole file with the replica. The borrower must have closed it. */
+  async changesOfBorrower(): Promise<PageChanges> {
+    this.#assertOpen();
+    const { pageSize, slicePages } = this.#replica;
+    const pageCount = Math.floor(fstatSync(this.#file).size / pageSize);
+    const changed: number[] = [];
+    for (let first = 1; first <= Math.min(pageCount, this.#replica.pageCount); first += slicePages) {
+      changed.push(...this.#findDifferences(this.#replica.readSlice(first)));
+      await nextTurn();
+    }
+    return this.#withNewPages(changed, pageCount, (pageNumber) => this.#readFile(pageNumber));
+  }
+
+  /** `isReplicated`: whether the replica has the borrower's changes. The borrower must have closed the file, or be dead. */
+  takeBack(isReplicated: boolean): void {
+    this.#isLent = false;
+    if (!isReplicated) this.distrust();
+    if (!this.#isClosed) this.#removeJournals();
+  }
+
+  close(): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    try {
+      this.disconnect();
+    } finally {
+      closeSync(this.#file);
+    }
+  }
+}

@@ -1,0 +1,117 @@
+/**
+ * Reads and extends the WAL index, the `-shm` file through which SQLite's connections find frames
+ * (https://www.sqlite.org/walformat.html, section 2). It uses this machine's byte order. The caller must hold the write lock.
+ */
+import { readAt, writeAt } from './file-io.ts';
+import { IS_BIG_ENDIAN, SALTS_BYTES, WAL_VERSION, type WalTail, walChecksum } from './format.ts';
+
+const HEADER_BYTES = 48;
+/** Two copies of the header, then the state of checkpoints and readers, which only SQLite writes. */
+const PREAMBLE_BYTES = 136;
+const BLOCK_BYTES = 32_768;
+const ENTRIES_PER_BLOCK = 4096;
+/** The preamble takes the place of the first block's first entries. */
+const PREAMBLE_ENTRIES = PREAMBLE_BYTES / 4;
+const HASH_SLOTS = 8192;
+const HASH_MULTIPLIER = 383;
+/** Positions in the header, in words of 32 bits. */
+const WORD = { version: 0, commitCount: 2, frameCount: 4, pageCount: 5, frameChecksum: 6, salts: 8, checksum: 10 };
+const [IS_INITIALIZED_AT, IS_BIG_ENDIAN_AT, PAGE_SIZE_AT] = [12, 13, 14];
+
+export interface IndexHeader extends WalTail {
+  /** Grows with each commit, which tells readers to drop their caches. */
+  readonly commitCount: number;
+  /** Meaningless while the WAL has no frames. */
+  readonly pageCount: number;
+}
+
+export class WalIndex {
+  readonly #file: number;
+  /** The block that gets the next frame: page numbers by frame, then a hash table over them. */
+  readonly #block = new ArrayBuffer(BLOCK_BYTES);
+  readonly #entries = new Uint32Array(this.#block, 0, ENTRIES_PER_BLOCK);
+  readonly #slots = new Uint16Array(this.#block, ENTRIES_PER_BLOCK * 4, HASH_SLOTS);
+  #blockNumber = 0;
+  #nextEntry = PREAMBLE_ENTRIES;
+
+  constructor(file: number) {
+    this.#file = file;
+  }
+
+  /** Returns the header and the page number of each committed frame. `append` continues after these frames. */
+  load(): { header: IndexHeader; pageNumbers: number[] } {
+    const header = this.#readHeader();
+    const pageNumbers: number[] = [];
+    for (let block = 0; pageNumbers.length < header.frameCount; block++) {
+      const stored = new Uint32Array(ENTRIES_PER_BLOCK);
+      readAt(this.#file, Buffer.from(stored.buffer), block * BLOCK_BYTES);
+      const first = block === 0 ? PREAMBLE_ENTRIES : 0;
+      pageNumbers.push(...stored.subarray(first, first + header.frameCount - pageNumbers.length));
+    }
+    // Rebuilding the last block drops the entries that a crashed writer may have left after the last commit.
+    this.#beginBlock(0);
+    for (const pageNumber of pageNumbers) this.#insert(pageNumber);
+    return { header, pageNumbers };
+  }
+
+  #readHeader(): IndexHeader {
+    const words = new Uint32Array(HEADER_BYTES / 4);
+    const bytes = readAt(this.#file, Buffer.from(words.buffer), 0);
+    const word = (at: number): number => words[at] ?? 0;
+    return {
+      commitCount: word(WORD.commitCount),
+      frameCount: word(WORD.frameCount),
+      pageCount: word(WORD.pageCount),
+      checksum: [word(WORD.frameChecksum), word(WORD.frameChecksum + 1)],
+      salts: bytes.subarray(WORD.salts * 4, WORD.salts * 4 + SALTS_BYTES),
+      isBigEndian: bytes[IS_BIG_ENDIAN_AT] === 1,
+    };
+  }
+
+  /** Adds the frames of one commit. Readers see them once the header is written, which comes last. */
+  append(pageNumbers: readonly number[], header: IndexHeader, pageSize: number): void {
+    for (const pageNumber of pageNumbers) {
+      this.#insert(pageNumber);
+      if (this.#nextEntry === ENTRIES_PER_BLOCK) this.#writeBlock();
+    }
+    if (this.#nextEntry < ENTRIES_PER_BLOCK) this.#writeBlock();
+    this.#writeHeader(header, pageSize);
+  }
+
+  #beginBlock(blockNumber: number): void {
+    new Uint8Array(this.#block).fill(0);
+    this.#blockNumber = blockNumber;
+    this.#nextEntry = blockNumber === 0 ? PREAMBLE_ENTRIES : 0;
+  }
+
+  #insert(pageNumber: number): void {
+    if (this.#nextEntry === ENTRIES_PER_BLOCK) this.#beginBlock(this.#blockNumber + 1);
+    this.#entries[this.#nextEntry++] = pageNumber;
+    let slot = Math.imul(pageNumber, HASH_MULTIPLIER) & (HASH_SLOTS - 1);
+    while (this.#slots[slot] !== 0) slot = (slot + 1) & (HASH_SLOTS - 1);
+    this.#slots[slot] = this.#nextEntry - (this.#blockNumber === 0 ? PREAMBLE_ENTRIES : 0);
+  }
+
+  #writeBlock(): void {
+    const start = this.#blockNumber === 0 ? PREAMBLE_BYTES : 0;
+    writeAt(this.#file, new Uint8Array(this.#block, start), this.#blockNumber * BLOCK_BYTES + start);
+  }
+
+  #writeHeader(header: IndexHeader, pageSize: number): void {
+    const words = new Uint32Array((2 * HEADER_BYTES) / 4);
+    const bytes = new Uint8Array(words.buffer);
+    words[WORD.version] = WAL_VERSION;
+    words[WORD.commitCount] = header.commitCount;
+    words[WORD.frameCount] = header.frameCount;
+    words[WORD.pageCount] = header.pageCount;
+    words.set(header.checksum, WORD.frameChecksum);
+    bytes.set(header.salts, WORD.salts * 4);
+    bytes[IS_INITIALIZED_AT] = 1;
+    bytes[IS_BIG_ENDIAN_AT] = Number(header.isBigEndian);
+    new Uint16Array(words.buffer, PAGE_SIZE_AT, 1)[0] = pageSize === 65_536 ? 1 : pageSize;
+    words.set(walChecksum(bytes.subarray(0, WORD.checksum * 4), [0, 0], IS_BIG_ENDIAN), WORD.checksum);
+    // A reader that finds the two copies different retries.
+    bytes.copyWithin(HEADER_BYTES, 0, HEADER_BYTES);
+    writeAt(this.#file, bytes, 0);
+  }
+}

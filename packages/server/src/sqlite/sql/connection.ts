@@ -1,0 +1,142 @@
+/** Gives users' functions a connection, for as long as they run and within the rules of their context. */
+import type { DatabaseSync, StatementSync } from 'node:sqlite';
+import { PolderError } from '@polder/core';
+import { OperationError } from '../../base/errors.ts';
+import { isInTransaction } from './database.ts';
+import { checkStatement, type SqlContext, type StatementKind } from './rules.ts';
+import { splitStatements } from './tokens.ts';
+import type { Sql, Statement, StatementOptions } from './types.ts';
+
+const MAX_CACHED_STATEMENTS = 1_000;
+export const ITERATOR_PROTOTYPE = Object.getPrototypeOf(Object.getPrototypeOf([].values())) as object;
+
+type PrepareOptions = StatementOptions & { readonly returnArrays?: boolean };
+
+export class Connection {
+  readonly database: DatabaseSync;
+  readonly context: Exclude<SqlContext, 'migration'>;
+  readonly #cache = new Map<string, StatementSync>();
+
+  constructor(database: DatabaseSync, context: Connection['context']) {
+    this.database = database;
+    this.context = context;
+  }
+
+  /** Node 22 keeps the number of columns that a statement had before the schema changed. */
+  clearCache(): void {
+    this.#cache.clear();
+  }
+
+  prepare(text: string, options: PrepareOptions, onKind: (kind: StatementKind) => void): StatementSync {
+    const key = `${Number(options.readBigInts === true) + 2 * Number(options.returnArrays === true)}${text}`;
+    const cached = this.#cache.get(key);
+    if (cached !== undefined) return cached;
+    const kind = checkStatement(text, this.context);
+    onKind(kind);
+    const statement = this.compile(text, options);
+    if (kind === 'schema' || this.#cache.size >= MAX_CACHED_STATEMENTS) this.clearCache();
+    if (kind === 'data') this.#cache.set(key, statement);
+    return statement;
+  }
+
+  compile(text: string, { readBigInts = false, returnArrays = false }: PrepareOptions): StatementSync {
+    const statement = this.database.prepare(text);
+    statement.setReadBigInts(readBigInts);
+    if (returnArrays) requireColumnSupport(statement).setReturnArrays(true);
+    return statement;
+  }
+}
+
+/** The use of a connection by one call of a function. */
+export class Scope {
+  readonly #connection: Connection;
+  /** An open iterator keeps its read transaction, and its statement must outlive it. */
+  readonly #iterators = new Map<Iterator<unknown>, StatementSync>();
+  #hasEnded = false;
+  /** The kinds of statements that were compiled. */
+  readonly kinds = new Set<StatementKind>();
+  /** The error with which SQLite has rolled back the whole transaction, as for `raise(rollback)`. */
+  rollbackError: unknown = null;
+  /** The last statement that SQLite could not compile. */
+  invalidText: string | null = null;
+  readonly sql = {
+    prepare: (text: string, options: PrepareOptions = {}) => this.#prepare(text, options),
+    exec: (text: string) => {
+      // Unlike `run`, `all` steps a statement to its end. No integer may be out of range.
+      for (const statement of splitStatements(text)) this.#prepare(statement, { readBigInts: true }).all();
+    },
+  } as Sql;
+
+  constructor(connection: Connection) {
+    this.#connection = connection;
+  }
+
+  #prepare(text: string, options: PrepareOptions): Statement<unknown> {
+    const statement = this.#guard(() => {
+      try {
+        return this.#connection.prepare(text, options, (kind) => this.kinds.add(kind));
+      } catch (error) {
+        this.invalidText = text;
+        throw error;
+      }
+    });
+    return {
+      get: (...values) => this.#guard(() => statement.get(...(values as []))),
+      all: (...values) => this.#guard(() => statement.all(...(values as []))),
+      run: (...values) => this.#guard(() => statement.run(...(values as []))),
+      columns: () => this.#guard(() => requireColumnSupport(statement).columns()),
+      // Another use of the cached statement would reset the iterator.
+      iterate: (...values) => this.#guard(() => this.#iterate(this.#connection.compile(text, options), values as [])),
+    };
+  }
+
+  #iterate(statement: StatementSync, values: []): Iterable<unknown> {
+    const rows = statement.iterate(...values);
+    this.#iterators.set(rows, statement);
+    const close = (): IteratorResult<unknown> => {
+      if (this.#iterators.delete(rows)) rows.return?.();
+      return { done: true, value: undefined };
+    };
+    const next = (): IteratorResult<unknown> => {
+      const result = this.#guard(() => (this.#iterators.has(rows) ? rows.next() : close()));
+      return result.done === true ? close() : result;
+    };
+    // This prototype has the iterator helpers, such as `toArray`.
+    return Object.assign(Object.create(ITERATOR_PROTOTYPE) as Iterable<unknown>, { next, return: close });
+  }
+
+  #guard<Value>(use: () => Value): Value {
+    if (this.#hasEnded) throw transactionEnded(this.#connection.context);
+    // Further statements would commit one by one.
+    if (this.rollbackError !== null) throw this.rollbackError;
+    try {
+      return use();
+    } catch (error) {
+      const { context, database } = this.#connection;
+      if (context === 'transaction' && !isInTransaction(database)) this.rollbackError = error;
+      throw error;
+    }
+  }
+
+  end(): void {
+    this.#hasEnded = true;
+    for (const rows of this.#iterators.keys()) rows.return?.();
+    this.#iterators.clear();
+    if (this.kinds.has('schema')) this.#connection.clearCache();
+  }
+}
+
+function transactionEnded(context: string): OperationError {
+  const remedy = 'Await each statement before the function returns, and wait for nothing else';
+  return new OperationError(
+    'TransactionEnded',
+    'notApplied',
+    `The statement did not run, because its ${context} has ended. ${remedy}.`,
+  );
+}
+
+function requireColumnSupport(statement: StatementSync): StatementSync {
+  if (typeof statement.setReturnArrays === 'function') return statement;
+  const message = `Rows as arrays, columns(), db.execute and the ORM adapters need Node 22.16 or newer, and this is ${process.version}.`;
+  throw new PolderError('UnsupportedSystem', `${message} Update Node.`);
+}

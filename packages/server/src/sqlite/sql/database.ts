@@ -1,0 +1,61 @@
+/** Opens SQLite's connections, and reads its errors. The child process loads this too, so it imports nothing of Polder. */
+import type { DatabaseSync, DatabaseSyncOptions } from 'node:sqlite';
+
+/** Primary result codes (https://www.sqlite.org/rescode.html). */
+export const SQLITE = { error: 1, busy: 5, ioError: 10, corrupt: 11, full: 13, notADatabase: 26 } as const;
+
+/** Loads `node:sqlite` on first use: with an import, a Node that lacks it fails before this package can say which Node it needs. */
+export function openDatabase(path: string, options: DatabaseSyncOptions = {}): DatabaseSync {
+  // Defensive mode, which newer versions of Node switch on, forbids writes to the tables behind a full-text index.
+  return new (process.getBuiltinModule('node:sqlite').DatabaseSync)(path, { defensive: false, ...options });
+}
+
+/** Opens a file that no other connection uses, and that need not survive a crash. */
+export function openShadowDatabase(path: string, options: DatabaseSyncOptions = {}): DatabaseSync {
+  const database = openDatabase(path, options);
+  try {
+    // The orphaned child of a killed member may hold the file for a moment.
+    database.exec('pragma busy_timeout = 1000; pragma locking_mode = exclusive; pragma synchronous = off');
+    return database;
+  } catch (error) {
+    database.close();
+    throw error;
+  }
+}
+
+/** Node before 22.16 lacks `isTransaction`. */
+export function isInTransaction(database: DatabaseSync): boolean {
+  if (typeof database.isTransaction === 'boolean') return database.isTransaction;
+  try {
+    database.exec('begin; rollback');
+    return false;
+  } catch {
+    return true;
+  }
+}
+
+/** Returns the primary result code, or null if the error is not SQLite's. */
+export function sqliteCodeOf(error: unknown): number | null {
+  const errcode = (error as { errcode?: unknown } | null | undefined)?.errcode;
+  return typeof errcode === 'number' ? errcode & 0xff : null;
+}
+
+/** Extended codes are left out, because they also report misuse, such as an outdated full-text index. */
+export function isCorruption(error: unknown): boolean {
+  const errcode = (error as { errcode?: unknown } | null | undefined)?.errcode;
+  return errcode === SQLITE.corrupt || errcode === SQLITE.notADatabase;
+}
+
+export function quoteName(name: string): string {
+  return `"${name.replaceAll('"', '""')}"`;
+}
+
+let version: string | undefined;
+
+export function sqliteVersion(): string {
+  if (version !== undefined) return version;
+  const database = openDatabase(':memory:');
+  version = String(database.prepare('select sqlite_version() as version').get()?.['version']);
+  database.close();
+  return version;
+}

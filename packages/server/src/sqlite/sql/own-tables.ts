@@ -1,0 +1,77 @@
+/** The tables that Polder keeps in the database. They are replicated like all others. */
+import { createHash } from 'node:crypto';
+import type { DatabaseSync } from 'node:sqlite';
+
+/** Without rowids, so that writing them leaves `last_insert_rowid()` alone. */
+const SCHEMA = `
+  create table polder_state (id integer primary key, sequence integer not null, negated integer not null) without rowid;
+  insert into polder_state values (1, 0, 0);
+  create table if not exists polder_migrations (name text primary key, digest text not null, applied_at text) without rowid;`;
+const GUARDED = [
+  ['polder_state', 'insert'],
+  ['polder_state', 'delete'],
+  ['polder_migrations', 'insert'],
+  ['polder_migrations', 'update'],
+  ['polder_migrations', 'delete'],
+] as const;
+const GUARD_PREFIX = 'polder_guard_';
+
+export function isOwnName(name: string): boolean {
+  return name === 'polder_state' || name === 'polder_migrations' || name.startsWith(GUARD_PREFIX);
+}
+
+export function hasTable(database: DatabaseSync, name: string): boolean {
+  return database.prepare("select 1 from sqlite_schema where type = 'table' and name = ?").get(name) !== undefined;
+}
+
+export function createOwnTables(database: DatabaseSync): void {
+  if (!hasTable(database, 'polder_state')) database.exec(SCHEMA);
+}
+
+/** Makes this connection reject changes of the tables, except for `STORE_SEQUENCE`, which overwrites any other update. */
+export function guardOwnTables(database: DatabaseSync): void {
+  for (const [table, change] of GUARDED) {
+    database.exec(`create temp trigger ${GUARD_PREFIX}${table}_${change} before ${change} on main.${table}
+      begin select raise(abort, 'the tables of Polder cannot be changed'); end`);
+  }
+}
+
+export function unguardOwnTables(database: DatabaseSync): void {
+  for (const [table, change] of GUARDED) database.exec(`drop trigger temp.${GUARD_PREFIX}${table}_${change}`);
+}
+
+/** Records the sequence number of the batch that is being made. Its parameter is `:sequence`. */
+export const STORE_SEQUENCE = 'update main.polder_state set id = 1, sequence = :sequence, negated = -:sequence';
+
+/** Returns the sequence number of the last batch that changed the file, or null if the row is damaged. */
+export function readSequence(database: DatabaseSync): number | null {
+  if (!hasTable(database, 'polder_state')) return 0;
+  const row = database.prepare('select sequence from polder_state where sequence = -negated').get();
+  return row === undefined ? null : Number(row['sequence']);
+}
+
+export interface MigrationRecord {
+  readonly name: string;
+  /** Of the SQL with LF as line ends. Empty for a function. */
+  readonly digest: string;
+}
+
+export function digestOf(text: string): string {
+  return createHash('sha256').update(text).digest('hex');
+}
+
+/** The name of a migration that was given only as SQL. */
+export function nameOfDigest(digest: string): string {
+  return `sha256:${digest}`;
+}
+
+/** Returns the recorded digest, or null if the migration has not run. */
+export function findMigration(database: DatabaseSync, name: string): string | null {
+  if (!hasTable(database, 'polder_migrations')) return null;
+  const row = database.prepare('select digest from polder_migrations where name = ?').get(name);
+  return row === undefined ? null : String(row['digest']);
+}
+
+export function recordMigration(database: DatabaseSync, { name, digest }: MigrationRecord): void {
+  database.prepare("insert or ignore into main.polder_migrations values (?, ?, datetime('now'))").run(name, digest);
+}

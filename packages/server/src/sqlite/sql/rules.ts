@@ -1,0 +1,88 @@
+/** Decides which statements may run where. SQLite executes some pragmas while it compiles them, so this comes first. */
+import { OperationError } from '../../base/errors.ts';
+import { isOwnName } from './own-tables.ts';
+import { leadingWords, tokenize } from './tokens.ts';
+
+export type SqlContext = 'read' | 'transaction' | 'migration';
+
+/**
+ * `data` statements may be cached. `schema` changes the schema, `setting` changes the connection, and `pragma` is any other
+ * pragma. `foreignKeys` sets `pragma foreign_keys`.
+ */
+export type StatementKind = 'data' | 'schema' | 'setting' | 'pragma' | 'foreignKeys';
+
+const words = (list: string): ReadonlySet<string> => new Set(list.split(/\s+/));
+
+const DATA = words('select values with insert replace update delete');
+const SCHEMA = words('create drop alter');
+/** Pragmas that would change the files behind Polder's back, or the whole process. */
+const STORAGE_PRAGMAS =
+  words(`auto_vacuum checkpoint_fullfsync data_store_directory default_cache_size encoding fullfsync
+  hard_heap_limit journal_mode journal_size_limit locking_mode max_page_count mmap_size page_size schema_version
+  soft_heap_limit synchronous temp_store temp_store_directory wal_autocheckpoint writable_schema`);
+/** Pragmas whose argument only says what to report. */
+const REPORTING_PRAGMAS = words(`foreign_key_check foreign_key_list index_info index_list index_xinfo integrity_check
+  quick_check table_info table_list table_xinfo`);
+/** Pragmas whose effect is stored in the database, or ends with the transaction. */
+const TRANSACTIONAL_PRAGMAS = words('application_id defer_foreign_keys incremental_vacuum optimize user_version');
+/** Pragmas that act without an argument. */
+const ACTING_PRAGMAS = words('incremental_vacuum optimize wal_checkpoint');
+
+/** Throws `StatementRefused`, or `MigrationRefused` in a migration. */
+export function checkStatement(text: string, context: SqlContext): StatementKind {
+  const head = leadingWords(text, 5);
+  const [verb = ''] = head;
+  const reject = (problem: string): never => {
+    throw new OperationError(context === 'migration' ? 'MigrationRefused' : 'StatementRefused', 'notApplied', problem);
+  };
+  if (DATA.has(verb)) return 'data';
+  if (verb === 'pragma') return checkPragma(head, context, reject);
+  if (verb === 'attach' || verb === 'detach') {
+    reject(
+      `${verb.toUpperCase()} is not supported, because only the main database is replicated. Copy the rows in a transaction.`,
+    );
+  }
+  if (verb === 'vacuum' && head.includes('into')) reject('VACUUM INTO is not supported. Use db.backup().');
+  const isTransactionControl =
+    ['begin', 'commit', 'end'].includes(verb) || (verb === 'rollback' && !head.includes('to'));
+  const isWrite =
+    SCHEMA.has(verb) || ['savepoint', 'release', 'rollback', 'analyze', 'reindex', 'vacuum'].includes(verb);
+  if (context === 'read' && (isWrite || isTransactionControl)) {
+    reject(`${verb.toUpperCase()} is not allowed in a read. Use a transaction or a migration.`);
+  }
+  if (context === 'transaction' && isTransactionControl) {
+    const remedy = 'Put the statements into a function for db.transaction(name, run), and throw to roll back';
+    reject(`${verb.toUpperCase()} is not allowed, because transactions begin and end by themselves. ${remedy}.`);
+  }
+  if (context === 'transaction' && verb === 'vacuum')
+    reject('VACUUM cannot run inside a transaction. Use db.vacuum().');
+  if (!SCHEMA.has(verb)) return 'data';
+  for (const { value } of tokenize(text)) {
+    if (isOwnName(value))
+      reject(`${verb.toUpperCase()} must not name ${value}: the tables of Polder cannot be changed.`);
+  }
+  return 'schema';
+}
+
+/** Whether the statement is a pragma that a read may run. */
+export function isReportingPragma(text: string): boolean {
+  const head = leadingWords(text, 5);
+  return head[0] === 'pragma' && parsePragma(head).isReporting;
+}
+
+function parsePragma(head: readonly string[]): { name: string; isReporting: boolean } {
+  const [name = '', argument] = head.slice(head[2] === '.' ? 3 : 1);
+  return { name, isReporting: argument === undefined ? !ACTING_PRAGMAS.has(name) : REPORTING_PRAGMAS.has(name) };
+}
+
+function checkPragma(head: readonly string[], context: SqlContext, reject: (problem: string) => never): StatementKind {
+  const { name, isReporting } = parsePragma(head);
+  if (isReporting) return 'pragma';
+  if (STORAGE_PRAGMAS.has(name) || name === 'wal_checkpoint') {
+    reject(`PRAGMA ${name} is not allowed, because Polder manages the database's storage. Remove the statement.`);
+  }
+  if (context === 'read')
+    reject(`PRAGMA ${name} is not allowed in a read, because it changes something. Use a transaction.`);
+  if (name === 'foreign_keys') return 'foreignKeys';
+  return TRANSACTIONAL_PRAGMAS.has(name) ? 'pragma' : 'setting';
+}

@@ -1,0 +1,82 @@
+/** Splits SQL into tokens and statements, as far as Polder's rules need it. */
+
+export interface Token {
+  /** In lower case, and without quotes. */
+  readonly value: string;
+  readonly isQuoted: boolean;
+  readonly end: number;
+}
+
+/** White space, a comment, a word, or any other character. For SQLite a byte order mark is white space. */
+const TOKEN = /([ \t\n\f\r\ufeff]+|--[^\n]*)|[\w$\u0080-\uffff]+|\/\*|[\s\S]/y;
+const CLOSERS: Readonly<Record<string, string>> = { "'": "'", '"': '"', '`': '`', '[': ']', '/*': '*/' };
+const WRITING = new Set(['insert', 'replace', 'update', 'delete']);
+const READING = new Set(['select', 'values']);
+
+export function* tokenize(text: string): Generator<Token> {
+  for (let at = 0; at < text.length; ) {
+    TOKEN.lastIndex = at;
+    const [lexeme = '', ignored] = TOKEN.exec(text) ?? [];
+    at += lexeme.length;
+    if (ignored !== undefined) continue;
+    const closer = Object.hasOwn(CLOSERS, lexeme) ? CLOSERS[lexeme] : undefined;
+    if (closer === undefined) {
+      yield { value: lexeme.toLowerCase(), isQuoted: false, end: at };
+      continue;
+    }
+    // A doubled quote reads as two adjacent tokens, which changes no statement's extent.
+    const found = text.indexOf(closer, at);
+    const content = text.slice(at, found < 0 ? text.length : found);
+    at += content.length + closer.length;
+    if (lexeme !== '/*') yield { value: content.toLowerCase(), isQuoted: true, end: at };
+  }
+}
+
+/** Returns up to `count` tokens of the first statement, after a leading EXPLAIN. */
+export function leadingWords(text: string, count: number): string[] {
+  const words: string[] = [];
+  for (const { value, isQuoted } of tokenize(text)) {
+    if (words.length === 0 && [';', 'explain', 'query', 'plan'].includes(value)) continue;
+    if ((value === ';' && !isQuoted) || words.push(value) === count) break;
+  }
+  return words;
+}
+
+/** Whether the first statement is a SELECT or VALUES, also after common table expressions. */
+export function isSelect(text: string): boolean {
+  const [first = ''] = leadingWords(text, 1);
+  if (first !== 'with') return READING.has(first);
+  let [depth, previous] = [0, ''];
+  for (const { value, isQuoted } of tokenize(text)) {
+    if (isQuoted) continue;
+    if (depth === 0 && previous === ')' && (READING.has(value) || WRITING.has(value))) return READING.has(value);
+    depth += Number(value === '(') - Number(value === ')');
+    previous = value;
+  }
+  return false;
+}
+
+/** Omits empty statements. A trigger's body has semicolons, and ends with `; END`. */
+export function splitStatements(text: string): string[] {
+  const statements: string[] = [];
+  let start = 0;
+  let head: string[] = [];
+  let [previous, beforePrevious] = ['', ''];
+  for (const { value, isQuoted, end } of tokenize(text)) {
+    const word = isQuoted ? '' : value;
+    if (word === ';' && (!isTrigger(head) || (previous === 'end' && beforePrevious === ';'))) {
+      if (head.length > 0) statements.push(text.slice(start, end));
+      [start, head] = [end, []];
+    } else if (head.length < 3) head.push(word);
+    [previous, beforePrevious] = [word, previous];
+  }
+  if (head.length > 0) statements.push(text.slice(start));
+  return statements;
+}
+
+function isTrigger([first, second, third]: readonly string[]): boolean {
+  return (
+    first === 'create' &&
+    (second === 'trigger' || (third === 'trigger' && ['temp', 'temporary'].includes(second ?? '')))
+  );
+}

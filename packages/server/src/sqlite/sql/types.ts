@@ -1,0 +1,45 @@
+/** The interface through which transactions and reads use the database. It works like that of `node:sqlite`. */
+import type { SQLInputValue, SQLOutputValue, StatementColumnMetadata } from 'node:sqlite';
+
+export type { SQLInputValue, SQLOutputValue };
+export type Row = Record<string, SQLOutputValue>;
+
+/** Values for `?`, optionally after an object with those for named parameters. */
+type Bindings = SQLInputValue[] | [named: Record<string, SQLInputValue>, ...values: SQLInputValue[]];
+
+export interface Statement<Result = Row> {
+  /** Returns the first row, or undefined if there is none. */
+  get(...values: Bindings): Result | undefined;
+  all(...values: Bindings): Result[];
+  iterate(...values: Bindings): Iterable<Result>;
+  run(...values: Bindings): { readonly changes: number | bigint; readonly lastInsertRowid: number | bigint };
+  /** Describes the columns of the result. Needs Node 22.16. */
+  columns(): StatementColumnMetadata[];
+}
+
+export interface StatementOptions {
+  /** Return integers as BigInts, which those above 2^53 need. Default: false. */
+  readonly readBigInts?: boolean;
+}
+
+/** It and its statements throw `TransactionEnded` once the function that received it has finished. */
+export interface Sql {
+  /** With `returnArrays`, rows are arrays, which keeps columns with equal names apart. Needs Node 22.16. */
+  prepare(text: string, options: StatementOptions & { readonly returnArrays: true }): Statement<SQLOutputValue[]>;
+  /** Prepares one statement. Each string is compiled once, however often it is prepared. */
+  prepare(text: string, options?: StatementOptions): Statement;
+  /** Executes any number of statements without parameters. */
+  exec(text: string): void;
+}
+
+export interface BoundStatement extends StatementOptions {
+  readonly text: string;
+  readonly values?: readonly SQLInputValue[];
+}
+
+export interface StatementResult {
+  readonly columns: string[];
+  readonly rows: SQLOutputValue[][];
+  readonly changes: number | bigint;
+  readonly lastInsertRowid: number | bigint;
+}

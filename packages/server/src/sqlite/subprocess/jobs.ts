@@ -1,0 +1,100 @@
+/** The work of the child process: whatever may take long, and so must not block the member, or must be killed. */
+import { truncateSync } from 'node:fs';
+import type { DatabaseSync } from 'node:sqlite';
+import { adoptDatabase, compareWithConverted } from '../legacy/convert.ts';
+import { MigrationSession } from '../migrations/session.ts';
+import { DEFAULT_PAGE_SIZE } from '../pages/format.ts';
+import { openDatabase } from '../sql/database.ts';
+import type { MigrationRecord } from '../sql/own-tables.ts';
+import type { BoundStatement, Row, StatementResult } from '../sql/types.ts';
+
+/** Stays open until the process is killed. Closing it would delete the WAL if the member's process had lost its POSIX locks. */
+let checkpointer: { readonly path: string; readonly database: DatabaseSync } | null = null;
+let session: MigrationSession | null = null;
+
+function currentSession(): MigrationSession {
+  if (session === null) throw new Error('No migration is running in this process.');
+  return session;
+}
+
+function withDatabase<Result>(path: string, readOnly: boolean, use: (database: DatabaseSync) => Result): Result {
+  const database = openDatabase(path, { readOnly, enableForeignKeyConstraints: false });
+  try {
+    return use(database);
+  } finally {
+    database.close();
+  }
+}
+
+export const JOBS = {
+  query: ({ path, text, values = [], readBigInts = false }: { path: string } & BoundStatement): Row[] =>
+    withDatabase(path, true, (database) => {
+      const statement = database.prepare(text);
+      statement.setReadBigInts(readBigInts);
+      return statement.all(...values);
+    }),
+
+  backup: ({ path, target }: { path: string; target: string }): void =>
+    withDatabase(path, true, (database) => void database.prepare('vacuum into ?').run(target)),
+
+  checkpoint({ path }: { path: string }): void {
+    if (checkpointer?.path !== path) {
+      checkpointer?.database.close();
+      checkpointer = null;
+      checkpointer = { path, database: openDatabase(path) };
+    }
+    checkpointer.database.exec('pragma wal_checkpoint(passive)');
+  },
+
+  /** Makes a private copy of any database fit to be a replica. Returns the problems that keep it from that. */
+  adopt: ({ path }: { path: string }): string[] =>
+    withDatabase(path, false, (database) => {
+      // Rows that break a CHECK constraint are no damage: `pragma ignore_check_constraints` lets them in.
+      database.exec('pragma ignore_check_constraints = on');
+      const problems = database
+        .prepare('pragma integrity_check(5)')
+        .all()
+        .map((row) => String(row['integrity_check']));
+      if (problems[0] !== 'ok') return problems;
+      adoptDatabase(database);
+      database.exec('pragma journal_mode = wal');
+      return [];
+    }),
+
+  /** Replaces the content of the shadow by that of a database of version 0. VACUUM INTO keeps all rowids. */
+  convert({ oldPath, shadowPath }: { oldPath: string; shadowPath: string }): void {
+    withDatabase(oldPath, true, (database) => {
+      database.exec(`pragma page_size = ${DEFAULT_PAGE_SIZE}`);
+      truncateSync(shadowPath);
+      database.prepare('vacuum into ?').run(shadowPath);
+    });
+    withDatabase(shadowPath, false, (database) => {
+      adoptDatabase(database);
+      database.exec('pragma journal_mode = wal');
+    });
+  },
+
+  compare: ({ oldPath, path }: { oldPath: string; path: string }, reportProgress: () => void) =>
+    compareWithConverted(oldPath, path, reportProgress),
+
+  beginMigration({ shadowPath }: { shadowPath: string }): void {
+    session = new MigrationSession(shadowPath);
+  },
+
+  exec: ({ statements }: { statements: readonly string[] }): void => currentSession().exec(statements),
+
+  execute: (statement: BoundStatement): StatementResult => currentSession().execute(statement),
+
+  checkMigration: ({ path }: { path: string }): void => currentSession().check(path),
+
+  endMigration({ records, sequence }: { records: readonly MigrationRecord[]; sequence: number }): void {
+    currentSession().end(records, sequence);
+    session = null;
+  },
+};
+
+export type JobType = keyof typeof JOBS;
+export type Job<Type extends JobType = JobType> = { readonly type: Type } & Readonly<
+  Parameters<(typeof JOBS)[Type]>[0]
+>;
+export type JobResult<Type extends JobType> = ReturnType<(typeof JOBS)[Type]>;

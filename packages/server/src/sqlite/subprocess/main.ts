@@ -1,0 +1,31 @@
+/** The entry point of the child process. It ends only when it is killed, or when its parent is gone. */
+import { Worker } from 'node:worker_threads';
+import { describeError, type ErrorFields } from '../sql/error-fields.ts';
+import { JOBS, type Job } from './jobs.ts';
+
+export type JobMessage =
+  | { readonly type: 'progress' }
+  | { readonly type: 'result'; readonly result: unknown }
+  | { readonly type: 'error'; readonly error: ErrorFields };
+
+/** A running statement blocks the main thread, so another one looks for the parent. */
+const WATCHDOG = `
+  const { workerData: parent } = require('node:worker_threads');
+  setInterval(() => process.ppid === parent || process.kill(process.pid, 'SIGKILL'), 200);`;
+
+function send(message: JobMessage): void {
+  process.send?.(message);
+}
+
+process.on('message', (job: Job) => {
+  try {
+    const run = JOBS[job.type] as (job: Job, reportProgress: () => void) => unknown;
+    send({ type: 'result', result: run(job, () => send({ type: 'progress' })) });
+  } catch (error) {
+    send({ type: 'error', error: describeError(error) });
+  }
+});
+process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'));
+// A terminal or a service manager signals the whole process group, and the parent may want to finish its work first.
+for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => undefined);
+new Worker(WATCHDOG, { eval: true, workerData: Number(process.argv[2]) }).unref();

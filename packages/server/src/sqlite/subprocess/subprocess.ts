@@ -1,0 +1,140 @@
+/** Runs jobs in a child process, one after another. Killing it is the only way to interrupt a statement of `node:sqlite`. */
+import { type ChildProcess, fork } from 'node:child_process';
+import { extname } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { aborted, OperationError, stopped, timedOut, unread } from '../../base/errors.ts';
+import { timerMs } from '../../host/calls.ts';
+import { restoreError } from '../sql/errors.ts';
+import type { Job, JobResult, JobType } from './jobs.ts';
+import type { JobMessage } from './main.ts';
+
+export interface JobOptions {
+  readonly signal?: AbortSignal | undefined;
+  /** Includes the time that the job waits for earlier ones. */
+  readonly timeoutMs: number;
+  readonly onProgress?: () => void;
+}
+
+interface Pending {
+  readonly job: object;
+  readonly onProgress: (() => void) | undefined;
+  readonly resolve: (result: unknown) => void;
+  readonly reject: (error: Error) => void;
+}
+
+export class Subprocess {
+  readonly #idleMs: number | null;
+  readonly #queue = new Set<Pending>();
+  #running: Pending | null = null;
+  #child: ChildProcess | null = null;
+  /** Resolves when all killed children have exited. */
+  #exited: Promise<unknown> = Promise.resolve();
+  #idleTimer: NodeJS.Timeout | undefined;
+  #isClosed = false;
+
+  /** The process starts with the first job, and is killed after `idleMs` without one. Null keeps it, and its state. */
+  constructor(idleMs: number | null = null) {
+    this.#idleMs = idleMs;
+  }
+
+  /** Throws the errors of SQLite, `Timeout`, `Aborted`, `Stopped` and `SubprocessFailed`. */
+  async run<Type extends JobType>(
+    job: Job<Type>,
+    { signal, timeoutMs, onProgress }: JobOptions,
+  ): Promise<JobResult<Type>> {
+    if (this.#isClosed) throw stopped();
+    if (signal?.aborted === true) throw aborted(signal, false);
+    const { promise, resolve, reject } = Promise.withResolvers<unknown>();
+    const pending = { job, onProgress, resolve, reject };
+    const timer = setTimeout(() => reject(unread(timedOut())), timerMs(timeoutMs));
+    const onAbort = (): void => reject(unread(aborted(signal as AbortSignal, true)));
+    signal?.addEventListener('abort', onAbort, { once: true });
+    this.#queue.add(pending);
+    this.#startNext();
+    try {
+      return (await promise) as JobResult<Type>;
+    } finally {
+      clearTimeout(timer);
+      signal?.removeEventListener('abort', onAbort);
+      this.#queue.delete(pending);
+      if (this.#running === pending) this.#kill();
+      // The caller continues first, so that a checkpoint can finish between two queries.
+      setImmediate(() => this.#startNext());
+    }
+  }
+
+  #startNext(): void {
+    if (this.#running !== null || this.#isClosed) return;
+    clearTimeout(this.#idleTimer);
+    const [pending] = this.#queue;
+    if (pending === undefined) {
+      if (this.#idleMs !== null) this.#idleTimer = setTimeout(() => this.#kill(), this.#idleMs).unref();
+      return;
+    }
+    this.#queue.delete(pending);
+    try {
+      this.#child ??= this.#spawn();
+      this.#child.send(pending.job);
+      this.#running = pending;
+    } catch (cause) {
+      pending.reject(subprocessFailed(`did not get its job (${String(cause)})`, cause));
+    }
+  }
+
+  #spawn(): ChildProcess {
+    const main = fileURLToPath(new URL(`./main${extname(import.meta.url)}`, import.meta.url));
+    const child = fork(main, [String(process.pid)], {
+      execArgv: ['--disable-warning=ExperimentalWarning'],
+      serialization: 'advanced',
+      stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
+    });
+    const fail = (error: Error): void => {
+      if (this.#child !== child) return;
+      this.#running?.reject(error);
+      this.#kill();
+    };
+    child.on('error', (cause) => fail(subprocessFailed(`failed (${cause.message})`, cause)));
+    child.on('exit', (code, signal) => fail(subprocessFailed(`ended with ${signal ?? `exit code ${code}`}`)));
+    child.on('message', (message: JobMessage) => this.#child === child && this.#onMessage(message));
+    // The timer of a pending job keeps this process alive.
+    child.unref();
+    child.channel?.unref();
+    return child;
+  }
+
+  #onMessage(message: JobMessage): void {
+    const pending = this.#running;
+    if (message.type === 'progress') return pending?.onProgress?.();
+    this.#running = null;
+    if (message.type === 'result') pending?.resolve(message.result);
+    else pending?.reject(restoreError(message.error, 'SubprocessFailed'));
+  }
+
+  #kill(): void {
+    const child = this.#child;
+    this.#child = null;
+    this.#running = null;
+    if (child?.pid === undefined || child.exitCode !== null || child.signalCode !== null) return;
+    child.ref();
+    this.#exited = Promise.all([this.#exited, new Promise((resolve) => child.once('exit', resolve))]).then(
+      () => undefined,
+    );
+    child.kill('SIGKILL');
+  }
+
+  /** Fails all jobs with `Stopped`, and resolves when the process has exited. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    clearTimeout(this.#idleTimer);
+    for (const pending of [this.#running, ...this.#queue]) pending?.reject(stopped());
+    this.#kill();
+    await this.#exited;
+  }
+}
+
+function subprocessFailed(what: string, cause?: unknown): OperationError {
+  const remedy = 'Nothing was changed. Check that this process may start others, and that memory is free';
+  return new OperationError('SubprocessFailed', 'notApplied', `The child process for SQLite ${what}. ${remedy}.`, {
+    cause,
+  });
+}

@@ -1,0 +1,38 @@
+/** A call of a named transaction, as it travels between members. */
+import { deserialize, serialize } from 'node:v8';
+import type { ByteReader, ByteWriter } from '@polder/core';
+
+export interface CallId {
+  readonly member: number;
+  /** Grows with each incarnation of the member. */
+  readonly boot: number;
+  readonly sequence: number;
+  /** The member waits for none of its calls up to this one. */
+  readonly acknowledgedThrough: number;
+}
+
+export interface Call {
+  readonly id: CallId;
+  /** Identifies the transaction's name together with the version of its function. */
+  readonly definition: string;
+  readonly args: Uint8Array;
+}
+
+export function writeCallId(writer: ByteWriter, { member, boot, sequence, acknowledgedThrough }: CallId): void {
+  for (const number of [member, boot, sequence, acknowledgedThrough]) writer.varint(number);
+}
+
+export function readCallId(reader: ByteReader): CallId {
+  const [member, boot] = [reader.varint(), reader.varint()];
+  return { member, boot, sequence: reader.varint(), acknowledgedThrough: reader.varint() };
+}
+
+/** Arguments and results may contain everything that SQLite stores, including bytes and BigInts. */
+export function encodeValue(value: unknown): Uint8Array {
+  return serialize(value);
+}
+
+/** Copies the bytes, because byte arrays in the result would share them. */
+export function decodeValue(bytes: Uint8Array): unknown {
+  return deserialize(new Uint8Array(bytes));
+}

@@ -1,0 +1,157 @@
+/**
+ * The calls of this member's program. Each is sent to the leader, whichever that is, until this member applies its outcome.
+ * Members remember which calls have an outcome, so a retry has no second effect.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { aborted, OperationError, rejected, stopped, stoppedMeanwhile, timedOut } from '../../base/errors.ts';
+import { type CallOptions, timerMs } from '../../host/calls.ts';
+import type { Outcome } from '../machine/commands.ts';
+import type { ErrorFields } from '../sql/error-fields.ts';
+import { restoreError } from '../sql/errors.ts';
+import { type Call, type CallId, decodeValue, encodeValue } from './call.ts';
+
+export const CALL_TIMEOUT_MS = 30_000;
+const RETRY_MS = 1_000;
+const BOOT_RETRY_MS = 100;
+const MAX_ARGS_BYTES = 1024 * 1024;
+const MAX_WAITING_BYTES = 64 * 1024 * 1024;
+
+export interface CallsOptions {
+  readonly member: number;
+  /** Resolves with a number that grows with each incarnation of this member. It is retried after an error. */
+  readonly boot: () => Promise<number>;
+  readonly send: (call: Call) => void;
+  /** Whether a call has an outcome, as far as this member knows. */
+  readonly contains: (id: CallId) => boolean;
+}
+
+interface Waiting {
+  readonly definition: string;
+  readonly args: Uint8Array;
+  /** Null until this incarnation has its number. */
+  call: Call | null;
+  readonly resolve: (value: unknown) => void;
+  readonly reject: (error: Error) => void;
+}
+
+export class Calls {
+  readonly #options: CallsOptions;
+  /** By sequence number, ascending. */
+  readonly #waiting = new Map<number, Waiting>();
+  /** 0 until it is known. */
+  #boot = 0;
+  #isBooting = false;
+  #lastSequence = 0;
+  #waitingBytes = 0;
+  #timer: NodeJS.Timeout | null = null;
+  #hasEnded = false;
+
+  constructor(options: CallsOptions) {
+    this.#options = options;
+  }
+
+  async call(
+    definition: string,
+    values: readonly unknown[],
+    { signal, timeoutMs = CALL_TIMEOUT_MS }: CallOptions,
+  ): Promise<unknown> {
+    if (this.#hasEnded) throw stopped();
+    if (signal?.aborted === true) throw aborted(signal, false);
+    const args = encodeArguments(values);
+    if (this.#waitingBytes + args.length > MAX_WAITING_BYTES) throw rejected('Overloaded', null);
+    const { promise, resolve, reject } = Promise.withResolvers<unknown>();
+    const timer = setTimeout(() => reject(timedOut()), timerMs(timeoutMs));
+    const onAbort = (): void => reject(aborted(signal as AbortSignal, true));
+    signal?.addEventListener('abort', onAbort, { once: true });
+    const [sequence, waiting] = [++this.#lastSequence, { definition, args, call: null, resolve, reject }];
+    this.#waiting.set(sequence, waiting);
+    this.#waitingBytes += args.length;
+    try {
+      if (this.#boot === 0) void this.#acquireBoot();
+      else this.#send(sequence, waiting);
+      this.#timer ??= setInterval(() => this.retry(), RETRY_MS).unref();
+      return await promise;
+    } finally {
+      this.#waitingBytes -= args.length;
+      this.#waiting.delete(sequence);
+      clearTimeout(timer);
+      signal?.removeEventListener('abort', onAbort);
+      if (this.#waiting.size === 0) this.#stopRetrying();
+    }
+  }
+
+  async #acquireBoot(): Promise<void> {
+    if (this.#isBooting) return;
+    this.#isBooting = true;
+    while (this.#boot === 0 && this.#waiting.size > 0) {
+      this.#boot = await this.#options.boot().catch(() => sleep(BOOT_RETRY_MS, 0));
+    }
+    this.#isBooting = false;
+    this.retry();
+  }
+
+  #send(sequence: number, waiting: Waiting): void {
+    const [oldest = sequence] = this.#waiting.keys();
+    const id = { member: this.#options.member, boot: this.#boot, sequence, acknowledgedThrough: oldest - 1 };
+    waiting.call ??= { id, definition: waiting.definition, args: waiting.args };
+    this.#options.send(waiting.call);
+  }
+
+  /** Sends all waiting calls again, because there is another leader or no response. */
+  retry(): void {
+    if (this.#boot === 0) return;
+    for (const [sequence, waiting] of this.#waiting) {
+      if (waiting.call === null || !this.#options.contains(waiting.call.id)) this.#send(sequence, waiting);
+      else waiting.reject(resultLost('this member was too far behind'));
+    }
+  }
+
+  /** Returns the call if this incarnation still waits for it. */
+  find({ member, boot, sequence }: CallId): Call | null {
+    return member === this.#options.member && boot === this.#boot ? (this.#waiting.get(sequence)?.call ?? null) : null;
+  }
+
+  /** Called for all outcomes, also those of other members and earlier incarnations. */
+  settle({ id, threw, value }: Outcome): void {
+    const waiting = this.find(id) === null ? undefined : this.#waiting.get(id.sequence);
+    if (waiting === undefined) return;
+    try {
+      if (threw) waiting.reject(restoreError(decodeValue(value) as ErrorFields, 'TransactionFailed'));
+      else waiting.resolve(decodeValue(value));
+    } catch {
+      waiting.reject(resultLost("this member's Node cannot decode what the leader's newer one has encoded"));
+    }
+  }
+
+  end(): void {
+    this.#hasEnded = true;
+    this.#stopRetrying();
+    for (const { reject } of this.#waiting.values()) reject(stoppedMeanwhile(null));
+  }
+
+  #stopRetrying(): void {
+    if (this.#timer !== null) clearInterval(this.#timer);
+    this.#timer = null;
+  }
+}
+
+function encodeArguments(values: readonly unknown[]): Uint8Array {
+  let args: Uint8Array;
+  try {
+    args = encodeValue(values);
+  } catch (cause) {
+    const message = `The arguments cannot be sent: ${(cause as Error).message} Nothing was changed. Pass only data.`;
+    throw new OperationError('InvalidCommand', 'notApplied', message, { cause });
+  }
+  if (args.length <= MAX_ARGS_BYTES) return args;
+  const message = `The arguments have ${args.length} bytes, and at most ${MAX_ARGS_BYTES} are allowed. Nothing was changed.`;
+  throw new OperationError('CommandTooLarge', 'notApplied', message);
+}
+
+function resultLost(reason: string): OperationError {
+  return new OperationError(
+    'ResultLost',
+    'unknown',
+    `The transaction has run, but its result is lost, because ${reason}. Read the data to see its effect.`,
+  );
+}

@@ -1,0 +1,173 @@
+/**
+ * Executes the waiting calls one after another on the shadow, and proposes their common effect as a batch. The next calls
+ * run when that batch is applied. Usually only the leader has any.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { ByteReader, ByteWriter, SessionTable } from '@polder/core';
+import { OperationError } from '../../base/errors.ts';
+import type { Outcome } from '../machine/commands.ts';
+import type { SqliteMachine } from '../machine/machine.ts';
+import type { SqliteMember } from '../member.ts';
+import type { PageChanges } from '../pages/shadow.ts';
+import { type Call, type CallId, encodeValue } from './call.ts';
+import { type Batch, proposeBatch } from './propose-batch.ts';
+import { type TransactionFunction, TransactionRunner } from './transaction-runner.ts';
+import type { WriteLock } from './write-lock.ts';
+
+/** No batch begins another transaction after this time, because other work waits, heartbeats among it. */
+const BATCH_MS = 10;
+const BATCH_RESULT_BYTES = 4 * 1024 * 1024;
+const MAX_CHANGED_BYTES = 256 * 1024 * 1024;
+/** Callers repeat their calls every second, so one that was not repeated for this long is abandoned. */
+const CALL_EXPIRY_MS = 10_000;
+const RETRY_MS = 100;
+
+interface WaitingCall {
+  readonly call: Call;
+  readonly run: TransactionFunction;
+  receivedMs: number;
+}
+
+export class Executor {
+  readonly #member: SqliteMember;
+  readonly #lock: WriteLock;
+  readonly #waiting = new Map<string, WaitingCall>();
+  readonly #endedTemporaryTables = new Set<string>();
+  #runner: TransactionRunner | null = null;
+  #isRunning = false;
+
+  constructor(member: SqliteMember, lock: WriteLock) {
+    this.#member = member;
+    this.#lock = lock;
+  }
+
+  /** Accepts retries of a call. */
+  add(call: Call, run: TransactionFunction): void {
+    const [key, receivedMs] = [keyOf(call.id), performance.now()];
+    const known = this.#waiting.get(key);
+    if (known !== undefined) known.receivedMs = receivedMs;
+    else this.#waiting.set(key, { call, run, receivedMs });
+    if (this.#isRunning) return;
+    this.#isRunning = true;
+    // Calls that are made at the same time run together.
+    setImmediate(() => void this.#runAll());
+  }
+
+  /** Forgets all calls. Their callers send them again. */
+  clear(): void {
+    this.#waiting.clear();
+  }
+
+  dropAbandonedCalls(nowMs: number): void {
+    for (const [key, { receivedMs }] of this.#waiting)
+      if (nowMs - receivedMs > CALL_EXPIRY_MS) this.#waiting.delete(key);
+  }
+
+  async #runAll(): Promise<void> {
+    const member = this.#member;
+    while (this.#waiting.size > 0 && !member.closed.aborted) {
+      const machine = member.writableMachine;
+      const isReady = machine !== null && machine.unconverted === null;
+      const hasProgressed =
+        isReady && (await this.#lock.hold(member.closed, () => this.#runBatch(machine)).catch(() => false));
+      if (!hasProgressed) await sleep(RETRY_MS);
+    }
+    this.#isRunning = false;
+  }
+
+  /** Returns false after an error. Calls without an outcome stay, and the table of calls keeps them from running twice. */
+  async #runBatch(machine: SqliteMachine): Promise<boolean> {
+    const member = this.#member;
+    const { shadow } = machine;
+    try {
+      if (!member.isLeader) await member.host.whenCurrent(() => undefined);
+      while (!shadow.isCurrent && member.writableMachine === machine) await shadow.catchUp();
+      if (member.writableMachine !== machine) return true;
+      const batch = await this.#execute(machine);
+      if (batch === null) return true;
+      const isApplied = await proposeBatch(member, batch, { signal: member.closed });
+      if (isApplied) for (const { id } of batch.outcomes) this.#waiting.delete(keyOf(id));
+      if (isApplied && this.#runner?.isSpent === false) shadow.acceptChanges();
+      else shadow.disconnect();
+      return true;
+    } catch (error) {
+      if (!(error instanceof OperationError) && machine.isUsable && !member.closed.aborted) {
+        member.logger.warn({ err: error }, 'transactions could not run, and are retried');
+        shadow.distrust();
+      }
+      shadow.disconnect();
+      return false;
+    }
+  }
+
+  /** Returns null if there is nothing to propose. */
+  async #execute(machine: SqliteMachine): Promise<Batch | null> {
+    const { shadow, replica, batches } = machine;
+    const base = batches.sequence;
+    const database = shadow.connect();
+    const runner =
+      this.#runner?.database === database ? this.#runner : new TransactionRunner(database, this.#endedTemporaryTables);
+    this.#runner = runner;
+    const outcomes = await this.#runCalls(runner, batches.calls);
+    const last = outcomes.at(-1);
+    if (last === undefined) return null;
+    const unchanged: PageChanges = {
+      pageNumbers: [],
+      pageCount: replica.pageCount,
+      read: (pageNumber) => replica.readPage(pageNumber),
+    };
+    const failAlone = (outcome: Outcome): Batch => {
+      runner.isSpent = true;
+      return { machine, base, changes: unchanged, outcomes: [outcome] };
+    };
+    if (runner.hasStorageError) {
+      shadow.distrust();
+      return (await shadow.catchUp()) > 0 ? null : failAlone(last);
+    }
+    const changedBytes = shadow.changes().pageNumbers.length * replica.pageSize;
+    // A transaction of this size ends its batch, so it is the last one.
+    if (changedBytes > MAX_CHANGED_BYTES) return failAlone(tooLarge(last.id, changedBytes));
+    if (changedBytes > 0) runner.storeSequence(base + 1);
+    return { machine, base, changes: shadow.changes(), outcomes };
+  }
+
+  async #runCalls(runner: TransactionRunner, executed: SessionTable): Promise<Outcome[]> {
+    const calls = cloneCalls(executed);
+    const endMs = performance.now() + BATCH_MS;
+    const outcomes: Outcome[] = [];
+    let resultBytes = 0;
+    for (const [key, { call, run }] of this.#waiting) {
+      if (!calls.admit(call.id)) {
+        this.#waiting.delete(key);
+        continue;
+      }
+      const running = runner.run(call, run);
+      const outcome = running instanceof Promise ? await running : running;
+      outcomes.push(outcome);
+      resultBytes += outcome.value.length;
+      if (runner.isSpent || runner.hasStorageError || resultBytes > BATCH_RESULT_BYTES || performance.now() > endMs)
+        break;
+    }
+    return outcomes;
+  }
+}
+
+function cloneCalls(calls: SessionTable): SessionTable {
+  const [writer, clone] = [new ByteWriter(), new SessionTable()];
+  calls.save(writer);
+  clone.load(new ByteReader(writer.finish()));
+  return clone;
+}
+
+function tooLarge(id: CallId, bytes: number): Outcome {
+  const what = `The transaction changes ${bytes} bytes of pages, and at most 256 MiB are allowed. Nothing was changed`;
+  return {
+    id,
+    threw: true,
+    value: encodeValue({ code: 'TransactionTooLarge', message: `${what}. Use several, or a migration.` }),
+  };
+}
+
+function keyOf({ member, boot, sequence }: CallId): string {
+  return `${member}/${boot}/${sequence}`;
+}

@@ -1,0 +1,44 @@
+/** The messages between a member and its leader. Any of them may be lost, so their senders repeat them. */
+import { ByteReader, ByteWriter, PolderError } from '@polder/core';
+import { type Call, type CallId, readCallId, writeCallId } from './call.ts';
+
+export interface LockFrame {
+  readonly type: 'LockRequest' | 'LockGrant' | 'LockRelease';
+  /** Tells a member's requests apart. */
+  readonly ticket: number;
+}
+
+export type Frame =
+  | { readonly type: 'Call'; readonly call: Call }
+  /** The leader lacks this version of the transaction, so the caller runs it. */
+  | { readonly type: 'UnknownTransaction'; readonly id: CallId }
+  | LockFrame;
+
+const TYPES = ['Call', 'UnknownTransaction', 'LockRequest', 'LockGrant', 'LockRelease'] as const;
+
+export function encodeFrame(frame: Frame): Uint8Array {
+  const writer = new ByteWriter(frame.type === 'Call' ? frame.call.args.length + 96 : 48);
+  writer.u8(TYPES.indexOf(frame.type));
+  if (frame.type === 'Call') {
+    writeCallId(writer, frame.call.id);
+    writer.string(frame.call.definition);
+    writer.raw(frame.call.args);
+  } else if (frame.type === 'UnknownTransaction') writeCallId(writer, frame.id);
+  else writer.varint(frame.ticket);
+  return writer.finish();
+}
+
+/** Returns null for a frame that this version does not know. */
+export function decodeFrame(bytes: Uint8Array): Frame | null {
+  try {
+    const reader = new ByteReader(bytes);
+    const type = TYPES[reader.u8()];
+    if (type === undefined) return null;
+    if (type === 'UnknownTransaction') return { type, id: readCallId(reader) };
+    if (type !== 'Call') return { type, ticket: reader.varint() };
+    return { type, call: { id: readCallId(reader), definition: reader.string(), args: new Uint8Array(reader.rest()) } };
+  } catch (error) {
+    if (error instanceof PolderError) return null;
+    throw error;
+  }
+}

@@ -1,0 +1,96 @@
+/** Turns the shadow's changes into commands, and proposes them. */
+import { randomInt } from 'node:crypto';
+import { ByteWriter } from '@polder/core';
+import { encodeOutcomes, encodePart, type Outcome } from '../machine/commands.ts';
+import type { SqliteMachine } from '../machine/machine.ts';
+import type { SqliteMember } from '../member.ts';
+import { checksumPage } from '../pages/page-checksums.ts';
+import { writePatch } from '../pages/patch.ts';
+import type { PageChanges } from '../pages/shadow.ts';
+import { sqliteVersion } from '../sql/database.ts';
+
+/** With the patch of one more page, a part stays below the limit of a command. */
+const PART_BYTES = 768 * 1024;
+/** Bounds the time for which a member applies one part, however small its patches are. */
+const PART_PAGE_BYTES = 4 * 1024 * 1024;
+const PARTS_IN_FLIGHT = 4;
+
+export interface Batch {
+  readonly machine: SqliteMachine;
+  /** Sequence number of the state on which the changes were made. */
+  readonly base: number;
+  readonly changes: PageChanges;
+  readonly outcomes: readonly Outcome[];
+}
+
+export interface ProposeOptions {
+  /** Has no effect once the last part is proposed. */
+  readonly signal: AbortSignal;
+  /** Called before each part, with the size of the pages so far. */
+  readonly onPart?: (pageBytes: number, isLast: boolean) => void;
+}
+
+/** Resolves with false if another batch came first. After an error of the last part's proposal, the batch may still be applied. */
+export async function proposeBatch(
+  member: SqliteMember,
+  batch: Batch,
+  { signal, onPart }: ProposeOptions,
+): Promise<boolean> {
+  const { machine, base } = batch;
+  const batchId = randomInt(1, 2 ** 47);
+  const parts = encodeParts(batch, batchId);
+  const inFlight: Promise<boolean>[] = [];
+  machine.ownBatchId = batchId;
+  try {
+    for (let isLast = false; !isLast; ) {
+      if (inFlight.length === PARTS_IN_FLIGHT && (await inFlight.shift()) === false) return false;
+      signal.throwIfAborted();
+      if (!machine.isUsable || machine.batches.sequence !== base) return false;
+      const part = parts.next().value;
+      isLast = part.isLast;
+      onPart?.(part.pageBytes, isLast);
+      const proposal = member.replicated.propose(part.command);
+      proposal.catch(() => undefined);
+      inFlight.push(proposal);
+    }
+    return (await inFlight.at(-1)) === true;
+  } finally {
+    machine.ownBatchId = 0;
+  }
+}
+
+interface EncodedPart {
+  readonly command: Uint8Array;
+  readonly pageBytes: number;
+  readonly isLast: boolean;
+}
+
+function* encodeParts(
+  { machine: { replica }, base, changes, outcomes }: Batch,
+  batchId: number,
+): Generator<EncodedPart, EncodedPart> {
+  const { pageNumbers, pageCount } = changes;
+  const head = { sequence: base + 1, batchId, checksumBefore: replica.checksums.total };
+  const checksums = new Map<number, number>();
+  let unsentOutcomes = encodeOutcomes(outcomes);
+  for (let index = 0; ; index++) {
+    const patches = new ByteWriter(replica.pageSize);
+    for (const pageNumber of pageNumbers.slice(checksums.size, checksums.size + PART_PAGE_BYTES / replica.pageSize)) {
+      if (patches.length >= PART_BYTES) break;
+      const page = changes.read(pageNumber);
+      checksums.set(pageNumber, checksumPage(pageNumber, page));
+      patches.varint(pageNumber);
+      writePatch(patches, replica.readPage(pageNumber), page);
+    }
+    const fragment = unsentOutcomes.subarray(0, Math.max(0, PART_BYTES - patches.length));
+    unsentOutcomes = unsentOutcomes.subarray(fragment.length);
+    const isLast = checksums.size === pageNumbers.length && unsentOutcomes.length === 0;
+    const end = isLast
+      ? { pageCount, checksumAfter: replica.checksums.totalAfter(checksums, pageCount), sqliteVersion: sqliteVersion() }
+      : null;
+    const command = encodePart({ ...head, index, patches: patches.finish(), outcomes: fragment, end });
+    const part = { command, pageBytes: checksums.size * replica.pageSize, isLast };
+    if (isLast) return part;
+    yield part;
+  }
+}

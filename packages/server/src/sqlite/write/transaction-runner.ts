@@ -1,0 +1,141 @@
+/** Runs calls on the shadow's connection, each as a transaction of SQLite. */
+import type { DatabaseSync, StatementSync } from 'node:sqlite';
+import { PolderError } from '@polder/core';
+import { isThenable } from '../../embed/execution.ts';
+import type { Outcome } from '../machine/commands.ts';
+import { Connection, Scope } from '../sql/connection.ts';
+import { isCorruption, isInTransaction, SQLITE, sqliteCodeOf } from '../sql/database.ts';
+import { describeError } from '../sql/error-fields.ts';
+import { createOwnTables, guardOwnTables, isOwnName, STORE_SEQUENCE } from '../sql/own-tables.ts';
+import { tokenize } from '../sql/tokens.ts';
+import type { Sql } from '../sql/types.ts';
+import { type Call, decodeValue, encodeValue } from './call.ts';
+
+export type TransactionFunction = (sql: Sql, ...args: never[]) => unknown;
+
+const MAX_RESULT_BYTES = 64 * 1024 * 1024;
+/** How often an asynchronous function may wait for `process.nextTick`, as streams do, before it counts as suspended. */
+const MAX_TICKS = 1_000;
+const MAX_ENDED_TEMPORARY_TABLES = 1_000;
+
+export class TransactionRunner {
+  readonly #connection: Connection;
+  readonly #statements: Readonly<Record<'begin' | 'commit' | 'storeSequence', StatementSync>>;
+  readonly #endedTemporaryTables: Set<string>;
+  /** Whether a call has left state in the connection, which the next one must not see. */
+  isSpent = false;
+  /** Whether the last call failed because the shadow could not be read or written. */
+  hasStorageError = false;
+
+  /** `endedTemporaryTables` is shared by all runners of a member, to explain why a table is missing. */
+  constructor(database: DatabaseSync, endedTemporaryTables: Set<string>) {
+    createOwnTables(database);
+    guardOwnTables(database);
+    this.#connection = new Connection(database, 'transaction');
+    this.#endedTemporaryTables = endedTemporaryTables;
+    const [begin, commit, storeSequence] = [
+      database.prepare('begin'),
+      database.prepare('commit'),
+      database.prepare(STORE_SEQUENCE),
+    ];
+    this.#statements = { begin, commit, storeSequence };
+  }
+
+  get database(): DatabaseSync {
+    return this.#connection.database;
+  }
+
+  /** Returns a promise only for an asynchronous function. It settles before the event loop continues. */
+  run(call: Call, run: TransactionFunction): Outcome | Promise<Outcome> {
+    const scope = new Scope(this.#connection);
+    const commit = (result: unknown): Outcome => this.#commit(call, scope, result);
+    const rollBack = (error: unknown): Outcome => this.#rollBack(call, scope, error);
+    this.#statements.begin.run();
+    try {
+      const result = run(scope.sql, ...(decodeValue(call.args) as never[]));
+      return isThenable(result) ? settleWithoutEventLoop(result).then(commit).catch(rollBack) : commit(result);
+    } catch (error) {
+      return rollBack(error);
+    }
+  }
+
+  #commit({ id }: Call, scope: Scope, result: unknown): Outcome {
+    scope.end();
+    if (scope.rollbackError !== null) throw scope.rollbackError;
+    const value = encodeValue(result);
+    if (value.length > MAX_RESULT_BYTES) {
+      const what = `The transaction's result has ${value.length} bytes, and at most 64 MiB are allowed. Nothing was changed`;
+      throw new PolderError('ResultTooLarge', `${what}. Read large results with db.read or db.query.`);
+    }
+    if (scope.kinds.has('schema')) this.#endTemporaryObjects();
+    this.#statements.commit.run();
+    this.isSpent ||= scope.kinds.has('setting');
+    return { id, threw: false, value };
+  }
+
+  #endTemporaryObjects(): void {
+    for (const { type, name } of this.database
+      .prepare('select type, lower(name) as name from sqlite_temp_schema')
+      .all()) {
+      if (isOwnName(String(name))) continue;
+      if (type === 'trigger') {
+        const what = `The temporary trigger ${String(name)} would not fire in later transactions. Nothing was changed`;
+        throw new PolderError(
+          'StatementRefused',
+          `${what}. Drop it before the transaction ends, or make it permanent.`,
+        );
+      }
+      if (this.#endedTemporaryTables.size >= MAX_ENDED_TEMPORARY_TABLES) this.#endedTemporaryTables.clear();
+      this.#endedTemporaryTables.add(String(name));
+      this.isSpent = true;
+    }
+  }
+
+  #rollBack(call: Call, scope: Scope, error: unknown): Outcome {
+    scope.end();
+    if (isInTransaction(this.database)) this.database.exec('rollback');
+    this.isSpent ||= scope.kinds.has('setting');
+    const fields = describeError(this.#explainMissingTable(scope, error));
+    this.hasStorageError = isCorruption(fields) || sqliteCodeOf(fields) === SQLITE.ioError;
+    return { id: call.id, threw: true, value: encodeValue(fields) };
+  }
+
+  #explainMissingTable({ invalidText }: Scope, error: unknown): unknown {
+    const fields = describeError(error);
+    if (invalidText === null || sqliteCodeOf(fields) !== SQLITE.error) return error;
+    const table = [...tokenize(invalidText)].find(({ value }) => this.#endedTemporaryTables.has(value));
+    if (table === undefined) return error;
+    const why = `A temporary table such as ${table.value} ends with the transaction that created it`;
+    return { ...fields, code: 'StatementRefused', message: `${fields.message}. ${why}. Use a permanent table.` };
+  }
+
+  /** Must follow the calls of a batch that has changed pages. */
+  storeSequence(sequence: number): void {
+    if (this.isSpent) this.database.exec('pragma query_only = off');
+    this.#statements.storeSequence.run({ sequence });
+  }
+}
+
+/** Waits for microtasks and `process.nextTick`, but for no timer or I/O, so that the outcome never depends on timing. */
+async function settleWithoutEventLoop(promise: unknown): Promise<unknown> {
+  const { promise: suspended, reject } = Promise.withResolvers<never>();
+  let isSettled = false;
+  const countDown = (ticks: number): void => {
+    if (isSettled) return;
+    // A tick that a microtask schedules runs after all other microtasks.
+    if (ticks > 0) return queueMicrotask(() => process.nextTick(countDown, ticks - 1));
+    const what = 'The transaction waited for something other than its own statements. Nothing was changed';
+    reject(
+      new PolderError(
+        'NotSynchronous',
+        `${what}. Do other asynchronous work before the call, and pass its result as an argument.`,
+      ),
+    );
+  };
+  countDown(MAX_TICKS);
+  try {
+    return await Promise.race([promise, suspended]);
+  } finally {
+    isSettled = true;
+  }
+}

@@ -1,0 +1,105 @@
+/**
+ * Lets one member at a time make a batch. The leader grants the lock, in the order of the requests. It only saves wasted
+ * work: if two members believe that they hold it, the first batch in the log wins and the other member retries.
+ */
+import { randomInt } from 'node:crypto';
+import type { LockFrame } from './frames.ts';
+
+/** A request that its member has not repeated for this long is dropped. */
+const EXPIRY_MS = 5_000;
+
+/** The leader's side. */
+export class LockGrantor {
+  readonly #send: (to: number, frame: LockFrame) => void;
+  /** By member. The first one holds the lock. */
+  readonly #requests = new Map<number, { readonly ticket: number; readonly renewedMs: number }>();
+
+  constructor(send: (to: number, frame: LockFrame) => void) {
+    this.#send = send;
+  }
+
+  onRequest(member: number, ticket: number, nowMs: number): void {
+    if (this.#requests.get(member)?.ticket !== ticket) this.#requests.delete(member);
+    this.#requests.set(member, { ticket, renewedMs: nowMs });
+    this.#grant();
+  }
+
+  onRelease(member: number, ticket: number): void {
+    if (this.#requests.get(member)?.ticket !== ticket) return;
+    this.#requests.delete(member);
+    this.#grant();
+  }
+
+  expire(nowMs: number, isConnected: (member: number) => boolean): void {
+    for (const [member, { ticket, renewedMs }] of this.#requests) {
+      if (nowMs - renewedMs > EXPIRY_MS || !isConnected(member)) this.onRelease(member, ticket);
+    }
+  }
+
+  clear(): void {
+    this.#requests.clear();
+  }
+
+  #grant(): void {
+    const [first] = this.#requests;
+    if (first !== undefined) this.#send(first[0], { type: 'LockGrant', ticket: first[1].ticket });
+  }
+}
+
+/** A member's side. It also keeps this member's own users of the shadow apart, which is needed for safety. */
+export class WriteLock {
+  readonly #sendToLeader: (frame: LockFrame) => void;
+  /** The first one has asked the leader, or holds the lock. */
+  readonly #waiters: { readonly ticket: number; readonly grant: () => void }[] = [];
+  #localWork: Promise<void> | null = null;
+  /** Random, so that a grant for an earlier incarnation means nothing to this one. */
+  #nextTicket = randomInt(2 ** 40);
+
+  constructor(sendToLeader: (frame: LockFrame) => void) {
+    this.#sendToLeader = sendToLeader;
+  }
+
+  /** Throws the signal's reason if it aborts before the grant. */
+  async hold<Result>(signal: AbortSignal, work: () => Promise<Result>): Promise<Result> {
+    signal.throwIfAborted();
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    const waiter = { ticket: this.#nextTicket++, grant: resolve };
+    const onAbort = (): void => reject(signal.reason);
+    signal.addEventListener('abort', onAbort);
+    if (this.#waiters.push(waiter) === 1) this.renew();
+    try {
+      await promise;
+      if (this.#localWork !== null) await this.#localWork;
+      return await work();
+    } finally {
+      signal.removeEventListener('abort', onAbort);
+      const position = this.#waiters.indexOf(waiter);
+      this.#waiters.splice(position, 1);
+      if (position === 0) {
+        this.#sendToLeader({ type: 'LockRelease', ticket: waiter.ticket });
+        this.renew();
+      }
+    }
+  }
+
+  /** Runs work on the shadow that makes no batch, unless this member holds the lock or waits for it. */
+  async holdLocally(work: () => Promise<void>): Promise<void> {
+    if (this.#waiters.length > 0 || this.#localWork !== null) return;
+    const running = work().finally(() => {
+      this.#localWork = null;
+    });
+    this.#localWork = running.catch(() => undefined);
+    await running;
+  }
+
+  /** Must be called regularly, and when the leader changes. */
+  renew(): void {
+    const [first] = this.#waiters;
+    if (first !== undefined) this.#sendToLeader({ type: 'LockRequest', ticket: first.ticket });
+  }
+
+  onGrant(ticket: number): void {
+    const [first] = this.#waiters;
+    if (first?.ticket === ticket) first.grant();
+  }
+}

@@ -1,0 +1,124 @@
+/** Routes this member's calls to the member that executes them, and passes the write lock between members. */
+import { createHash } from 'node:crypto';
+import { type Network, PolderError } from '@polder/core';
+import { CHANNELS } from '../../base/channels.ts';
+import type { AppliedBatch } from '../machine/batches.ts';
+import { BEGIN_COMMAND } from '../machine/commands.ts';
+import type { SqliteMember } from '../member.ts';
+import { sqliteVersion } from '../sql/database.ts';
+import { executeStatement } from '../sql/execute.ts';
+import type { BoundStatement } from '../sql/types.ts';
+import type { Call } from './call.ts';
+import { Calls } from './calls.ts';
+import { Executor } from './executor.ts';
+import { decodeFrame, encodeFrame, type Frame } from './frames.ts';
+import type { TransactionFunction } from './transaction-runner.ts';
+import { LockGrantor, WriteLock } from './write-lock.ts';
+
+/** The definition that every member has. Its argument is a list of statements. */
+export const STATEMENTS = 'statements';
+const DEFINITION_LENGTH = 16;
+
+export class Writes {
+  readonly calls: Calls;
+  readonly lock: WriteLock;
+  readonly #member: SqliteMember;
+  readonly #network: Network;
+  readonly #executor: Executor;
+  readonly #grantor = new LockGrantor((to, frame) => this.#send(to, frame));
+  readonly #names = new Set<string>();
+  readonly #definitions = new Map<string, TransactionFunction>([
+    [STATEMENTS, (sql, statements: BoundStatement[]) => statements.map((each) => executeStatement(sql, each))],
+  ]);
+  #writerSqliteVersion = sqliteVersion();
+
+  constructor(member: SqliteMember) {
+    const { host } = member;
+    this.#member = member;
+    this.#network = host.openChannel(CHANNELS.sqlite, (from, _directory, bytes) =>
+      this.#onFrame(from, decodeFrame(bytes)),
+    );
+    this.lock = new WriteLock((frame) => this.#sendToLeader(frame));
+    this.#executor = new Executor(member, this.lock);
+    this.calls = new Calls({
+      member: member.id,
+      boot: async () => (await member.replicated.proposeAt(BEGIN_COMMAND)).index,
+      contains: ({ member: caller, boot, sequence }) =>
+        member.machine?.batches.calls.contains(caller, boot, sequence) ?? false,
+      // A member that repairs its database would miss the outcome.
+      send: (call) => void (member.machine !== null && this.#sendToLeader({ type: 'Call', call })),
+    });
+    host.notifications.on('leader', () => {
+      if (!member.isLeader) this.#executor.clear();
+      this.#grantor.clear();
+      this.lock.renew();
+      this.calls.retry();
+    });
+  }
+
+  /** Returns the definition by which calls name this version of the transaction. Throws `InvalidOptions`. */
+  define(name: string, version: string, run: TransactionFunction): string {
+    if (this.#names.has(name)) {
+      throw new PolderError(
+        'InvalidOptions',
+        `There is a transaction ${JSON.stringify(name)} already. Use another name.`,
+      );
+    }
+    const definition = createHash('sha256')
+      .update(JSON.stringify([name, version]))
+      .digest('base64')
+      .slice(0, DEFINITION_LENGTH);
+    this.#names.add(name);
+    this.#definitions.set(definition, run);
+    return definition;
+  }
+
+  #sendToLeader(frame: Frame): void {
+    const { leader } = this.#member.host.status();
+    if (leader !== 0) this.#send(leader, frame);
+  }
+
+  #send(to: number, frame: Frame): void {
+    if (to === this.#member.id) this.#onFrame(to, frame);
+    else this.#network.send(to, encodeFrame(frame));
+  }
+
+  #onFrame(from: number, frame: Frame | null): void {
+    if (frame === null || this.#member.closed.aborted) return;
+    if (frame.type === 'LockGrant') return this.lock.onGrant(frame.ticket);
+    if (frame.type === 'UnknownTransaction') {
+      const call = this.calls.find(frame.id);
+      return void (call !== null && this.#execute(call));
+    }
+    if (!this.#member.isLeader) return;
+    if (frame.type === 'Call') {
+      if (!this.#execute(frame.call)) this.#send(from, { type: 'UnknownTransaction', id: frame.call.id });
+    } else if (frame.type === 'LockRequest') this.#grantor.onRequest(from, frame.ticket, performance.now());
+    else this.#grantor.onRelease(from, frame.ticket);
+  }
+
+  /** Returns false if this member lacks the call's definition. */
+  #execute(call: Call): boolean {
+    const run = this.#definitions.get(call.definition);
+    if (run !== undefined) this.#executor.add(call, run);
+    return run !== undefined;
+  }
+
+  onBatch({ outcomes, sqliteVersion: writer }: AppliedBatch): void {
+    for (const outcome of outcomes) this.calls.settle(outcome);
+    if (writer === sqliteVersion() || writer === this.#writerSqliteVersion) return;
+    this.#writerSqliteVersion = writer;
+    const message =
+      'another member writes with another version of SQLite, which may compute indexed expressions differently';
+    this.#member.logger.warn({ writer, own: sqliteVersion() }, `${message}: run the same version of Node everywhere`);
+  }
+
+  /** Must be called several times a second. */
+  tick(): void {
+    const { id, host } = this.#member;
+    const nowMs = performance.now();
+    this.lock.renew();
+    this.#grantor.expire(nowMs, (member) => member === id || host.reachable().some((peer) => peer.id === member));
+    this.#executor.dropAbandonedCalls(nowMs);
+  }
+}
