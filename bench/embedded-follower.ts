@@ -3,8 +3,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type EmbeddedKind, startEmbedded } from './embedded-member.ts';
 
 const RETRY_MS = 100;
-const [kind = 'store', options = '{}', leader = ''] = process.argv.slice(2);
-const member = await startEmbedded(kind as EmbeddedKind, JSON.parse(options));
+const [kind = 'store', options = '{}', leader = '', checkout = ''] = process.argv.slice(2);
+const member = await startEmbedded(kind as EmbeddedKind, JSON.parse(options), checkout);
 member.events.on('role', () => void transfer());
 
 /** Tries again, because the other member may not be reachable yet. */

@@ -1,4 +1,7 @@
 /** What is embedded in the benchmark's processes: the store, or the least state machine there is. */
+import { randomUUID } from 'node:crypto';
+import { resolve } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { type EmbeddedOptions, type Member, type Placement, startMember, startReplicated } from '@polder/server';
 import { type ReplicatedSqlite, replicatedSqlite, type SqliteOptions } from '@polder/server/sqlite';
 
@@ -10,11 +13,20 @@ export interface Embedded extends Pick<Member, 'events' | 'transferLeadership' |
   write(value: Uint8Array): Promise<unknown>;
   /** Only SQLite has them. */
   readonly reads?: Pick<ReplicatedSqlite, 'read'>;
+  /** Only for SQLite: inserts a row with a random key into a table with a second index. */
+  readonly writeRandom?: (value: Uint8Array) => Promise<unknown>;
 }
 
 const KEYS = 10_000;
+export const SCHEMA = `create table bench (id integer primary key, value blob);
+  create table scattered (id text not null primary key, rank integer, value blob); create index by_rank on scattered (rank)`;
 
-export async function startEmbedded(kind: EmbeddedKind, options: EmbeddedOptions & Placement): Promise<Embedded> {
+/** `checkout`: another built checkout, whose SQLite is used. */
+export async function startEmbedded(
+  kind: EmbeddedKind,
+  options: EmbeddedOptions & Placement,
+  checkout = '',
+): Promise<Embedded> {
   switch (kind) {
     case 'store': {
       const member = await startMember(options);
@@ -22,13 +34,22 @@ export async function startEmbedded(kind: EmbeddedKind, options: EmbeddedOptions
       return embedded(member, (value) => member.put(`bench/${next++ % KEYS}`, value));
     }
     case 'sqlite': {
-      const db = await replicatedSqlite(options as SqliteOptions);
+      const entry = pathToFileURL(resolve(checkout, 'packages/server/dist/sqlite/index.js')).href;
+      const sqlite =
+        checkout === ''
+          ? { replicatedSqlite }
+          : ((await import(entry)) as { replicatedSqlite: typeof replicatedSqlite });
+      const db = await sqlite.replicatedSqlite(options as SqliteOptions);
+      const insert = db.transaction('insert', (sql, id: string, value: Uint8Array) => {
+        sql.prepare('insert into scattered values (?, random(), ?)').run(id, value);
+      });
       const put = db.transaction('put', (sql, id: number, value: Uint8Array) => {
         sql.prepare('insert or replace into bench values (?, ?)').run(id, value);
       });
-      void db.migrate('create table if not exists bench (id integer primary key, value blob)').catch(() => undefined);
+      void db.migrate(SCHEMA).catch(() => undefined);
       let next = 0;
-      return { ...embedded(db, (value) => put(next++ % KEYS, value)), reads: db };
+      const writeRandom = (value: Uint8Array) => insert(randomUUID(), value);
+      return { ...embedded(db, (value) => put(next++ % KEYS, value)), reads: db, writeRandom };
     }
     case 'machine': {
       const bytes = { encode: (value: Uint8Array) => value, decode: (value: Uint8Array) => value };

@@ -17,17 +17,20 @@ export interface Trio {
 }
 
 /** Returns once the member in this process leads. */
-export async function startTrio(kind: EmbeddedKind): Promise<Trio> {
+export async function startTrio(kind: EmbeddedKind, checkout = ''): Promise<Trio> {
   const addresses = await loopbackMembers(3);
   const members = addresses.map(({ name, id, peerPort }) => ({ name, id, peerPort }));
   const optionsOf = ({ name, directory }: ProcessMember) => ({ name, members, dataDirectory: directory });
   const cluster = new ProcessCluster(
-    { name: kind, command: (member) => [process.execPath, FOLLOWER, kind, JSON.stringify(optionsOf(member)), 'm1'] },
+    {
+      name: kind,
+      command: (member) => [process.execPath, FOLLOWER, kind, JSON.stringify(optionsOf(member)), 'm1', checkout],
+    },
     addresses,
   );
   const [first, ...followers] = cluster.members as [ProcessMember, ...ProcessMember[]];
   for (const follower of followers) cluster.startMember(follower);
-  const starting = startEmbedded(kind, optionsOf(first));
+  const starting = startEmbedded(kind, optionsOf(first), checkout);
   const started = {
     stop: async (): Promise<void> => {
       untrack(started);

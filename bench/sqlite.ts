@@ -3,69 +3,100 @@
  * processes of their own. Every answer comes after the data are on disk, at a majority or at the only place.
  */
 
+import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import type { ReplicatedSqlite } from '@polder/server/sqlite';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { slice } from './embedded.ts';
-import { startTrio } from './embedded-trio.ts';
+import { type Embedded, SCHEMA } from './embedded-member.ts';
+import { startTrio, type Trio } from './embedded-trio.ts';
 import { median, surroundings } from './kv/kv.ts';
 import { markdownTable, short, whole } from './markdown.ts';
+import type { BenchOptions } from './options.ts';
 
 const CALLERS = [1, 16, 64] as const;
 
 export interface SqliteReport {
+  /** What the ratios compare with. */
+  readonly other: string;
   readonly rows: readonly { readonly what: string; readonly perSecond: number; readonly timesPlain: number }[];
   readonly memoryFileSystem: boolean;
   readonly load: number;
 }
 
-export async function benchSqlite(progress: (line: string) => void, quick: boolean): Promise<SqliteReport> {
-  const [rounds, sliceMs] = quick ? [1, 1_000] : [5, 2_000];
+interface Workload {
+  readonly what: string;
+  readonly onTrio: (trio: Trio, forMs: number) => Promise<number>;
+  readonly onPlain: (plain: Plain, forMs: number) => number;
+}
+
+async function transactionsPerSecond(trio: Trio, callers: number, forMs: number): Promise<number> {
+  const { latenciesMs, seconds } = await slice(trio, callers, forMs);
+  return latenciesMs.length / seconds;
+}
+
+function sqliteOf({ leader: { reads, writeRandom } }: Trio): Required<Pick<Embedded, 'reads' | 'writeRandom'>> {
+  if (reads === undefined || writeRandom === undefined) throw new Error('this member runs SQLite');
+  return { reads, writeRandom };
+}
+
+const WORKLOADS: readonly Workload[] = [
+  ...CALLERS.map(
+    (callers): Workload => ({
+      what: `transactions, ${callers} in flight`,
+      onTrio: (trio, forMs) => transactionsPerSecond(trio, callers, forMs),
+      onPlain: (plain, forMs) => plain.writesPerSecond(forMs),
+    }),
+  ),
+  {
+    what: 'random keys, 64 in flight',
+    onTrio: (trio, forMs) =>
+      transactionsPerSecond({ ...trio, leader: { ...trio.leader, write: sqliteOf(trio).writeRandom } }, 64, forMs),
+    onPlain: (plain, forMs) => plain.randomWritesPerSecond(forMs),
+  },
+  ...[false, true].map(
+    (local): Workload => ({
+      what: local ? 'local reads' : 'linearizable reads, 64 in flight',
+      onTrio: (trio, forMs) => readsPerSecond(sqliteOf(trio).reads, local ? { local } : {}, forMs),
+      onPlain: (plain, forMs) => plain.readsPerSecond(forMs),
+    }),
+  ),
+];
+
+/** With `--against`, it compares with the replicated SQLite of that checkout instead. */
+export async function benchSqlite(
+  progress: (line: string) => void,
+  quick: boolean,
+  { against }: BenchOptions,
+): Promise<SqliteReport> {
+  const [rounds, sliceMs] = quick ? [3, 500] : [9, 1_000];
   const plain = new Plain();
-  const trio = await startTrio('sqlite');
-  const rates = new Map<string, { readonly own: number[]; readonly plain: number[] }>();
-  const measure = async (what: string, perSecond: () => Promise<number>, besides: () => number): Promise<void> => {
-    progress(`measuring ${what}`);
-    const { own, plain: others } = rates.get(what) ?? { own: [], plain: [] };
-    own.push(await perSecond());
-    others.push(besides());
-    rates.set(what, { own, plain: others });
-  };
+  const trios = [await startTrio('sqlite')];
+  const samples = WORKLOADS.map((workload) => ({ ...workload, rates: [] as number[], ratios: [] as number[] }));
   try {
-    await slice(trio, 64, sliceMs);
-    for (let round = 0; round < rounds; round++) {
-      for (const callers of CALLERS) {
-        const transactions = async (): Promise<number> => {
-          const { latenciesMs, seconds } = await slice(trio, callers, sliceMs);
-          return latenciesMs.length / seconds;
-        };
-        await measure(`transactions, ${callers} at once`, transactions, () => plain.writesPerSecond(sliceMs));
+    if (against !== null) trios.push(await startTrio('sqlite', against));
+    const [own, other] = trios as [Trio, Trio?];
+    for (const trio of trios) await slice(trio, 64, 3 * sliceMs);
+    for (let round = 1; round <= rounds; round++) {
+      progress(`measuring round ${round}`);
+      for (const { onTrio, onPlain, rates, ratios } of samples) {
+        const rate = await onTrio(own, sliceMs);
+        rates.push(rate);
+        ratios.push(rate / (other === undefined ? onPlain(plain, sliceMs) : await onTrio(other, sliceMs)));
       }
-      const { reads } = trio.leader;
-      if (reads === undefined) throw new Error('this member has reads');
-      await measure(
-        'linearizable reads, 64 at once',
-        () => readsPerSecond(reads, {}, sliceMs),
-        () => plain.readsPerSecond(sliceMs),
-      );
-      await measure(
-        'local reads',
-        () => readsPerSecond(reads, { local: true }, sliceMs),
-        () => plain.readsPerSecond(sliceMs),
-      );
     }
   } finally {
-    await trio.stop();
+    for (const trio of trios) await trio.stop();
     plain.close();
   }
-  const rows = [...rates].map(([what, { own, plain: others }]) => ({
+  const rows = samples.map(({ what, rates, ratios }) => ({
     what,
-    perSecond: median(own),
-    timesPlain: median(own.map((rate, round) => rate / (others[round] ?? 1))),
+    perSecond: median(rates),
+    timesPlain: median(ratios),
   }));
   const { memoryFileSystem, load } = surroundings();
-  return { rows, memoryFileSystem, load };
+  return { other: against === null ? '`node:sqlite` alone' : 'the other checkout', rows, memoryFileSystem, load };
 }
 
 const READ = 'select value from bench where id = ?';
@@ -91,12 +122,17 @@ class Plain {
 
   constructor() {
     this.#database.exec('pragma journal_mode = wal; pragma synchronous = full');
-    this.#database.exec('create table bench (id integer primary key, value blob)');
+    this.#database.exec(SCHEMA);
   }
 
   writesPerSecond(forMs: number): number {
     const put = this.#database.prepare('insert or replace into bench values (?, ?)');
     return this.#perSecond(forMs, (count) => put.run(count % 10_000, new Uint8Array(256)));
+  }
+
+  randomWritesPerSecond(forMs: number): number {
+    const insert = this.#database.prepare('insert into scattered values (?, random(), ?)');
+    return this.#perSecond(forMs, () => insert.run(randomUUID(), new Uint8Array(256)));
   }
 
   readsPerSecond(forMs: number): number {
@@ -116,9 +152,9 @@ class Plain {
   }
 }
 
-export function tableOfSqlite({ rows, load }: SqliteReport): string {
+export function tableOfSqlite({ other, rows, load }: SqliteReport): string {
   const lines = rows.map(({ what, perSecond, timesPlain }) => [what, whole(perSecond), short(timesPlain)]);
-  const table = markdownTable(['', 'per second', 'times `node:sqlite` alone'], lines);
+  const table = markdownTable(['', 'per second', `times ${other}`], lines);
   return `${table}\n\nLoad of the machine at the end: ${load.toFixed(1)}`;
 }
 
@@ -128,5 +164,5 @@ export function formatSqlite(report: SqliteReport): string {
   );
   if (report.memoryFileSystem)
     lines.push('The data lay in memory: fsync was free. Set TMPDIR to a directory on a disk.');
-  return ['3 members; beside it node:sqlite in one process'.padEnd(42), ...lines].join('\n');
+  return [`3 members, as a ratio to ${report.other}`, ...lines].join('\n');
 }
