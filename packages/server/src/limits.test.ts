@@ -5,7 +5,7 @@ import { parseLinkRules } from './api/http/faults.ts';
 import { JsonSplitter } from './api/http/gateway/json-objects.ts';
 import { ArrivingCopy, CopySource } from './embed/disk-copy.ts';
 import { SessionRecords } from './embed/session-records.ts';
-import { Calls } from './sqlite/calls.ts';
+import { Calls } from './sqlite/write/calls.ts';
 import { FaultyLink } from './transport/link-faults.ts';
 
 const MIB = 1024 * 1024;

@@ -96,7 +96,7 @@ export class Maintenance {
     const { host } = member;
     if (!member.isLeader || !host.catchUp.isDone) return;
     if (host.machine.rules.agreed < PAGES_VERSION) {
-      // The core waits for every member. A database without data must not, because its cluster may start with a majority.
+      // The core waits for every member. A database without data must not, because four of five members may found a cluster.
       if (machine.legacy !== null || !host.reachable().every(({ id }) => (host.supportOf(id) ?? -1) >= PAGES_VERSION))
         return;
       // This proposal gets no response.

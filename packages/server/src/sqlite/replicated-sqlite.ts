@@ -228,11 +228,8 @@ export class ReplicatedSqlite extends HostedMember {
     accept(STATEMENT_OPTIONS, options, 'options');
     checkStatement(text, 'read');
     const { readBigInts = false, signal, timeoutMs = QUERY_TIMEOUT_MS } = options;
-    const endMs = performance.now() + timeoutMs;
-    const path = await this.#whenReadable((machine) => machine.path, { ...options, timeoutMs });
-    return this.#queries.run(
-      { type: 'query', path, text, values, readBigInts },
-      { signal, timeoutMs: endMs - performance.now() },
+    return this.#inSubprocess({ ...options, timeoutMs }, ({ path }, leftMs) =>
+      this.#queries.run({ type: 'query', path, text, values, readBigInts }, { signal, timeoutMs: leftMs }),
     );
   }
 
@@ -244,9 +241,31 @@ export class ReplicatedSqlite extends HostedMember {
     accept(TEXT, file, 'file');
     accept(READ_OPTIONS, options, 'options');
     const { timeoutMs = BACKUP_TIMEOUT_MS } = options;
-    const machine = await this.#whenReadable((current) => current, options);
     const signal = AbortSignal.any([this.#member.closed, ...(options.signal === undefined ? [] : [options.signal])]);
-    await this.#track(writeBackup(machine, file, { signal, timeoutMs }));
+    await this.#inSubprocess({ ...options, timeoutMs }, (machine, leftMs) =>
+      this.#track(writeBackup(machine, file, { signal, timeoutMs: leftMs })),
+    );
+  }
+
+  /** Starts again if a copy from the leader, or the conversion, has removed the file meanwhile. */
+  async #inSubprocess<Value>(
+    options: SqliteReadOptions & { timeoutMs: number },
+    read: (machine: SqliteMachine, leftMs: number) => Promise<Value>,
+  ): Promise<Value> {
+    const endMs = performance.now() + options.timeoutMs;
+    for (;;) {
+      const machine = await this.#whenReadable((current) => current, {
+        ...options,
+        timeoutMs: endMs - performance.now(),
+      });
+      const { path } = machine;
+      try {
+        return await read(machine, endMs - performance.now());
+      } catch (error) {
+        const isMoved = this.#member.machine !== null && this.#member.machine.path !== path;
+        if (!isMoved || performance.now() >= endMs) throw error;
+      }
+    }
   }
 
   #whenReadable<Value>(use: (machine: SqliteMachine) => Value, options: SqliteReadOptions): Value | Promise<Value> {

@@ -1,5 +1,5 @@
 /** Every operation that writes files outside the log: they are durable when it returns, and private to the owner. */
-import { chmodSync, renameSync, statSync, writeFileSync } from 'node:fs';
+import { renameSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { utf8 } from '@polder/core';
 import { encodeKvRequest, KvStateMachine } from '@polder/core/kv';
@@ -11,7 +11,6 @@ import { restoreReplicated } from '../embed/backup.ts';
 import { startMember } from '../embed/member.ts';
 import { type Replicated, startReplicated } from '../embed/replicated.ts';
 import { type ReplicatedSqlite, replicatedSqlite, restoreSqlite } from '../sqlite/index.ts';
-import { SqliteMachine } from '../sqlite/machine.ts';
 import { writeEtcdFile } from './backup/etcd-file.ts';
 import { FileDisk } from './disk/file-disk.ts';
 import { LmdbEngine } from './lmdb-engine.ts';
@@ -36,8 +35,6 @@ beforeAll(async () => {
   db = await replicatedSqlite({ dataDirectory: join(directory, 'db') });
   await db.migrate('create table seats (id integer primary key)');
   await db.backup(backups.sqlite);
-  // A restored database inherits the mode of its backup.
-  chmodSync(backups.sqlite, 0o600);
 
   const member = await startMember({ name: 'm1', members: [{ name: 'm1', id: 1, clientPort: 0 }] });
   await member.put('key', 'value');
@@ -62,22 +59,6 @@ function enabledAuth(): KvStateMachine['auth'] {
   return machine.auth;
 }
 
-async function withSqliteMachine(directory: string, use: (machine: SqliteMachine) => Promise<void>): Promise<void> {
-  const machine = new SqliteMachine(() => undefined);
-  try {
-    machine.open(directory);
-    machine.database.exec('create table seats (id integer primary key)');
-    machine.commit(Uint8Array.of(1));
-    await use(machine);
-  } finally {
-    machine.close();
-  }
-}
-
-async function* copiesOf(pieces: Iterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-  for (const piece of pieces) yield piece.slice();
-}
-
 const WRITES: Record<string, (directory: string) => unknown> = {
   'a new data directory with new parents': async (directory) =>
     (await FileDisk.open(join(directory, 'new', 'data'), OWNER)).close(),
@@ -87,12 +68,9 @@ const WRITES: Record<string, (directory: string) => unknown> = {
     restoreReplicated({ file: backups.counter, dataDirectory: join(directory, 'data') }),
   'a restored store': (directory) =>
     restoreMember({ file: backups.store, dataDirectory: join(directory, 'data'), cluster: 'polder', member: 'm1' }),
+  'a backup of a SQLite database': (directory) => db.backup(join(directory, 'backup')),
   'a restored SQLite database': (directory) =>
     restoreSqlite({ file: backups.sqlite, dataDirectory: join(directory, 'data') }),
-  'a SQLite database received from the leader': (directory) =>
-    withSqliteMachine(temporaryDirectory(), (leader) =>
-      new SqliteMachine(() => undefined).restore(directory, copiesOf(leader.copy())),
-    ),
   'a backup converted for etcd': (directory) => writeEtcdFile(backups.store, join(directory, 'snapshot.db')),
 };
 
@@ -125,14 +103,6 @@ test('opening a store syncs what an earlier process may have left unsynced', asy
   const openAndClose = async () => (await LmdbEngine.open(options)).close();
   await openAndClose();
   expect(await unsyncedAfter(directory, openAndClose, TRANSIENT)).toEqual([]);
-});
-
-test('a commit to SQLite is durable after sync()', async () => {
-  const directory = temporaryDirectory();
-  await withSqliteMachine(directory, async (machine) => {
-    const unsynced = await unsyncedAfter(directory, () => machine.sync(), /(?<!-wal)$/);
-    expect(unsynced).not.toContainEqual(expect.stringContaining('content'));
-  });
 });
 
 test('the oracle reports a file that is written and renamed without any fsync', async () => {

@@ -17,7 +17,7 @@ const DEFAULT_TIMEOUT_MS = 600_000;
 const RETRY_MS = 100;
 const PROGRESS_MS = 500;
 /** Errors of the cluster, after which a rewrite starts again. */
-const TRANSIENT_CODES = new Set(['NoLeader', 'NotApplied', 'NotLeader', 'TooManyRequests', 'Unknown', 'Stopped']);
+const TRANSIENT_CODES = new Set(['NoLeader', 'NotApplied', 'NotLeader', 'TooManyRequests', 'Unknown', 'CorruptStore']);
 
 export type RunJob = <Type extends JobType>(job: Job<Type>) => Promise<JobResult<Type>>;
 
@@ -87,8 +87,7 @@ export class Rewriter {
         return await attempt();
       } catch (error) {
         if (this.#signal.aborted) throw this.#cancellation();
-        const isTransient =
-          error instanceof PolderError && (TRANSIENT_CODES.has(error.code) || error.code === 'CorruptStore');
+        const isTransient = error instanceof PolderError && TRANSIENT_CODES.has(error.code);
         if (!isTransient) throw error;
       }
       await sleep(RETRY_MS);
@@ -114,12 +113,16 @@ export class Rewriter {
       await untilAborted(change(run, machine), signal);
       await run({ type: 'endMigration', records, sequence: base + 1 });
       const changes = await shadow.changesOfBorrower();
-      const onPart = (pageBytes: number, isLast: boolean): void => {
-        this.#mayBeApplied ||= isLast;
-        this.#enter('replicating', () => pageBytes);
+      const onPart = (pageBytes: number): void => this.#enter('replicating', () => pageBytes);
+      const onLastPart = (): void => {
+        this.#mayBeApplied = true;
       };
-      isApplied = await proposeBatch(member, { machine, base, changes, outcomes: [] }, { signal, onPart });
+      isApplied = await proposeBatch(member, { machine, base, changes, outcomes: [] }, { signal, onPart, onLastPart });
       return isApplied;
+    } catch (error) {
+      // A repair or a copy from the leader has removed the files under the child process.
+      if (!machine.isUsable && !signal.aborted) return false;
+      throw error;
     } finally {
       if (!isApplied) {
         this.#subprocess = new Subprocess();

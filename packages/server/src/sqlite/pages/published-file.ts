@@ -20,8 +20,6 @@ import {
 } from './format.ts';
 import { type IndexHeader, WalIndex } from './wal-index.ts';
 
-const fsyncAsync = promisify(fsync);
-
 /** Reads consecutive pages into a new buffer. */
 export type PageReader = (firstPageNumber: number, count: number) => Buffer;
 
@@ -144,7 +142,7 @@ export class PublishedFile {
 
   /** Makes all commits durable. */
   sync(): Promise<void> {
-    return fsyncAsync(this.#files.wal);
+    return promisify(fsync)(this.#files.wal);
   }
 
   /** Returns whether this process holds the write lock, after trying to get it back. Nothing may be written without it. */

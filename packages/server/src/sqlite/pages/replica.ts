@@ -214,7 +214,11 @@ export class Replica {
 }
 
 export function corruptDatabase(path: string, evidence: string, cause?: unknown): PolderError {
-  return new PolderError('CorruptStore', `The database ${path} is damaged: ${evidence}.`, { cause });
+  return new PolderError(
+    'CorruptStore',
+    `The database ${path} is damaged: ${evidence}. A member without others needs restoreSqlite, from a backup or from this file.`,
+    { cause },
+  );
 }
 
 async function openPublishedFile(path: string): Promise<PublishedFile> {

@@ -138,5 +138,5 @@ function transactionEnded(context: string): OperationError {
 function requireColumnSupport(statement: StatementSync): StatementSync {
   if (typeof statement.setReturnArrays === 'function') return statement;
   const message = `Rows as arrays, columns(), db.execute and the ORM adapters need Node 22.16 or newer, and this is ${process.version}.`;
-  throw new PolderError('UnsupportedSystem', `${message} Update Node.`);
+  throw new PolderError('UnsupportedNode', `${message} Update Node.`);
 }

@@ -107,7 +107,7 @@ export class Subprocess {
     if (message.type === 'progress') return pending?.onProgress?.();
     this.#running = null;
     if (message.type === 'result') pending?.resolve(message.result);
-    else pending?.reject(restoreError(message.error, 'SubprocessFailed'));
+    else pending?.reject(restoreError(message.error, 'ERR_SQLITE_ERROR'));
   }
 
   #kill(): void {

@@ -1,7 +1,7 @@
 import { setImmediate as nextTick } from 'node:timers/promises';
 import { expect, it } from 'vitest';
+import { type Call, encodeValue } from './call.ts';
 import { Calls } from './calls.ts';
-import { type Call, encodeValue } from './messages.ts';
 
 async function startCall() {
   const sent = Promise.withResolvers<Call>();
@@ -21,6 +21,6 @@ it('a call ignores the result of an earlier incarnation with the same sequence n
 
 it('a call that was applied inside a snapshot is never reported as not applied (R23)', async () => {
   const { calls, result } = await startCall();
-  calls.repeat();
+  calls.retry();
   await expect(result).rejects.toMatchObject({ code: 'ResultLost', outcome: 'unknown' });
 });

@@ -21,6 +21,7 @@ const MAX_CHANGED_BYTES = 256 * 1024 * 1024;
 /** Callers repeat their calls every second, so one that was not repeated for this long is abandoned. */
 const CALL_EXPIRY_MS = 10_000;
 const RETRY_MS = 100;
+const MAX_FAILURES = 10;
 
 interface WaitingCall {
   readonly call: Call;
@@ -35,6 +36,8 @@ export class Executor {
   readonly #endedTemporaryTables = new Set<string>();
   #runner: TransactionRunner | null = null;
   #isRunning = false;
+  /** Failures of this member since its last batch. */
+  #failures = 0;
 
   constructor(member: SqliteMember, lock: WriteLock) {
     this.#member = member;
@@ -89,15 +92,24 @@ export class Executor {
       if (isApplied) for (const { id } of batch.outcomes) this.#waiting.delete(keyOf(id));
       if (isApplied && this.#runner?.isSpent === false) shadow.acceptChanges();
       else shadow.disconnect();
+      this.#failures = 0;
       return true;
     } catch (error) {
       if (!(error instanceof OperationError) && machine.isUsable && !member.closed.aborted) {
-        member.logger.warn({ err: error }, 'transactions could not run, and are retried');
         shadow.distrust();
+        this.#onFailure(error);
       }
       shadow.disconnect();
       return false;
     }
+  }
+
+  /** The shadow is restored after each failure. If that does not help, its disk is full or broken. */
+  #onFailure(error: unknown): void {
+    const member = this.#member;
+    if (this.#failures++ % MAX_FAILURES === 0)
+      member.logger.warn({ err: error }, 'transactions could not run, and are retried');
+    if (this.#failures % MAX_FAILURES === 0 && member.isLeader) member.host.transferLeadership().catch(() => undefined);
   }
 
   /** Returns null if there is nothing to propose. */

@@ -27,33 +27,37 @@ export interface ProposeOptions {
   /** Has no effect once the last part is proposed. */
   readonly signal: AbortSignal;
   /** Called before each part, with the size of the pages so far. */
-  readonly onPart?: (pageBytes: number, isLast: boolean) => void;
+  readonly onPart?: (pageBytes: number) => void;
+  /** Called when the batch can no longer be cancelled. */
+  readonly onLastPart?: () => void;
 }
 
 /** Resolves with false if another batch came first. After an error of the last part's proposal, the batch may still be applied. */
 export async function proposeBatch(
   member: SqliteMember,
   batch: Batch,
-  { signal, onPart }: ProposeOptions,
+  { signal, onPart, onLastPart }: ProposeOptions,
 ): Promise<boolean> {
   const { machine, base } = batch;
   const batchId = randomInt(1, 2 ** 47);
-  const parts = encodeParts(batch, batchId);
+  const isOutdated = (): boolean => !machine.isUsable || machine.batches.sequence !== base;
   const inFlight: Promise<boolean>[] = [];
   machine.ownBatchId = batchId;
   try {
-    for (let isLast = false; !isLast; ) {
-      if (inFlight.length === PARTS_IN_FLIGHT && (await inFlight.shift()) === false) return false;
+    if (isOutdated()) return false;
+    for (const { command, pageBytes, isLast } of encodeParts(batch, batchId)) {
+      onPart?.(pageBytes);
       signal.throwIfAborted();
-      if (!machine.isUsable || machine.batches.sequence !== base) return false;
-      const part = parts.next().value;
-      isLast = part.isLast;
-      onPart?.(part.pageBytes, isLast);
-      const proposal = member.replicated.propose(part.command);
+      const proposal = member.replicated.propose(command);
+      if (isLast) {
+        onLastPart?.();
+        return await proposal;
+      }
       proposal.catch(() => undefined);
-      inFlight.push(proposal);
+      if (inFlight.push(proposal) === PARTS_IN_FLIGHT && (await inFlight.shift()) === false) break;
+      if (isOutdated()) break;
     }
-    return (await inFlight.at(-1)) === true;
+    return false;
   } finally {
     machine.ownBatchId = 0;
   }
@@ -65,15 +69,15 @@ interface EncodedPart {
   readonly isLast: boolean;
 }
 
-function* encodeParts(
+export function* encodeParts(
   { machine: { replica }, base, changes, outcomes }: Batch,
   batchId: number,
-): Generator<EncodedPart, EncodedPart> {
+): Generator<EncodedPart> {
   const { pageNumbers, pageCount } = changes;
   const head = { sequence: base + 1, batchId, checksumBefore: replica.checksums.total };
   const checksums = new Map<number, number>();
   let unsentOutcomes = encodeOutcomes(outcomes);
-  for (let index = 0; ; index++) {
+  for (let index = 0, isLast = false; !isLast; index++) {
     const patches = new ByteWriter(replica.pageSize);
     for (const pageNumber of pageNumbers.slice(checksums.size, checksums.size + PART_PAGE_BYTES / replica.pageSize)) {
       if (patches.length >= PART_BYTES) break;
@@ -84,13 +88,11 @@ function* encodeParts(
     }
     const fragment = unsentOutcomes.subarray(0, Math.max(0, PART_BYTES - patches.length));
     unsentOutcomes = unsentOutcomes.subarray(fragment.length);
-    const isLast = checksums.size === pageNumbers.length && unsentOutcomes.length === 0;
+    isLast = checksums.size === pageNumbers.length && unsentOutcomes.length === 0;
     const end = isLast
       ? { pageCount, checksumAfter: replica.checksums.totalAfter(checksums, pageCount), sqliteVersion: sqliteVersion() }
       : null;
     const command = encodePart({ ...head, index, patches: patches.finish(), outcomes: fragment, end });
-    const part = { command, pageBytes: checksums.size * replica.pageSize, isLast };
-    if (isLast) return part;
-    yield part;
+    yield { command, pageBytes: checksums.size * replica.pageSize, isLast };
   }
 }

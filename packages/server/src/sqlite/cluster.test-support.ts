@@ -1,0 +1,66 @@
+/** Members of a replicated database in the test's process. */
+import { join } from 'node:path';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { waitFor } from '@polder/test-support/waiting';
+import { onTestFinished } from 'vitest';
+import { LocalNetwork } from '../host/local-network.ts';
+import type { MemberEnvironment } from '../host/options.ts';
+import { type ReplicatedSqlite, replicatedSqlite, type SqliteOptions } from './index.ts';
+
+export const NAMES = ['a', 'b', 'c'] as const;
+/** Members that were away soon need a copy. */
+export const SHORT_LOG = { sizes: { snapshotEntries: 10, trailingEntries: 1, checkpoints: { checkpointUs: 50_000 } } };
+
+export class SqliteCluster {
+  readonly network = new LocalNetwork();
+  readonly #directory: string;
+  readonly #environment: MemberEnvironment;
+  readonly #running: ReplicatedSqlite[] = [];
+
+  constructor(environment: MemberEnvironment = {}, directory = temporaryDirectory()) {
+    this.#environment = environment;
+    this.#directory = directory;
+    onTestFinished(async () => void (await Promise.all(this.#running.map((db) => db.close({ handOver: false })))));
+  }
+
+  directoryOf(name: string): string {
+    return join(this.#directory, name);
+  }
+
+  async start(name: string, more: Partial<SqliteOptions> = {}): Promise<ReplicatedSqlite> {
+    const members = NAMES.map((each, at) => ({ name: each, id: at + 1 }));
+    const options = { name, members, network: this.network, dataDirectory: this.directoryOf(name), ...more };
+    const db = await replicatedSqlite(options as SqliteOptions, this.#environment);
+    this.#running.push(db);
+    return db;
+  }
+
+  /** The present leader comes first. */
+  async startAll(): Promise<[ReplicatedSqlite, ReplicatedSqlite, ReplicatedSqlite]> {
+    const all = await Promise.all(NAMES.map((name) => this.start(name)));
+    await Promise.all(all.map((db) => db.read(() => null)));
+    const leads = (db: ReplicatedSqlite): number => Number(db.status().role === 'leader');
+    await waitFor('a leader', () => all.some((db) => leads(db) === 1));
+    return all.toSorted((one, other) => leads(other) - leads(one)) as [
+      ReplicatedSqlite,
+      ReplicatedSqlite,
+      ReplicatedSqlite,
+    ];
+  }
+}
+
+export async function startAlone(dataDirectory = temporaryDirectory()): Promise<ReplicatedSqlite> {
+  const db = await replicatedSqlite({ dataDirectory });
+  onTestFinished(() => db.close());
+  return db;
+}
+
+/** Returns the first column of each row. */
+export async function column(db: ReplicatedSqlite, text: string): Promise<unknown[]> {
+  return (await db.execute(text)).rows.map(([value]) => value);
+}
+
+/** Returns a common table expression `n(i)` with the numbers from 1 to `count`. */
+export function numbers(count: number | string): string {
+  return `with recursive n(i) as (select 1 union all select i + 1 from n where i < ${count})`;
+}

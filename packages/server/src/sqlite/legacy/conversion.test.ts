@@ -1,0 +1,79 @@
+/**
+ * Commit ed9b8186 wrote the fixture. In the cluster `diverged`, only member b has a row in `strays`, and the note "cherry" is
+ * only in the logs. The members of `stopped` had stopped at an update of a key with `collate nocase`.
+ */
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
+import { gunzipSync } from 'node:zlib';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { expect, it } from 'vitest';
+import { column, NAMES, SqliteCluster, startAlone } from '../cluster.test-support.ts';
+import { type ReplicatedSqlite, restoreSqlite } from '../index.ts';
+
+/** The migration that the fixture has run, with other line ends. */
+const SCHEMA = `create table notes (id integer primary key autoincrement, text text);
+create table strays (id integer primary key, text text);
+create table users (mail text primary key collate nocase);
+create virtual table search using fts5(text, content = 'notes', content_rowid = 'id');
+create trigger noted after insert on notes begin insert into search (rowid, text) values (new.id, new.text); end;
+`;
+const NOTES = 'select text from notes order by id';
+
+function unpack(name: string): string {
+  const directory = temporaryDirectory();
+  const files = JSON.parse(
+    gunzipSync(readFileSync(join(import.meta.dirname, 'changesets.fixture.json.gz'))).toString(),
+  );
+  for (const [path, base64] of Object.entries(files as Record<string, string>)) {
+    mkdirSync(dirname(join(directory, path)), { recursive: true });
+    writeFileSync(join(directory, path), base64, 'base64');
+  }
+  return join(directory, name);
+}
+
+async function expectWorking(db: ReplicatedSqlite, nextId: number): Promise<void> {
+  await db.migrate(SCHEMA);
+  await db.execute("insert into notes (text) values ('date')");
+  expect(await column(db, "select rowid from search('apple OR date')")).toEqual([1, nextId]);
+}
+
+it('a cluster serves reads until its last member is upgraded, then converts, and each member reports its differences', async () => {
+  const cluster = new SqliteCluster({}, unpack('diverged'));
+  const [a, b] = await Promise.all([cluster.start('a'), cluster.start('b')]);
+  await a.migrate(SCHEMA);
+  expect(await column(b, NOTES)).toEqual(['apple', 'berry', 'cherry']);
+  await expect(a.execute('delete from nowhere', [], { timeoutMs: 500 })).rejects.toMatchObject({ code: 'Timeout' });
+
+  const reported: string[] = [];
+  const all = [a, b, await cluster.start('c')];
+  for (const db of all) db.events.on('diverged', ({ members }) => reported.push(...members));
+  await expectWorking(a, 4);
+  const fileOf = (name: string, file: string): string => join(cluster.directoryOf(name), file);
+  await expect.poll(() => NAMES.every((name) => existsSync(fileOf(name, 'before-conversion.db')))).toBe(true);
+  const strays = await Promise.all(all.map((db) => column(db, 'select text from strays')));
+  expect(strays).toEqual([strays[0], strays[0], strays[0]]);
+  expect(reported.toSorted()).toEqual(strays[0]?.length === 0 ? ['b'] : ['a', 'c']);
+  expect(readFileSync(fileOf(reported[0] ?? '', 'conversion-differences.json'), 'utf8')).toContain(
+    "1, 'only at the leader'",
+  );
+  expect(new DatabaseSync(fileOf('b', 'before-conversion.db')).prepare('select id from strays').all()).toEqual([
+    { id: 1 },
+  ]);
+
+  await b.close();
+  expect(await column(await cluster.start('b'), NOTES)).toEqual(['apple', 'berry', 'cherry', 'date']);
+});
+
+it('a cluster that an entry had stopped starts again, without that entry', async () => {
+  const [db] = await new SqliteCluster({}, unpack('stopped')).startAll();
+  await expectWorking(db, 2);
+  expect(await column(db, 'select mail from users')).toEqual(['Ann']);
+  expect((await db.execute('update users set mail = lower(mail) returning mail')).rows).toEqual([['ann']]);
+});
+
+it('a backup gets its triggers back', async () => {
+  const dataDirectory = temporaryDirectory();
+  await restoreSqlite({ file: unpack('backup.sqlite'), dataDirectory });
+  await expectWorking(await startAlone(dataDirectory), 3);
+});

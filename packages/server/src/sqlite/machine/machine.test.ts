@@ -1,0 +1,184 @@
+/** One machine makes batches on its shadow, and others apply them. Plain SQLite is the oracle. */
+import { cpSync, readdirSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { unsyncedAfter } from '@polder/test-support/written-files';
+import fc from 'fast-check';
+import { expect, it, onTestFinished } from 'vitest';
+import { numbers } from '../cluster.test-support.ts';
+import { restoreSqlite } from '../restore.ts';
+import { createOwnTables, STORE_SEQUENCE } from '../sql/own-tables.ts';
+import { encodeParts } from '../write/propose-batch.ts';
+import { SqliteMachine } from './machine.ts';
+
+const TABLE = 'create table if not exists texts (id integer primary key, text text)';
+const DUMP = 'select count(*) as rows, total(id) as ids, total(length(text)) as bytes from texts';
+const insert = (rows: number): string =>
+  `${TABLE}; ${numbers(rows)} insert into texts (text) select printf('%.*c', 2 * i, 'x') from n`;
+const CHANGES = {
+  few: insert(3),
+  many: insert(1_500),
+  delete: `${TABLE}; delete from texts where id % 3 > 0`,
+  'grow and shrink': `begin; ${TABLE}; insert into texts values (-1, zeroblob(1e5)); delete from texts where id = -1; commit`,
+  vacuum: `${TABLE}; vacuum`,
+};
+
+let nextBatchId = 1;
+
+async function load(directory = temporaryDirectory()): Promise<SqliteMachine> {
+  const machine = new SqliteMachine({ onBatch: () => undefined, onDamage: () => undefined });
+  onTestFinished(() => machine.close());
+  await machine.load(directory);
+  return machine;
+}
+
+async function makeBatch(machine: SqliteMachine, text: string): Promise<Uint8Array[]> {
+  const { shadow, batches } = machine;
+  await shadow.catchUp();
+  const database = shadow.connect();
+  createOwnTables(database);
+  database.exec(text);
+  database.prepare(STORE_SEQUENCE).run({ sequence: batches.sequence + 1 });
+  const batch = { machine, base: batches.sequence, changes: shadow.changes(), outcomes: [] };
+  return Array.from(encodeParts(batch, nextBatchId++), ({ command }) => command);
+}
+
+function apply(machine: SqliteMachine, commands: readonly Uint8Array[]): boolean[] {
+  const results = commands.map((command) => machine.apply(command, { index: 1, term: 1, version: 1 }));
+  machine.commit(Uint8Array.of(7));
+  return results;
+}
+
+async function write(machine: SqliteMachine, text: string): Promise<Uint8Array[]> {
+  const commands = await makeBatch(machine, text);
+  apply(machine, commands);
+  return commands;
+}
+
+function dump(database: DatabaseSync): unknown {
+  return [database.prepare(DUMP).get(), database.prepare('pragma integrity_check').get()];
+}
+
+function dumpAfter(...texts: string[]): unknown {
+  const plain = new DatabaseSync(':memory:');
+  for (const text of texts) plain.exec(text);
+  return dump(plain);
+}
+
+/** Returns the files as a killed process leaves them. */
+function crash(machine: SqliteMachine): string {
+  const directory = temporaryDirectory();
+  cpSync(join(machine.path, '..'), directory, { recursive: true });
+  return directory;
+}
+
+async function restore(pieces: Iterable<Uint8Array>, directory = temporaryDirectory()): Promise<string> {
+  await new SqliteMachine({ onBatch: () => undefined, onDamage: () => undefined }).restore(
+    directory,
+    ReadableStream.from(pieces),
+  );
+  return directory;
+}
+
+it.each([512, 4096, 65_536])('SQLite reads the published pages of %i bytes, also after a crash', async (pageSize) => {
+  const STEP = fc.constantFrom(...Object.values(CHANGES), 'discard', 'crash');
+  const property = fc.asyncProperty(fc.array(STEP, { maxLength: 8 }), async (steps) => {
+    const [file, dataDirectory] = [join(temporaryDirectory(), 'first.db'), temporaryDirectory()];
+    const plain = new DatabaseSync(file);
+    plain.exec(
+      `pragma page_size = ${pageSize}; pragma synchronous = off; pragma auto_vacuum = ${steps.length % 2}; ${TABLE}`,
+    );
+    await restoreSqlite({ file, dataDirectory });
+    let machine = await load(
+      join(dataDirectory, readdirSync(dataDirectory).find((name) => name.startsWith('store-')) ?? ''),
+    );
+    for (const step of [CHANGES.many, ...steps]) {
+      if (step === 'discard') await makeBatch(machine, 'delete from texts; vacuum');
+      else if (step === 'crash') machine = await machine.sync().then(() => load(crash(machine)));
+      else {
+        plain.exec(step);
+        await write(machine, step);
+      }
+      expect(dump(machine.reader.database)).toEqual(dump(plain));
+    }
+  });
+  await fc.assert(property, { numRuns: 3 });
+});
+
+it('a checkpoint empties the WAL, but waits for a copy, which holds the pages of one moment', async () => {
+  const machine = await load();
+  const large = `${TABLE}; insert into texts (text) values (zeroblob(2e7))`;
+  await write(machine, large);
+  const copy = machine.copy();
+  const pieces = [copy.next().value as Uint8Array];
+  await write(machine, `delete from texts; ${CHANGES.few}`);
+  expect(machine.replica.isCheckpointDue).toBe(false);
+  expect(dump((await load(await restore([...pieces, ...copy]))).reader.database)).toEqual(dumpAfter(large));
+  await machine.replica.checkpoint(async () => undefined);
+  expect(statSync(`${machine.path}-wal`).size).toBe(0);
+  await write(machine, CHANGES.few);
+  expect(dump(machine.reader.database)).toEqual(dumpAfter(CHANGES.few, CHANGES.few));
+});
+
+it('only the first complete batch with a sequence number counts (B1)', async () => {
+  const machine = await load();
+  const [abandoned, winner, loser] = [
+    await makeBatch(machine, CHANGES.many),
+    await makeBatch(machine, CHANGES.few),
+    await makeBatch(machine, insert(9)),
+  ];
+  expect(abandoned.length).toBeGreaterThan(2);
+  expect(apply(machine, [abandoned[0] as Uint8Array, ...abandoned.slice(2)])).toEqual(
+    abandoned.slice(1).map((_, at) => at === 0),
+  );
+  expect(apply(machine, [...winner, ...loser, ...abandoned.slice(1)]).filter(Boolean)).toHaveLength(1);
+  expect(dump(machine.reader.database)).toEqual(dumpAfter(CHANGES.few));
+});
+
+it('a replay skips the batches that the file already has (B3)', async () => {
+  const machine = await load();
+  await write(machine, CHANGES.few);
+  await machine.sync();
+  const log = [...(await write(machine, CHANGES.many)), ...(await write(machine, CHANGES.delete))];
+  const restarted = await load(crash(machine));
+  expect(restarted.batches.isReplaying).toBe(true);
+  apply(restarted, [...log, ...(await write(machine, CHANGES.few))]);
+  expect(dump(restarted.reader.database)).toEqual(dumpAfter(CHANGES.few, CHANGES.many, CHANGES.delete, CHANGES.few));
+});
+
+it('a large batch is invisible until its last part, and survives a restart and a copy before that (B4)', async () => {
+  const machine = await load();
+  await write(machine, CHANGES.few);
+  const parts = await makeBatch(machine, CHANGES.many);
+  apply(machine, parts.slice(0, 1));
+  await machine.sync();
+  const copied = await load(await restore(machine.copy()));
+  apply(machine, parts.slice(1, -1));
+  expect(dump(machine.reader.database)).toEqual(dumpAfter(CHANGES.few));
+  for (const other of [copied, await load(crash(machine))]) {
+    apply(other, parts.slice(1));
+    expect(dump(other.reader.database)).toEqual(dumpAfter(CHANGES.few, CHANGES.many));
+    await other.sync();
+    expect(readdirSync(join(other.path, '..')).filter((name) => name.endsWith('.spool'))).toEqual([]);
+  }
+});
+
+it('a batch that was made on other pages is evidence of damage (B2)', async () => {
+  const [machine, other] = [await load(), await load()];
+  await write(machine, CHANGES.few);
+  await write(other, insert(4));
+  const commands = await write(machine, CHANGES.few);
+  expect(() => apply(other, commands)).toThrow(expect.objectContaining({ code: 'CorruptStore' }));
+  expect(other.damage?.code).toBe('CorruptStore');
+});
+
+it('commits and copies are durable when sync and restore resolve', async () => {
+  const [directory, copyDirectory] = [temporaryDirectory(), temporaryDirectory()];
+  const machine = await load(directory);
+  await write(machine, CHANGES.few);
+  apply(machine, (await makeBatch(machine, CHANGES.many)).slice(0, 1));
+  // The database file has not changed since it was created.
+  expect(await unsyncedAfter(directory, () => machine.sync(), /shadow|-shm$|sqlite$/)).toEqual([]);
+  expect(await unsyncedAfter(copyDirectory, () => restore(machine.copy(), copyDirectory))).toEqual([]);
+});

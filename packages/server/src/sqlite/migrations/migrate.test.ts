@@ -1,0 +1,138 @@
+import { statSync } from 'node:fs';
+import { join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { describe, expect, it } from 'vitest';
+import { column, numbers, SqliteCluster, startAlone } from '../cluster.test-support.ts';
+import { type Migration, type MigrationProgress, restoreSqlite } from '../index.ts';
+
+const TABLES = "select name from sqlite_schema where type = 'table' and name not like 'polder%' order by name";
+const FAMILY = `create table parents (id integer primary key); insert into parents values (1), (2);
+  create table children (parent references parents on delete cascade); insert into children values (1)`;
+const ENDLESS = `create table half (a); ${numbers('9e18')} select count(*) from n`;
+
+it('named migrations run once and in order, although all members ask at the same time', async () => {
+  const all = await new SqliteCluster().startAll();
+  const migrations: Migration[] = [
+    { name: 'create', sql: 'create table log (text, value default (random() % 1000))' },
+    { name: 'first', sql: "insert into log (text) values ('step')" },
+    {
+      name: 'function',
+      run: async (execute) =>
+        void (await execute('insert into log (text) values (?)', [
+          `after ${(await execute('select * from log')).rows.length}`,
+        ])),
+    },
+    { name: 'same SQL', sql: "insert into log (text) values ('step')" },
+  ];
+  await Promise.all(all.map((db) => db.migrate(migrations)));
+  await all[1].migrate({ name: 'first', sql: 'edited later' });
+  expect(await column(all[2], 'select text from log')).toEqual(['step', 'after 1', 'step']);
+  expect(await column(all[1], 'select value from log')).toEqual(await column(all[2], 'select value from log'));
+});
+
+it('a string is recognized with either kind of line end', async () => {
+  const db = await startAlone();
+  for (const text of ['create table one (a);\r\nselect 1', 'create table one (a);\nselect 1']) await db.migrate(text);
+  expect(await column(db, TABLES)).toEqual(['one']);
+});
+
+it('a baseline records the migrations up to it without running them', async () => {
+  const db = await startAlone();
+  const migrations = ['a', 'b', 'c'].map((name) => ({ name, sql: `create table ${name} (id)` }));
+  await expect(db.migrate(migrations, { baseline: 'x' })).rejects.toMatchObject({ code: 'InvalidOptions' });
+  await db.migrate(migrations, { baseline: 'b' });
+  await db.migrate(migrations);
+  expect(await column(db, TABLES)).toEqual(['c']);
+});
+
+describe('foreign keys', () => {
+  const rebuild = (table: string, columns: string): string =>
+    `create table rebuilt (${columns}); insert into rebuilt select * from ${table}; drop table ${table}; alter table rebuilt rename to ${table};`;
+
+  it('delete no children when a table is rebuilt, whatever pragmas the migration has', async () => {
+    const db = await startAlone();
+    await db.migrate(FAMILY);
+    await db.migrate(`PRAGMA foreign_keys=ON; BEGIN; ${rebuild('parents', 'id integer primary key not null')} COMMIT;`);
+    expect(await column(db, 'select parent from children')).toEqual([1]);
+  });
+
+  it('tolerate a violation that existed before, but not another one in its place', async () => {
+    const [file, dataDirectory] = [join(temporaryDirectory(), 'old.db'), temporaryDirectory()];
+    new DatabaseSync(file).exec(
+      `pragma foreign_keys = off; ${FAMILY}; delete from children; insert into children (rowid, parent) values (5, 7), (6, 1)`,
+    );
+    await restoreSqlite({ file, dataDirectory });
+    const db = await startAlone(dataDirectory);
+    await db.migrate(rebuild('children', 'parent integer references parents'));
+    await expect(db.migrate('update children set parent = 8 where parent = 7')).rejects.toMatchObject({
+      code: 'MigrationFailed',
+      errcode: 787,
+    });
+    await expect(db.migrate('delete from parents')).rejects.toThrow(/a row of children has no parent in parents/);
+  });
+});
+
+it.each([
+  ['creat table one (id)', 'MigrationFailed', /syntax error, in "creat table/],
+  ['create table one (id unique); insert or rollback into one values (1), (1)', 'MigrationFailed', /UNIQUE/],
+  ['begin; create table one (id); commit; vacuum; select * from nowhere', 'MigrationFailed', /no such table/],
+  ['create table one (id); begin', 'MigrationRefused', /does not commit/],
+  ["attach 'other.db' as other", 'MigrationRefused', /ATTACH/],
+  ['create table one (id); pragma wal_checkpoint', 'MigrationRefused', /wal_checkpoint/],
+])('a migration that fails changes nothing: %s', async (sql, code, message) => {
+  const db = await startAlone();
+  await expect(db.migrate(sql)).rejects.toMatchObject({
+    code,
+    outcome: 'notApplied',
+    message: expect.stringMatching(message),
+  });
+  await db.execute('create table next (id)');
+  expect(await column(db, TABLES)).toEqual(['next']);
+});
+
+it('a long migration blocks no read, reports progress, and is cancelled without effect', async () => {
+  const [leader, follower] = await new SqliteCluster().startAll();
+  const [abort, reports] = [new AbortController(), [] as MigrationProgress[]];
+  const migration = follower.migrate(
+    { name: 'endless', sql: ENDLESS },
+    { signal: abort.signal, onProgress: (each) => reports.push(each) },
+  );
+  await expect
+    .poll(() => reports.findLast(({ bytes }) => bytes > 0))
+    .toMatchObject({ name: 'endless', stage: 'running' });
+  const write = leader.execute('create table later (a)');
+  for (const db of [leader, follower]) expect(await column(db, TABLES)).not.toContain('half');
+  abort.abort();
+  await expect(migration).rejects.toMatchObject({ code: 'Aborted', outcome: 'notApplied' });
+  await write;
+  expect(await column(follower, TABLES)).toEqual(['later']);
+});
+
+it('a migration ends with its time limit, and with its member, whose write lock the others get', async () => {
+  const [leader, follower] = await new SqliteCluster().startAll();
+  const hanging = { name: 'hanging', run: () => new Promise<void>(() => undefined) };
+  await expect(follower.migrate(hanging, { timeoutMs: 500 })).rejects.toMatchObject({
+    code: 'Timeout',
+    outcome: 'notApplied',
+  });
+  const running = Promise.withResolvers<void>();
+  const migration = follower.migrate(ENDLESS, { onProgress: ({ stage }) => stage === 'running' && running.resolve() });
+  const stopped = expect(migration).rejects.toMatchObject({ code: 'Stopped' });
+  await running.promise;
+  await follower.close();
+  await stopped;
+  await leader.execute('create table later (a)');
+});
+
+it('VACUUM shrinks the file', async () => {
+  const db = await startAlone();
+  await db.migrate(
+    'create table blobs (bytes); insert into blobs values (zeroblob(3e6)), (1); delete from blobs where rowid = 1',
+  );
+  await db.execute('vacuum');
+  expect(await column(db, 'select bytes from blobs')).toEqual([1]);
+  const { file } = db;
+  await db.close();
+  expect(statSync(file).size).toBeLessThan(100_000);
+});

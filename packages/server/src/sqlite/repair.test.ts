@@ -1,0 +1,98 @@
+import { spawnSync } from 'node:child_process';
+import { existsSync, rmSync, truncateSync } from 'node:fs';
+import { join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { describe, expect, it } from 'vitest';
+import { column, numbers, SqliteCluster, startAlone } from './cluster.test-support.ts';
+import { type ReplicatedSqlite, replicatedSqlite } from './index.ts';
+
+const SCHEMA = `create table accounts (note text); insert into accounts values ('balance=1000'); create table others (n); ${numbers(5)} insert into others select i from n`;
+const NOTES = 'select note from accounts';
+
+/** In another process, because closing the file here would drop the member's locks. */
+function flipBit(path: string): void {
+  const program = `const fs = require('node:fs'); const at = fs.readFileSync(process.argv[1]).lastIndexOf('balance=1000');
+    if (at < 0) process.exit(1); fs.writeSync(fs.openSync(process.argv[1], 'r+'), '9', at + 8)`;
+  expect(spawnSync(process.execPath, ['-e', program, path]).status).toBe(0);
+}
+
+function editWithSqlite(path: string): void {
+  const database = new DatabaseSync(path);
+  database.exec("update accounts set note = 'edited'");
+  database.close();
+}
+
+async function startWithData() {
+  const cluster = new SqliteCluster();
+  const all = await cluster.startAll();
+  await all[0].migrate(SCHEMA);
+  for (const db of all) await column(db, NOTES);
+  const isSetAside = (db: ReplicatedSqlite): boolean => existsSync(join(cluster.directoryOf(db.name), 'damaged-store'));
+  return { cluster, all, isSetAside };
+}
+
+describe('a stopped member fetches the database again', () => {
+  it.each<[string, (path: string) => void]>([
+    ['after a flipped bit', flipBit],
+    ['after a write by another program', editWithSqlite],
+    ['if the file is cut off', (path) => truncateSync(path, 4096)],
+    ['if the file is gone', (path) => rmSync(path)],
+    ['if its state file is damaged', (path) => truncateSync(join(path, '../state'), 20)],
+  ])('%s', async (_, damage) => {
+    const { cluster, all, isSetAside } = await startWithData();
+    const { file, name } = all[2];
+    await all[2].snapshot();
+    await all[2].close();
+    damage(file);
+    const again = await cluster.start(name);
+    expect(await column(again, NOTES)).toEqual(['balance=1000']);
+    expect(isSetAside(again)).toBe(true);
+    await again.execute('delete from accounts');
+    expect(await column(all[1], NOTES)).toEqual([]);
+  });
+});
+
+it.each([
+  ['leader', 0],
+  ['follower', 1],
+] as const)('a running %s finds a flipped bit in a page that nobody writes, and is repaired', async (_, at) => {
+  const { all, isSetAside } = await startWithData();
+  flipBit(`${all[at].file}-wal`);
+  await expect.poll(() => isSetAside(all[at])).toBe(true);
+  await all[at].execute('insert into others values (6)');
+  for (const db of all) expect(await column(db, NOTES)).toEqual(['balance=1000']);
+});
+
+it('damage in the shadow is not replicated by a transaction or a migration', async () => {
+  const { all } = await startWithData();
+  const shadow = join(all[0].file, '../shadow.db');
+  flipBit(shadow);
+  await all[0].migrate('delete from others');
+  flipBit(shadow);
+  await all[0].execute("insert into accounts values ('second')");
+  for (const db of all) expect(await column(db, NOTES)).toEqual(['balance=1000', 'second']);
+});
+
+it('damage reaches no backup', async () => {
+  const db = await startAlone();
+  await db.migrate(SCHEMA);
+  flipBit(`${db.file}-wal`);
+  const backup = join(temporaryDirectory(), 'backup.sqlite');
+  await expect(db.backup(backup, { local: true })).rejects.toMatchObject({ code: 'CorruptStore' });
+  expect(existsSync(backup)).toBe(false);
+});
+
+it('a single member does not start with a changed file, and says how to go on', async () => {
+  const dataDirectory = temporaryDirectory();
+  const db = await startAlone(dataDirectory);
+  await db.migrate(SCHEMA);
+  await db.snapshot();
+  const { file } = db;
+  await db.close();
+  editWithSqlite(file);
+  await expect(replicatedSqlite({ dataDirectory })).rejects.toMatchObject({
+    code: 'CorruptStore',
+    message: expect.stringContaining('restoreSqlite'),
+  });
+});

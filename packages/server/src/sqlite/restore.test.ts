@@ -1,0 +1,75 @@
+import { cpSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { expect, it } from 'vitest';
+import { column, NAMES, numbers, SqliteCluster, startAlone } from './cluster.test-support.ts';
+import { restoreSqlite } from './index.ts';
+
+const NOTES = `create table notes (text text); ${numbers(2_000)} insert into notes select printf('%100d', i) from n`;
+
+/** Returns a copy of the files, as the program leaves them if it is killed after these statements. */
+function leftBy(text: string): string {
+  const [directory, copy] = [temporaryDirectory(), temporaryDirectory()];
+  const database = new DatabaseSync(join(directory, 'app.db'));
+  database.exec(text);
+  cpSync(directory, copy, { recursive: true });
+  database.close();
+  return join(copy, 'app.db');
+}
+
+it('a backup is an ordinary database, from which a cluster begins with the same rowids, triggers and migrations', async () => {
+  const db = await startAlone();
+  const schema = `${NOTES}; delete from notes where rowid < 2000; create table log (text);
+    create trigger noted after insert on notes begin insert into log values (new.text); end`;
+  await db.migrate(schema);
+  const file = join(temporaryDirectory(), 'backup.sqlite');
+  await db.backup(file);
+  await expect(db.backup(file)).rejects.toMatchObject({ code: 'NotEmpty' });
+  await db.execute('delete from notes');
+
+  const cluster = new SqliteCluster();
+  await Promise.all(NAMES.map((name) => restoreSqlite({ file, dataDirectory: cluster.directoryOf(name), name })));
+  const all = await cluster.startAll();
+  await all[1].migrate(schema);
+  await all[2].execute("insert into notes values ('new')");
+  for (const member of all) {
+    expect(await column(member, 'select rowid from notes union all select text from log')).toEqual([2000, 2001, 'new']);
+    expect(readdirSync(cluster.directoryOf(member.name))).not.toContain('damaged-store');
+  }
+  await expect(restoreSqlite({ file, dataDirectory: cluster.directoryOf('a') })).rejects.toMatchObject({
+    code: 'NotEmpty',
+  });
+});
+
+it.each([
+  ['takes the commits in a WAL', `pragma journal_mode = wal; ${NOTES}`],
+  [
+    'undoes what a journal says is unfinished',
+    `${NOTES}; pragma cache_size = 2; begin; delete from notes where rowid % 2 = 0`,
+  ],
+  ['accepts UTF-16', `pragma encoding = 'utf-16le'; ${NOTES}`],
+])('a restore %s, and leaves the source alone', async (_, text) => {
+  const [file, dataDirectory] = [leftBy(text), temporaryDirectory()];
+  const contents = () => readdirSync(join(file, '..')).map((name) => readFileSync(join(file, '..', name), 'base64'));
+  const before = contents();
+  await restoreSqlite({ file, dataDirectory });
+  expect(contents()).toEqual(before);
+  const db = await startAlone(dataDirectory);
+  await db.execute("insert into notes values ('new')");
+  expect(await column(db, 'select count(*) from notes')).toEqual([2_001]);
+});
+
+it.each<[string, (bytes: Buffer) => Uint8Array | string]>([
+  ['empty', () => ''],
+  ['no database', () => 'This is no database. '.repeat(50)],
+  ['cut off', (bytes) => bytes.subarray(0, 20_000)],
+  ['partly zeroed', (bytes) => bytes.fill(0, 10 * 4096, 12 * 4096)],
+])('a restore rejects a file that is %s, and leaves nothing behind', async (_, damage) => {
+  const [file, existing] = [leftBy(NOTES), temporaryDirectory()];
+  writeFileSync(file, damage(readFileSync(file)));
+  for (const dataDirectory of [existing, join(existing, 'new')]) {
+    await expect(restoreSqlite({ file, dataDirectory })).rejects.toMatchObject({ code: 'DamagedDatabase' });
+  }
+  expect([existsSync(existing), readdirSync(existing)]).toEqual([true, []]);
+});

@@ -1,0 +1,149 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { describe, expect, it } from 'vitest';
+import { column, startAlone } from '../cluster.test-support.ts';
+import type { Sql, Statement } from '../index.ts';
+
+const SCHEMA = `create table notes (id integer primary key, text text unique);
+  create table replies (note references notes deferrable initially deferred);
+  create trigger no_spam before insert on notes when new.text = 'spam' begin select raise(rollback, 'spam'); end`;
+
+const add = (sql: Sql, text: string) => sql.prepare('insert into notes (text) values (?)').run(text);
+const executing = (text: string) => (sql: Sql) => sql.exec(text);
+
+async function start() {
+  const db = await startAlone();
+  await db.migrate(SCHEMA);
+  return { db, add: db.transaction('add', add), texts: () => column(db, 'select text from notes order by id') };
+}
+
+describe('a transaction that fails changes nothing, and leaves the others of its batch alone', () => {
+  const swallowingRollback = (sql: Sql): void => {
+    for (const text of ['spam', 'after the rollback']) {
+      try {
+        add(sql, text);
+      } catch {
+        // The function goes on as if nothing had happened.
+      }
+    }
+  };
+  const throwing = (value: unknown) => () => {
+    throw value;
+  };
+  const refused = (message: RegExp) => ({ code: 'StatementRefused', message: expect.stringMatching(message) });
+
+  it.each<[string, (sql: Sql) => unknown, object]>([
+    ['a unique index', (sql) => add(sql, 'before'), { code: 'ERR_SQLITE_ERROR', errcode: 2067 }],
+    ['a deferred key', executing('insert into replies values (99)'), { errcode: 787 }],
+    ['a rollback by a trigger, which the function catches', swallowingRollback, { message: 'spam', errcode: 1811 }],
+    [
+      "an ORM's error",
+      throwing(new Error('wrapped', { cause: { errcode: 2067 } })),
+      { code: 'TransactionFailed', errcode: 2067 },
+    ],
+    ['an error without a string form', throwing(Object.create(null)), { code: 'TransactionFailed' }],
+    ['a result that cannot be sent', () => () => 1, { code: 'TransactionFailed' }],
+    ['a result above the limit', () => new Uint8Array(65 * 2 ** 20), { code: 'ResultTooLarge' }],
+    ['a timer', () => sleep(0), { code: 'NotSynchronous' }],
+    ['a promise that never settles', () => new Promise(() => undefined), { code: 'NotSynchronous' }],
+    ['COMMIT', executing('/* now */ commit'), refused(/db\.transaction/)],
+    ['ATTACH', executing("attach ':memory:' as other"), refused(/ATTACH/)],
+    ['VACUUM', executing('vacuum'), refused(/db\.vacuum/)],
+    ['a pragma about storage', executing('explain pragma main."journal_mode" = off'), refused(/journal_mode/)],
+    [
+      'a temporary trigger',
+      executing('create temp trigger t after delete on notes begin select 1; end'),
+      refused(/temporary/),
+    ],
+    [
+      "a change of Polder's rows",
+      executing('delete from polder_migrations'),
+      { message: expect.stringMatching(/tables of Polder/) },
+    ],
+    ["a change of Polder's tables", executing('drop table [POLDER_STATE]'), refused(/tables of Polder/)],
+  ])('%s', async (_, run, error) => {
+    const { db, add: addAlone, texts } = await start();
+    const failing = db.transaction('failing', (sql) => {
+      add(sql, 'undone');
+      return run(sql);
+    });
+    const outcomes = await Promise.allSettled([addAlone('before'), failing(), addAlone('after')]);
+    expect(outcomes[1]).toMatchObject({ status: 'rejected', reason: { outcome: 'notApplied', ...error } });
+    expect(await texts()).toEqual(['before', 'after']);
+  });
+
+  it('changes above the limit', async () => {
+    const { db, add: addAlone, texts } = await start();
+    const huge = db.execute('insert into notes values (99, null), (98, zeroblob(14e7))');
+    await Promise.all([expect(huge).rejects.toMatchObject({ code: 'TransactionTooLarge' }), addAlone('after')]);
+    expect(await texts()).toEqual(['after']);
+  });
+});
+
+it('an asynchronous transaction may wait for its own statements', async () => {
+  const { db, texts } = await start();
+  const addTwo = db.transaction('addTwo', async (sql, text: string) => {
+    await Promise.resolve(add(sql, `${text}1`));
+    await new Promise((resolve) => process.nextTick(resolve));
+    return add(sql, `${text}2`).lastInsertRowid;
+  });
+  expect(await Promise.all([addTwo('a'), addTwo('b')])).toEqual([2, 4]);
+  expect(await texts()).toEqual(['a1', 'a2', 'b1', 'b2']);
+});
+
+it('a statement throws after its transaction has ended, also inside the next one', async () => {
+  const { db, texts } = await start();
+  let kept: Statement | undefined;
+  const keep = db.transaction('keep', (sql) => {
+    kept ??= sql.prepare('insert into notes (text) values (random())');
+    kept.run();
+  });
+  await keep();
+  expect(() => kept?.run()).toThrow(expect.objectContaining({ code: 'TransactionEnded' }));
+  await expect(keep()).rejects.toMatchObject({ code: 'TransactionEnded' });
+  expect(await texts()).toHaveLength(1);
+});
+
+it('pragmas and temporary tables end with their transaction', async () => {
+  const { db } = await start();
+  const script = db.transaction('script', (sql, text: string) => {
+    sql.exec(text);
+    return sql.prepare("select 'a' like 'A' as ignoresCase").get()?.['ignoresCase'];
+  });
+  const first = script(
+    'pragma case_sensitive_like = on; create temp table scratch (a); insert into notes select null, null from scratch',
+  );
+  expect(
+    await Promise.all([first, script('insert into notes default values; pragma query_only = on'), script('')]),
+  ).toEqual([0, 1, 1]);
+  await expect(script('select * from scratch')).rejects.toMatchObject({
+    code: 'StatementRefused',
+    message: /temporary table/,
+  });
+});
+
+it('a statement can be used while an iterator over the same string is open', async () => {
+  const { db, add: addAlone } = await start();
+  await Promise.all(['a', 'b'].map((text) => addAlone(text)));
+  const pairs = db.transaction('pairs', (sql) => {
+    const text = 'select text from notes';
+    return Array.from(
+      sql.prepare(text).iterate(),
+      (row) => `${row['text'] as string}${sql.prepare(text).all().length}`,
+    );
+  });
+  expect(await pairs()).toEqual(['a2', 'b2']);
+});
+
+it('execute returns what a driver needs, and takes no value for named parameters', async () => {
+  const { db } = await start();
+  expect(await db.execute("insert into notes values (?, 'a') returning text", [2n ** 60n])).toEqual({
+    columns: ['text'],
+    rows: [['a']],
+    changes: 1,
+    lastInsertRowid: 2n ** 60n,
+  });
+  expect(await db.execute('select 1 as a, 2 as a')).toMatchObject({ columns: ['a', 'a'], rows: [[1, 2]] });
+  await expect(db.execute('insert into notes values (?, ?)', [new Date() as never, 1])).rejects.toThrow(
+    /cannot be bound/,
+  );
+});
