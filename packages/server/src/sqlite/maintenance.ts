@@ -103,8 +103,9 @@ export class Maintenance {
       await host.propose(encodeRaise(PAGES_VERSION), { timeoutMs: RAISE_TIMEOUT_MS }).catch(() => undefined);
     } else if (machine.unconverted?.hasDiverged === true) await host.transferLeadership();
     else if (machine.unconverted !== null) {
-      const rewriter = new Rewriter(member, this.#writes.lock, { timeoutMs: LONG_TIMEOUT_MS });
-      await rewriter.perform(CONVERSION).finally(() => rewriter.close());
+      await Rewriter.use(member, this.#writes.lock, { timeoutMs: LONG_TIMEOUT_MS }, (rewriter) =>
+        rewriter.perform(CONVERSION),
+      );
     }
   }
 

@@ -189,8 +189,7 @@ export class ReplicatedSqlite extends HostedMember {
   }
 
   #rewrite(options: RewriterOptions, use: (rewriter: Rewriter) => Promise<void>): Promise<void> {
-    const rewriter = new Rewriter(this.#member, this.#writes.lock, options);
-    return this.#track(use(rewriter).finally(() => rewriter.close()));
+    return this.#track(Rewriter.use(this.#member, this.#writes.lock, options, use));
   }
 
   #track(operation: Promise<void>): Promise<void> {

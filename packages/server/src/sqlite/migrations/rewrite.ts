@@ -49,7 +49,7 @@ export class Rewriter {
   /** Whether the last part of a batch was proposed, and its fate is unknown. */
   #mayBeApplied = false;
 
-  constructor(member: SqliteMember, lock: WriteLock, options: RewriterOptions) {
+  private constructor(member: SqliteMember, lock: WriteLock, options: RewriterOptions) {
     const { signal, timeoutMs = DEFAULT_TIMEOUT_MS } = options;
     this.#member = member;
     this.#lock = lock;
@@ -59,6 +59,22 @@ export class Rewriter {
       setTimeout(() => this.#abort.abort(timedOut()), timerMs(timeoutMs)),
       setInterval(() => this.#report(), PROGRESS_MS),
     ];
+  }
+
+  /** Settles when the child process has exited. */
+  static async use(
+    member: SqliteMember,
+    lock: WriteLock,
+    options: RewriterOptions,
+    use: (rewriter: Rewriter) => Promise<void>,
+  ): Promise<void> {
+    const rewriter = new Rewriter(member, lock, options);
+    try {
+      await use(rewriter);
+    } finally {
+      for (const timer of rewriter.#timers) clearTimeout(timer);
+      await rewriter.#subprocess.close();
+    }
   }
 
   /** Calls `read` once this member is current, and waits for a leader if necessary. */
@@ -159,11 +175,6 @@ export class Rewriter {
     const remedy =
       stage === 'waiting' ? 'Check that a majority is running, and that all members are upgraded' : 'Raise timeoutMs';
     return new OperationError('Timeout', 'notApplied', `${what}: its time was over. ${remedy}.`);
-  }
-
-  async close(): Promise<void> {
-    for (const timer of this.#timers) clearTimeout(timer);
-    await this.#subprocess.close();
   }
 }
 

@@ -1,7 +1,7 @@
 /** Gives users' functions a connection, for as long as they run and within the rules of their context. */
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import { PolderError } from '@polder/core';
-import { OperationError } from '../../base/errors.ts';
+import { asError, OperationError } from '../../base/errors.ts';
 import { isInTransaction } from './database.ts';
 import { checkStatement, type SqlContext, type StatementKind } from './rules.ts';
 import { splitStatements } from './tokens.ts';
@@ -56,11 +56,11 @@ export class Scope {
   /** The kinds of statements that were compiled. */
   readonly kinds = new Set<StatementKind>();
   /** The error with which SQLite has rolled back the whole transaction, as for `raise(rollback)`. */
-  rollbackError: unknown = null;
+  rollbackError: Error | null = null;
   /** The last statement that SQLite could not compile. */
   invalidText: string | null = null;
   readonly sql = {
-    prepare: (text: string, options: PrepareOptions = {}) => this.#prepare(text, options),
+    prepare: (text: string, options?: PrepareOptions) => this.#prepare(text, options ?? {}),
     exec: (text: string) => {
       // Unlike `run`, `all` steps a statement to its end. No integer may be out of range.
       for (const statement of splitStatements(text)) this.#prepare(statement, { readBigInts: true }).all();
@@ -113,7 +113,7 @@ export class Scope {
       return use();
     } catch (error) {
       const { context, database } = this.#connection;
-      if (context === 'transaction' && !isInTransaction(database)) this.rollbackError = error;
+      if (context === 'transaction' && !isInTransaction(database)) this.rollbackError = asError(error);
       throw error;
     }
   }
