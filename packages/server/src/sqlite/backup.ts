@@ -2,7 +2,6 @@ import { randomBytes } from 'node:crypto';
 import { rename, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { aborted, OperationError, timedOut, unread } from '../base/errors.ts';
-import { nextTurn } from '../base/next-turn.ts';
 import { syncDirectory, syncFile } from '../storage/disk/sync-directory.ts';
 import type { SqliteMachine } from './machine/machine.ts';
 import { type JobOptions, Subprocess } from './subprocess/subprocess.ts';
@@ -22,13 +21,10 @@ export async function writeBackup(
       `The output file ${target} already exists. Remove it, or choose another name.`,
     );
   }
-  const { replica } = machine;
-  for (let first = 1; first <= replica.pageCount; first += replica.slicePages) {
+  await machine.replica.verify(() => {
     if (signal?.aborted === true) throw aborted(signal, false);
     if (performance.now() > endMs) throw unread(timedOut());
-    replica.readSlice(first);
-    await nextTurn();
-  }
+  });
   const draft = `${target}.${randomBytes(4).toString('hex')}.part`;
   const subprocess = new Subprocess();
   try {

@@ -6,6 +6,7 @@ import type { SqliteMachine } from './machine/machine.ts';
 import type { SqliteMember } from './member.ts';
 import { CONVERSION } from './migrations/migrate.ts';
 import { Rewriter } from './migrations/rewrite.ts';
+import { isCorruption } from './sql/database.ts';
 import type { Subprocess } from './subprocess/subprocess.ts';
 import type { Writes } from './write/writes.ts';
 
@@ -16,7 +17,7 @@ const RETRY_MS = 5_000;
 const LONG_TIMEOUT_MS = 86_400_000;
 const RAISE_TIMEOUT_MS = 1_000;
 
-type Task = 'checkpoint' | 'shadow' | 'scrub' | 'upgrade' | 'retirement';
+type Task = 'checkpoint' | 'shadow' | 'scrub' | 'verification' | 'upgrade' | 'retirement';
 
 export class Maintenance {
   readonly #member: SqliteMember;
@@ -62,6 +63,13 @@ export class Maintenance {
         .catch(onError)
         .finally(() => this.#running.delete(task)),
     );
+  }
+
+  /** Called for each error of a read. If SQLite suspects damage, the whole file is verified without waiting for the scrub. */
+  onReadError(error: unknown): void {
+    const { machine, closed } = this.#member;
+    if (machine === null || !isCorruption(error)) return;
+    this.#start('verification', () => machine.replica.verify(() => closed.throwIfAborted()));
   }
 
   /** Finds damage in pages that no batch changes. Reads through SQLite verify no checksums. */

@@ -72,6 +72,7 @@ const MIGRATIONS = kind(
 export class ReplicatedSqlite extends HostedMember {
   readonly #member: SqliteMember;
   readonly #writes: Writes;
+  readonly #maintenance: Maintenance;
   readonly #queries = new Subprocess(SUBPROCESS_IDLE_MS);
   /** Migrations and backups, whose child processes must be gone before the directory is released. */
   readonly #longOperations = new Set<Promise<unknown>>();
@@ -83,6 +84,7 @@ export class ReplicatedSqlite extends HostedMember {
     const maintenance = new Maintenance(member, writes, this.#queries);
     this.#member = member;
     this.#writes = writes;
+    this.#maintenance = maintenance;
     listener.onBatch = (batch) => writes.onBatch(batch);
     listener.onDamage = member.wake;
     hosted.host.onClose(async () => {
@@ -212,8 +214,9 @@ export class ReplicatedSqlite extends HostedMember {
         ),
       options,
     );
-    if (answer.type === 'threw') throw answer.error;
-    return answer.value as Result;
+    if (answer.type === 'answer') return answer.value as Result;
+    this.#maintenance.onReadError(answer.error);
+    throw answer.error;
   }
 
   /** Returns the rows of one `select`, which runs in a child process. So it may take long, and its time limit interrupts it. */
@@ -261,6 +264,7 @@ export class ReplicatedSqlite extends HostedMember {
       try {
         return await read(machine, endMs - performance.now());
       } catch (error) {
+        this.#maintenance.onReadError(error);
         const isMoved = this.#member.machine !== null && this.#member.machine.path !== path;
         if (!isMoved || performance.now() >= endMs) throw error;
       }

@@ -36,6 +36,8 @@ export class PublishedFile {
   /** The newest committed frame of each page that is in the WAL. */
   #frames = new Map<number, number>();
   #hasLock = true;
+  /** After it, the index in memory no longer matches its file, so nothing more may be written. */
+  #indexFailure: Error | null = null;
   /** Whether another program has committed while the write lock was released for a checkpoint. */
   hasForeignCommit = false;
 
@@ -109,7 +111,12 @@ export class PublishedFile {
   commit(pages: readonly NumberedPage[], pageCount: number): void {
     this.#writeFrames(pages, pageCount);
     const header = { ...this.#tail, pageCount, commitCount: (this.#header.commitCount + 1) >>> 0 };
-    this.#index.append(this.#uncommitted, header, this.pageSize);
+    try {
+      this.#index.append(this.#uncommitted, header, this.pageSize);
+    } catch (error) {
+      this.#indexFailure = error as Error;
+      throw error;
+    }
     for (const [at, pageNumber] of this.#uncommitted.entries()) {
       this.#frames.set(pageNumber, this.#header.frameCount + at + 1);
     }
@@ -124,6 +131,7 @@ export class PublishedFile {
   }
 
   #writeFrames(pages: readonly NumberedPage[], pageCount: number): void {
+    if (this.#indexFailure !== null) throw this.#indexFailure;
     if (this.#tail.frameCount === 0) this.#writeWalHeader();
     const { bytes, tail } = encodeFrames(pages, pageCount, this.#tail);
     writeAt(this.#files.wal, bytes, frameOffset(this.#tail.frameCount + 1, this.pageSize));

@@ -93,6 +93,15 @@ export class Replica {
     return this.#split(first, this.#readVerified(this.#file.read, this.checksums, first, count));
   }
 
+  /** Verifies all pages. `onSlice` may throw to end that. Throws `CorruptStore`. */
+  async verify(onSlice: () => void): Promise<void> {
+    for (let first = 1; first <= this.pageCount; first += this.slicePages) {
+      onSlice();
+      this.readSlice(first);
+      await nextTurn();
+    }
+  }
+
   #readVerified(read: PageReader, checksums: PageChecksums, first: number, count: number): Buffer {
     if (this.#isClosed)
       throw new PolderError('Stopped', `${this.path} is closed, because its member stops or has replaced it.`);
