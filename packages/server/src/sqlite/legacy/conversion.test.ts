@@ -8,7 +8,7 @@ import { DatabaseSync } from 'node:sqlite';
 import { gunzipSync } from 'node:zlib';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, it } from 'vitest';
-import { column, NAMES, SqliteCluster, startAlone } from '../cluster.test-support.ts';
+import { column, NAMES, SqliteCluster } from '../cluster.test-support.ts';
 import { type ReplicatedSqlite, restoreSqlite } from '../index.ts';
 
 /** The migration that the fixture has run, with other line ends. */
@@ -72,8 +72,13 @@ it('a cluster that an entry had stopped starts again, without that entry', async
   expect((await db.execute('update users set mail = lower(mail) returning mail')).rows).toEqual([['ann']]);
 });
 
-it('a backup gets its triggers back', async () => {
-  const dataDirectory = temporaryDirectory();
-  await restoreSqlite({ file: unpack('backup.sqlite'), dataDirectory });
-  await expectWorking(await startAlone(dataDirectory), 3);
+it('a backup gets its triggers back, and gives each member the same file', async () => {
+  const [file, cluster] = [unpack('backup.sqlite'), new SqliteCluster()];
+  for (const name of NAMES) await restoreSqlite({ file, name, dataDirectory: cluster.directoryOf(name) });
+  const all = await cluster.startAll();
+  expect(
+    new Set(await Promise.all(all.map(async (db) => JSON.stringify(await db.query('select * from polder_migrations')))))
+      .size,
+  ).toBe(1);
+  await expectWorking(all[0], 3);
 });

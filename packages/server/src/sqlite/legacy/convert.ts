@@ -7,7 +7,7 @@ const MAX_REPORTED_ROWS = 1_000;
 const USER_TABLES = `select name from pragma_table_list where schema = ? and type = 'table'
   and name not like 'polder\\_%' escape '\\' and name not like 'sqlite\\_%' escape '\\'`;
 
-/** Leaves any database with its triggers, its history of migrations, and a new `polder_state`. */
+/** Leaves any database with its triggers, its history of migrations, and a new `polder_state`. All members get the same bytes. */
 export function adoptDatabase(database: DatabaseSync): void {
   const isLegacy = hasTable(database, 'polder_triggers') && hasTable(database, 'polder_parts');
   const column = (text: string): string[] =>
@@ -18,7 +18,7 @@ export function adoptDatabase(database: DatabaseSync): void {
   if (isLegacy) database.exec('drop table polder_triggers; drop table polder_parts; drop table polder_migrations');
   createOwnTables(database);
   for (const trigger of triggers) database.exec(trigger);
-  for (const digest of digests) recordMigration(database, { name: nameOfDigest(digest), digest });
+  for (const digest of digests) recordMigration(database, { name: nameOfDigest(digest), digest }, null);
   database.exec('commit');
 }
 

@@ -3,6 +3,7 @@ import { OperationError } from '../../base/errors.ts';
 import type { SqliteMachine } from '../machine/machine.ts';
 import type { SqliteMember } from '../member.ts';
 import { describeError } from '../sql/error-fields.ts';
+import { lateStatementError } from '../sql/late-statement.ts';
 import { checkStatement } from '../sql/rules.ts';
 import { splitStatements } from '../sql/tokens.ts';
 import type { StatementResult } from '../sql/types.ts';
@@ -64,12 +65,7 @@ async function runSource(source: Migration, run: RunJob): Promise<void> {
   if ('sql' in source) return run({ type: 'exec', statements: splitStatements(source.sql).filter(isKept) });
   let hasEnded = false;
   const execute: ExecuteStatement = async (text, values = [], { readBigInts = false } = {}) => {
-    if (hasEnded)
-      throw new OperationError(
-        'TransactionEnded',
-        'notApplied',
-        'The statement did not run, because its migration has ended. Await each statement.',
-      );
+    if (hasEnded) throw lateStatementError('migration');
     return isKept(text) ? run({ type: 'execute', text, values, readBigInts }) : NO_RESULT;
   };
   try {

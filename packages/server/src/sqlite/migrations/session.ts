@@ -82,7 +82,7 @@ export class MigrationSession {
     const database = this.#database;
     database.exec('pragma query_only = off');
     unguardOwnTables(database);
-    for (const record of records) recordMigration(database, record);
+    for (const record of records) recordMigration(database, record, new Date());
     database.prepare(STORE_SEQUENCE).run({ sequence });
     // Unlike the checkpoint at closing, this one reports a failure.
     const { busy } = database.prepare('pragma main.wal_checkpoint(truncate)').get() ?? {};

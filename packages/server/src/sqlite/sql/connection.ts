@@ -1,8 +1,9 @@
 /** Gives users' functions a connection, for as long as they run and within the rules of their context. */
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import { PolderError } from '@polder/core';
-import { asError, OperationError } from '../../base/errors.ts';
+import { asError } from '../../base/errors.ts';
 import { isInTransaction } from './database.ts';
+import { lateStatementError } from './late-statement.ts';
 import { checkStatement, type SqlContext, type StatementKind } from './rules.ts';
 import { splitStatements } from './tokens.ts';
 import type { Sql, Statement, StatementOptions } from './types.ts';
@@ -106,7 +107,7 @@ export class Scope {
   }
 
   #guard<Value>(use: () => Value): Value {
-    if (this.#hasEnded) throw transactionEnded(this.#connection.context);
+    if (this.#hasEnded) throw lateStatementError(this.#connection.context);
     // Further statements would commit one by one.
     if (this.rollbackError !== null) throw this.rollbackError;
     try {
@@ -124,15 +125,6 @@ export class Scope {
     this.#iterators.clear();
     if (this.kinds.has('schema')) this.#connection.clearCache();
   }
-}
-
-function transactionEnded(context: string): OperationError {
-  const remedy = 'Await each statement before the function returns, and wait for nothing else';
-  return new OperationError(
-    'TransactionEnded',
-    'notApplied',
-    `The statement did not run, because its ${context} has ended. ${remedy}.`,
-  );
 }
 
 function requireColumnSupport(statement: StatementSync): StatementSync {

@@ -1,4 +1,4 @@
-import { isSelect } from './tokens.ts';
+import { isSelect, splitStatements } from './tokens.ts';
 import type { BoundStatement, SQLOutputValue, Statement, StatementOptions, StatementResult } from './types.ts';
 
 interface Preparer {
@@ -10,6 +10,11 @@ export function executeStatement(
   sql: Preparer,
   { text, values = [], readBigInts = false }: BoundStatement,
 ): StatementResult {
+  // `prepare` would ignore all but the first.
+  if (text.includes(';') && splitStatements(text).length > 1) {
+    const message = 'The string has several statements, and none was run. Pass them one by one, or use db.batch.';
+    throw Object.assign(new Error(message), { code: 'StatementRefused' });
+  }
   const statement = sql.prepare(text, { readBigInts, returnArrays: true });
   const narrow = (value: unknown): number | bigint =>
     readBigInts || !Number.isSafeInteger(Number(value)) ? BigInt(value as bigint) : Number(value);

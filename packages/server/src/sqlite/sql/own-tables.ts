@@ -72,6 +72,12 @@ export function findMigration(database: DatabaseSync, name: string): string | nu
   return row === undefined ? null : String(row['digest']);
 }
 
-export function recordMigration(database: DatabaseSync, { name, digest }: MigrationRecord): void {
-  database.prepare("insert or ignore into main.polder_migrations values (?, ?, datetime('now'))").run(name, digest);
+export function recordMigration(
+  database: DatabaseSync,
+  { name, digest }: MigrationRecord,
+  appliedAt: Date | null,
+): void {
+  database
+    .prepare('insert or ignore into main.polder_migrations values (?, ?, ?)')
+    .run(name, digest, appliedAt?.toISOString() ?? null);
 }

@@ -1,4 +1,6 @@
+import { spawnSync } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { describe, expect, it } from 'vitest';
 import { column, startAlone } from '../cluster.test-support.ts';
 import type { Sql, Statement } from '../index.ts';
@@ -103,6 +105,21 @@ it('a statement throws after its transaction has ended, also inside the next one
   expect(await texts()).toHaveLength(1);
 });
 
+it('a forgotten await is a warning, while another unhandled rejection still ends the process', () => {
+  const run = (late: string) => {
+    const program = `const { replicatedSqlite } = await import(${JSON.stringify(new URL('../index.ts', import.meta.url))});
+      const db = await replicatedSqlite({ dataDirectory: ${JSON.stringify(temporaryDirectory())} });
+      await db.transaction('forgets', (sql) => [1].forEach(async () => { await null; ${late}; sql.prepare('select 1'); }))();
+      await db.close();`;
+    return spawnSync(process.execPath, ['--input-type=module', '-e', program], { encoding: 'utf8' });
+  };
+  expect(run('')).toMatchObject({ status: 0, stderr: expect.stringContaining('its transaction has ended') });
+  expect(run("Promise.reject(new Error('other'))")).toMatchObject({
+    status: 1,
+    stderr: expect.stringContaining('other'),
+  });
+});
+
 it('pragmas and temporary tables end with their transaction', async () => {
   const { db } = await start();
   const script = db.transaction('script', (sql, text: string) => {
@@ -143,6 +160,7 @@ it('execute returns what a driver needs, and takes no value for named parameters
     lastInsertRowid: 2n ** 60n,
   });
   expect(await db.execute('select 1 as a, 2 as a')).toMatchObject({ columns: ['a', 'a'], rows: [[1, 2]] });
+  await expect(db.execute('delete from notes; select 1')).rejects.toMatchObject({ code: 'StatementRefused' });
   await expect(db.execute('insert into notes values (?, ?)', [new Date() as never, 1])).rejects.toThrow(
     /cannot be bound/,
   );
