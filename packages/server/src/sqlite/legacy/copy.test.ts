@@ -1,0 +1,52 @@
+import { join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import fc from 'fast-check';
+import { expect, it } from 'vitest';
+import { LEGACY_FILE, restoreCopy } from '../machine/copy.ts';
+import { LegacyDatabase } from './legacy-database.ts';
+
+/** What happens to the database before and while it is copied. */
+const STEP = fc.constantFrom('few rows', 'many rows', 'checkpoint', 'delete', 'vacuum', 'read');
+const CASES = fc.record({ before: fc.array(STEP, { maxLength: 8 }), during: fc.array(STEP, { maxLength: 12 }) });
+const DUMP = 'select count(*) as rows, total(id) as ids, total(length(text)) as bytes from texts';
+
+function take(step: typeof STEP extends fc.Arbitrary<infer Value> ? Value : never, database: DatabaseSync): void {
+  if (step === 'checkpoint') database.exec('pragma wal_checkpoint(passive)');
+  else if (step === 'vacuum') database.exec('vacuum');
+  else if (step === 'delete') database.exec('delete from texts where id % 3 = 1');
+  else {
+    const rows = `with recursive n(i) as (select 1 union all select i + 1 from n where i < ${step === 'few rows' ? 3 : 2000})`;
+    database.exec(`${rows} insert into texts (text) select hex(zeroblob(i)) from n`);
+  }
+}
+
+it('a copy holds the database of one moment, whatever happens while it is read', async () => {
+  const property = fc.asyncProperty(CASES, async ({ before, during }) => {
+    const [path, target] = [join(temporaryDirectory(), LEGACY_FILE), temporaryDirectory()];
+    const legacy = new LegacyDatabase(path);
+    const database = new DatabaseSync(path);
+    try {
+      database.exec('pragma synchronous = off; create table texts (id integer primary key, text text)');
+      for (const step of before) if (step !== 'read') take(step, database);
+      const expected = database.prepare(DUMP).get();
+
+      const copy = Iterator.from(legacy.copy());
+      const pieces = [copy.next().value];
+      for (const step of during) {
+        if (step === 'read') pieces.push(copy.next().value);
+        else take(step, database);
+      }
+      await restoreCopy(target, ReadableStream.from([...pieces, ...copy].filter(Boolean)));
+
+      const restored = new DatabaseSync(join(target, LEGACY_FILE));
+      expect(restored.prepare(DUMP).get()).toEqual(expected);
+      expect(restored.prepare('pragma integrity_check').all()).toEqual([{ integrity_check: 'ok' }]);
+      restored.close();
+    } finally {
+      database.close();
+      legacy.close();
+    }
+  });
+  await fc.assert(property, { numRuns: 15 });
+});

@@ -1,0 +1,28 @@
+import { isSelect, splitStatements } from './tokens.ts';
+import type { BoundStatement, SQLOutputValue, Statement, StatementOptions, StatementResult } from './types.ts';
+
+interface Preparer {
+  prepare(text: string, options: StatementOptions & { readonly returnArrays: true }): Statement<SQLOutputValue[]>;
+}
+
+/** Runs one statement of any kind, and returns all that a database driver needs. */
+export function executeStatement(
+  sql: Preparer,
+  { text, values = [], readBigInts = false }: BoundStatement,
+): StatementResult {
+  // `prepare` would ignore all but the first.
+  if (text.includes(';') && splitStatements(text).length > 1) {
+    const message = 'The string has several statements, and none was run. Pass them one by one, or use db.batch.';
+    throw Object.assign(new Error(message), { code: 'StatementRefused' });
+  }
+  const statement = sql.prepare(text, { readBigInts, returnArrays: true });
+  const narrow = (value: unknown): number | bigint =>
+    readBigInts || !Number.isSafeInteger(Number(value)) ? BigInt(value as bigint) : Number(value);
+  // Without this, an object in the first place would be taken for named parameters, and shift the other values.
+  const rows = statement.all({}, ...values);
+  const columns = statement.columns().map(({ name }) => name);
+  if (isSelect(text)) return { columns, rows, changes: narrow(0), lastInsertRowid: narrow(0) };
+  const [changes, lastInsertRowid] =
+    sql.prepare('select changes(), last_insert_rowid()', { readBigInts: true, returnArrays: true }).get() ?? [];
+  return { columns, rows, changes: narrow(changes), lastInsertRowid: narrow(lastInsertRowid) };
+}
