@@ -209,6 +209,25 @@ if (first.hash !== second.hash) throw new Error('the same seed gives two runs');
 console.log('asynchronous members run on', process.version);
 `;
 
+/** Compiled and run after the optional peers are installed; everything else must work without them. */
+const orms = `
+import { replicatedSqlite } from '@polder/server/sqlite';
+import { drizzle } from '@polder/server/sqlite/drizzle';
+import { kysely } from '@polder/server/sqlite/kysely';
+import { integer, sqliteTable } from 'drizzle-orm/sqlite-core';
+
+const db = await replicatedSqlite({ dataDirectory: 'orms.data' });
+await db.migrate('create table seats (id integer primary key)');
+const seats = sqliteTable('seats', { id: integer().primaryKey() });
+const add = drizzle(db).namedTransaction('add', (tx, id: number) => tx.insert(seats).values({ id }).returning());
+const added: { id: number }[] = await add(7);
+// @ts-expect-error: the types are really there, not \`any\`
+const read: { id: string }[] = await kysely<{ seats: { id: number } }>(db).selectFrom('seats').selectAll().execute();
+await db.close();
+if (JSON.stringify([added, read]) !== '[[{"id":7}],[{"id":7}]]') throw new Error('the ORM adapters are wrong here');
+console.log('ORM adapters: ok');
+`;
+
 function execute(command, parameters, options) {
   return execFileSync(command, parameters, {
     encoding: 'utf8',
@@ -314,3 +333,12 @@ for (const nodePackage of nodePackages) {
   console.log(`With ${nodePackage}:`);
   runPrograms(installNode(nodePackage), join(project, nodePackage));
 }
+
+const { devDependencies } = JSON.parse(readFileSync(new URL('../package.json', import.meta.url), 'utf8'));
+install(project, ...['drizzle-orm', 'kysely'].map((name) => `${name}@${devDependencies[name]}`));
+writeFileSync(join(project, 'orms.ts'), orms);
+// Drizzle's declarations refer to the drivers of other databases, which are not installed.
+const ormOptions = { ...options, noEmit: false, skipLibCheck: true, types: ['node'] };
+writeFileSync(join(project, 'tsconfig.orms.json'), JSON.stringify({ compilerOptions: ormOptions, files: ['orms.ts'] }));
+compile(compiler, 'tsconfig.orms.json');
+process.stdout.write(execute(process.execPath, ['orms.js'], { cwd: project }));

@@ -152,6 +152,8 @@ describe('dependencies', () => {
                 '@electric-sql/pglite',
                 '@grpc/grpc-js',
                 '@sqlite.org/sqlite-wasm',
+                'drizzle-orm',
+                'kysely',
                 'rolldown',
                 'wasmoon-lua5.1',
               ].includes(name),

@@ -1,0 +1,196 @@
+/** Drizzle's driver classes over an `Executor`. Results and errors have the shapes of Drizzle's better-sqlite3 driver. */
+import { entityKind, fillPlaceholders, type Logger, type Query, type RelationalSchemaConfig } from 'drizzle-orm';
+import type { ExtractTablesWithRelations } from 'drizzle-orm/relations';
+import {
+  type PreparedQueryConfig,
+  type SelectedFieldsOrdered,
+  type SQLiteAsyncDialect,
+  type SQLiteExecuteMethod,
+  SQLitePreparedQuery,
+  SQLiteSession,
+  SQLiteTransaction,
+} from 'drizzle-orm/sqlite-core';
+import * as drizzleUtils from 'drizzle-orm/utils';
+import type { SQLInputValue, StatementResult } from '../index.ts';
+import {
+  beginNested,
+  commitNested,
+  type Executor,
+  interactiveTransaction,
+  narrowInteger,
+  rollBackNested,
+  rowArrays,
+  rowObjects,
+} from './executor.ts';
+
+/** The result of a write without `returning`. */
+export interface RunResult {
+  readonly changes: number;
+  /** Meaningful only after a statement that inserted a row. */
+  readonly lastInsertRowid: number | bigint;
+}
+
+export type Schema = Record<string, unknown>;
+
+/** What all sessions of one Drizzle instance share. */
+export interface Settings<Tables extends Schema> {
+  readonly dialect: SQLiteAsyncDialect;
+  readonly schema: RelationalSchemaConfig<ExtractTablesWithRelations<Tables>> | undefined;
+  readonly logger: Logger | undefined;
+}
+
+type NullableJoins = Record<string, boolean> | undefined;
+type ResultMapper = (rows: unknown[][]) => unknown;
+
+/** Every driver of Drizzle uses this function, but its declarations leave it out. */
+const { mapResultRow } = drizzleUtils as unknown as {
+  mapResultRow: (fields: SelectedFieldsOrdered, row: unknown[], joins: NullableJoins) => unknown;
+};
+
+const NAMED_FORM = `  const rename = orm.namedTransaction('rename', async (tx, id, name) => { await tx.update(users)... });
+  await rename(1, 'Ann');
+For a fixed list of statements, orm.batch([...]) is atomic too.`;
+
+export class Session<Tables extends Schema> extends SQLiteSession<
+  'async',
+  RunResult,
+  Tables,
+  ExtractTablesWithRelations<Tables>
+> {
+  static override readonly [entityKind]: string = 'PolderSession';
+  readonly #execute: Executor;
+
+  constructor(execute: Executor, { dialect, logger }: Settings<Tables>) {
+    super(dialect);
+    this.#execute = (text, values) => {
+      logger?.logQuery(text, [...values]);
+      return execute(text, values);
+    };
+  }
+
+  prepareQuery(
+    query: Query,
+    fields: SelectedFieldsOrdered | undefined,
+    method: SQLiteExecuteMethod,
+    _isResponseInArrayMode: boolean,
+    mapper?: ResultMapper,
+  ): PreparedQuery {
+    return new PreparedQuery(this.#execute, query, method, fields, mapper);
+  }
+
+  /** Only the outer instance gets here: a `DrizzleTransaction` uses savepoints. */
+  transaction(): Promise<never> {
+    return Promise.reject(interactiveTransaction(NAMED_FORM));
+  }
+
+  // Drizzle calls these four for raw SQL in a batch.
+  extractRawRunValueFromBatchResult(result: StatementResult): RunResult {
+    return toRunResult(result);
+  }
+
+  extractRawAllValueFromBatchResult(result: StatementResult): unknown {
+    return rowObjects(result);
+  }
+
+  extractRawGetValueFromBatchResult(result: StatementResult): unknown {
+    return rowObjects(result)[0];
+  }
+
+  extractRawValuesValueFromBatchResult(result: StatementResult): unknown {
+    return rowArrays(result);
+  }
+}
+
+/** The Drizzle instance that the function of a named transaction receives. */
+export class DrizzleTransaction<Tables extends Schema = Record<string, never>> extends SQLiteTransaction<
+  'async',
+  RunResult,
+  Tables,
+  ExtractTablesWithRelations<Tables>
+> {
+  static override readonly [entityKind]: string = 'PolderTransaction';
+  readonly #execute: Executor;
+
+  constructor(execute: Executor, settings: Settings<Tables>) {
+    super('async', settings.dialect, new Session(execute, settings), settings.schema);
+    this.#execute = execute;
+  }
+
+  /** Runs `nested` in a savepoint. If it throws, only its own changes are undone. */
+  override async transaction<Result>(nested: (tx: DrizzleTransaction<Tables>) => Promise<Result>): Promise<Result> {
+    await beginNested(this.#execute);
+    try {
+      const result = await nested(this);
+      await commitNested(this.#execute);
+      return result;
+    } catch (error) {
+      await rollBackNested(this.#execute);
+      throw error;
+    }
+  }
+}
+
+class PreparedQuery extends SQLitePreparedQuery<PreparedQueryConfig & { type: 'async' }> {
+  static override readonly [entityKind]: string = 'PolderPreparedQuery';
+  /** Set by Drizzle's select builder after it has prepared the query. */
+  declare joinsNotNullableMap: NullableJoins;
+  readonly #execute: Executor;
+  readonly #fields: SelectedFieldsOrdered | undefined;
+  /** Builds the result of a relational query. */
+  readonly #mapper: ResultMapper | undefined;
+
+  constructor(
+    execute: Executor,
+    query: Query,
+    method: SQLiteExecuteMethod,
+    fields: SelectedFieldsOrdered | undefined,
+    mapper: ResultMapper | undefined,
+  ) {
+    super('async', method, query);
+    this.#execute = execute;
+    this.#fields = fields;
+    this.#mapper = mapper;
+  }
+
+  async run(placeholders?: Record<string, unknown>): Promise<RunResult> {
+    return this.mapRunResult(await this.#send(placeholders));
+  }
+
+  async all(placeholders?: Record<string, unknown>): Promise<unknown> {
+    return this.mapAllResult(await this.#send(placeholders));
+  }
+
+  async get(placeholders?: Record<string, unknown>): Promise<unknown> {
+    return this.mapGetResult(await this.#send(placeholders));
+  }
+
+  async values(placeholders?: Record<string, unknown>): Promise<unknown> {
+    return rowArrays(await this.#send(placeholders));
+  }
+
+  override mapRunResult(result: StatementResult): RunResult {
+    return toRunResult(result);
+  }
+
+  override mapAllResult(result: StatementResult): unknown {
+    const fields = this.#fields;
+    if (this.#mapper !== undefined) return this.#mapper(rowArrays(result));
+    if (fields === undefined) return rowObjects(result);
+    return rowArrays(result).map((row) => mapResultRow(fields, row, this.joinsNotNullableMap));
+  }
+
+  override mapGetResult(result: StatementResult): unknown {
+    if (result.rows.length === 0) return undefined;
+    const mapped = this.mapAllResult({ ...result, rows: result.rows.slice(0, 1) });
+    // The mapper of `findFirst` returns one row by itself.
+    return this.#mapper === undefined ? (mapped as unknown[])[0] : mapped;
+  }
+
+  #send(placeholders: Record<string, unknown> = {}): Promise<StatementResult> {
+    return this.#execute(this.query.sql, fillPlaceholders(this.query.params, placeholders) as SQLInputValue[]);
+  }
+}
+
+function toRunResult({ changes, lastInsertRowid }: StatementResult): RunResult {
+  return { changes: Number(changes), lastInsertRowid: narrowInteger(lastInsertRowid) };
+}

@@ -1,0 +1,344 @@
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { DatabaseSync, type SQLInputValue } from 'node:sqlite';
+import { setImmediate } from 'node:timers/promises';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { closeMembers } from '@polder/test-support/in-process-cluster';
+import { eq, gt, relations, sql } from 'drizzle-orm';
+import { type BaseSQLiteDatabase, blob, integer, numeric, real, sqliteTable, text } from 'drizzle-orm/sqlite-core';
+import { drizzle as proxy } from 'drizzle-orm/sqlite-proxy';
+import { migrate as migrateProxy } from 'drizzle-orm/sqlite-proxy/migrator';
+import fc from 'fast-check';
+import { afterEach, describe, expect, it } from 'vitest';
+import { drizzle, migrate } from './drizzle.ts';
+import { outcomeOf, startMembers } from './members.test-support.ts';
+
+afterEach(closeMembers);
+
+const users = sqliteTable('users', {
+  id: integer().primaryKey(),
+  name: text().notNull(),
+  isAdmin: integer({ mode: 'boolean' }),
+  joinedAt: integer({ mode: 'timestamp_ms' }),
+  avatar: blob({ mode: 'buffer' }),
+  settings: text({ mode: 'json' }),
+  balance: numeric({ mode: 'bigint' }),
+});
+const posts = sqliteTable('posts', { id: integer().primaryKey(), userId: integer(), name: text(), score: real() });
+const schema = {
+  users,
+  posts,
+  usersRelations: relations(users, ({ many }) => ({ posts: many(posts) })),
+  postsRelations: relations(posts, ({ one }) => ({
+    user: one(users, { fields: [posts.userId], references: [users.id] }),
+  })),
+};
+const CONFIG = { schema, casing: 'snake_case' } as const;
+const TABLES = `
+  create table users (id integer primary key, name text not null unique, is_admin integer, joined_at integer, avatar blob, settings text, balance numeric);
+  create table posts (id integer primary key, user_id integer references users on delete cascade, name text, score real);`;
+
+type Orm = BaseSQLiteDatabase<'async', unknown, typeof schema>;
+
+/** The reference: Drizzle's own proxy driver on plain SQLite. */
+function plainDrizzle(database: DatabaseSync) {
+  return proxy(
+    async (query, values: SQLInputValue[], method) => {
+      const statement = database.prepare(query);
+      // Node 22.13 cannot return rows as arrays, so a subquery gives the columns distinct names.
+      const unique = query.startsWith('select') ? database.prepare(`select * from (${query})`) : statement;
+      if (method === 'run') return { rows: [], changes: statement.run(...values).changes };
+      const rows = unique.all(...values).map((row) => Object.values(row));
+      return { rows: method === 'get' ? (rows[0] as unknown[]) : rows };
+    },
+    // Without a function for batches, the driver ignores a part of its configuration.
+    async () => [],
+    CONFIG,
+  );
+}
+
+async function startWithTables() {
+  const orms = await startMembers((db) => drizzle(db, CONFIG));
+  await orms[0].$client.migrate(TABLES);
+  return orms;
+}
+
+const VALUES = fc.record({
+  id: fc.integer({ min: 1, max: 6 }),
+  name: fc.constantFrom('ann', 'bob', "o'neil", '', '?', '名前'),
+  isAdmin: fc.option(fc.boolean()),
+  joinedAt: fc.option(fc.date({ noInvalidDate: true })),
+  avatar: fc.option(fc.uint8Array({ minLength: 1 }).map((bytes) => Buffer.from(bytes))),
+  settings: fc.option(fc.record({ theme: fc.string() }, { noNullPrototype: true })),
+});
+type Values = typeof VALUES extends fc.Arbitrary<infer Each> ? Each : never;
+
+const changesOf = (result: unknown) => (result as { changes: number }).changes;
+const ON_USER = eq(posts.userId, users.id);
+const OPERATIONS = {
+  insert: (orm, values) => orm.insert(users).values(values).returning(),
+  upsert: (orm, values) =>
+    orm.insert(users).values(values).onConflictDoUpdate({ target: users.id, set: values }).returning().get(),
+  post: (orm, { id, name }) =>
+    orm
+      .insert(posts)
+      .values({ userId: id, name: `by ${name}`, score: id / 4 })
+      .returning({ id: posts.id }),
+  update: (orm, { id, isAdmin }) => orm.update(users).set({ isAdmin }).where(gt(users.id, id)).then(changesOf),
+  delete: (orm, { id }) => orm.delete(users).where(eq(users.id, id)).then(changesOf),
+  get: (orm, { id }) => orm.select().from(users).where(eq(users.id, id)).get(),
+  join: (orm) => orm.select().from(users).leftJoin(posts, ON_USER).orderBy(users.id, posts.id),
+  count: (orm, { id }) => orm.$count(posts, gt(posts.id, id)),
+  findMany: (orm) => orm.query.users.findMany({ with: { posts: true } }),
+  findFirst: (orm, { id }) =>
+    orm.query.posts.findFirst({ where: eq(posts.id, id), with: { user: { columns: { avatar: false } } } }),
+  prepared: (orm, { name }) =>
+    orm
+      .select()
+      .from(users)
+      .where(eq(users.name, sql.placeholder('name')))
+      .prepare()
+      .all({ name }),
+} satisfies Record<string, (orm: Orm, values: Values) => PromiseLike<unknown>>;
+type Operation = keyof typeof OPERATIONS;
+
+it('random queries give the results and errors of Drizzle on plain SQLite, alone and in named transactions', async () => {
+  const orms = await startWithTables();
+  const named = orms.map((orm) =>
+    orm.namedTransaction(
+      'run',
+      async (tx, operation: Operation, values: Values) => await OPERATIONS[operation](tx, values),
+    ),
+  );
+  const database = new DatabaseSync(':memory:');
+  database.exec(TABLES);
+  const plain = plainDrizzle(database);
+  const operation = fc.constantFrom('insert', 'post', ...(Object.keys(OPERATIONS) as Operation[]));
+  const property = fc.asyncProperty(
+    operation,
+    VALUES,
+    fc.nat(2),
+    fc.boolean(),
+    async (name, values, member, isNamed) => {
+      const expected = await outcomeOf(() => OPERATIONS[name](plain, values));
+      const run = () => (isNamed ? named[member]?.(name, values) : OPERATIONS[name](orms[member] as Orm, values));
+      expect(await outcomeOf(async () => await run())).toEqual(expected);
+    },
+  );
+  await fc.assert(property, { numRuns: 300, endOnFailure: true });
+});
+
+it('keeps 64-bit integers exact, and returns raw rows as objects', async () => {
+  const [a, b] = await startWithTables();
+  const big = 2n ** 63n - 1n;
+  expect(await a.insert(users).values({ name: 'ann', balance: big })).toEqual({ changes: 1, lastInsertRowid: 1 });
+  expect(await a.run(sql`insert into posts (id) values (${big})`)).toEqual({ changes: 1, lastInsertRowid: big });
+  expect(await b.select({ balance: users.balance }).from(users)).toEqual([{ balance: big }]);
+  expect(await b.all(sql`select id, 2 as two, x'07' as bytes from posts`)).toEqual([
+    { id: big, two: 2, bytes: Buffer.of(7) },
+  ]);
+  expect(await b.get(sql`select 1 where false`)).toBeUndefined();
+  expect(await b.values(sql`select 1 as a, 2 as a`)).toEqual([[1, 2]]);
+});
+
+it('runs a batch as one transaction, with a result for each query', async () => {
+  const [a, b] = await startWithTables();
+  const addAnn = a.insert(users).values({ name: 'ann' });
+  await expect(a.batch([addAnn, addAnn])).rejects.toMatchObject({ errcode: 2067 });
+  expect(await b.$count(users)).toBe(0);
+  expect(
+    await a.batch([
+      addAnn,
+      a.insert(posts).values({ userId: 1, name: 'hello' }).returning({ id: posts.id }),
+      a.select({ user: users.name, post: posts.name }).from(users).innerJoin(posts, ON_USER),
+      a.query.users.findFirst({ columns: { name: true }, with: { posts: { columns: { name: true } } } }),
+      a.query.users.findFirst({ where: eq(users.id, 2) }),
+      a.all(sql`select name from users`),
+      a.get(sql`select name from users`),
+      a.values(sql`select name from users`),
+      a.run(sql`delete from posts`),
+    ]),
+  ).toMatchObject([
+    { changes: 1, lastInsertRowid: 1 },
+    [{ id: 1 }],
+    [{ user: 'ann', post: 'hello' }],
+    { name: 'ann', posts: [{ name: 'hello' }] },
+    undefined,
+    [{ name: 'ann' }],
+    { name: 'ann' },
+    [['ann']],
+    { changes: 1 },
+  ]);
+});
+
+describe('transactions', () => {
+  const namesIn = async (orm: Orm) => (await orm.select().from(users).orderBy(users.id)).map(({ name }) => name);
+
+  it('isolates concurrent read-modify-write transactions at all members', async () => {
+    const orms = await startWithTables();
+    await orms[0].insert(posts).values({ score: 0 });
+    const increments = orms.map((orm) =>
+      orm.namedTransaction('increment', async (tx) => {
+        const score = ((await tx.query.posts.findFirst())?.score ?? 0) + 1;
+        await tx.update(posts).set({ score });
+        return score;
+      }),
+    );
+    const scores = await Promise.all(increments.flatMap((increment) => Array.from({ length: 20 }, () => increment())));
+    expect(scores.sort((a, b) => a - b)).toEqual(Array.from({ length: 60 }, (_, index) => index + 1));
+  });
+
+  it('undoes only a failed nested transaction, and everything after a failure of the function', async () => {
+    const [a, b] = await startWithTables();
+    const add = a.namedTransaction('add', async (tx, prefix: string, rollsBack: boolean) => {
+      await tx.transaction(async (outer) => {
+        await outer.insert(users).values({ name: `${prefix} kept` });
+        const failing = outer.transaction(async (middle) => {
+          await middle.transaction(async (inner) => await inner.insert(users).values({ name: `${prefix} undone` }));
+          middle.rollback();
+        });
+        await failing.catch(() => outer.insert(users).values({ name: `${prefix} after` }));
+      });
+      if (rollsBack) tx.rollback();
+    });
+    await add('first', false);
+    await expect(add('second', true)).rejects.toThrow('Rollback');
+    expect(await namesIn(b)).toEqual(['first kept', 'first after']);
+  });
+
+  it('keeps the error of a statement that rolls back the whole transaction from within a nested one', async () => {
+    const [a] = await startWithTables();
+    const add = a.namedTransaction('add', (tx) =>
+      tx.transaction(
+        async (nested) => await nested.run(sql`insert or rollback into users (name) values ('ann'), ('ann')`),
+      ),
+    );
+    await expect(add()).rejects.toMatchObject({ errcode: 2067 });
+  });
+
+  it('fails without effect if the function waits for something else, or uses the outer instance', async () => {
+    const [a] = await startWithTables();
+    const mistakes = {
+      wait: () => setImmediate(),
+      outer: () => a.insert(users).values({ name: 'outer' }),
+      batch: () => a.batch([a.insert(users).values({ name: 'outer' })]),
+    };
+    const add = a.namedTransaction('add', async (tx, mistake: keyof typeof mistakes) => {
+      await tx.insert(users).values({ name: 'inner' });
+      await mistakes[mistake]();
+    });
+    await expect(add('wait')).rejects.toMatchObject({ code: 'NotSynchronous' });
+    await expect(add('outer')).rejects.toMatchObject({ code: 'StatementRefused' });
+    await expect(add('batch')).rejects.toMatchObject({ code: 'StatementRefused' });
+    await a.insert(users).values({ name: 'later' });
+    expect(await namesIn(a)).toEqual(['later']);
+  });
+
+  it('rejects an interactive transaction before it runs, and shows the named form', async () => {
+    const [a] = await startWithTables();
+    await expect(a.transaction(async (tx) => await tx.insert(users).values({ name: 'ann' }))).rejects.toMatchObject({
+      code: 'InteractiveTransaction',
+      message: expect.stringContaining('orm.namedTransaction('),
+    });
+    expect(await namesIn(a)).toEqual([]);
+  });
+
+  it("never runs a call with another member's function or schema", async () => {
+    const dbs = await startMembers((db) => db);
+    await dbs[0].migrate('create table counters (id integer primary key, c0, c1, c2)');
+    const sources = [() => 0, () => 1, () => 2];
+    const calls = dbs.map((db, index) => {
+      const counters = sqliteTable('counters', { [`c${index}`]: integer() });
+      const orm = drizzle(db, { schema: { counters } });
+      const insert = orm.namedTransaction('insert', (tx) =>
+        tx.insert(counters).values({ c0: 1, c1: 1, c2: 1 }).returning(),
+      );
+      return { insert, which: drizzle(db).namedTransaction('which', sources[index] as () => number) };
+    });
+    for (const [index, { insert, which }] of calls.entries()) {
+      expect([await which(), await insert()]).toEqual([index, [{ [`c${index}`]: 1 }]]);
+    }
+  });
+});
+
+describe('migrate', () => {
+  /** Writes a drizzle-kit folder in which each migration logs the time of its journal entry. */
+  function folderOf(...times: number[]): { migrationsFolder: string } {
+    const migrationsFolder = temporaryDirectory();
+    mkdirSync(join(migrationsFolder, 'meta'));
+    const entries = times.map((when) => ({ tag: `at_${when}`, when }));
+    writeFileSync(join(migrationsFolder, 'meta', '_journal.json'), JSON.stringify({ entries }));
+    for (const { tag, when } of entries) {
+      const statements = `create table if not exists log (time);--> statement-breakpoint\ninsert into log values (${when}) -- end`;
+      writeFileSync(join(migrationsFolder, `${tag}.sql`), statements);
+    }
+    return { migrationsFolder };
+  }
+
+  async function migratePlain(file: string, folder: { migrationsFolder: string }): Promise<unknown[]> {
+    const database = new DatabaseSync(file);
+    await migrateProxy(plainDrizzle(database), async (queries) => database.exec(queries.join('\n;')), folder);
+    const rows = database.prepare('select time from log').all();
+    database.close();
+    return rows.map((row) => row['time']);
+  }
+
+  const logOf = async (orm: Orm) => (await orm.values(sql`select time from log`)).flat();
+
+  it('runs each migration once when all members start together, also one that a merge put out of order', async () => {
+    const orms = await startMembers((db) => drizzle(db, CONFIG));
+    for (const times of [
+      [10, 30],
+      [10, 30],
+      [10, 30, 20],
+      [10, 30, 20, 40],
+    ]) {
+      const folder = folderOf(...times);
+      await Promise.all(orms.map((orm) => migrate(orm, folder)));
+      expect(await logOf(orms[0])).toEqual(times);
+    }
+    // A member with the previous release restarts during a deployment.
+    await migrate(orms[1], folderOf(10, 30));
+    expect(await logOf(orms[1])).toEqual([10, 30, 20, 40]);
+  });
+
+  it("continues where Drizzle's migrator stopped, which can continue from a backup in turn", async () => {
+    const [before, after] = [join(temporaryDirectory(), 'before.db'), join(temporaryDirectory(), 'after.db')];
+    await migratePlain(before, folderOf(10, 20));
+    const orms = await startMembers((db) => drizzle(db, CONFIG), before);
+    const folder = folderOf(10, 20, 30);
+    await Promise.all(orms.map((orm) => migrate(orm, folder)));
+    expect(await logOf(orms[2])).toEqual([10, 20, 30]);
+    await orms[0].$client.backup(after);
+    expect(await migratePlain(after, folderOf(10, 20, 30, 40))).toEqual([10, 20, 30, 40]);
+  });
+
+  it('does not record a migration that failed, and rejects a folder without a journal', async () => {
+    const [a] = await startMembers((db) => drizzle(db, CONFIG));
+    const broken = folderOf(10, 20);
+    writeFileSync(
+      join(broken.migrationsFolder, 'at_20.sql'),
+      'insert into log values (99); insert into missing values (1)',
+    );
+    await expect(migrate(a, broken)).rejects.toMatchObject({ code: 'MigrationFailed' });
+    await migrate(a, folderOf(10, 20));
+    expect(await logOf(a)).toEqual([10, 20]);
+    const migrationsFolder = temporaryDirectory();
+    writeFileSync(join(migrationsFolder, '1.sql'), 'select 1');
+    await expect(migrate(a, { migrationsFolder })).rejects.toMatchObject({ code: 'InvalidMigrationFolder' });
+  });
+});
+
+it('logs queries, and rejects a database that was not awaited and the option cache', async () => {
+  const [db] = await startMembers((each) => each);
+  const logged: unknown[] = [];
+  const orm = drizzle(db, { logger: { logQuery: (...query) => logged.push(query) } });
+  await orm.get(sql`select ${1}`);
+  await orm.batch([orm.get(sql`select ${2}`)]);
+  expect(logged).toEqual([
+    ['select ?', [1]],
+    ['select ?', [2]],
+  ]);
+  expect(() => drizzle(Promise.resolve(db) as never)).toThrow(/await replicatedSqlite/);
+  expect(() => drizzle(db, { cache: {} } as never)).toThrow(/cache/);
+});

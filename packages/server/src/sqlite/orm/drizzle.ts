@@ -1,0 +1,179 @@
+/** @packageDocumentation Drizzle ORM on a replicated SQLite database. Needs the package `drizzle-orm`. */
+import { createHash } from 'node:crypto';
+import { PolderError } from '@polder/core';
+import {
+  createTableRelationsHelpers,
+  DefaultLogger,
+  type DrizzleConfig,
+  type ExtractTablesWithRelations,
+  entityKind,
+  extractTablesRelationalConfig,
+  fillPlaceholders,
+  type Query,
+  type TablesRelationalConfig,
+} from 'drizzle-orm';
+import type { BatchItem, BatchResponse } from 'drizzle-orm/batch';
+import { BaseSQLiteDatabase, SQLiteAsyncDialect } from 'drizzle-orm/sqlite-core';
+import { ANYTHING, accept, fields, MILLISECONDS, oneOf, TEXT } from '../../base/accepted.ts';
+import type { CallOptions } from '../../host/calls.ts';
+import type { MigrateOptions, ReplicatedSqlite, SQLInputValue, Transaction } from '../index.ts';
+import { type JournalEntry, readJournal, readMigrations } from '../migrations/folder.ts';
+import { quoteName } from '../sql/database.ts';
+import { DrizzleTransaction, type RunResult, type Schema, Session, type Settings } from './drizzle-session.ts';
+import {
+  assertOutsideTransaction,
+  clusterExecutor,
+  DATABASE,
+  defineTransaction,
+  type Executor,
+  type NamedTransactionOptions,
+} from './executor.ts';
+import { readMigrationTable } from './migration-table.ts';
+
+export type { DrizzleTransaction, NamedTransactionOptions, RunResult };
+
+export interface DrizzleOptions<Tables extends Schema = Record<string, never>>
+  extends Omit<DrizzleConfig<Tables>, 'cache'> {
+  /** Time limit of each statement and batch. Default: that of `db.execute`. */
+  readonly timeoutMs?: number;
+}
+
+export interface DrizzleMigrateOptions extends MigrateOptions {
+  /** The folder that `drizzle-kit generate` writes. */
+  readonly migrationsFolder: string | URL;
+  /** Default: `__drizzle_migrations`. */
+  readonly migrationsTable?: string;
+}
+
+/** The part of a batch item that Drizzle's declarations leave out. */
+interface Preparable {
+  _prepare(): { getQuery(): Query; mapResult(result: unknown, isFromBatch: true): unknown };
+}
+
+const OPTIONS = fields<DrizzleOptions>({
+  schema: ANYTHING,
+  logger: ANYTHING,
+  casing: oneOf('snake_case', 'camelCase'),
+  timeoutMs: MILLISECONDS,
+});
+
+/** A Drizzle database whose writes are replicated. Created by `drizzle`. */
+export class ReplicatedDrizzle<Tables extends Schema = Record<string, never>> extends BaseSQLiteDatabase<
+  'async',
+  RunResult,
+  Tables
+> {
+  static override readonly [entityKind]: string = 'PolderDatabase';
+  readonly $client: ReplicatedSqlite;
+  readonly #settings: Settings<Tables>;
+  readonly #limits: Pick<CallOptions, 'timeoutMs'>;
+
+  constructor(db: ReplicatedSqlite, options: DrizzleOptions<Tables>) {
+    const settings = toSettings(options);
+    const limits = options.timeoutMs === undefined ? {} : { timeoutMs: options.timeoutMs };
+    super('async', settings.dialect, new Session(clusterExecutor(db, limits), settings), settings.schema);
+    this.$client = db;
+    this.#settings = settings;
+    this.#limits = limits;
+  }
+
+  /** Runs the queries as one transaction, and returns their results. */
+  async batch<Item extends BatchItem<'sqlite'>, Items extends Readonly<[Item, ...Item[]]>>(
+    queries: Items,
+  ): Promise<BatchResponse<Items>> {
+    assertOutsideTransaction();
+    const prepared = queries.map((query) => (query as unknown as Preparable)._prepare());
+    const statements = prepared.map((query) => {
+      const { sql: text, params } = query.getQuery();
+      const values = fillPlaceholders(params, {});
+      this.#settings.logger?.logQuery(text, values);
+      return { text, values: values as SQLInputValue[], readBigInts: true };
+    });
+    const results = await this.$client.batch(statements, this.#limits);
+    return prepared.map((query, index) => query.mapResult(results[index], true)) as BatchResponse<Items>;
+  }
+
+  /**
+   * Defines a transaction like `db.transaction`, but `run` receives a Drizzle instance. It may await only the queries of
+   * that instance. The default version also covers the columns in the option `schema`, because a leader with an older
+   * schema would silently drop the values of columns that it does not know.
+   */
+  namedTransaction<Args extends unknown[], Result>(
+    name: string,
+    run: (tx: DrizzleTransaction<Tables>, ...args: Args) => Result,
+    { version = `${String(run)}\n${schemaHash(this.#settings)}` }: NamedTransactionOptions = {},
+  ): Transaction<Args, Awaited<Result>> {
+    const connect = (execute: Executor) => new DrizzleTransaction(execute, this.#settings);
+    return defineTransaction(this.$client, name, version, connect, run);
+  }
+}
+
+/** Returns a Drizzle database in which each `select` is a linearizable read, and each write a transaction of its own. */
+export function drizzle<Tables extends Schema = Record<string, never>>(
+  db: ReplicatedSqlite,
+  options: DrizzleOptions<Tables> = {},
+): ReplicatedDrizzle<Tables> {
+  accept(DATABASE, db, 'db');
+  accept(OPTIONS, options, 'options');
+  return new ReplicatedDrizzle(db, options);
+}
+
+/**
+ * Runs the new migrations of a drizzle-kit folder through `db.migrate`, so all members may call it at the same time. It
+ * reads and updates Drizzle's own table, so a database can move between Drizzle's migrator and this one.
+ */
+export async function migrate<Tables extends Schema>(
+  { $client: db }: ReplicatedDrizzle<Tables>,
+  { migrationsFolder, migrationsTable = '__drizzle_migrations', ...options }: DrizzleMigrateOptions,
+): Promise<void> {
+  accept(DATABASE, db, 'orm.$client', 'migrate(drizzle(db), { migrationsFolder })');
+  accept(TEXT, migrationsTable, 'options.migrationsTable');
+  const migrations = await readMigrations(migrationsFolder);
+  const journal = await readJournal(migrationsFolder);
+  if (journal === null || !journal.every(({ when }) => Number.isSafeInteger(when))) {
+    throw new PolderError(
+      'InvalidMigrationFolder',
+      `The folder ${String(migrationsFolder)} has no meta/_journal.json with a time for each migration. Use db.migrateFolder for other layouts.`,
+    );
+  }
+  const times = await readMigrationTable(db, migrationsTable, 'created_at', options);
+  const baseline = options.baseline ?? lastApplied(journal, Math.max(...times.map(Number)));
+  const table = quoteName(migrationsTable);
+  const recorded = migrations.map(({ name, sql }, index) => {
+    const hash = createHash('sha256').update(sql).digest('hex');
+    // The record comes first, because the file may end inside a comment.
+    const record = `create table if not exists ${table} (id SERIAL PRIMARY KEY, hash text NOT NULL, created_at numeric); insert into ${table} (hash, created_at) values ('${hash}', ${journal[index]?.when});`;
+    return { name, sql: `${record} ${sql}` };
+  });
+  await db.migrate(recorded, { ...options, ...(baseline !== undefined && { baseline }) });
+}
+
+/**
+ * Drizzle identifies a migration by its time. An entry behind the newest applied one counts as new even if its time is
+ * earlier, as after a merge. If no entry has that time, the history was squashed.
+ */
+function lastApplied(journal: readonly JournalEntry[], newestMs: number): string | undefined {
+  const exact = journal.findLast(({ when }) => when === newestMs);
+  return (exact ?? journal.findLast(({ when = 0 }) => when <= newestMs))?.tag;
+}
+
+function toSettings<Tables extends Schema>({ schema, casing, logger }: DrizzleOptions<Tables>): Settings<Tables> {
+  const relational =
+    schema && extractTablesRelationalConfig<ExtractTablesWithRelations<Tables>>(schema, createTableRelationsHelpers);
+  return {
+    dialect: new SQLiteAsyncDialect(casing && { casing }),
+    schema: relational && { fullSchema: schema, schema: relational.tables, tableNamesMap: relational.tableNamesMap },
+    logger: logger === true ? new DefaultLogger() : logger || undefined,
+  };
+}
+
+function schemaHash<Tables extends Schema>({ schema }: Settings<Tables>): string {
+  const tables = Object.values((schema?.schema ?? {}) as TablesRelationalConfig).map(
+    ({ dbName, columns, relations }) => [
+      dbName,
+      Object.entries(columns).map(([key, { name, columnType }]) => [key, name, columnType]),
+      Object.keys(relations),
+    ],
+  );
+  return createHash('sha256').update(JSON.stringify(tables)).digest('hex');
+}

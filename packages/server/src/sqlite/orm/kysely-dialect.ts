@@ -1,0 +1,164 @@
+/** Kysely's dialect classes over an `Executor`. Results and errors have the shapes of Kysely's own SQLite dialect. */
+import { PolderError } from '@polder/core';
+import {
+  type AbortableOperationOptions,
+  type CompiledQuery,
+  type DatabaseConnection,
+  type DatabaseIntrospector,
+  type Dialect,
+  type DialectAdapter,
+  type Driver,
+  type Kysely,
+  type QueryCompiler,
+  type QueryResult,
+  SqliteAdapter,
+  SqliteIntrospector,
+  SqliteQueryCompiler,
+} from 'kysely';
+import type { SQLInputValue } from '../index.ts';
+import { quoteName } from '../sql/database.ts';
+import {
+  beginNested,
+  commitNested,
+  type Executor,
+  interactiveTransaction,
+  rollBackNested,
+  rowObjects,
+} from './executor.ts';
+
+const NAMED_FORM = `  const rename = orm.namedTransaction('rename', async (tx, id, name) => { await tx.updateTable('users')... });
+  await rename(1, 'Ann');`;
+
+/** The dialect inside a named transaction or a migration: one connection, on which Kysely's transactions are savepoints. */
+export class NestedDialect implements Dialect {
+  protected readonly connection: Connection;
+
+  constructor(execute: Executor, readBigInts: boolean) {
+    this.connection = new Connection(execute, readBigInts);
+  }
+
+  createDriver(): Driver {
+    return new NestedDriver(this.connection);
+  }
+
+  createAdapter(): DialectAdapter {
+    return new SqliteAdapter();
+  }
+
+  createQueryCompiler(): QueryCompiler {
+    return new SqliteQueryCompiler();
+  }
+
+  createIntrospector(orm: Kysely<unknown>): DatabaseIntrospector {
+    return new SqliteIntrospector(orm);
+  }
+}
+
+/** The dialect outside: statements are independent of each other, so many can be in flight. */
+export class ClusterDialect extends NestedDialect {
+  override createDriver(): Driver {
+    return new ClusterDriver(this.connection);
+  }
+
+  override createAdapter(): DialectAdapter {
+    return new ClusterAdapter();
+  }
+}
+
+class ClusterAdapter extends SqliteAdapter {
+  override get supportsMultipleConnections(): boolean {
+    return true;
+  }
+
+  /** Kysely's migrator would run at every member, statement by statement, and with foreign keys on. */
+  override acquireMigrationLock(): Promise<void> {
+    const remedy = "Use migrate(orm, { provider }) from '@polder/server/sqlite/kysely'.";
+    return Promise.reject(new PolderError('MigrationRefused', `Kysely's Migrator is not safe in a cluster. ${remedy}`));
+  }
+}
+
+class NestedDriver implements Driver {
+  readonly #connection: Connection;
+
+  constructor(connection: Connection) {
+    this.#connection = connection;
+  }
+
+  init(): Promise<void> {
+    return Promise.resolve();
+  }
+
+  acquireConnection(): Promise<DatabaseConnection> {
+    return Promise.resolve(this.#connection);
+  }
+
+  beginTransaction(): Promise<void> {
+    return beginNested(this.#connection.execute);
+  }
+
+  commitTransaction(): Promise<void> {
+    return commitNested(this.#connection.execute);
+  }
+
+  rollbackTransaction(): Promise<void> {
+    return rollBackNested(this.#connection.execute);
+  }
+
+  async savepoint(_connection: DatabaseConnection, name: string): Promise<void> {
+    await this.#connection.execute(`savepoint ${quoteName(name)}`, []);
+  }
+
+  async rollbackToSavepoint(_connection: DatabaseConnection, name: string): Promise<void> {
+    await this.#connection.execute(`rollback to ${quoteName(name)}`, []);
+  }
+
+  async releaseSavepoint(_connection: DatabaseConnection, name: string): Promise<void> {
+    await this.#connection.execute(`release ${quoteName(name)}`, []);
+  }
+
+  releaseConnection(): Promise<void> {
+    return Promise.resolve();
+  }
+
+  /** The member belongs to the application, which closes it. */
+  destroy(): Promise<void> {
+    return Promise.resolve();
+  }
+}
+
+class ClusterDriver extends NestedDriver {
+  override beginTransaction(): Promise<void> {
+    return Promise.reject(interactiveTransaction(NAMED_FORM));
+  }
+}
+
+class Connection implements DatabaseConnection {
+  readonly execute: Executor;
+  readonly #readBigInts: boolean;
+
+  constructor(execute: Executor, readBigInts: boolean) {
+    this.execute = execute;
+    this.#readBigInts = readBigInts;
+  }
+
+  executeQuery<Row>(query: CompiledQuery, options?: AbortableOperationOptions): Promise<QueryResult<Row>> {
+    return this.#run(query, options);
+  }
+
+  /** Reads all rows first, because no statement stays open across calls. */
+  async *streamQuery<Row>(
+    query: CompiledQuery,
+    _chunkSize: number,
+    options?: AbortableOperationOptions,
+  ): AsyncIterableIterator<QueryResult<Row>> {
+    yield await this.#run<Row>(query, options);
+  }
+
+  async #run<Row>({ sql, parameters }: CompiledQuery, options?: AbortableOperationOptions): Promise<QueryResult<Row>> {
+    const result = await this.execute(sql, parameters as SQLInputValue[], options?.signal);
+    if (result.columns.length > 0) return { rows: rowObjects(result, this.#readBigInts) as Row[] };
+    const numAffectedRows = BigInt(result.changes);
+    // After an insert that was ignored, the last rowid is that of another caller.
+    return { rows: [], numAffectedRows, ...(numAffectedRows > 0n && { insertId: BigInt(result.lastInsertRowid) }) };
+  }
+}

@@ -1,0 +1,272 @@
+import { join } from 'node:path';
+import { DatabaseSync, type SQLInputValue } from 'node:sqlite';
+import { setImmediate } from 'node:timers/promises';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { closeMembers } from '@polder/test-support/in-process-cluster';
+import fc from 'fast-check';
+import { CamelCasePlugin, type Generated, Kysely, SqliteDialect, sql } from 'kysely';
+import { jsonArrayFrom } from 'kysely/helpers/sqlite';
+import { type Migration, type MigrationProvider, Migrator } from 'kysely/migration';
+import { afterEach, describe, expect, it } from 'vitest';
+import { kysely, migrate } from './kysely.ts';
+import { outcomeOf, startMembers } from './members.test-support.ts';
+
+afterEach(closeMembers);
+
+interface Tables {
+  users: { id: Generated<number | bigint>; fullName: string; score: number | null };
+  posts: { id: Generated<number>; userId: number; fullName: string };
+}
+type Orm = Kysely<Tables>;
+
+const CONFIG = { plugins: [new CamelCasePlugin()] };
+const TABLES = `
+  create table users (id integer primary key, full_name text not null unique, score real);
+  create table posts (id integer primary key, user_id integer references users on delete cascade, full_name text);`;
+
+/** The reference: Kysely's own dialect on plain SQLite. */
+function plainKysely(database: DatabaseSync): Orm {
+  const prepare = (text: string) => {
+    const statement = database.prepare(text);
+    return {
+      reader: /^(select|with)| returning /.test(text),
+      all: (values: readonly unknown[]) => statement.all(...(values as SQLInputValue[])).map((row) => ({ ...row })),
+      run: (values: readonly unknown[]) => statement.run(...(values as SQLInputValue[])),
+      iterate: (values: readonly unknown[]) => statement.all(...(values as SQLInputValue[])).values(),
+    };
+  };
+  return new Kysely({
+    ...CONFIG,
+    dialect: new SqliteDialect({ database: { prepare, close: () => database.close() } }),
+  });
+}
+
+async function startWithTables() {
+  const orms = await startMembers((db) => kysely<Tables>(db, CONFIG));
+  await orms[0].$client.migrate(TABLES);
+  return orms;
+}
+
+const VALUES = fc.record({
+  id: fc.integer({ min: 1, max: 6 }),
+  fullName: fc.constantFrom('ann', 'bob', "o'neil", '', '?', '名前'),
+  score: fc.option(fc.integer().map((value) => value / 8)),
+});
+type Values = typeof VALUES extends fc.Arbitrary<infer Each> ? Each : never;
+
+const OPERATIONS = {
+  insert: (orm, values) => orm.insertInto('users').values(values).execute(),
+  upsert: (orm, values) =>
+    orm
+      .insertInto('users')
+      .values(values)
+      .onConflict((conflict) => conflict.column('id').doUpdateSet(values))
+      .returningAll()
+      .execute(),
+  post: (orm, { id, fullName }) =>
+    orm
+      .insertInto('posts')
+      .values({ userId: id, fullName: `by ${fullName}` })
+      .execute(),
+  update: (orm, { id, score }) => orm.updateTable('users').set({ score }).where('id', '>', id).execute(),
+  delete: (orm, { id }) => orm.deleteFrom('users').where('id', '=', id).execute(),
+  first: (orm, { id }) => orm.selectFrom('users').selectAll().where('id', '=', id).executeTakeFirst(),
+  join: (orm) =>
+    orm
+      .selectFrom('users')
+      .leftJoin('posts', 'userId', 'users.id')
+      .selectAll()
+      .orderBy('users.id')
+      .orderBy('posts.id')
+      .execute(),
+  nested: (orm) =>
+    orm
+      .selectFrom('users')
+      .select((query) =>
+        jsonArrayFrom(query.selectFrom('posts').select('posts.id').whereRef('userId', '=', 'users.id')).as('posts'),
+      )
+      .orderBy('id')
+      .execute(),
+  async stream(orm) {
+    const rows = [];
+    for await (const row of orm.selectFrom('posts').selectAll().stream()) rows.push(row);
+    return rows;
+  },
+} satisfies Record<string, (orm: Orm, values: Values) => Promise<unknown>>;
+type Operation = keyof typeof OPERATIONS;
+
+it('random queries give the results and errors of Kysely on plain SQLite, alone and in named transactions', async () => {
+  const orms = await startWithTables();
+  const named = orms.map((orm) =>
+    orm.namedTransaction(
+      'run',
+      async (tx, operation: Operation, values: Values) => await OPERATIONS[operation](tx, values),
+    ),
+  );
+  const database = new DatabaseSync(':memory:');
+  database.exec(TABLES);
+  const plain = plainKysely(database);
+  const operation = fc.constantFrom('insert', 'post', ...(Object.keys(OPERATIONS) as Operation[]));
+  const property = fc.asyncProperty(
+    operation,
+    VALUES,
+    fc.nat(2),
+    fc.boolean(),
+    async (name, values, member, isNamed) => {
+      const expected = await outcomeOf(() => OPERATIONS[name](plain, values));
+      const run = () => (isNamed ? named[member]?.(name, values) : OPERATIONS[name](orms[member] as Orm, values));
+      expect(await outcomeOf(async () => await run())).toEqual(expected);
+    },
+  );
+  await fc.assert(property, { numRuns: 300, endOnFailure: true });
+  const tables = await orms[1].introspection.getTables();
+  expect(tables.filter(({ name }) => !name.startsWith('polder_'))).toEqual(await plain.introspection.getTables());
+});
+
+it('keeps 64-bit integers and blobs exact, and reports no id for an ignored insert', async () => {
+  const [a, b] = await startWithTables();
+  const id = 2n ** 63n - 1n;
+  const insert = a.insertInto('users').orIgnore().values({ id, fullName: 'ann' });
+  expect(await insert.execute()).toEqual([{ insertId: id, numInsertedOrUpdatedRows: 1n }]);
+  expect(await insert.execute()).toEqual([{ insertId: undefined, numInsertedOrUpdatedRows: 0n }]);
+  const query = sql`select id, 2 as two, ${Uint8Array.of(7)} as bytes from users`;
+  expect((await query.execute(b)).rows).toEqual([{ id, two: 2, bytes: Buffer.of(7) }]);
+  expect((await query.execute(kysely(b.$client, { readBigInts: true }))).rows).toMatchObject([{ id, two: 2n }]);
+});
+
+it('gives each of many concurrent inserts its own id, and leaves the member running when it is destroyed', async () => {
+  const [a, b] = await startWithTables();
+  const names = Array.from({ length: 30 }, (_, index) => `user ${index}`);
+  const results = await Promise.all(
+    names.map((fullName) => a.insertInto('users').values({ fullName }).executeTakeFirstOrThrow()),
+  );
+  await a.destroy();
+  const rows = await kysely<Tables>(a.$client, CONFIG).selectFrom('users').selectAll().execute();
+  const nameOf = new Map(rows.map(({ id, fullName }) => [BigInt(id), fullName]));
+  expect(results.map(({ insertId = 0n }) => nameOf.get(insertId))).toEqual(names);
+  expect(await namesIn(b)).toHaveLength(30);
+});
+
+const add = (orm: Orm, fullName: string) => orm.insertInto('users').values({ fullName }).execute();
+
+async function namesIn(orm: Orm): Promise<string[]> {
+  return (await orm.selectFrom('users').select('fullName').orderBy('id').execute()).map(({ fullName }) => fullName);
+}
+
+describe('transactions', () => {
+  it("runs Kysely's transactions and savepoints inside a named transaction", async () => {
+    const [a, b] = await startWithTables();
+    const run = a.namedTransaction('run', async (tx, prefix: string, fails: boolean) => {
+      await tx.transaction().execute((nested) => add(nested, `${prefix} kept`));
+      const duplicate = async (nested: Orm) => [await add(nested, 'twice'), await add(nested, 'twice')];
+      await tx
+        .transaction()
+        .execute(duplicate)
+        .catch(() => add(tx, `${prefix} after`));
+      const controlled = await (await tx.startTransaction().execute()).savepoint('a "b"').execute();
+      await add(controlled, 'undone');
+      await controlled.rollbackToSavepoint('a "b"').execute();
+      await controlled.releaseSavepoint('a "b"').execute();
+      await add(controlled, `${prefix} controlled`);
+      await controlled.commit().execute();
+      if (fails) throw new Error('changed my mind');
+    });
+    await run('first', false);
+    await expect(run('second', true)).rejects.toThrow('changed my mind');
+    expect(await namesIn(b)).toEqual(['first kept', 'first after', 'first controlled']);
+  });
+
+  it('keeps the error of a statement that rolls back the whole transaction from within a nested one', async () => {
+    const [a] = await startWithTables();
+    const twice = [{ fullName: 'ann' }, { fullName: 'ann' }];
+    const run = a.namedTransaction('run', (tx) =>
+      tx.transaction().execute((nested) => nested.insertInto('users').orRollback().values(twice).execute()),
+    );
+    await expect(run()).rejects.toMatchObject({ errcode: 2067 });
+  });
+
+  it('fails without effect if the function waits for something else, or uses the outer instance', async () => {
+    const [a] = await startWithTables();
+    const run = a.namedTransaction('run', async (tx, waits: boolean) => {
+      await add(tx, 'inner');
+      await (waits ? setImmediate() : add(a, 'outer'));
+    });
+    await expect(run(true)).rejects.toMatchObject({ code: 'NotSynchronous' });
+    await expect(run(false)).rejects.toMatchObject({ code: 'StatementRefused' });
+    await add(a, 'later');
+    expect(await namesIn(a)).toEqual(['later']);
+  });
+
+  it('rejects an interactive transaction before it runs, and shows the named form', async () => {
+    const [a] = await startWithTables();
+    const error = { code: 'InteractiveTransaction', message: expect.stringContaining('orm.namedTransaction(') };
+    await expect(a.transaction().execute((tx) => add(tx, 'ann'))).rejects.toMatchObject(error);
+    await expect(a.startTransaction().execute()).rejects.toMatchObject(error);
+    expect(await namesIn(a)).toEqual([]);
+  });
+
+  it("never runs a call with another member's function", async () => {
+    const orms = await startMembers((db) => kysely(db));
+    const sources = [() => 0, () => 1, () => 2];
+    const calls = orms.map((orm, index) => orm.namedTransaction('which', sources[index] as () => number));
+    expect(await Promise.all(calls.map((call) => call()))).toEqual([0, 1, 2]);
+  });
+});
+
+describe('migrate', () => {
+  /** Each migration waits for something other than the database, and adds a user with its name. */
+  function providerOf(...names: string[]): MigrationProvider {
+    const migrationOf = (name: string): Migration => ({
+      async up(orm: Orm) {
+        const table = orm.schema
+          .createTable('users')
+          .ifNotExists()
+          .addColumn('id', 'integer', (id) => id.primaryKey());
+        await table.addColumn('fullName', 'text').execute();
+        await setImmediate();
+        await orm.transaction().execute((tx) => add(tx, name));
+        if (name.endsWith('broken')) await sql`insert into missing values (1)`.execute(orm);
+      },
+    });
+    return { getMigrations: async () => Object.fromEntries(names.map((name) => [name, migrationOf(name)])) };
+  }
+
+  async function migratePlain(file: string, provider: MigrationProvider): Promise<string[]> {
+    const db = plainKysely(new DatabaseSync(file));
+    expect((await new Migrator({ db, provider }).migrateToLatest()).error).toBeUndefined();
+    return namesIn(db).finally(() => db.destroy());
+  }
+
+  it('runs each migration once, in the order of the names, when all members start together', async () => {
+    const orms = await startMembers((db) => kysely<Tables>(db, CONFIG));
+    for (const names of [
+      ['b', 'a'],
+      ['b', 'a'],
+      ['c', 'b', 'a'],
+    ]) {
+      await Promise.all(orms.map((orm) => migrate(orm, { provider: providerOf(...names) })));
+      expect(await namesIn(orms[0])).toEqual(names.toSorted());
+    }
+    await expect(migrate(orms[1], { provider: providerOf('a', 'd broken') })).rejects.toMatchObject({
+      code: 'MigrationFailed',
+    });
+    expect(await namesIn(orms[2])).toEqual(['a', 'b', 'c']);
+  });
+
+  it("continues where Kysely's migrator stopped, which can continue from a backup in turn", async () => {
+    const [before, after] = [join(temporaryDirectory(), 'before.db'), join(temporaryDirectory(), 'after.db')];
+    await migratePlain(before, providerOf('a', 'b'));
+    const orms = await startMembers((db) => kysely<Tables>(db, CONFIG), before);
+    await Promise.all(orms.map((orm) => migrate(orm, { provider: providerOf('a', 'b', 'c') })));
+    expect(await namesIn(orms[2])).toEqual(['a', 'b', 'c']);
+    await orms[0].$client.backup(after);
+    expect(await migratePlain(after, providerOf('a', 'b', 'c', 'd'))).toEqual(['a', 'b', 'c', 'd']);
+  });
+
+  it("stops Kysely's own migrator before its first migration, and names the replacement", async () => {
+    const [db] = await startWithTables();
+    const { error } = await new Migrator({ db, provider: providerOf('a') }).migrateToLatest();
+    expect(error).toMatchObject({ code: 'MigrationRefused', message: expect.stringContaining('migrate(orm') });
+    expect(await namesIn(db)).toEqual([]);
+  });
+});

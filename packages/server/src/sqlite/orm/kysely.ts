@@ -1,0 +1,106 @@
+/** @packageDocumentation Kysely on a replicated SQLite database. Needs the package `kysely`. */
+import { Kysely, type KyselyConfig } from 'kysely';
+import type { MigrationProvider } from 'kysely/migration';
+import { ANYTHING, accept, FLAG, FUNCTION, fields, MILLISECONDS, TEXT } from '../../base/accepted.ts';
+import type { MigrateOptions, Migration, ReplicatedSqlite, Transaction } from '../index.ts';
+import { quoteName } from '../sql/database.ts';
+import {
+  clusterExecutor,
+  DATABASE,
+  defineTransaction,
+  type Executor,
+  type NamedTransactionOptions,
+} from './executor.ts';
+import { ClusterDialect, NestedDialect } from './kysely-dialect.ts';
+import { readMigrationTable } from './migration-table.ts';
+
+export type { NamedTransactionOptions };
+
+export interface KyselyOptions extends Omit<KyselyConfig, 'dialect'> {
+  /** Return all integers as BigInts. Default: only those that a number cannot hold exactly. */
+  readonly readBigInts?: boolean;
+  /** Time limit of each statement. Default: that of `db.execute`. */
+  readonly timeoutMs?: number;
+}
+
+export interface KyselyMigrateOptions extends MigrateOptions {
+  /** For example Kysely's `FileMigrationProvider`. */
+  readonly provider: MigrationProvider;
+  /** Default: `kysely_migration`. */
+  readonly migrationTableName?: string;
+}
+
+const OPTIONS = fields<KyselyOptions>({ plugins: ANYTHING, log: ANYTHING, readBigInts: FLAG, timeoutMs: MILLISECONDS });
+/** The key of a method that only this module uses. */
+const CONNECT = Symbol('connect');
+
+/** A Kysely instance whose writes are replicated. Created by `kysely`. */
+export class ReplicatedKysely<Tables> extends Kysely<Tables> {
+  readonly $client: ReplicatedSqlite;
+  readonly [CONNECT]: (execute: Executor) => Kysely<Tables>;
+
+  constructor(db: ReplicatedSqlite, { readBigInts = false, timeoutMs, ...config }: KyselyOptions) {
+    const execute = clusterExecutor(db, timeoutMs === undefined ? {} : { timeoutMs });
+    super({ ...config, dialect: new ClusterDialect(execute, readBigInts) });
+    this.$client = db;
+    this[CONNECT] = (nested) => new Kysely({ ...config, dialect: new NestedDialect(nested, readBigInts) });
+  }
+
+  /**
+   * Defines a transaction like `db.transaction`, but `run` receives a Kysely instance. It may await only the queries of
+   * that instance, whose own transactions are savepoints.
+   */
+  namedTransaction<Args extends unknown[], Result>(
+    name: string,
+    run: (tx: Kysely<Tables>, ...args: Args) => Result,
+    { version = String(run) }: NamedTransactionOptions = {},
+  ): Transaction<Args, Awaited<Result>> {
+    return defineTransaction(this.$client, name, version, this[CONNECT], run);
+  }
+}
+
+/** Returns a Kysely instance in which each `select` is a linearizable read, and each write a transaction of its own. */
+export function kysely<Tables>(db: ReplicatedSqlite, options: KyselyOptions = {}): ReplicatedKysely<Tables> {
+  accept(DATABASE, db, 'db');
+  accept(OPTIONS, options, 'options');
+  return new ReplicatedKysely(db, options);
+}
+
+/**
+ * Runs the provider's new migrations in the order of their names, through `db.migrate`, so all members may call it at the
+ * same time. It reads and updates Kysely's own table, so a database can move between Kysely's migrator and this one.
+ */
+export async function migrate<Tables>(
+  orm: ReplicatedKysely<Tables>,
+  { provider, migrationTableName = 'kysely_migration', ...options }: KyselyMigrateOptions,
+): Promise<void> {
+  const usage = 'migrate(kysely(db), { provider })';
+  accept(DATABASE, orm.$client, 'orm.$client', usage);
+  accept(FUNCTION, typeof provider === 'object' && provider.getMigrations, 'options.provider.getMigrations', usage);
+  accept(TEXT, migrationTableName, 'options.migrationTableName');
+  const provided = Object.entries(await provider.getMigrations()).sort(([a], [b]) => (a < b ? -1 : 1));
+  const applied = new Set(await readMigrationTable(orm.$client, migrationTableName, 'name', options));
+  const pending = provided
+    // `db.migrate` must find the baseline in the list.
+    .filter(([name]) => !applied.has(name) || name === options.baseline)
+    .map(
+      ([name, migration]): Migration => ({
+        name,
+        async run(execute) {
+          await migration.up(orm[CONNECT](execute));
+          await record(execute, quoteName(migrationTableName), name);
+        },
+      }),
+    );
+  if (pending.length > 0) await orm.$client.migrate(pending, options);
+}
+
+/** Kysely orders its records by time, so the times must increase even if the members' clocks differ. */
+async function record(execute: Executor, table: string, name: string): Promise<void> {
+  const columns = '"name" varchar(255) not null primary key, "timestamp" varchar(255) not null';
+  await execute(`create table if not exists ${table} (${columns})`, []);
+  const { rows } = await execute(`select max("timestamp") from ${table}`, []);
+  const previousMs = Date.parse(String(rows[0]?.[0])) || 0;
+  const timestamp = new Date(Math.max(Date.now(), previousMs + 1)).toISOString();
+  await execute(`insert into ${table} ("name", "timestamp") values (?, ?)`, [name, timestamp]);
+}

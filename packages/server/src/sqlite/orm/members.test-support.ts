@@ -1,0 +1,34 @@
+/** Members for the adapters' tests. A test file that uses them calls `afterEach(closeMembers)`. */
+import { join } from 'node:path';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { track } from '@polder/test-support/in-process-cluster';
+import { LocalNetwork } from '../../host/local-network.ts';
+import { type ReplicatedSqlite, replicatedSqlite, restoreSqlite } from '../index.ts';
+
+const MEMBERS = ['a', 'b', 'c'].map((name, index) => ({ name, id: index + 1 }));
+
+export type Three<Each> = [Each, Each, Each];
+
+/** Starts three members, empty or from the database `file`, and returns what `connect` makes of each. */
+export async function startMembers<Each>(connect: (db: ReplicatedSqlite) => Each, file?: string): Promise<Three<Each>> {
+  const [directory, network] = [temporaryDirectory(), new LocalNetwork()];
+  const starting = MEMBERS.map(async ({ name }) => {
+    const dataDirectory = join(directory, name);
+    if (file !== undefined) await restoreSqlite({ file, dataDirectory, name });
+    return track(replicatedSqlite({ name, members: MEMBERS, network, dataDirectory }));
+  });
+  return (await Promise.all(starting)).map(connect) as Three<Each>;
+}
+
+/** Returns the result of a query, or the fields by which programs tell SQLite's errors apart. */
+export async function outcomeOf(query: () => PromiseLike<unknown>): Promise<unknown> {
+  try {
+    return { result: await query() };
+  } catch (thrown) {
+    // Drizzle's proxy driver wraps errors.
+    const error = (thrown as Error).message.startsWith('Failed query') ? (thrown as Error).cause : thrown;
+    const { code, errcode, message } = error as { code: string; errcode?: number; message: string };
+    if (errcode === undefined) throw thrown;
+    return { code, errcode, message };
+  }
+}

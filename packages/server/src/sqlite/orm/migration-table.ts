@@ -1,0 +1,20 @@
+/** Reads the table in which an ORM's own migrator records what it has run. */
+import type { MigrateOptions, ReplicatedSqlite, SQLOutputValue } from '../index.ts';
+import { quoteName } from '../sql/database.ts';
+
+/** Returns one column of all rows, or nothing if the table does not exist. */
+export async function readMigrationTable(
+  db: ReplicatedSqlite,
+  table: string,
+  column: string,
+  { signal, timeoutMs }: MigrateOptions,
+): Promise<SQLOutputValue[]> {
+  return db.read(
+    (sql) => {
+      if (sql.prepare('select 1 from pragma_table_info(?)').get(table) === undefined) return [];
+      const rows = sql.prepare(`select ${quoteName(column)} as value from ${quoteName(table)}`).all();
+      return rows.map((row) => row['value'] ?? null);
+    },
+    { ...(signal && { signal }), ...(timeoutMs !== undefined && { timeoutMs }) },
+  );
+}
