@@ -1,0 +1,176 @@
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { tiedToParent } from '@polder/test-support/child-processes';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { freePort } from '@polder/test-support/ports';
+import { waitFor } from '@polder/test-support/waiting';
+import { afterEach, expect, it, onTestFinished } from 'vitest';
+
+const FIRST_RELEASE = import.meta.dirname;
+const SECOND_RELEASE = join(FIRST_RELEASE, 'dist', 'second-release');
+const ORIGIN = 'http://127.0.0.1';
+const PASSWORD = 'correct horse battery';
+const NAMES = ['a', 'b', 'c'];
+const NOTES_PER_USER = 5;
+
+/** What drizzle-kit writes for a changed constraint. With foreign keys on, dropping `user` would delete all notes. */
+const MIGRATION = `
+  PRAGMA foreign_keys=OFF;--> statement-breakpoint
+  CREATE TABLE __new_user (id text PRIMARY KEY NOT NULL, createdAt integer NOT NULL, updatedAt integer NOT NULL,
+    name text NOT NULL, email text NOT NULL, emailVerified integer DEFAULT false NOT NULL, image text);--> statement-breakpoint
+  INSERT INTO __new_user SELECT * FROM user;--> statement-breakpoint
+  DROP TABLE user;--> statement-breakpoint
+  ALTER TABLE __new_user RENAME TO user;--> statement-breakpoint
+  PRAGMA foreign_keys=ON;--> statement-breakpoint
+  CREATE UNIQUE INDEX user_email_unique ON user (email);--> statement-breakpoint
+  ALTER TABLE note ADD length integer;`;
+
+/** Copies the application, and changes its schema and its transaction as a developer would. */
+function writeSecondRelease(): void {
+  for (const name of ['app.ts', 'schema.ts', 'server.ts', 'drizzle']) {
+    cpSync(join(FIRST_RELEASE, name), join(SECOND_RELEASE, name), { recursive: true });
+  }
+  const edit = (name: string, before: RegExp, after: string): void => {
+    const text = readFileSync(join(SECOND_RELEASE, name), 'utf8');
+    expect(text).toMatch(before);
+    writeFileSync(join(SECOND_RELEASE, name), text.replace(before, after));
+  };
+  edit('schema.ts', /body: text\(\)/, 'length: integer(), $&');
+  edit('app.ts', /savedAt: new Date/, 'length: body.length, $&');
+  edit('drizzle/meta/_journal.json', /\]\s*\}\s*$/, `, { "tag": "0001_length", "when": ${2 ** 42} }$&`);
+  writeFileSync(join(SECOND_RELEASE, 'drizzle', '0001_length.sql'), MIGRATION);
+}
+
+const running = new Map<string, ChildProcess>();
+
+async function stop(name: string, signal: NodeJS.Signals): Promise<number | null> {
+  const child = running.get(name);
+  running.delete(name);
+  if (child?.kill(signal)) await once(child, 'exit');
+  return child?.exitCode ?? null;
+}
+
+afterEach(async () => {
+  await Promise.all(NAMES.map((name) => stop(name, 'SIGKILL')));
+  rmSync(SECOND_RELEASE, { recursive: true, force: true });
+});
+
+/** Three processes, and the load balancer in front of them. */
+async function createSite() {
+  const data = temporaryDirectory();
+  const threePorts = async () => [await freePort(), await freePort(), await freePort()];
+  const [ports, peerPorts] = [await threePorts(), await threePorts()];
+  let requests = 0;
+
+  async function start(name: string, release: string): Promise<void> {
+    const flags = { name, data, url: ORIGIN, port: ports[NAMES.indexOf(name)], 'peer-ports': peerPorts };
+    const args = [
+      join(release, 'server.ts'),
+      ...Object.entries(flags).map(([flag, value]) => `--${flag}=${String(value)}`),
+    ];
+    const env = { ...process.env, AUTH_SECRET: 'q7Vd1mXz9LpR4tYb8NcK2sHw6JfG3aUe', BETTER_AUTH_TELEMETRY: '0' };
+    const child = spawn(...tiedToParent(process.execPath, args), { env, stdio: ['ignore', 'pipe', 'inherit'] });
+    running.set(name, child);
+    let output = '';
+    child.stdout.on('data', (chunk) => (output += String(chunk)));
+    await waitFor(`${name} to listen`, () => output.includes('Listening') || child.exitCode !== null);
+    expect(child.exitCode).toBeNull();
+  }
+
+  /** Returns null if the connection fails. A response with an error is not retried, so it fails the test. */
+  async function send(path: string, init: RequestInit = {}, index = requests++ % 3) {
+    try {
+      const response = await fetch(`${ORIGIN}:${ports[index]}${path}`, init);
+      const cookie = response.headers.getSetCookie()[0]?.split(';')[0] ?? '';
+      return { status: response.status, cookie, body: await response.text() };
+    } catch {
+      return null;
+    }
+  }
+
+  const sendUntilAnswered = (path: string, init?: RequestInit) =>
+    waitFor(`a response to ${path}`, () => send(path, init));
+  return { start, send, sendUntilAnswered };
+}
+
+type Site = Awaited<ReturnType<typeof createSite>>;
+
+function credentials(email: string): RequestInit {
+  const headers = { origin: ORIGIN, 'content-type': 'application/json', connection: 'close' };
+  return { method: 'POST', headers, body: JSON.stringify({ email, name: email, password: PASSWORD }) };
+}
+
+/** Users who keep signing up and writing. `users` has those whose sign-up and notes were all acknowledged. */
+function startLoad({ send, sendUntilAnswered }: Site) {
+  const users: { email: string; cookie: string }[] = [];
+  const stopping = new AbortController();
+  let attempts = 0;
+
+  async function visit(): Promise<void> {
+    while (!stopping.signal.aborted) {
+      const email = `user${attempts++}@example.com`;
+      const signedUp = await send('/api/auth/sign-up/email', credentials(email));
+      if (signedUp === null) continue;
+      expect(signedUp).toMatchObject({ status: 200 });
+      const headers = { cookie: signedUp.cookie, connection: 'close' };
+      for (let title = 0; title < NOTES_PER_USER; title++) {
+        const saved = await sendUntilAnswered(`/notes/${title}`, { method: 'PUT', headers, body: email });
+        expect(saved).toMatchObject({ status: 204 });
+      }
+      users.push({ email, cookie: signedUp.cookie });
+    }
+  }
+
+  const visits = visit();
+  visits.catch(() => undefined);
+  onTestFinished(() => stopping.abort());
+  return {
+    async waitForMoreUsers(): Promise<void> {
+      // The first of them may have begun earlier.
+      const target = users.length + 2;
+      await Promise.race([visits, waitFor('more users', () => users.length >= target)]);
+    },
+    async stop(): Promise<typeof users> {
+      stopping.abort();
+      await visits;
+      return users;
+    },
+  };
+}
+
+it('keeps every user and note through the loss of the leader and a rolling deployment with a migration', async () => {
+  writeSecondRelease();
+  const site = await createSite();
+  await Promise.all(NAMES.map((name) => site.start(name, FIRST_RELEASE)));
+  const load = startLoad(site);
+  await load.waitForMoreUsers();
+
+  const leader = await waitFor<string>(
+    'a leader',
+    async () => JSON.parse((await site.sendUntilAnswered('/status')).body).leader,
+  );
+  await stop(leader, 'SIGKILL');
+  await load.waitForMoreUsers();
+  await site.start(leader, FIRST_RELEASE);
+
+  for (const name of NAMES) {
+    expect(await stop(name, 'SIGTERM')).toBe(0);
+    await site.start(name, SECOND_RELEASE);
+    await load.waitForMoreUsers();
+  }
+
+  const users = await load.stop();
+  const [first, last] = [users[0]?.email ?? '', users.at(-1)?.email ?? ''];
+  for (const index of NAMES.keys()) {
+    for (const { email, cookie } of users) {
+      const notes = JSON.parse((await site.send('/notes', { headers: { cookie } }, index))?.body ?? '');
+      expect(notes).toMatchObject(Array.from({ length: NOTES_PER_USER }, () => ({ body: email })));
+      if (email === first) expect(notes[0].length).toBeNull();
+      if (email === last) expect(notes.at(-1).length).toBe(email.length);
+    }
+    expect(await site.send('/api/auth/sign-in/email', credentials(first), index)).toMatchObject({ status: 200 });
+    expect(await site.send('/notes', {}, index)).toMatchObject({ status: 401 });
+  }
+});

@@ -1,0 +1,60 @@
+/** The tables that better-auth needs, and the application's notes. `npx drizzle-kit generate` turns changes into migrations. */
+import { index, integer, primaryKey, sqliteTable, text } from 'drizzle-orm/sqlite-core';
+
+const date = () => integer({ mode: 'timestamp_ms' });
+const record = () => ({ id: text().primaryKey(), createdAt: date().notNull(), updatedAt: date().notNull() });
+const owner = () =>
+  text()
+    .notNull()
+    .references(() => user.id, { onDelete: 'cascade' });
+
+export const user = sqliteTable('user', {
+  ...record(),
+  name: text().notNull(),
+  email: text().notNull().unique(),
+  emailVerified: integer({ mode: 'boolean' }).notNull(),
+  image: text(),
+});
+
+export const session = sqliteTable(
+  'session',
+  {
+    ...record(),
+    userId: owner(),
+    token: text().notNull().unique(),
+    expiresAt: date().notNull(),
+    ipAddress: text(),
+    userAgent: text(),
+  },
+  (table) => [index('session_user').on(table.userId)],
+);
+
+export const account = sqliteTable(
+  'account',
+  {
+    ...record(),
+    userId: owner(),
+    accountId: text().notNull(),
+    providerId: text().notNull(),
+    password: text(),
+    scope: text(),
+    idToken: text(),
+    accessToken: text(),
+    accessTokenExpiresAt: date(),
+    refreshToken: text(),
+    refreshTokenExpiresAt: date(),
+  },
+  (table) => [index('account_user').on(table.userId)],
+);
+
+export const verification = sqliteTable(
+  'verification',
+  { ...record(), identifier: text().notNull(), value: text().notNull(), expiresAt: date().notNull() },
+  (table) => [index('verification_identifier').on(table.identifier)],
+);
+
+export const note = sqliteTable(
+  'note',
+  { userId: owner(), title: text().notNull(), body: text().notNull(), savedAt: date().notNull() },
+  (table) => [primaryKey({ columns: [table.userId, table.title] })],
+);
