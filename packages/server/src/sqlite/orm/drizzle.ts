@@ -16,21 +16,14 @@ import type { BatchItem, BatchResponse } from 'drizzle-orm/batch';
 import { BaseSQLiteDatabase, SQLiteAsyncDialect } from 'drizzle-orm/sqlite-core';
 import { ANYTHING, accept, fields, MILLISECONDS, oneOf, TEXT } from '../../base/accepted.ts';
 import type { CallOptions } from '../../host/calls.ts';
-import type { MigrateOptions, ReplicatedSqlite, SQLInputValue, Transaction } from '../index.ts';
+import type { MigrateOptions, ReplicatedSqlite, SQLInputValue, Transaction, TransactionOptions } from '../index.ts';
 import { type JournalEntry, readJournal, readMigrations } from '../migrations/folder.ts';
 import { quoteName } from '../sql/database.ts';
 import { DrizzleTransaction, type RunResult, type Schema, Session, type Settings } from './drizzle-session.ts';
-import {
-  assertOutsideTransaction,
-  clusterExecutor,
-  DATABASE,
-  defineTransaction,
-  type Executor,
-  type NamedTransactionOptions,
-} from './executor.ts';
+import { assertOutsideTransaction, clusterExecutor, DATABASE, defineTransaction, type Executor } from './executor.ts';
 import { readMigrationTable } from './migration-table.ts';
 
-export type { DrizzleTransaction, NamedTransactionOptions, RunResult };
+export type { DrizzleTransaction, RunResult };
 
 export interface DrizzleOptions<Tables extends Schema = Record<string, never>>
   extends Omit<DrizzleConfig<Tables>, 'cache'> {
@@ -101,7 +94,7 @@ export class ReplicatedDrizzle<Tables extends Schema = Record<string, never>> ex
   namedTransaction<Args extends unknown[], Result>(
     name: string,
     run: (tx: DrizzleTransaction<Tables>, ...args: Args) => Result,
-    { version = `${String(run)}\n${schemaHash(this.#settings)}` }: NamedTransactionOptions = {},
+    { version = `${String(run)}\n${schemaHash(this.#settings)}` }: TransactionOptions = {},
   ): Transaction<Args, Awaited<Result>> {
     const connect = (execute: Executor) => new DrizzleTransaction(execute, this.#settings);
     return defineTransaction(this.$client, name, version, connect, run);

@@ -13,11 +13,6 @@ export type Executor = (
   signal?: AbortSignal,
 ) => Promise<StatementResult>;
 
-export interface NamedTransactionOptions {
-  /** Members run each other's calls only if their versions are equal. Default: derived from the function's source text. */
-  readonly version?: string;
-}
-
 export const DATABASE = kind(
   (value) => typeof (value as Partial<ReplicatedSqlite> | null)?.migrateFolder === 'function',
   'the result of `await replicatedSqlite(...)`',
@@ -65,7 +60,7 @@ export function defineTransaction<Orm, Args extends unknown[], Result>(
       return currentTransaction.run(name, async () => await run(orm, ...args));
     },
     { version },
-  ) as Transaction<Args, Awaited<Result>>;
+  );
 }
 
 /** Savepoints can share a name, because SQLite uses the innermost one. */

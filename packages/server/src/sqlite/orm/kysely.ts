@@ -2,19 +2,11 @@
 import { Kysely, type KyselyConfig } from 'kysely';
 import type { MigrationProvider } from 'kysely/migration';
 import { ANYTHING, accept, FLAG, FUNCTION, fields, MILLISECONDS, TEXT } from '../../base/accepted.ts';
-import type { MigrateOptions, Migration, ReplicatedSqlite, Transaction } from '../index.ts';
+import type { MigrateOptions, Migration, ReplicatedSqlite, Transaction, TransactionOptions } from '../index.ts';
 import { quoteName } from '../sql/database.ts';
-import {
-  clusterExecutor,
-  DATABASE,
-  defineTransaction,
-  type Executor,
-  type NamedTransactionOptions,
-} from './executor.ts';
+import { clusterExecutor, DATABASE, defineTransaction, type Executor } from './executor.ts';
 import { ClusterDialect, NestedDialect } from './kysely-dialect.ts';
 import { readMigrationTable } from './migration-table.ts';
-
-export type { NamedTransactionOptions };
 
 export interface KyselyOptions extends Omit<KyselyConfig, 'dialect'> {
   /** Return all integers as BigInts. Default: only those that a number cannot hold exactly. */
@@ -53,7 +45,7 @@ export class ReplicatedKysely<Tables> extends Kysely<Tables> {
   namedTransaction<Args extends unknown[], Result>(
     name: string,
     run: (tx: Kysely<Tables>, ...args: Args) => Result,
-    { version = String(run) }: NamedTransactionOptions = {},
+    { version = String(run) }: TransactionOptions = {},
   ): Transaction<Args, Awaited<Result>> {
     return defineTransaction(this.$client, name, version, this[CONNECT], run);
   }
@@ -86,13 +78,14 @@ export async function migrate<Tables>(
     .map(
       ([name, migration]): Migration => ({
         name,
-        async run(execute) {
+        async run(executeInMigration) {
+          const execute: Executor = (text, values) => executeInMigration(text, values, { readBigInts: true });
           await migration.up(orm[CONNECT](execute));
           await record(execute, quoteName(migrationTableName), name);
         },
       }),
     );
-  if (pending.length > 0) await orm.$client.migrate(pending, options);
+  await orm.$client.migrate(pending, options);
 }
 
 /** Kysely orders its records by time, so the times must increase even if the members' clocks differ. */

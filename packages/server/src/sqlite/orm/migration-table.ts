@@ -7,14 +7,16 @@ export async function readMigrationTable(
   db: ReplicatedSqlite,
   table: string,
   column: string,
-  { signal, timeoutMs }: MigrateOptions,
+  { baseline: _, ...options }: MigrateOptions,
 ): Promise<SQLOutputValue[]> {
+  // This waits until the member is current, with a migration's patience: the other members may not have started yet.
+  await db.migrate([], options);
   return db.read(
     (sql) => {
       if (sql.prepare('select 1 from pragma_table_info(?)').get(table) === undefined) return [];
       const rows = sql.prepare(`select ${quoteName(column)} as value from ${quoteName(table)}`).all();
       return rows.map((row) => row['value'] ?? null);
     },
-    { ...(signal && { signal }), ...(timeoutMs !== undefined && { timeoutMs }) },
+    { local: true },
   );
 }
