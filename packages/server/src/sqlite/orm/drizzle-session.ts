@@ -22,6 +22,7 @@ import {
   rowArrays,
   rowObjects,
 } from './executor.ts';
+import type { Watch } from './named-transaction.ts';
 
 /** The result of a write without `returning`. */
 export interface RunResult {
@@ -40,6 +41,7 @@ export interface Settings<Tables extends Schema> {
 }
 
 type NullableJoins = Record<string, boolean> | undefined;
+type Send = <Value>(text: string, values: unknown[], map: (result: StatementResult) => Value) => Promise<Value>;
 type ResultMapper = (rows: unknown[][]) => unknown;
 
 /** Every driver of Drizzle uses this function, but its declarations leave it out. */
@@ -58,13 +60,13 @@ export class Session<Tables extends Schema> extends SQLiteSession<
   ExtractTablesWithRelations<Tables>
 > {
   static override readonly [entityKind]: string = 'PolderSession';
-  readonly #execute: Executor;
+  readonly #send: Send;
 
-  constructor(execute: Executor, { dialect, logger }: Settings<Tables>) {
+  constructor(execute: Executor, { dialect, logger }: Settings<Tables>, watch: Watch = (query) => query) {
     super(dialect);
-    this.#execute = (text, values) => {
-      logger?.logQuery(text, [...values]);
-      return execute(text, values);
+    this.#send = (text, values, map) => {
+      logger?.logQuery(text, values);
+      return watch(execute(text, values as SQLInputValue[]).then(map));
     };
   }
 
@@ -75,7 +77,7 @@ export class Session<Tables extends Schema> extends SQLiteSession<
     _isResponseInArrayMode: boolean,
     mapper?: ResultMapper,
   ): PreparedQuery {
-    return new PreparedQuery(this.#execute, query, method, fields, mapper);
+    return new PreparedQuery(this.#send, query, method, fields, mapper);
   }
 
   /** Only the outer instance gets here: a `DrizzleTransaction` uses savepoints. */
@@ -110,14 +112,20 @@ export class DrizzleTransaction<Tables extends Schema = Record<string, never>> e
 > {
   static override readonly [entityKind]: string = 'PolderTransaction';
   readonly #execute: Executor;
+  readonly #watch: Watch;
 
-  constructor(execute: Executor, settings: Settings<Tables>) {
-    super('async', settings.dialect, new Session(execute, settings), settings.schema);
+  constructor(execute: Executor, settings: Settings<Tables>, watch: Watch) {
+    super('async', settings.dialect, new Session(execute, settings, watch), settings.schema);
     this.#execute = execute;
+    this.#watch = watch;
   }
 
   /** Runs `nested` in a savepoint. If it throws, only its own changes are undone. */
-  override async transaction<Result>(nested: (tx: DrizzleTransaction<Tables>) => Promise<Result>): Promise<Result> {
+  override transaction<Result>(nested: (tx: DrizzleTransaction<Tables>) => Promise<Result>): Promise<Result> {
+    return this.#watch(this.#runInSavepoint(nested));
+  }
+
+  async #runInSavepoint<Result>(nested: (tx: DrizzleTransaction<Tables>) => Promise<Result>): Promise<Result> {
     await beginNested(this.#execute);
     try {
       const result = await nested(this);
@@ -134,38 +142,38 @@ class PreparedQuery extends SQLitePreparedQuery<PreparedQueryConfig & { type: 'a
   static override readonly [entityKind]: string = 'PolderPreparedQuery';
   /** Set by Drizzle's select builder after it has prepared the query. */
   declare joinsNotNullableMap: NullableJoins;
-  readonly #execute: Executor;
+  readonly #send: Send;
   readonly #fields: SelectedFieldsOrdered | undefined;
   /** Builds the result of a relational query. */
   readonly #mapper: ResultMapper | undefined;
 
   constructor(
-    execute: Executor,
+    send: Send,
     query: Query,
     method: SQLiteExecuteMethod,
     fields: SelectedFieldsOrdered | undefined,
     mapper: ResultMapper | undefined,
   ) {
     super('async', method, query);
-    this.#execute = execute;
+    this.#send = send;
     this.#fields = fields;
     this.#mapper = mapper;
   }
 
-  async run(placeholders?: Record<string, unknown>): Promise<RunResult> {
-    return this.mapRunResult(await this.#send(placeholders));
+  run(placeholders?: Record<string, unknown>): Promise<RunResult> {
+    return this.#run(placeholders, (result) => this.mapRunResult(result));
   }
 
-  async all(placeholders?: Record<string, unknown>): Promise<unknown> {
-    return this.mapAllResult(await this.#send(placeholders));
+  all(placeholders?: Record<string, unknown>): Promise<unknown> {
+    return this.#run(placeholders, (result) => this.mapAllResult(result));
   }
 
-  async get(placeholders?: Record<string, unknown>): Promise<unknown> {
-    return this.mapGetResult(await this.#send(placeholders));
+  get(placeholders?: Record<string, unknown>): Promise<unknown> {
+    return this.#run(placeholders, (result) => this.mapGetResult(result));
   }
 
-  async values(placeholders?: Record<string, unknown>): Promise<unknown> {
-    return rowArrays(await this.#send(placeholders));
+  values(placeholders?: Record<string, unknown>): Promise<unknown> {
+    return this.#run(placeholders, (result) => rowArrays(result));
   }
 
   override mapRunResult(result: StatementResult): RunResult {
@@ -186,8 +194,11 @@ class PreparedQuery extends SQLitePreparedQuery<PreparedQueryConfig & { type: 'a
     return this.#mapper === undefined ? (mapped as unknown[])[0] : mapped;
   }
 
-  #send(placeholders: Record<string, unknown> = {}): Promise<StatementResult> {
-    return this.#execute(this.query.sql, fillPlaceholders(this.query.params, placeholders) as SQLInputValue[]);
+  #run<Value>(
+    placeholders: Record<string, unknown> | undefined,
+    map: (result: StatementResult) => Value,
+  ): Promise<Value> {
+    return this.#send(this.query.sql, fillPlaceholders(this.query.params, placeholders ?? {}), map);
   }
 }
 

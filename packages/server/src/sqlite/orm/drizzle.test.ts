@@ -234,6 +234,23 @@ describe('transactions', () => {
     expect(await namesIn(a)).toEqual(['later']);
   });
 
+  it('fails the call, and not the process, if a query that nobody awaits fails or comes too late', async () => {
+    const [a] = await startWithTables();
+    // Code for Drizzle's synchronous drivers looks like this.
+    const ported = a.namedTransaction('ported', (tx, ...names: string[]) => {
+      for (const name of names) void tx.insert(users).values({ name }).run();
+    });
+    const stray = a.namedTransaction('stray', (tx) => {
+      void tx.transaction(async (nested) => {
+        for (const name of ['x', 'y', 'z']) await nested.insert(users).values({ name });
+      });
+    });
+    await ported('ann', 'bob');
+    await expect(ported('cy', 'ann')).rejects.toMatchObject({ errcode: 2067 });
+    await expect(stray()).rejects.toMatchObject({ code: 'TransactionEnded' });
+    expect(await namesIn(a)).toEqual(['ann', 'bob']);
+  });
+
   it('rejects an interactive transaction before it runs, and shows the named form', async () => {
     const [a] = await startWithTables();
     await expect(a.transaction(async (tx) => await tx.insert(users).values({ name: 'ann' }))).rejects.toMatchObject({

@@ -20,8 +20,9 @@ import type { MigrateOptions, ReplicatedSqlite, SQLInputValue, Transaction, Tran
 import { type JournalEntry, readJournal, readMigrations } from '../migrations/folder.ts';
 import { quoteName } from '../sql/database.ts';
 import { DrizzleTransaction, type RunResult, type Schema, Session, type Settings } from './drizzle-session.ts';
-import { assertOutsideTransaction, clusterExecutor, DATABASE, defineTransaction, type Executor } from './executor.ts';
+import { clusterExecutor, DATABASE, type Executor } from './executor.ts';
 import { readMigrationTable } from './migration-table.ts';
+import { assertOutsideTransaction, defineTransaction, type Watch } from './named-transaction.ts';
 
 export type { DrizzleTransaction, RunResult };
 
@@ -96,7 +97,7 @@ export class ReplicatedDrizzle<Tables extends Schema = Record<string, never>> ex
     run: (tx: DrizzleTransaction<Tables>, ...args: Args) => Result,
     { version = `${String(run)}\n${schemaHash(this.#settings)}` }: TransactionOptions = {},
   ): Transaction<Args, Awaited<Result>> {
-    const connect = (execute: Executor) => new DrizzleTransaction(execute, this.#settings);
+    const connect = (execute: Executor, watch: Watch) => new DrizzleTransaction(execute, this.#settings, watch);
     return defineTransaction(this.$client, name, version, connect, run);
   }
 }

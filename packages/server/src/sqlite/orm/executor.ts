@@ -1,10 +1,9 @@
 /** What the adapters share: where an ORM's statements run, and the types of the values that come back. */
-import { AsyncLocalStorage } from 'node:async_hooks';
-import { accept, FUNCTION, kind } from '../../base/accepted.ts';
+import { kind } from '../../base/accepted.ts';
 import { OperationError } from '../../base/errors.ts';
 import type { CallOptions } from '../../host/calls.ts';
-import type { ReplicatedSqlite, SQLInputValue, SQLOutputValue, StatementResult, Transaction } from '../index.ts';
-import { executeStatement } from '../sql/execute.ts';
+import type { ReplicatedSqlite, SQLInputValue, SQLOutputValue, StatementResult } from '../index.ts';
+import { assertOutsideTransaction } from './named-transaction.ts';
 
 /** Runs one statement: in the cluster, in a named transaction, or in a migration. Integers may come back as BigInts. */
 export type Executor = (
@@ -21,46 +20,12 @@ export const DATABASE = kind(
 const SAVEPOINT = 'polder_nested';
 const [MIN_SAFE, MAX_SAFE] = [BigInt(Number.MIN_SAFE_INTEGER), BigInt(Number.MAX_SAFE_INTEGER)];
 
-/** The name of the transaction whose function is running. */
-const currentTransaction = new AsyncLocalStorage<string>();
-
 /** Runs each `select` as a linearizable read, and every other statement as a transaction of its own. */
 export function clusterExecutor(db: ReplicatedSqlite, options: Pick<CallOptions, 'timeoutMs'>): Executor {
   return async (text, values, signal) => {
     assertOutsideTransaction();
     return db.execute(text, values, { ...options, ...(signal && { signal }), readBigInts: true });
   };
-}
-
-/** A write through the outer ORM instance would commit on its own, although the transaction that waits for it fails. */
-export function assertOutsideTransaction(): void {
-  const name = currentTransaction.getStore();
-  if (name === undefined) return;
-  throw new OperationError(
-    'StatementRefused',
-    'notApplied',
-    `The transaction ${JSON.stringify(name)} used the outer ORM instance. Use the first argument of its function instead.`,
-  );
-}
-
-/** Defines a named transaction whose function receives the ORM instance that `connect` creates for each run. */
-export function defineTransaction<Orm, Args extends unknown[], Result>(
-  db: ReplicatedSqlite,
-  name: string,
-  version: string,
-  connect: (execute: Executor) => Orm,
-  run: (orm: Orm, ...args: Args) => Result,
-): Transaction<Args, Awaited<Result>> {
-  accept(FUNCTION, run, 'run');
-  return db.transaction(
-    name,
-    (sql, ...args: Args) => {
-      const orm = connect(async (text, values) => executeStatement(sql, { text, values, readBigInts: true }));
-      // Awaiting also starts a lazy query that the function returns.
-      return currentTransaction.run(name, async () => await run(orm, ...args));
-    },
-    { version },
-  );
 }
 
 /** Savepoints can share a name, because SQLite uses the innermost one. */

@@ -197,6 +197,16 @@ describe('transactions', () => {
     expect(await namesIn(a)).toEqual(['later']);
   });
 
+  it('fails the call, and not the process, if the function returns before its queries have run', async () => {
+    const [a] = await startWithTables();
+    const run = a.namedTransaction('run', async (tx) => {
+      await add(tx, 'awaited');
+      for (const name of ['x', 'y']) void add(tx, name);
+    });
+    await expect(run()).rejects.toMatchObject({ code: 'TransactionEnded' });
+    expect(await namesIn(a)).toEqual([]);
+  });
+
   it('rejects an interactive transaction before it runs, and shows the named form', async () => {
     const [a] = await startWithTables();
     const error = { code: 'InteractiveTransaction', message: expect.stringContaining('orm.namedTransaction(') };

@@ -4,9 +4,10 @@ import type { MigrationProvider } from 'kysely/migration';
 import { ANYTHING, accept, FLAG, FUNCTION, fields, MILLISECONDS, TEXT } from '../../base/accepted.ts';
 import type { MigrateOptions, Migration, ReplicatedSqlite, Transaction, TransactionOptions } from '../index.ts';
 import { quoteName } from '../sql/database.ts';
-import { clusterExecutor, DATABASE, defineTransaction, type Executor } from './executor.ts';
+import { clusterExecutor, DATABASE, type Executor } from './executor.ts';
 import { ClusterDialect, NestedDialect } from './kysely-dialect.ts';
 import { readMigrationTable } from './migration-table.ts';
+import { defineTransaction } from './named-transaction.ts';
 
 export interface KyselyOptions extends Omit<KyselyConfig, 'dialect'> {
   /** Return all integers as BigInts. Default: only those that a number cannot hold exactly. */

@@ -1,0 +1,111 @@
+/**
+ * Runs an ORM's code in a named transaction. A forgotten `await` must fail the call. As an unhandled rejection it would end the
+ * leader's process, and then that of each new leader to which the call is retried.
+ */
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { accept, FUNCTION } from '../../base/accepted.ts';
+import { OperationError } from '../../base/errors.ts';
+import type { ReplicatedSqlite, Sql, Transaction } from '../index.ts';
+import { executeStatement } from '../sql/execute.ts';
+import type { Executor } from './executor.ts';
+
+/** Returns a promise of the same outcome. If it is rejected and nobody awaits it, the transaction fails with its error. */
+export type Watch = <Value>(query: Promise<Value>) => Promise<Value>;
+
+/** The name of the transaction whose function is running. */
+const currentTransaction = new AsyncLocalStorage<string>();
+
+/** A write through the outer ORM instance would commit on its own, although the transaction that waits for it fails. */
+export function assertOutsideTransaction(): void {
+  const name = currentTransaction.getStore();
+  if (name === undefined) return;
+  throw new OperationError(
+    'StatementRefused',
+    'notApplied',
+    `The transaction ${JSON.stringify(name)} used the outer ORM instance. Use the first argument of its function instead.`,
+  );
+}
+
+/** Defines a named transaction whose function receives the ORM instance that `connect` creates for each run. */
+export function defineTransaction<Orm, Args extends unknown[], Result>(
+  db: ReplicatedSqlite,
+  name: string,
+  version: string,
+  connect: (execute: Executor, watch: Watch) => Orm,
+  run: (orm: Orm, ...args: Args) => Result,
+): Transaction<Args, Awaited<Result>> {
+  accept(FUNCTION, run, 'run');
+  const runOnce = (sql: Sql, ...args: Args): Promise<Awaited<Result>> => {
+    const attempt = new Attempt(sql);
+    const orm = connect(attempt.execute, attempt.watch);
+    return currentTransaction.run(name, () => attempt.run(() => run(orm, ...args)));
+  };
+  return db.transaction(name, runOnce, { version });
+}
+
+/** One run of a transaction's function. */
+class Attempt {
+  readonly #sql: Sql;
+  readonly #failures: { readonly query: WatchedPromise<unknown>; readonly error: unknown }[] = [];
+  /** Whether the function has finished, and the microtasks that it left behind are still running. */
+  #isDraining = false;
+  #strayStatement: string | null = null;
+
+  constructor(sql: Sql) {
+    this.#sql = sql;
+  }
+
+  readonly execute: Executor = async (text, values) => {
+    if (!this.#isDraining) return executeStatement(this.#sql, { text, values, readBigInts: true });
+    this.#strayStatement ??= text;
+    // Nobody would handle a rejection, so the code that issued the statement never resumes.
+    return new Promise<never>(() => undefined);
+  };
+
+  readonly watch: Watch = <Value>(promise: Promise<Value>) => {
+    const query = new WatchedPromise<Value>((resolve) => resolve(promise));
+    query.onRejected((error) => this.#failures.push({ query, error }));
+    return query;
+  };
+
+  async run<Result>(callFunction: () => Result): Promise<Awaited<Result>> {
+    let result: Awaited<Result>;
+    try {
+      // Awaiting also starts a lazy query that the function returns.
+      result = await callFunction();
+    } finally {
+      await this.#drain();
+    }
+    const ignored = this.#failures.find(({ query }) => !query.isAwaited);
+    if (ignored !== undefined) throw ignored.error;
+    if (this.#strayStatement === null) return result;
+    const what = `The transaction's function returned before this statement ran: ${this.#strayStatement}`;
+    throw new OperationError('TransactionEnded', 'notApplied', `${what}. Nothing was changed. Await each query.`);
+  }
+
+  async #drain(): Promise<void> {
+    this.#isDraining = true;
+    // A tick that a microtask schedules runs after all other microtasks.
+    await new Promise((resolve) => queueMicrotask(() => process.nextTick(resolve)));
+    this.#isDraining = false;
+  }
+}
+
+/** `await` calls the `then` of a subclass, but not that of a plain promise. */
+class WatchedPromise<Value> extends Promise<Value> {
+  static override readonly [Symbol.species] = Promise;
+  isAwaited = false;
+
+  override then<Fulfilled = Value, Rejected = never>(
+    onFulfilled?: ((value: Value) => Fulfilled | PromiseLike<Fulfilled>) | null,
+    onRejected?: ((error: unknown) => Rejected | PromiseLike<Rejected>) | null,
+  ): Promise<Fulfilled | Rejected> {
+    this.isAwaited = true;
+    return super.then(onFulfilled, onRejected);
+  }
+
+  /** Handles a rejection without counting as an `await`. */
+  onRejected(listener: (error: unknown) => void): void {
+    void super.then(undefined, listener);
+  }
+}
