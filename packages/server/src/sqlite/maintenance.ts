@@ -96,15 +96,16 @@ export class Maintenance {
     const { host } = member;
     if (!member.isLeader || !host.catchUp.isDone) return;
     if (host.machine.rules.agreed < PAGES_VERSION) {
-      // The core waits for every member. A database without data must not, because its cluster may start with a majority.
+      // The core waits for every member. A database without data must not, because four of five members may found a cluster.
       if (machine.legacy !== null || !host.reachable().every(({ id }) => (host.supportOf(id) ?? -1) >= PAGES_VERSION))
         return;
       // This proposal gets no response.
       await host.propose(encodeRaise(PAGES_VERSION), { timeoutMs: RAISE_TIMEOUT_MS }).catch(() => undefined);
     } else if (machine.unconverted?.hasDiverged === true) await host.transferLeadership();
     else if (machine.unconverted !== null) {
-      const rewriter = new Rewriter(member, this.#writes.lock, { timeoutMs: LONG_TIMEOUT_MS });
-      await rewriter.perform(CONVERSION).finally(() => rewriter.close());
+      await Rewriter.use(member, this.#writes.lock, { timeoutMs: LONG_TIMEOUT_MS }, (rewriter) =>
+        rewriter.perform(CONVERSION),
+      );
     }
   }
 

@@ -17,7 +17,7 @@ const DEFAULT_TIMEOUT_MS = 600_000;
 const RETRY_MS = 100;
 const PROGRESS_MS = 500;
 /** Errors of the cluster, after which a rewrite starts again. */
-const TRANSIENT_CODES = new Set(['NoLeader', 'NotApplied', 'NotLeader', 'TooManyRequests', 'Unknown', 'Stopped']);
+const TRANSIENT_CODES = new Set(['NoLeader', 'NotApplied', 'NotLeader', 'TooManyRequests', 'Unknown', 'CorruptStore']);
 
 export type RunJob = <Type extends JobType>(job: Job<Type>) => Promise<JobResult<Type>>;
 
@@ -49,7 +49,7 @@ export class Rewriter {
   /** Whether the last part of a batch was proposed, and its fate is unknown. */
   #mayBeApplied = false;
 
-  constructor(member: SqliteMember, lock: WriteLock, options: RewriterOptions) {
+  private constructor(member: SqliteMember, lock: WriteLock, options: RewriterOptions) {
     const { signal, timeoutMs = DEFAULT_TIMEOUT_MS } = options;
     this.#member = member;
     this.#lock = lock;
@@ -59,6 +59,22 @@ export class Rewriter {
       setTimeout(() => this.#abort.abort(timedOut()), timerMs(timeoutMs)),
       setInterval(() => this.#report(), PROGRESS_MS),
     ];
+  }
+
+  /** Settles when the child process has exited. */
+  static async use(
+    member: SqliteMember,
+    lock: WriteLock,
+    options: RewriterOptions,
+    use: (rewriter: Rewriter) => Promise<void>,
+  ): Promise<void> {
+    const rewriter = new Rewriter(member, lock, options);
+    try {
+      await use(rewriter);
+    } finally {
+      for (const timer of rewriter.#timers) clearTimeout(timer);
+      await rewriter.#subprocess.close();
+    }
   }
 
   /** Calls `read` once this member is current, and waits for a leader if necessary. */
@@ -87,8 +103,7 @@ export class Rewriter {
         return await attempt();
       } catch (error) {
         if (this.#signal.aborted) throw this.#cancellation();
-        const isTransient =
-          error instanceof PolderError && (TRANSIENT_CODES.has(error.code) || error.code === 'CorruptStore');
+        const isTransient = error instanceof PolderError && TRANSIENT_CODES.has(error.code);
         if (!isTransient) throw error;
       }
       await sleep(RETRY_MS);
@@ -114,12 +129,16 @@ export class Rewriter {
       await untilAborted(change(run, machine), signal);
       await run({ type: 'endMigration', records, sequence: base + 1 });
       const changes = await shadow.changesOfBorrower();
-      const onPart = (pageBytes: number, isLast: boolean): void => {
-        this.#mayBeApplied ||= isLast;
-        this.#enter('replicating', () => pageBytes);
+      const onPart = (pageBytes: number): void => this.#enter('replicating', () => pageBytes);
+      const onLastPart = (): void => {
+        this.#mayBeApplied = true;
       };
-      isApplied = await proposeBatch(member, { machine, base, changes, outcomes: [] }, { signal, onPart });
+      isApplied = await proposeBatch(member, { machine, base, changes, outcomes: [] }, { signal, onPart, onLastPart });
       return isApplied;
+    } catch (error) {
+      // A repair or a copy from the leader has removed the files under the child process.
+      if (!machine.isUsable && !signal.aborted) return false;
+      throw error;
     } finally {
       if (!isApplied) {
         this.#subprocess = new Subprocess();
@@ -156,11 +175,6 @@ export class Rewriter {
     const remedy =
       stage === 'waiting' ? 'Check that a majority is running, and that all members are upgraded' : 'Raise timeoutMs';
     return new OperationError('Timeout', 'notApplied', `${what}: its time was over. ${remedy}.`);
-  }
-
-  async close(): Promise<void> {
-    for (const timer of this.#timers) clearTimeout(timer);
-    await this.#subprocess.close();
   }
 }
 
