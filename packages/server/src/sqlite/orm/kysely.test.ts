@@ -244,7 +244,9 @@ describe('migrate', () => {
   async function migratePlain(file: string, provider: MigrationProvider): Promise<string[]> {
     const db = plainKysely(new DatabaseSync(file));
     expect((await new Migrator({ db, provider }).migrateToLatest()).error).toBeUndefined();
-    return namesIn(db).finally(() => db.destroy());
+    const names = await namesIn(db);
+    await db.destroy();
+    return names;
   }
 
   it('runs each migration once, in the order of the names, when all members start together', async () => {

@@ -1,7 +1,7 @@
 /** @packageDocumentation Kysely on a replicated SQLite database. Needs the package `kysely`. */
 import { Kysely, type KyselyConfig } from 'kysely';
 import type { MigrationProvider } from 'kysely/migration';
-import { ANYTHING, accept, FLAG, FUNCTION, fields, MILLISECONDS, TEXT } from '../../base/accepted.ts';
+import { ANYTHING, accept, FLAG, fields, MILLISECONDS, objectWith, TEXT } from '../../base/accepted.ts';
 import type { MigrateOptions, Migration, ReplicatedSqlite, Transaction, TransactionOptions } from '../index.ts';
 import { quoteName } from '../sql/database.ts';
 import { clusterExecutor, DATABASE, type Executor } from './executor.ts';
@@ -69,7 +69,7 @@ export async function migrate<Tables>(
 ): Promise<void> {
   const usage = 'migrate(kysely(db), { provider })';
   accept(DATABASE, orm.$client, 'orm.$client', usage);
-  accept(FUNCTION, typeof provider === 'object' && provider.getMigrations, 'options.provider.getMigrations', usage);
+  accept(objectWith('a MigrationProvider', 'getMigrations'), provider, 'options.provider', usage);
   accept(TEXT, migrationTableName, 'options.migrationTableName');
   const provided = Object.entries(await provider.getMigrations()).sort(([a], [b]) => (a < b ? -1 : 1));
   const applied = new Set(await readMigrationTable(orm.$client, migrationTableName, 'name', options));

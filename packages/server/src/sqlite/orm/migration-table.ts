@@ -7,10 +7,11 @@ export async function readMigrationTable(
   db: ReplicatedSqlite,
   table: string,
   column: string,
-  { baseline: _, ...options }: MigrateOptions,
+  options: MigrateOptions,
 ): Promise<SQLOutputValue[]> {
+  const { baseline: _, ...limits } = options;
   // This waits until the member is current, with a migration's patience: the other members may not have started yet.
-  await db.migrate([], options);
+  await db.migrate([], limits);
   return db.read(
     (sql) => {
       if (sql.prepare('select 1 from pragma_table_info(?)').get(table) === undefined) return [];

@@ -96,6 +96,7 @@ class WatchedPromise<Value> extends Promise<Value> {
   static override readonly [Symbol.species] = Promise;
   isAwaited = false;
 
+  // oxlint-disable-next-line unicorn/no-thenable -- it is a promise
   override then<Fulfilled = Value, Rejected = never>(
     onFulfilled?: ((value: Value) => Fulfilled | PromiseLike<Fulfilled>) | null,
     onRejected?: ((error: unknown) => Rejected | PromiseLike<Rejected>) | null,
