@@ -14,6 +14,8 @@ const ORIGIN = 'http://127.0.0.1';
 const PASSWORD = 'correct horse battery';
 const NAMES = ['a', 'b', 'c'];
 const NOTES_PER_USER = 5;
+/** Loading better-auth and Drizzle takes long on a busy machine. */
+const START = { timeoutMs: 300_000, pollMs: 50 };
 
 /** What drizzle-kit writes for a changed constraint. With foreign keys on, dropping `user` would delete all notes. */
 const MIGRATION = `
@@ -75,7 +77,7 @@ async function createSite() {
     running.set(name, child);
     let output = '';
     child.stdout.on('data', (chunk) => (output += String(chunk)));
-    await waitFor(`${name} to listen`, () => output.includes('Listening') || child.exitCode !== null);
+    await waitFor(`${name} to listen`, () => output.includes('Listening') || child.exitCode !== null, START);
     expect(child.exitCode).toBeNull();
   }
 
