@@ -1,0 +1,73 @@
+/** What the adapters share: where an ORM's statements run, and the types of the values that come back. */
+import { kind } from '../../base/accepted.ts';
+import { OperationError } from '../../base/errors.ts';
+import type { CallOptions } from '../../host/calls.ts';
+import type { ReplicatedSqlite, SQLInputValue, SQLOutputValue, StatementResult } from '../index.ts';
+import { assertOutsideTransaction } from './named-transaction.ts';
+
+/** Runs one statement: in the cluster, in a named transaction, or in a migration. Integers may come back as BigInts. */
+export type Executor = (
+  text: string,
+  values: readonly SQLInputValue[],
+  signal?: AbortSignal,
+) => Promise<StatementResult>;
+
+export const DATABASE = kind(
+  (value) => typeof (value as Partial<ReplicatedSqlite> | null)?.migrateFolder === 'function',
+  'the result of `await replicatedSqlite(...)`',
+);
+
+const SAVEPOINT = 'polder_nested';
+const [MIN_SAFE, MAX_SAFE] = [BigInt(Number.MIN_SAFE_INTEGER), BigInt(Number.MAX_SAFE_INTEGER)];
+
+/** Runs each `select` as a linearizable read, and every other statement as a transaction of its own. */
+export function clusterExecutor(db: ReplicatedSqlite, options: Pick<CallOptions, 'timeoutMs'>): Executor {
+  return async (text, values, signal) => {
+    assertOutsideTransaction();
+    return db.execute(text, values, { ...options, ...(signal && { signal }), readBigInts: true });
+  };
+}
+
+/** Savepoints can share a name, because SQLite uses the innermost one. */
+export async function beginNested(execute: Executor): Promise<void> {
+  await execute(`savepoint ${SAVEPOINT}`, []);
+}
+
+export async function commitNested(execute: Executor): Promise<void> {
+  await execute(`release ${SAVEPOINT}`, []);
+}
+
+export async function rollBackNested(execute: Executor): Promise<void> {
+  await execute(`rollback to ${SAVEPOINT}`, []);
+  await commitNested(execute);
+}
+
+/** The error for an ORM's own transaction. `namedForm` shows the replacement in that ORM's syntax. */
+export function interactiveTransaction(namedForm: string): OperationError {
+  return new OperationError(
+    'InteractiveTransaction',
+    'notApplied',
+    `Interactive transactions cannot be replicated, so nothing was changed. Define a named transaction once, at every member, and call it:\n${namedForm}`,
+  );
+}
+
+/** Returns an integer as a number where that is exact, and as a BigInt otherwise. */
+export function narrowInteger(value: number | bigint): number | bigint {
+  return typeof value === 'bigint' && value >= MIN_SAFE && value <= MAX_SAFE ? Number(value) : value;
+}
+
+/** Returns the rows as arrays. Blobs become Buffers, which ORMs and their users expect from better-sqlite3. */
+export function rowArrays({ rows }: StatementResult, readBigInts = false): SQLOutputValue[][] {
+  const convert = (value: SQLOutputValue): SQLOutputValue => {
+    if (value instanceof Uint8Array) return Buffer.from(value.buffer, value.byteOffset, value.byteLength);
+    return typeof value === 'bigint' && !readBigInts ? narrowInteger(value) : value;
+  };
+  return rows.map((row) => row.map(convert));
+}
+
+/** Returns the rows as objects. Of columns with the same name, the last one wins. */
+export function rowObjects(result: StatementResult, readBigInts = false): Record<string, unknown>[] {
+  return rowArrays(result, readBigInts).map((row) =>
+    Object.fromEntries(result.columns.map((column, index) => [column, row[index]])),
+  );
+}

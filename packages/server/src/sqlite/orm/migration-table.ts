@@ -1,0 +1,23 @@
+/** Reads the table in which an ORM's own migrator records what it has run. */
+import type { MigrateOptions, ReplicatedSqlite, SQLOutputValue } from '../index.ts';
+import { quoteName } from '../sql/database.ts';
+
+/** Returns one column of all rows, or nothing if the table does not exist. */
+export async function readMigrationTable(
+  db: ReplicatedSqlite,
+  table: string,
+  column: string,
+  options: MigrateOptions,
+): Promise<SQLOutputValue[]> {
+  const { baseline: _, ...limits } = options;
+  // This waits until the member is current, with a migration's patience: the other members may not have started yet.
+  await db.migrate([], limits);
+  return db.read(
+    (sql) => {
+      if (sql.prepare('select 1 from pragma_table_info(?)').get(table) === undefined) return [];
+      const rows = sql.prepare(`select ${quoteName(column)} as value from ${quoteName(table)}`).all();
+      return rows.map((row) => row['value'] ?? null);
+    },
+    { local: true },
+  );
+}
