@@ -1,0 +1,181 @@
+/** Three members in the test's process, and the faults that scenarios inject into them. */
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { FAST_TIMING } from '@polder/test-support/in-process-cluster';
+import { waitFor } from '@polder/test-support/waiting';
+import { LocalNetwork } from '../../../index.ts';
+import { type ReplicatedSqlite, replicatedSqlite, restoreSqlite, type Sql } from '../../index.ts';
+import { JOURNAL } from './contents.test-support.ts';
+import type { Call, Fault } from './scenario.test-support.ts';
+import { definedCounters, runAsyncScript, runScript, type Script } from './script.test-support.ts';
+
+/** Time limit of every call. A call that reaches it counts as a hang. */
+export const WAITING = { timeoutMs: 60_000 };
+
+const MEMBERS = ['a', 'b', 'c'].map((name, index) => ({ name, id: index + 1 }));
+/** With a short log, a member that was away often needs a snapshot. */
+const SIZES = { snapshotEntries: 200, trailingEntries: 4 };
+/** Fails once the round is closed, so that a call with an unknown outcome cannot take effect later. */
+const RECORD = `update ${JOURNAL} set calls = case round when ? then json_insert(calls, '$[#]', cast(? as integer)) end`;
+
+/** Identifies one of several concurrent calls in the journal. */
+export type Ticket = [round: number, call: number];
+
+export class Member {
+  readonly db: ReplicatedSqlite;
+  /** Starts the next round, and returns the calls that took effect in the current one, in their order. */
+  readonly closeRound: (round: number) => Promise<number[]>;
+  readonly #runScript: (script: Script, ticket: Ticket | null) => Promise<unknown>;
+  readonly #runAsyncScript: (script: Script, ticket: Ticket | null) => Promise<unknown>;
+
+  constructor(db: ReplicatedSqlite) {
+    const define = (name: string, run: (sql: Sql, script: Script) => unknown) => {
+      const transaction = db.transaction(name, (sql, script: Script, ticket: Ticket | null) => {
+        if (ticket !== null) sql.prepare(RECORD).run(...ticket);
+        return run(sql, script);
+      });
+      return transaction.within(WAITING);
+    };
+    const closeRound = db.transaction('closeRound', (sql, round: number) => {
+      sql.prepare(`update ${JOURNAL} set round = round + 1, closed = calls, calls = '[]' where round = ?`).run(round);
+      return readJournal(sql, 'closed');
+    });
+    this.db = db;
+    this.closeRound = closeRound.within(WAITING);
+    this.#runScript = define('script', runScript);
+    this.#runAsyncScript = define('asyncScript', runAsyncScript);
+  }
+
+  async call({ api, script }: Call, ticket: Ticket | null = null): Promise<unknown> {
+    if (api === 'transaction') return (script.isAsync ? this.#runAsyncScript : this.#runScript)(script, ticket);
+    const bound = script.statements.map(({ text, values = [] }) => ({ text, values, readBigInts: true }));
+    const options = { ...WAITING, readBigInts: true };
+    if (api === 'query') return Promise.all(bound.map(({ text, values }) => this.db.query(text, values, options)));
+    const record = ticket === null ? [] : [{ text: RECORD, values: ticket }];
+    const results =
+      api === 'batch'
+        ? (await this.db.batch([...record, ...bound], WAITING)).slice(record.length)
+        : await Promise.all(bound.map(({ text, values }) => this.db.execute(text, values, options)));
+    return script.statements.map((statement, index) => {
+      const result = results[index];
+      return result && { columns: result.columns, rows: result.rows, ...definedCounters(statement, result) };
+    });
+  }
+}
+
+export function readJournal(sql: Sql, column: 'calls' | 'closed'): number[] {
+  return JSON.parse(String(sql.prepare(`select ${column} from ${JOURNAL}`).get()?.[column])) as number[];
+}
+
+export class Cluster {
+  /** Rejects when a member stops by itself. */
+  readonly crashed: Promise<never>;
+  /** The current round of the journal. */
+  round = 0;
+  readonly #onCrash: (error: Error) => void;
+  readonly #running = new Map<string, Member>();
+  #directory = temporaryDirectory();
+  #network = new LocalNetwork();
+  /** The member that is stopped or partitioned. There is at most one, so a majority remains. */
+  #faulty: string | null = null;
+
+  constructor() {
+    const { promise, reject } = Promise.withResolvers<never>();
+    promise.catch(() => undefined);
+    this.crashed = promise;
+    this.#onCrash = reject;
+  }
+
+  async start(): Promise<void> {
+    await this.heal();
+    const columns = 'round integer primary key, calls text not null, closed text';
+    const create = `create table ${JOURNAL} (${columns}); insert into ${JOURNAL} values (0, '[]', '[]')`;
+    await this.member(0).db.migrate(create, WAITING);
+    await this.#involveAll();
+  }
+
+  /** A new cluster tolerates no failure until every member has taken part. */
+  async #involveAll(): Promise<void> {
+    await Promise.all(this.available.map((member) => member.closeRound(-1)));
+  }
+
+  /** The members that run and can reach a majority. */
+  get available(): Member[] {
+    return MEMBERS.flatMap(({ name }) => (name === this.#faulty ? [] : (this.#running.get(name) ?? [])));
+  }
+
+  member(index: number, except: Member | null = null): Member {
+    const members = this.available.filter((member) => member !== except);
+    return members[index % members.length] as Member;
+  }
+
+  /** Returns the member that a fault will hit. Call `inject` next. */
+  async prepare({ type, target }: Fault): Promise<Member> {
+    if (type === 'memberStop' || type === 'partition') await this.heal();
+    const leader = await this.#leader();
+    return target === 0 ? leader : this.member(target, leader);
+  }
+
+  /** A stop or partition lasts until `heal`. */
+  async inject({ type }: Fault, { db }: Member): Promise<void> {
+    if (type === 'snapshot') {
+      await Promise.all(this.available.map((member) => member.db.snapshot(WAITING)));
+    } else if (type === 'leaderTransfer') {
+      const leader = await this.#leader();
+      // An election may come in between, which changes the leader, too.
+      await leader.db.transferLeadership(leader.db === db ? undefined : db.name).catch(() => undefined);
+    } else if (type === 'partition') {
+      this.#faulty = db.name;
+      this.#network.cut(db.name);
+    } else {
+      this.#faulty = db.name;
+      this.#running.delete(db.name);
+      // The cut keeps the member from sending anything while it closes.
+      this.#network.cut(db.name);
+      await db.close({ handOver: false });
+    }
+  }
+
+  /** Ends the partition, and starts the members that do not run. */
+  async heal(): Promise<void> {
+    this.#network.heal();
+    this.#faulty = null;
+    await Promise.all(
+      MEMBERS.filter(({ name }) => !this.#running.has(name)).map(({ name }) => this.#startMember(name)),
+    );
+  }
+
+  async #startMember(name: string): Promise<void> {
+    const placement = { name, members: MEMBERS, network: this.#network, dataDirectory: join(this.#directory, name) };
+    const db = await replicatedSqlite({ ...placement, timing: FAST_TIMING }, { sizes: SIZES });
+    this.#running.set(name, new Member(db));
+    void db.stopped.then((cause) => {
+      if (cause !== null) this.#onCrash(new Error(`Member ${name} stopped: ${cause.message}`, { cause }));
+    });
+  }
+
+  #leader(): Promise<Member> {
+    return waitFor('a leader', () => this.available.find(({ db }) => db.status().role === 'leader') ?? null);
+  }
+
+  /** Replaces all members by new ones, which start from a backup that `source` writes. */
+  async restore(source: Member): Promise<void> {
+    const directory = temporaryDirectory();
+    const file = join(directory, 'backup.sqlite');
+    await source.db.backup(file, WAITING);
+    await this.close();
+    this.#directory = directory;
+    this.#network = new LocalNetwork();
+    await Promise.all(MEMBERS.map(({ name }) => restoreSqlite({ file, name, dataDirectory: join(directory, name) })));
+    await this.heal();
+    await this.#involveAll();
+  }
+
+  async close(): Promise<void> {
+    const members = [...this.#running.values()];
+    this.#running.clear();
+    await Promise.all(members.map(({ db }) => db.close({ handOver: false })));
+    await rm(this.#directory, { recursive: true, force: true, maxRetries: 5 });
+  }
+}

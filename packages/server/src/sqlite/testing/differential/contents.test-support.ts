@@ -1,0 +1,73 @@
+/** Reads everything in a database, for comparisons. */
+import type { Sql } from '../../index.ts';
+import { canonical } from './script.test-support.ts';
+import { NOISE_COLUMN } from './special-objects.test-support.ts';
+
+/** The table in which concurrent calls record their order. Only the cluster has it. */
+export const JOURNAL = 'journal';
+
+export interface Contents {
+  /** One line for each row and schema object that must equal plain SQLite's. */
+  readonly logical: readonly string[];
+  /**
+   * Lines that must be equal among replicas only: random values, and the shadow tables of virtual tables, whose layout
+   * depends on how transactions were batched.
+   */
+  readonly physical: readonly string[];
+  readonly integrity: string;
+}
+
+const IS_GENERATED = `name not glob 'polder_*' and name not glob 'sqlite_*' and name <> '${JOURNAL}'`;
+const SCHEMA = `select type, name, tbl_name, sql from sqlite_schema where ${IS_GENERATED} order by name`;
+const TABLES = `select name, type, wr from pragma_table_list
+  where schema = 'main' and type <> 'view' and (${IS_GENERATED} or name in ('sqlite_sequence', 'sqlite_stat1')) order by name`;
+
+export function readContents(sql: Sql): Contents {
+  const all = (text: string) => sql.prepare(text, { readBigInts: true }).all();
+  const logical = [...all(SCHEMA), ...all('select * from pragma_user_version')].map(canonical);
+  const physical: string[] = [];
+  for (const { name, type, wr } of all(TABLES)) {
+    const table = String(name);
+    for (const { [NOISE_COLUMN]: noise, ...row } of all(selectAll(table, wr === 0n))) {
+      (type === 'shadow' ? physical : logical).push(`${table} ${canonical(row)}`);
+      if (noise !== undefined) physical.push(`${table} ${canonical(noise)}`);
+    }
+  }
+  const problems = all('select * from pragma_integrity_check').map((row) => row['integrity_check']);
+  return { logical, physical, integrity: problems.join('\n') };
+}
+
+function selectAll(table: string, hasRowid: boolean): string {
+  // The rowids of SQLite's own tables depend on earlier scenarios of the same cluster.
+  if (table.startsWith('sqlite_')) return `select * from ${table} order by 1, 2`;
+  return hasRowid ? `select rowid as "(rowid)", * from ${table} order by rowid` : `select * from ${table}`;
+}
+
+/** Returns the statements that remove what a scenario has created. They work with foreign keys on and off. */
+export function readCleanup(sql: Sql): string[] {
+  const names = (text: string) =>
+    sql
+      .prepare(text)
+      .all()
+      .map(({ name }) => String(name));
+  const ofType = (type: string) => names(`select name from sqlite_schema where type = '${type}' and ${IS_GENERATED}`);
+  const tables = names(
+    `select name from (${TABLES}) where type <> 'shadow' and name <> 'sqlite_sequence' order by name desc`,
+  );
+  return [
+    ...ofType('trigger').map((name) => `drop trigger ${name}`),
+    ...ofType('view').map((name) => `drop view ${name}`),
+    // Dropping a table deletes its rows first, which `on delete restrict` would reject.
+    'pragma defer_foreign_keys = on',
+    ...tables.map((name) => `drop table ${name}`),
+    'pragma user_version = 0',
+  ];
+}
+
+/** Describes the first difference between two lists of lines; null: they are equal. */
+export function findDifference(expected: readonly string[], actual: readonly string[]): string | null {
+  for (let index = 0; index < Math.max(expected.length, actual.length); index++) {
+    if (expected[index] !== actual[index]) return `expected: ${expected[index]}\nactual:   ${actual[index]}`;
+  }
+  return null;
+}

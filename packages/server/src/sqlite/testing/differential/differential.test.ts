@@ -1,0 +1,77 @@
+/**
+ * Runs generated scenarios on a cluster and on plain SQLite, and compares results, errors and contents.
+ *
+ * - POLDER_SEEDS=2000 sets the number of seeds.
+ * - POLDER_SEED=7 sets the first seed. Without POLDER_SEEDS only that one runs, and a failure prints all of its steps.
+ * - POLDER_WITHOUT=trigger,memberStop disables features, to narrow a failure down.
+ */
+import { expect, it } from 'vitest';
+import { FEATURES } from './choices.test-support.ts';
+import { Cluster } from './cluster.test-support.ts';
+import { Coverage } from './coverage.test-support.ts';
+import { generateScenario } from './scenario.test-support.ts';
+import { ScenarioRun } from './scenario-run.test-support.ts';
+
+const { POLDER_SEED, POLDER_SEEDS, POLDER_WITHOUT } = process.env;
+const FIRST_SEED = Number(POLDER_SEED ?? 1);
+const SEEDS = Number(POLDER_SEEDS ?? (POLDER_SEED === undefined ? 40 : 1));
+const DISABLED = POLDER_WITHOUT?.split(',') ?? [];
+/** Starting a cluster takes longer than a scenario. Each scenario begins by dropping the tables of the previous one. */
+const SEEDS_PER_CLUSTER = 50;
+const MAX_FAILURES = 20;
+/** Smaller samples may miss a rare feature. The default sample is known not to. */
+const IS_REPRESENTATIVE = DISABLED.length === 0 && (SEEDS >= 200 || (FIRST_SEED === 1 && SEEDS >= 40));
+/** From https://www.sqlite.org/rescode.html. */
+const ERRCODES = {
+  error: 1,
+  check: 275,
+  foreignKey: 787,
+  notNull: 1299,
+  primaryKey: 1555,
+  trigger: 1811,
+  unique: 2067,
+};
+
+/** Runs seeds on one cluster until one fails. Returns the next seed, and the report of the failure. */
+async function runOnOneCluster(first: number, end: number, coverage: Coverage): Promise<[number, string[]]> {
+  const cluster = new Cluster();
+  try {
+    await cluster.start();
+    for (let seed = first; seed < end; seed++) {
+      const run = new ScenarioRun(seed, cluster, coverage);
+      try {
+        await Promise.race([cluster.crashed, run.run(generateScenario(seed, DISABLED))]);
+      } catch (error) {
+        const steps = (SEEDS === 1 ? run.trace : run.trace.slice(-1)).join('\n');
+        const replay = `POLDER_SEED=${seed}, or on the same cluster with POLDER_SEED=${first} POLDER_SEEDS=${seed - first + 1}`;
+        return [seed + 1, [`Seed ${seed}: ${(error as Error).message}\n${steps}\nRerun it with ${replay}.`]];
+      }
+    }
+    return [end, []];
+  } finally {
+    await cluster.close();
+  }
+}
+
+it(`a cluster under faults behaves like plain SQLite, in ${SEEDS} generated scenarios`, {
+  timeout: 240_000 + SEEDS * 10_000,
+}, async () => {
+  expect(FEATURES, 'POLDER_WITHOUT names features').toEqual(expect.arrayContaining(DISABLED));
+  const coverage = new Coverage();
+  const failures: string[] = [];
+  const end = FIRST_SEED + SEEDS;
+  for (let seed = FIRST_SEED; seed < end && failures.length < MAX_FAILURES; ) {
+    const [next, reports] = await runOnOneCluster(seed, Math.min(end, seed + SEEDS_PER_CLUSTER), coverage);
+    for (const report of reports) console.error(report);
+    failures.push(...reports.map((report) => report.split('\n')[0] ?? ''));
+    seed = next;
+  }
+  const { statements, committedStatements, migrations } = coverage;
+  console.info(`${SEEDS} seeds, ${committedStatements} of ${statements} statements committed; migrations:`, migrations);
+  expect(failures).toEqual([]);
+  if (!IS_REPRESENTATIVE) return;
+  expect(FEATURES.filter((feature) => !coverage.features.has(feature))).toEqual([]);
+  expect([...coverage.errcodes]).toEqual(expect.arrayContaining(Object.values(ERRCODES)));
+  expect(Object.values(migrations)).not.toContain(0);
+  expect(committedStatements / statements).toBeGreaterThan(0.6);
+});

@@ -1,0 +1,146 @@
+/** The oracle: an in-memory database of `node:sqlite`, with one transaction for each call. */
+import { DatabaseSync, type StatementSync } from 'node:sqlite';
+import type { Sql, StatementOptions } from '../../index.ts';
+import type { Call } from './scenario.test-support.ts';
+import {
+  canonical,
+  definedCounters,
+  type Failure,
+  type GeneratedStatement,
+  type Outcome,
+  runScript,
+  toFailure,
+} from './script.test-support.ts';
+
+/** Any one of these errors is correct. Fields that are missing may have any value. */
+export type Expected = { readonly value: unknown } | { readonly errors: readonly Partial<Failure>[] };
+
+export class PlainSqlite {
+  #database = new DatabaseSync(':memory:');
+  /** The operations that have committed, for `undo`. */
+  #history: (() => unknown)[] = [];
+
+  readonly sql = {
+    prepare: (text: string, options?: StatementOptions) => this.#prepare(text, options),
+    exec: (text: string) => this.#database.exec(text),
+  } as Sql;
+
+  #prepare(text: string, { readBigInts = false }: StatementOptions = {}): StatementSync {
+    const statement = this.#database.prepare(text);
+    statement.setReadBigInts(readBigInts);
+    return statement;
+  }
+
+  call(call: Call): Expected {
+    try {
+      return this.#transact(() => this.#runCall(call));
+    } catch (error) {
+      const failure = toFailure(error);
+      const expected = failure.code === undefined ? { code: 'TransactionFailed', message: failure.message } : failure;
+      return { errors: (error as { alternatives?: Partial<Failure>[] }).alternatives ?? [expected] };
+    } finally {
+      this.#resetConnection();
+    }
+  }
+
+  /** No call may depend on the connection state that an earlier one left, because the next leader would not have it. */
+  #resetConnection(): void {
+    this.#database.exec('pragma recursive_triggers = off; drop table if exists temp.picked');
+  }
+
+  #runCall({ api, script }: Call): unknown {
+    if (api === 'query') return script.statements.map(({ text }) => this.#prepare(text, { readBigInts: true }).all());
+    if (api !== 'transaction') return script.statements.map((statement) => this.#execute(statement));
+    const results = script.statements.flatMap((statement) => {
+      const [result] = runScript(this.sql, { statements: [statement], ending: 'return', isAsync: false });
+      if (this.#database.isTransaction) return [result];
+      // The function caught an error that rolled everything back. Plain SQLite would autocommit the remaining statements.
+      const ends = {
+        throw: [{ code: 'TransactionFailed' }],
+        await: [{ code: 'NotSynchronous' }],
+        return: [],
+        leak: [],
+      };
+      throw anyOf((result as { error: Failure }).error, { code: 'TransactionEnded' }, ...ends[script.ending]);
+    });
+    if (script.ending === 'await') throw anyOf({ code: 'NotSynchronous' });
+    return [...results, ...runScript(this.sql, { ...script, statements: [] })];
+  }
+
+  #execute(statement: GeneratedStatement): unknown {
+    const prepared = this.#prepare(statement.text, { readBigInts: true });
+    prepared.setReturnArrays(true);
+    const rows = prepared.all(...(statement.values ?? []));
+    const columns = prepared.columns().map(({ name }) => name);
+    const counters = this.#prepare('select changes() as changes, last_insert_rowid() as lastInsertRowid', {
+      readBigInts: true,
+    });
+    return {
+      columns,
+      rows,
+      ...definedCounters(statement, counters.get() as { changes: bigint; lastInsertRowid: bigint }),
+    };
+  }
+
+  /** Returns the error of SQLite, an empty object if the migration breaks a foreign key, or null if it succeeds. */
+  migrate(statements: readonly string[]): Partial<Failure> | null {
+    const violations = (): string[] =>
+      this.#prepare('pragma foreign_key_check', { readBigInts: true }).all().map(canonical);
+    const run = (): void => {
+      const before = new Set(violations());
+      for (const text of statements) this.#database.exec(text);
+      if (violations().some((violation) => !before.has(violation))) throw anyOf({});
+    };
+    try {
+      this.#transact(run, 'off');
+      return null;
+    } catch (error) {
+      return (error as { alternatives?: Partial<Failure>[] }).alternatives?.[0] ?? toFailure(error);
+    }
+  }
+
+  vacuum(): void {
+    this.#database.exec('vacuum');
+    this.#history.push(() => this.vacuum());
+  }
+
+  /** Reverts the last operation that has committed. A rollback cannot replace this: only a commit checks deferred keys. */
+  undo(): void {
+    const history = this.#history.slice(0, -1);
+    this.close();
+    this.#database = new DatabaseSync(':memory:');
+    this.#history = [];
+    for (const replay of history) {
+      replay();
+      this.#resetConnection();
+    }
+  }
+
+  close(): void {
+    this.#database.close();
+  }
+
+  #transact(run: () => unknown, foreignKeys: 'on' | 'off' = 'on'): { readonly value: unknown } {
+    this.#database.exec(`pragma foreign_keys = ${foreignKeys}; begin`);
+    try {
+      const value = run();
+      this.#database.exec('commit');
+      this.#history.push(() => this.#transact(run, foreignKeys));
+      return { value };
+    } finally {
+      if (this.#database.isTransaction) this.#database.exec('rollback');
+    }
+  }
+}
+
+function anyOf(...alternatives: Partial<Failure>[]): Error {
+  return Object.assign(new Error('The call must fail.'), { alternatives });
+}
+
+export function isExpected(outcome: Outcome, expected: Expected): boolean {
+  if ('value' in expected) return 'value' in outcome && canonical(outcome.value) === canonical(expected.value);
+  if ('value' in outcome) return false;
+  return expected.errors.some((error) =>
+    Object.entries(error).every(([field, value]) => outcome.error[field as keyof Failure] === value),
+  );
+}

@@ -1,0 +1,256 @@
+/** Runs one scenario on a cluster and on plain SQLite, and throws at the first difference. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { retryOn } from '@polder/test-support/waiting';
+import type { Migration } from '../../index.ts';
+import { type Cluster, type Member, readJournal, WAITING } from './cluster.test-support.ts';
+import { findDifference, readCleanup, readContents } from './contents.test-support.ts';
+import type { Coverage } from './coverage.test-support.ts';
+import { type Expected, isExpected, PlainSqlite } from './plain-sqlite.test-support.ts';
+import type { Call, ConcurrentStep, Fault, MigrationStep, Scenario, Step } from './scenario.test-support.ts';
+import { canonical, type Outcome, outcomeOf } from './script.test-support.ts';
+
+/** What a read has seen while calls were in flight. */
+interface Observation {
+  /** The calls that had taken effect. */
+  readonly order: readonly number[];
+  readonly rows: unknown;
+}
+
+interface Response {
+  readonly call: Call;
+  /** null: the outcome is unknown, for a reason that the documentation allows. */
+  readonly outcome: Outcome | null;
+  readonly observation: Observation | null;
+}
+
+export class ScenarioRun {
+  /** The steps so far, as SQL with comments. */
+  readonly trace: string[] = [];
+  readonly #seed: number;
+  readonly #cluster: Cluster;
+  readonly #coverage: Coverage;
+  readonly #plain = new PlainSqlite();
+
+  constructor(seed: number, cluster: Cluster, coverage: Coverage) {
+    this.#seed = seed;
+    this.#cluster = cluster;
+    this.#coverage = coverage;
+  }
+
+  async run(scenario: Scenario): Promise<void> {
+    try {
+      await this.#replaceSchema(scenario);
+      for (const step of scenario.steps) await this.#runStep(step);
+    } finally {
+      this.#plain.close();
+    }
+  }
+
+  /** Removes the previous scenario of this cluster in the same step, which saves a migration. */
+  async #replaceSchema({ definitions, definedBy }: Scenario): Promise<void> {
+    this.trace.push(`-- schema, by ${definedBy}\n${toSql(definitions)}`);
+    const failure = this.#plain.migrate(definitions);
+    if (failure !== null) throw new Error(`The generated schema is invalid: ${failure.message}`);
+    const member = this.#cluster.member(this.#seed);
+    const texts = [...(await member.db.read(readCleanup, WAITING)), ...definitions];
+    if (definedBy === 'migration') return member.db.migrate(`-- seed ${this.#seed}\n${toSql(texts)}`, WAITING);
+    const statement = { text: toSql(texts), kind: 'other', method: 'exec', isCaught: false, features: [] } as const;
+    const script = { statements: [statement], ending: 'return', isAsync: false } as const;
+    const outcome = await outcomeOf(member.call({ api: 'transaction', script, member: 0, features: [] }));
+    if (!isResultLost(outcome)) assertExpected('The schema', outcome, { value: [undefined] });
+  }
+
+  async #runStep(step: Step): Promise<void> {
+    if (step.type === 'call') return this.#call(step.call);
+    if (step.type === 'concurrent') return this.#callConcurrently(step);
+    if (step.type === 'migration') return this.#migrate(step);
+    this.trace.push(`-- ${step.type}`);
+    if (step.type === 'compare') return this.#compareContents();
+    const member = this.#cluster.member(step.member);
+    if (step.type === 'restore') await this.#cluster.restore(member);
+    else {
+      await member.db.vacuum(WAITING);
+      this.#plain.vacuum();
+    }
+    this.#coverage.features.add(step.type);
+  }
+
+  async #call(call: Call): Promise<void> {
+    this.trace.push(describeCall(call));
+    const outcome = await outcomeOf(this.#cluster.member(call.member).call(call));
+    const expected = this.#plain.call(call);
+    this.#coverage.addCall(call, expected);
+    if (!isResultLost(outcome)) assertExpected('The call', outcome, expected);
+  }
+
+  /** Injects the fault while `work` runs. `work` gets the member that will stop or be partitioned, if any. */
+  async #withFault<Value>(fault: Fault | null, work: (victim: Member | null) => Promise<Value>): Promise<Value> {
+    if (fault === null) return work(null);
+    const target = await this.#cluster.prepare(fault);
+    this.trace.push(`-- during the next step: ${fault.type} at ${target.db.name} (${target.db.status().role})`);
+    const [value] = await Promise.all([
+      work(fault.type === 'memberStop' || fault.type === 'partition' ? target : null),
+      sleep(fault.delayMs).then(() => this.#cluster.inject(fault, target)),
+    ]);
+    this.#coverage.features.add(fault.type);
+    return value;
+  }
+
+  async #callConcurrently({ calls, read, fault }: ConcurrentStep): Promise<void> {
+    const cluster = this.#cluster;
+    const round = cluster.round++;
+    const request = async (call: Call, index: number, victim: Member | null): Promise<Response> => {
+      // A partitioned member would respond only after the step.
+      const member = cluster.member(call.member, fault?.type === 'partition' ? victim : null);
+      const outcome = await outcomeOf(member.call(call, [round, index]));
+      const isInterrupted = member === victim && 'error' in outcome && INTERRUPTED.includes(outcome.error.code);
+      if (isInterrupted || isResultLost(outcome)) return { call, outcome: null, observation: null };
+      const observation = await cluster
+        .member(call.member + 1, victim)
+        .db.read(
+          (sql) => ({ order: readJournal(sql, 'calls'), rows: sql.prepare(read.text, { readBigInts: true }).all() }),
+          WAITING,
+        );
+      return { call, outcome, observation };
+    };
+    const responses = await this.#withFault(fault, (victim) => {
+      this.trace.push(calls.map((call, index) => describeCall(call, `concurrent call ${index}: `)).join('\n'));
+      return Promise.all(calls.map((call, index) => request(call, index, victim)));
+    });
+    const closeRound = () => cluster.member(round).closeRound(round);
+    const order = await retryOn(closeRound, ({ code }) => code === 'ResultLost');
+    this.trace[this.trace.length - 1] += `\n-- committed in the order ${canonical(order)}`;
+    assertOrder(responses, order);
+    this.#replay(responses, order, read.text);
+    this.#coverage.features.add('concurrency');
+  }
+
+  /** A call that failed has left no trace in the journal. It is correct if plain SQLite fails equally at any position. */
+  #replay(responses: readonly Response[], order: readonly number[], read: string): void {
+    const unexplained = new Set(responses.filter(({ outcome }) => outcome !== null && 'error' in outcome));
+    for (let position = 0; position <= order.length; position++) {
+      for (const response of unexplained) {
+        const expected = this.#plain.call(response.call);
+        if ('value' in expected) this.#plain.undo();
+        else if (isExpected(response.outcome as Outcome, expected)) {
+          unexplained.delete(response);
+          this.#coverage.addCall(response.call, expected);
+        }
+      }
+      for (const { observation } of responses) {
+        if (observation?.order.length !== position) continue;
+        const value = this.#plain.sql.prepare(read, { readBigInts: true }).all();
+        assertExpected(`After ${position} calls, "${read}"`, { value: observation.rows }, { value });
+      }
+      const next = responses[order[position] ?? -1];
+      if (next === undefined) break;
+      const expected = this.#plain.call(next.call);
+      this.#coverage.addCall(next.call, expected);
+      if (next.outcome !== null || 'errors' in expected) {
+        assertExpected(`Call ${order[position]}`, next.outcome ?? { value: 'unknown' }, expected);
+      }
+    }
+    for (const response of unexplained) {
+      const what = `Call ${responses.indexOf(response)}, at every position including the last,`;
+      assertExpected(what, response.outcome as Outcome, this.#plain.call(response.call));
+    }
+  }
+
+  async #migrate(step: MigrationStep): Promise<void> {
+    const migration = toMigration(step, `seed-${this.#seed}-step-${this.trace.length}`);
+    const outcomes = await this.#withFault(step.fault, (victim) => {
+      this.trace.push(`-- migration (${step.form}) at ${step.members.length} members\n${toSql(step.statements)}`);
+      const members = step.members.map((index) => this.#cluster.member(index, victim));
+      return Promise.all(members.map(({ db }) => outcomeOf(db.migrate(migration, WAITING))));
+    });
+    const failure = this.#plain.migrate(step.statements);
+    this.#coverage.addMigration(failure);
+    this.#coverage.features.add(step.form === 'text' ? 'migration' : 'namedMigration');
+    for (const outcome of outcomes) {
+      if (failure === null) assertExpected('The migration', outcome, { value: undefined });
+      else {
+        const { errcode, message = '' } = failure;
+        // The message adds the migration's name and a remedy to that of SQLite.
+        const hasMessage = 'error' in outcome && outcome.error.message.includes(message);
+        const error = {
+          code: 'MigrationFailed',
+          ...(errcode !== undefined && { errcode }),
+          ...(!hasMessage && { message }),
+        };
+        assertExpected('The migration', outcome, { errors: [error] });
+      }
+    }
+  }
+
+  async #compareContents(): Promise<void> {
+    await this.#cluster.heal();
+    const members = this.#cluster.available;
+    const replicas = await Promise.all(members.map(({ db }) => db.read(readContents, WAITING)));
+    const expected = readContents(this.#plain.sql);
+    for (const [index, { logical, physical, integrity }] of replicas.entries()) {
+      const differences = {
+        'differs from plain SQLite': findDifference(expected.logical, logical),
+        'differs from member a': findDifference(replicas[0]?.physical ?? [], physical),
+        'fails integrity_check': findDifference(['ok'], [integrity]),
+      };
+      for (const [what, difference] of Object.entries(differences)) {
+        if (difference !== null) throw new Error(`Member ${members[index]?.db.name} ${what}.\n${difference}`);
+      }
+    }
+  }
+}
+
+/** The error codes of a call whose member stops. */
+const INTERRUPTED: readonly unknown[] = ['Stopped', 'Unknown'];
+
+/** The caller's member skipped the call's log entry by installing a snapshot. Later comparisons check the effect. */
+function isResultLost(outcome: Outcome): boolean {
+  return 'error' in outcome && outcome.error.code === 'ResultLost';
+}
+
+function assertExpected(what: string, outcome: Outcome, expected: Expected): void {
+  if (isExpected(outcome, expected)) return;
+  const linesOf = (each: Outcome | Expected): string[] =>
+    'value' in each
+      ? [each.value].flat().map((result, index) => `result ${index}: ${canonical(result)}`)
+      : [JSON.stringify(each)];
+  throw new Error(`${what} differs from plain SQLite.\n${findDifference(linesOf(expected), linesOf(outcome))}`);
+}
+
+/** Checks that exactly the successful calls took effect, once each, and that reads are linearizable. */
+function assertOrder(responses: readonly Response[], order: readonly number[]): void {
+  for (const [index, { outcome, observation }] of responses.entries()) {
+    const times = order.filter((call) => call === index).length;
+    const hasSucceeded = outcome !== null && 'value' in outcome;
+    if (outcome === null ? times > 1 : times !== Number(hasSucceeded)) {
+      throw new Error(`Call ${index} took effect ${times} times, with the outcome ${canonical(outcome)}.`);
+    }
+    if (observation === null) continue;
+    const isPrefix = observation.order.every((call, position) => order[position] === call);
+    if (!isPrefix || observation.order.includes(index) !== hasSucceeded) {
+      throw new Error(`A read after call ${index} saw the calls ${canonical(observation.order)}.`);
+    }
+  }
+}
+
+function toMigration({ form, statements }: MigrationStep, name: string): string | Migration {
+  if (form === 'text') return `-- ${name}\n${toSql(statements)}`;
+  if (form === 'sql') return { name, sql: toSql(statements) };
+  return {
+    name,
+    run: async (execute) => {
+      for (const text of statements) await execute(text);
+    },
+  };
+}
+
+function toSql(statements: readonly string[]): string {
+  return statements.map((text) => `${text};`).join('\n');
+}
+
+function describeCall({ api, script }: Call, prefix = ''): string {
+  const lines = script.statements.map(({ text, values = [], method, isCaught }) => {
+    return `${text}; -- ${method}${values.length > 0 ? ` ${canonical(values)}` : ''}${isCaught ? ', errors caught' : ''}`;
+  });
+  return [`-- ${prefix}${script.isAsync ? 'async ' : ''}${api}, ends with ${script.ending}`, ...lines].join('\n');
+}

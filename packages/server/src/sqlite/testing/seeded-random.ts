@@ -1,0 +1,35 @@
+import { draw, scaled } from '@polder/core';
+
+/** A stream of random choices that depends only on its seed. */
+export class SeededRandom {
+  readonly #seed: number;
+  #count = 0;
+
+  constructor(seed: number) {
+    this.#seed = seed;
+  }
+
+  /** Returns an integer in [0, bound). */
+  below(bound: number): number {
+    return scaled(draw(this.#seed, 0, 0, this.#count++), bound);
+  }
+
+  /** Returns an integer in [min, max]. */
+  between(min: number, max: number): number {
+    return min + this.below(max - min + 1);
+  }
+
+  /** Returns true with this probability. */
+  chance(probability: number): boolean {
+    return this.below(1_000) < probability * 1_000;
+  }
+
+  pick<const Value>(values: readonly Value[]): Value {
+    return values[this.below(values.length)] as Value;
+  }
+
+  /** Returns between `min` and `max` results of `create`. */
+  list<Value>(min: number, max: number, create: (index: number) => Value): Value[] {
+    return Array.from({ length: this.between(min, max) }, (_, index) => create(index));
+  }
+}
