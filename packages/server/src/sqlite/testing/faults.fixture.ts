@@ -1,0 +1,113 @@
+/**
+ * A member in a process of its own, which transfers money between accounts and reports each acknowledged transfer to its
+ * parent. It loads its modules first and starts on a message, so that the parent can keep spare processes ready.
+ */
+import { createHash, randomBytes, randomInt, randomUUID } from 'node:crypto';
+import { once } from 'node:events';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { replicatedSqlite, type Sql, type SqliteOptions } from '../index.ts';
+import { recordSyncs } from './power-loss.fixture.ts';
+
+export interface Audit {
+  readonly ids: readonly string[];
+  readonly duplicates: number;
+  /** Accounts whose balance is not the sum of their transfers. */
+  readonly wrongBalances: number;
+  readonly wrongAttachments: number;
+  readonly integrity: string;
+}
+
+export type FromMember =
+  | { readonly type: 'started' | 'idle' }
+  | { readonly type: 'acknowledged'; readonly id: string; readonly attachmentBytes: number }
+  | { readonly type: 'audit'; readonly audit: Audit };
+
+/** After its options, a member accepts these. `stop` ends the transfers, and is answered by `idle`. */
+export type ToMember = 'stop' | 'audit';
+
+const CALLERS = 4;
+const ACCOUNTS = 20;
+const ATTACHMENTS = 6;
+/** More than one log entry holds. */
+const MIN_ATTACHMENT_BYTES = 1_100_000;
+const WAITING = { timeoutMs: 120_000 };
+/** A short log, so that the database file soon is the only copy of a transaction. */
+const SIZES = { segmentBytes: 256 * 1024, snapshotEntries: 100, trailingEntries: 100, trailingBytes: 4 * 1024 * 1024 };
+const SCHEMA = `
+  create table accounts (id integer primary key, balance integer not null);
+  create table transfers (id text not null, source integer not null, target integer not null);
+  create table attachments (slot integer primary key, hash text not null, content blob not null);
+  insert into accounts select key, 0 from json_each('${JSON.stringify(Array(ACCOUNTS).fill(0))}');`;
+
+const send = (message: FromMember): void => void process.send?.(message);
+const hashOf = (bytes: Uint8Array): string => createHash('sha1').update(bytes).digest('hex');
+
+process.once('disconnect', () => process.exit());
+const [options] = (await once(process, 'message')) as [SqliteOptions];
+await recordSyncs(options.dataDirectory);
+const db = await replicatedSqlite(options, { sizes: SIZES });
+void db.stopped.then((error) => {
+  throw error ?? new Error('The member was closed.');
+});
+
+const transfer = db.transaction('transfer', (sql, id: string, attachmentBytes: number) => {
+  const [source, target] = [randomInt(ACCOUNTS), randomInt(ACCOUNTS)];
+  sql.prepare('update accounts set balance = balance - 1 where id = ?').run(source);
+  sql.prepare('insert into transfers values (?, ?, ?)').run(id, source, target);
+  if (attachmentBytes > 0) {
+    const content = randomBytes(attachmentBytes);
+    sql.prepare('replace into attachments values (?, ?, ?)').run(randomInt(ATTACHMENTS), hashOf(content), content);
+  }
+  sql.prepare('update accounts set balance = balance + 1 where id = ?').run(target);
+});
+
+let isStopping = false;
+
+async function transferUntilStopped(maxPauseMs: number, nextAttachmentBytes: () => number): Promise<void> {
+  const prefix = randomUUID().slice(-12);
+  for (let count = 0; !isStopping; count++) {
+    await sleep(randomInt(maxPauseMs));
+    const [id, attachmentBytes] = [`${prefix}/${count}`, nextAttachmentBytes()];
+    try {
+      await transfer(id, attachmentBytes);
+      send({ type: 'acknowledged', id, attachmentBytes });
+    } catch (error) {
+      // A fault may leave the outcome unknown, but must not make the transaction itself fail.
+      const { outcome, code } = error as { outcome?: string; code?: string };
+      if (outcome !== 'unknown' && code !== 'NoLeader') throw error;
+    }
+  }
+}
+
+function audit(sql: Sql): Audit {
+  const column = (text: string): unknown[] => sql.prepare(text).all().flatMap(Object.values);
+  const ids = column('select id from transfers order by rowid') as string[];
+  const attachments = sql.prepare('select hash, content from attachments').all();
+  const wrongBalances = column(`select id from accounts where balance <>
+    (select total((target = accounts.id) - (source = accounts.id)) from transfers)`);
+  return {
+    ids,
+    duplicates: ids.length - new Set(ids).size,
+    wrongBalances: wrongBalances.length,
+    wrongAttachments: attachments.filter(({ hash, content }) => hash !== hashOf(content as Uint8Array)).length,
+    integrity: column('select * from pragma_integrity_check').join('\n'),
+  };
+}
+
+const transferring = db
+  .migrate(SCHEMA, WAITING)
+  .then(() =>
+    Promise.all([
+      ...Array.from({ length: CALLERS }, () => transferUntilStopped(40, () => 0)),
+      transferUntilStopped(2_500, () => randomInt(MIN_ATTACHMENT_BYTES, 2 * MIN_ATTACHMENT_BYTES)),
+    ]),
+  );
+
+async function respond(request: ToMember): Promise<void> {
+  if (request === 'audit') return send({ type: 'audit', audit: await db.read(audit, WAITING) });
+  isStopping = true;
+  await transferring;
+  send({ type: 'idle' });
+}
+process.on('message', (request: ToMember) => void respond(request));
+send({ type: 'started' });

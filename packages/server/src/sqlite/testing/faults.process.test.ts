@@ -1,0 +1,173 @@
+/**
+ * Kills and pauses members in processes of their own, and cuts their power, while they transfer money. POLDER_FAULTS=1000
+ * sets the number of faults, and POLDER_SEED chooses them. power-loss.fixture.ts says what a power loss does.
+ */
+import { type ChildProcess, fork } from 'node:child_process';
+import { once } from 'node:events';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { loopbackMembers } from '@polder/test-support/ports';
+import { waitFor } from '@polder/test-support/waiting';
+import { afterEach, expect, it } from 'vitest';
+import type { SqliteOptions } from '../index.ts';
+import type { Audit, FromMember, ToMember } from './faults.fixture.ts';
+import { losePower } from './power-loss.fixture.ts';
+import { SeededRandom } from './seeded-random.ts';
+
+const FIXTURE = fileURLToPath(new URL('faults.fixture.ts', import.meta.url));
+const FAULTS = Number(process.env['POLDER_FAULTS'] ?? 12);
+const SEED = Number(process.env['POLDER_SEED'] ?? 1);
+/** The faults take turns, so that a short run has all of them. */
+const PLAN = [
+  { type: 'kill', members: 1 },
+  { type: 'pause', members: 1 },
+  { type: 'powerLoss', members: 1 },
+  { type: 'powerLoss', members: 3 },
+  { type: 'pause', members: 1 },
+  { type: 'powerLoss', members: 2 },
+] as const;
+const TIMING = { electionTimeoutUs: 300_000, heartbeatUs: 30_000 };
+/** Twice the size at which a member checkpoints its WAL. */
+const MIN_ATTACHED_BYTES = 32 * 1024 * 1024;
+
+const directory = temporaryDirectory();
+const children = new Set<ChildProcess>();
+const acknowledged = new Set<string>();
+let attachedBytes = 0;
+/** The reports of members that exited by themselves. */
+const crashes: string[] = [];
+
+afterEach(() => {
+  for (const child of children) child.kill('SIGKILL');
+});
+
+/** One incarnation of a member. It is spawned ahead of time, because loading takes longer than most faults. */
+class MemberProcess {
+  readonly child = fork(FIXTURE, {
+    execArgv: ['--disable-warning=ExperimentalWarning'],
+    env: { ...process.env, NODE_COMPILE_CACHE: join(directory, 'compile-cache') },
+    stdio: ['ignore', 'inherit', 'pipe', 'ipc'],
+  });
+  readonly #received = new Map<FromMember['type'], FromMember>();
+  acknowledged = 0;
+  #isKilled = false;
+
+  constructor() {
+    let stderr = '';
+    children.add(this.child);
+    this.child.stderr?.on('data', (chunk: Buffer) => {
+      stderr += chunk.toString();
+    });
+    this.child.on('close', (code) => {
+      children.delete(this.child);
+      if (code !== null || !this.#isKilled) crashes.push(stderr);
+    });
+    this.child.on('message', (message: FromMember) => {
+      this.#received.set(message.type, message);
+      if (message.type !== 'acknowledged') return;
+      this.acknowledged++;
+      acknowledged.add(message.id);
+      attachedBytes += message.attachmentBytes;
+    });
+  }
+
+  /** Resolves once its port and files are free. */
+  async kill(): Promise<void> {
+    this.#isKilled = true;
+    if (this.child.kill('SIGKILL')) await once(this.child, 'close');
+  }
+
+  async request(request: ToMember, response: FromMember['type']): Promise<FromMember> {
+    await until('a start', () => this.#received.get('started') ?? null);
+    this.child.send(request);
+    return until(`the response to "${request}"`, () => this.#received.get(response) ?? null);
+  }
+}
+
+class Member {
+  readonly options: SqliteOptions;
+  process = new MemberProcess();
+  #spare = new MemberProcess();
+
+  constructor(options: SqliteOptions) {
+    this.options = options;
+    this.process.child.send(options);
+  }
+
+  restart(): void {
+    this.process = this.#spare;
+    this.process.child.send(this.options);
+    this.#spare = new MemberProcess();
+  }
+}
+
+function until<Value>(what: string, probe: () => Value | null | false): Promise<Value> {
+  const probeUnlessCrashed = (): Value | null | false => {
+    if (crashes.length > 0) throw new Error(`A member exited by itself, with seed ${SEED}:\n${crashes.join('\n')}`);
+    return probe();
+  };
+  return waitFor(`${what}, with seed ${SEED}`, probeUnlessCrashed, { timeoutMs: 120_000, pollMs: 10 });
+}
+
+/** Waits until each of these members has had further transfers acknowledged. */
+async function untilProgress(members: readonly Member[], what: string): Promise<void> {
+  const goals = members.map(({ process }) => [process, process.acknowledged + 5] as const);
+  await until(`transfers ${what}`, () => goals.every(([process, goal]) => process.acknowledged >= goal));
+}
+
+it(`no acknowledged transaction is lost or happens twice, through ${FAULTS} faults`, {
+  timeout: 600_000 + FAULTS * 20_000,
+}, async () => {
+  const addresses = await loopbackMembers(3);
+  const members = addresses.map(
+    ({ name }) => new Member({ name, members: addresses, dataDirectory: join(directory, name), timing: TIMING }),
+  );
+  await untilProgress(members, 'after the start');
+
+  const random = new SeededRandom(SEED);
+  const damage = new SeededRandom(SEED + 1);
+  const losses = { logBytes: 0, walBytes: 0 };
+  let faults = 0;
+  for (; faults < FAULTS || attachedBytes < MIN_ATTACHED_BYTES; faults++) {
+    const { type, members: count } = PLAN[faults % PLAN.length] ?? PLAN[0];
+    const first = random.below(3);
+    const victims = [...members, ...members].slice(first, first + count);
+    await sleep(random.below(400));
+    if (type === 'pause') {
+      for (const { process } of victims) process.child.kill('SIGSTOP');
+      await sleep(random.below(1_000));
+      for (const { process } of victims) process.child.kill('SIGCONT');
+    } else {
+      await Promise.all(victims.map(({ process }) => process.kill()));
+      if (type === 'powerLoss') for (const { options } of victims) losePower(options.dataDirectory, damage, losses);
+      if (count === 1) await sleep(random.below(500));
+      for (const victim of victims) victim.restart();
+    }
+    // Otherwise the next fault hits members that are still recovering.
+    if (random.chance(0.75)) await untilProgress(members, `after fault ${faults} (${type} of ${count})`);
+  }
+  await untilProgress(members, 'after the last fault');
+
+  await Promise.all(members.map(({ process }) => process.request('stop', 'idle')));
+  const responses = await Promise.all(members.map(({ process }) => process.request('audit', 'audit')));
+  const audits = responses.map((response) => (response as { readonly audit: Audit }).audit);
+  for (const { ids, ...problems } of audits) {
+    const present = new Set(ids);
+    const lost = [...acknowledged].filter((id) => !present.has(id));
+    // A transfer with an unknown outcome may commit between two audits.
+    const isOrderEqual = ids.every((id, index) => id === (audits[0]?.ids[index] ?? id));
+    expect({ lost, isOrderEqual, ...problems }, `seed ${SEED}`).toEqual({
+      lost: [],
+      isOrderEqual: true,
+      duplicates: 0,
+      wrongBalances: 0,
+      wrongAttachments: 0,
+      integrity: 'ok',
+    });
+  }
+  expect(losses.walBytes, 'bytes of WAL that power losses destroyed').toBeGreaterThan(0);
+  const volume = `${acknowledged.size} transactions acknowledged, with ${Math.round(attachedBytes / 2 ** 20)} MiB`;
+  console.info(`${faults} faults, ${volume}; destroyed ${losses.logBytes} bytes of log and ${losses.walBytes} of WAL`);
+});

@@ -1,0 +1,196 @@
+/**
+ * Simulates a power loss on a member's files. The member's process records its fsyncs, and after it was killed, its
+ * parent damages what they did not cover. What is simulated:
+ *
+ * - Node's fsyncs on the main thread are observed. One covers what was written before it began, and counts once it ended.
+ * - Append-only files, such as the log's segments, are truncated at a random point after their synced size. A file in the
+ *   data directory may vanish if the directory was not synced since its creation.
+ * - SQLite's own writes and fsyncs are native, and invisible to Node. They are inferred from its wal-index: SQLite syncs
+ *   the WAL before a checkpoint, so frames that a checkpoint has begun to copy count as durable. The rest of the
+ *   replica's WAL that Node has not synced is truncated, or loses random sectors.
+ * - All other files beside the replica (wal-indexes and scratch databases) lose random sectors anywhere.
+ *
+ * Not simulated: lost writes to the replica's main file, which trusts SQLite's checkpoint to sync it before the WAL is
+ * reused; old content that reappears after an overwrite or truncation; and lost renames and removals.
+ */
+import fs from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
+import { basename, dirname, join } from 'node:path';
+import type { SeededRandom } from './seeded-random.ts';
+
+const REPLICA = 'replica.sqlite';
+const SECTOR_BYTES = 4_096;
+
+/** Offsets and sizes from https://www.sqlite.org/fileformat2.html#walformat and https://www.sqlite.org/walformat.html. */
+const WAL = { headerBytes: 32, frameHeaderBytes: 24, pageSize: 8, salts: 16 };
+const WAL_INDEX = { headerBytes: 136, salts: 32, backfillAttempted: 128 };
+const SALTS_BYTES = 8;
+
+/** What an fsync has made durable. */
+interface SyncRecord {
+  readonly id: string;
+  readonly bytes: number;
+  /** For a WAL: its salts, which change whenever SQLite starts to overwrite it. */
+  readonly salts?: string;
+  /** For a directory: the names and ids of its entries. */
+  readonly entries?: readonly string[];
+}
+
+export interface Losses {
+  logBytes: number;
+  walBytes: number;
+}
+
+/** Inode numbers alone are reused too quickly. */
+const idOf = ({ ino, birthtimeMs }: fs.Stats): string => `${ino}@${birthtimeMs}`;
+const journalOf = (dataDirectory: string): string => `${dataDirectory}.syncs`;
+const statOf = (path: string): fs.Stats | undefined => fs.statSync(path, { throwIfNoEntry: false });
+
+/** Records the fsyncs of this process beside the data directory. The records outlast it, as the page cache does. */
+export async function recordSyncs(dataDirectory: string): Promise<void> {
+  const journal = fs.openSync(journalOf(dataDirectory), 'a');
+  const begin = (fd: number): (() => void) => {
+    // The leading line break separates it from a record that a kill has cut short.
+    const line = `\n${JSON.stringify(describeSync(fd, dataDirectory))}`;
+    return () => void fs.writeSync(journal, line);
+  };
+  for (const name of ['fsync', 'fdatasync'] as const) {
+    const [sync, syncNow] = [fs[name], fs[`${name}Sync`]];
+    Reflect.set(fs, name, (fd: number, callback: fs.NoParamCallback) => {
+      const end = begin(fd);
+      sync(fd, (error) => {
+        if (error === null) end();
+        callback(error);
+      });
+    });
+    Reflect.set(fs, `${name}Sync`, (fd: number) => {
+      const end = begin(fd);
+      syncNow(fd);
+      end();
+    });
+  }
+  const handle = await fs.promises.open(journalOf(dataDirectory));
+  const prototype = Object.getPrototypeOf(handle) as object;
+  await handle.close();
+  for (const name of ['sync', 'datasync']) {
+    const sync = Reflect.get(prototype, name) as () => Promise<void>;
+    Reflect.set(prototype, name, function (this: fs.promises.FileHandle) {
+      const end = begin(this.fd);
+      return sync.call(this).then(end);
+    });
+  }
+  syncBuiltinESMExports();
+}
+
+function describeSync(fd: number, dataDirectory: string): SyncRecord {
+  const stats = fs.fstatSync(fd);
+  const record = { id: idOf(stats), bytes: stats.size };
+  if (stats.isDirectory()) {
+    return stats.ino === statOf(dataDirectory)?.ino ? { ...record, entries: listEntries(dataDirectory) } : record;
+  }
+  const header = Buffer.alloc(WAL.headerBytes);
+  try {
+    // Opening the file again would not do: closing any descriptor releases SQLite's POSIX locks.
+    fs.readSync(fd, header, 0, header.length, 0);
+  } catch {
+    // It is open only for writing, so it is not the WAL in use.
+    return record;
+  }
+  return { ...record, salts: header.toString('hex', WAL.salts, WAL.salts + SALTS_BYTES) };
+}
+
+function listEntries(directory: string): string[] {
+  return fs.readdirSync(directory).flatMap((name) => {
+    const stats = statOf(join(directory, name));
+    return stats === undefined ? [] : [name, idOf(stats)];
+  });
+}
+
+/** Damages the files of a member whose process has exited, and adds the amounts to `losses`. */
+export function losePower(dataDirectory: string, random: SeededRandom, losses: Losses): void {
+  const synced = readJournal(dataDirectory);
+  const entries = synced.get(idOf(fs.statSync(dataDirectory)))?.entries ?? [];
+  const files = listFiles(dataDirectory);
+  // The replica's WAL comes first, because its wal-index is still needed for it.
+  for (const path of files.filter((each) => basename(each) === `${REPLICA}-wal`)) {
+    const durableBytes = durableWalBytes(path, synced.get(idOf(fs.statSync(path))));
+    losses.walBytes += (random.chance(0.5) ? loseTail : loseSectors)(path, durableBytes, random);
+  }
+  for (const path of files.filter((each) => ![REPLICA, `${REPLICA}-wal`].includes(basename(each)))) {
+    const id = idOf(fs.statSync(path));
+    const durableBytes = synced.get(id)?.bytes ?? 0;
+    if (dirname(path) !== dataDirectory) loseSectors(path, durableBytes, random);
+    else if (!entries.includes(id) && !entries.includes(basename(path)) && random.chance(0.5)) fs.rmSync(path);
+    else losses.logBytes += loseTail(path, durableBytes, random);
+  }
+  // What has survived is durable now. Scratch files are exempt, because they are overwritten in place.
+  const survivors = listFiles(dataDirectory).filter(
+    (path) =>
+      dirname(path) === dataDirectory || basename(path) === `${REPLICA}-wal` || synced.has(idOf(fs.statSync(path))),
+  );
+  const records = [dataDirectory, ...survivors].map((path) => {
+    const fd = fs.openSync(path, 'r');
+    const record = describeSync(fd, dataDirectory);
+    fs.closeSync(fd);
+    return JSON.stringify(record);
+  });
+  fs.writeFileSync(journalOf(dataDirectory), records.join('\n'));
+}
+
+/** Returns the last record of each file. */
+function readJournal(dataDirectory: string): Map<string, SyncRecord> {
+  const lines = fs.readFileSync(journalOf(dataDirectory), 'utf8').split('\n');
+  const records = lines.filter((line) => line.endsWith('}')).map((line) => JSON.parse(line) as SyncRecord);
+  return new Map(records.map((record) => [record.id, record]));
+}
+
+function listFiles(directory: string): string[] {
+  const entries = fs.readdirSync(directory, { recursive: true, withFileTypes: true });
+  return entries.filter((entry) => entry.isFile()).map(({ parentPath, name }) => join(parentPath, name));
+}
+
+function readHead(path: string, length: number): Buffer {
+  const bytes = Buffer.alloc(length);
+  if (!fs.existsSync(path)) return bytes;
+  const fd = fs.openSync(path, 'r');
+  fs.readSync(fd, bytes, 0, length, 0);
+  fs.closeSync(fd);
+  return bytes;
+}
+
+function durableWalBytes(path: string, synced: SyncRecord | undefined): number {
+  const header = readHead(path, WAL.headerBytes);
+  const index = readHead(path.replace(/-wal$/, '-shm'), WAL_INDEX.headerBytes);
+  const salts = header.toString('hex', WAL.salts, WAL.salts + SALTS_BYTES);
+  // SQLite was about to reuse or recover this WAL, so the index says nothing about it.
+  if (salts !== index.toString('hex', WAL_INDEX.salts, WAL_INDEX.salts + SALTS_BYTES)) return Number.POSITIVE_INFINITY;
+  // The index is in the machine's byte order.
+  const frames = new Uint32Array(Uint8Array.from(index).buffer)[WAL_INDEX.backfillAttempted / 4] ?? 0;
+  const checkpointedBytes = WAL.headerBytes + frames * (WAL.frameHeaderBytes + header.readUInt32BE(WAL.pageSize));
+  if (synced === undefined || (synced.salts ?? salts) !== salts) return checkpointedBytes;
+  return Math.max(checkpointedBytes, synced.bytes);
+}
+
+/** Returns the number of bytes lost. */
+function loseTail(path: string, durableBytes: number, random: SeededRandom): number {
+  const { size } = fs.statSync(path);
+  if (size <= durableBytes) return 0;
+  const lostBytes = random.chance(0.5) ? size - durableBytes : random.between(0, size - durableBytes);
+  fs.truncateSync(path, size - lostBytes);
+  return lostBytes;
+}
+
+/** Zeroes a few sectors, as if later writes had reached the disk before these. Returns the number of bytes lost. */
+function loseSectors(path: string, durableBytes: number, random: SeededRandom): number {
+  const { size } = fs.statSync(path);
+  if (size <= durableBytes) return 0;
+  const fd = fs.openSync(path, 'r+');
+  let lostBytes = 0;
+  for (const offset of random.list(1, 5, () => random.between(durableBytes, size - 1))) {
+    const sector = offset - (offset % SECTOR_BYTES);
+    const [start, end] = [Math.max(durableBytes, sector), Math.min(size, sector + SECTOR_BYTES)];
+    lostBytes += fs.writeSync(fd, Buffer.alloc(end - start), 0, end - start, start);
+  }
+  fs.closeSync(fd);
+  return lostBytes;
+}
