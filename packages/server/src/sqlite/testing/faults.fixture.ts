@@ -45,7 +45,7 @@ const hashOf = (bytes: Uint8Array): string => createHash('sha1').update(bytes).d
 process.once('disconnect', () => process.exit());
 const [options] = (await once(process, 'message')) as [SqliteOptions];
 await recordSyncs(options.dataDirectory);
-const db = await replicatedSqlite(options, { sizes: SIZES });
+const db = await replicatedSqlite({ ...options, logLevel: 'info' }, { sizes: SIZES });
 void db.stopped.then((error) => {
   throw error ?? new Error('The member was closed.');
 });

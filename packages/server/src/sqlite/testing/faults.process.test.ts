@@ -28,41 +28,44 @@ const PLAN = [
   { type: 'pause', members: 1 },
   { type: 'powerLoss', members: 2 },
 ] as const;
-const TIMING = { electionTimeoutUs: 300_000, heartbeatUs: 30_000 };
 /** Twice the size at which a member checkpoints its WAL. */
 const MIN_ATTACHED_BYTES = 32 * 1024 * 1024;
+
+const MAX_OUTPUT_CHARS = 8_000;
 
 const directory = temporaryDirectory();
 const children = new Set<ChildProcess>();
 const acknowledged = new Set<string>();
 let attachedBytes = 0;
-/** The reports of members that exited by themselves. */
-const crashes: string[] = [];
+let hasCrashed = false;
+/** The end of the members' logs and error output. */
+let output = '';
 
 afterEach(() => {
   for (const child of children) child.kill('SIGKILL');
 });
+
+function recordOutput(chunk: Buffer): void {
+  output = (output + chunk.toString()).slice(-MAX_OUTPUT_CHARS);
+}
 
 /** One incarnation of a member. It is spawned ahead of time, because loading takes longer than most faults. */
 class MemberProcess {
   readonly child = fork(FIXTURE, {
     execArgv: ['--disable-warning=ExperimentalWarning'],
     env: { ...process.env, NODE_COMPILE_CACHE: join(directory, 'compile-cache') },
-    stdio: ['ignore', 'inherit', 'pipe', 'ipc'],
+    stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
   });
   readonly #received = new Map<FromMember['type'], FromMember>();
   acknowledged = 0;
   #isKilled = false;
 
   constructor() {
-    let stderr = '';
     children.add(this.child);
-    this.child.stderr?.on('data', (chunk: Buffer) => {
-      stderr += chunk.toString();
-    });
+    for (const stream of [this.child.stdout, this.child.stderr]) stream?.on('data', recordOutput);
     this.child.on('close', (code) => {
       children.delete(this.child);
-      if (code !== null || !this.#isKilled) crashes.push(stderr);
+      if (code !== null || !this.#isKilled) hasCrashed = true;
     });
     this.child.on('message', (message: FromMember) => {
       this.#received.set(message.type, message);
@@ -105,10 +108,12 @@ class Member {
 
 function until<Value>(what: string, probe: () => Value | null | false): Promise<Value> {
   const probeUnlessCrashed = (): Value | null | false => {
-    if (crashes.length > 0) throw new Error(`A member exited by itself, with seed ${SEED}:\n${crashes.join('\n')}`);
+    if (hasCrashed) throw new Error('A member exited by itself.');
     return probe();
   };
-  return waitFor(`${what}, with seed ${SEED}`, probeUnlessCrashed, { timeoutMs: 120_000, pollMs: 10 });
+  return waitFor(what, probeUnlessCrashed, { timeoutMs: 120_000, pollMs: 10 }).catch((error: Error) => {
+    throw new Error(`Seed ${SEED}: ${error.message} Last output:\n${output}`);
+  });
 }
 
 /** Waits until each of these members has had further transfers acknowledged. */
@@ -122,7 +127,7 @@ it(`no acknowledged transaction is lost or happens twice, through ${FAULTS} faul
 }, async () => {
   const addresses = await loopbackMembers(3);
   const members = addresses.map(
-    ({ name }) => new Member({ name, members: addresses, dataDirectory: join(directory, name), timing: TIMING }),
+    ({ name }) => new Member({ name, members: addresses, dataDirectory: join(directory, name) }),
   );
   await untilProgress(members, 'after the start');
 
@@ -134,15 +139,16 @@ it(`no acknowledged transaction is lost or happens twice, through ${FAULTS} faul
     const { type, members: count } = PLAN[faults % PLAN.length] ?? PLAN[0];
     const first = random.below(3);
     const victims = [...members, ...members].slice(first, first + count);
-    await sleep(random.below(400));
+    await sleep(random.below(300));
     if (type === 'pause') {
       for (const { process } of victims) process.child.kill('SIGSTOP');
-      await sleep(random.below(1_000));
+      // Only the long pauses exceed the election timeout.
+      await sleep(random.chance(0.3) ? random.between(1_000, 2_500) : random.below(300));
       for (const { process } of victims) process.child.kill('SIGCONT');
     } else {
       await Promise.all(victims.map(({ process }) => process.kill()));
       if (type === 'powerLoss') for (const { options } of victims) losePower(options.dataDirectory, damage, losses);
-      if (count === 1) await sleep(random.below(500));
+      if (count === 1) await sleep(random.below(300));
       for (const victim of victims) victim.restart();
     }
     // Otherwise the next fault hits members that are still recovering.

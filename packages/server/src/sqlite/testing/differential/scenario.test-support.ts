@@ -124,8 +124,8 @@ class ScenarioGenerator {
     return { api, script: { statements, ending, isAsync }, member: choose.below(3), features };
   }
 
-  #method({ kind, features }: GeneratedStatement): ScriptStatement['method'] {
-    if (kind === 'other') return this.#choose.use('transactionalDdl', 0.5, []) ? 'exec' : 'run';
+  #method({ kind, features, values = [] }: GeneratedStatement): ScriptStatement['method'] {
+    if (values.length === 0 && this.#choose.use('transactionalDdl', kind === 'other' ? 0.5 : 0.1, [])) return 'exec';
     return kind === 'read' || features.includes('returning')
       ? this.#choose.pick(['all', 'all', 'get', 'iterate'])
       : 'run';
