@@ -6,6 +6,7 @@ import { createHash, randomBytes, randomInt, randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { replicatedSqlite, type Sql, type SqliteOptions } from '../index.ts';
+import { reportsDamage } from './member-log.ts';
 import { recordSyncs } from './power-loss.fixture.ts';
 
 export interface Audit {
@@ -45,7 +46,12 @@ const hashOf = (bytes: Uint8Array): string => createHash('sha1').update(bytes).d
 process.once('disconnect', () => process.exit());
 const [options] = (await once(process, 'message')) as [SqliteOptions];
 await recordSyncs(options.dataDirectory);
-const db = await replicatedSqlite({ ...options, logLevel: 'info' }, { sizes: SIZES });
+// A member would repair damage from the leader, and so hide it. But no fault of this test may cause any.
+const write = (line: string): void => {
+  process.stdout.write(line);
+  if (reportsDamage(line)) process.exit(1);
+};
+const db = await replicatedSqlite({ ...options, logTo: { write } }, { sizes: SIZES });
 void db.stopped.then((error) => {
   throw error ?? new Error('The member was closed.');
 });

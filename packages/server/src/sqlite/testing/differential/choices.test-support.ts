@@ -40,6 +40,7 @@ const SHARES = {
   pragma: 0.4,
   asyncFunction: 0.5,
   lateStatement: 0.3,
+  mixedVersions: 0.4,
   execute: 0.6,
   batch: 0.6,
   query: 0.15,

@@ -1,11 +1,12 @@
 /** Three members in the test's process, and the faults that scenarios inject into them. */
-import { rm } from 'node:fs/promises';
+import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { FAST_TIMING } from '@polder/test-support/in-process-cluster';
 import { waitFor } from '@polder/test-support/waiting';
 import { LocalNetwork } from '../../../index.ts';
 import { type ReplicatedSqlite, replicatedSqlite, restoreSqlite, type Sql } from '../../index.ts';
+import { reportsDamage } from '../member-log.ts';
 import { JOURNAL } from './contents.test-support.ts';
 import type { Call, Fault } from './scenario.test-support.ts';
 import { definedCounters, runAsyncScript, runScript, type Script } from './script.test-support.ts';
@@ -26,16 +27,12 @@ export class Member {
   readonly db: ReplicatedSqlite;
   /** Starts the next round, and returns the calls that took effect in the current one, in their order. */
   readonly closeRound: (round: number) => Promise<number[]>;
-  readonly #runScript: (script: Script, ticket: Ticket | null) => Promise<unknown>;
-  readonly #runAsyncScript: (script: Script, ticket: Ticket | null) => Promise<unknown>;
+  readonly #transactions: Record<'common' | 'own', (script: Script, ticket: Ticket | null) => Promise<unknown>>;
 
   constructor(db: ReplicatedSqlite) {
-    const define = (name: string, run: (sql: Sql, script: Script) => unknown) => {
-      const transaction = db.transaction(name, (sql, script: Script, ticket: Ticket | null) => {
-        if (ticket !== null) sql.prepare(RECORD).run(...ticket);
-        return run(sql, script);
-      });
-      return transaction.within(WAITING);
+    const run = (sql: Sql, script: Script, ticket: Ticket | null): unknown => {
+      if (ticket !== null) sql.prepare(RECORD).run(...ticket);
+      return script.isAsync ? runAsyncScript(sql, script) : runScript(sql, script);
     };
     const closeRound = db.transaction('closeRound', (sql, round: number) => {
       sql.prepare(`update ${JOURNAL} set round = round + 1, closed = calls, calls = '[]' where round = ?`).run(round);
@@ -43,12 +40,15 @@ export class Member {
     });
     this.db = db;
     this.closeRound = closeRound.within(WAITING);
-    this.#runScript = define('script', runScript);
-    this.#runAsyncScript = define('asyncScript', runAsyncScript);
+    this.#transactions = {
+      common: db.transaction('common', run).within(WAITING),
+      own: db.transaction('own', run, { version: db.name }).within(WAITING),
+    };
   }
 
-  async call({ api, script }: Call, ticket: Ticket | null = null): Promise<unknown> {
-    if (api === 'transaction') return (script.isAsync ? this.#runAsyncScript : this.#runScript)(script, ticket);
+  async call({ api, script, features }: Call, ticket: Ticket | null = null): Promise<unknown> {
+    if (api === 'transaction')
+      return this.#transactions[features.includes('mixedVersions') ? 'own' : 'common'](script, ticket);
     const bound = script.statements.map(({ text, values = [] }) => ({ text, values, readBigInts: true }));
     const options = { ...WAITING, readBigInts: true };
     if (api === 'query') return Promise.all(bound.map(({ text, values }) => this.db.query(text, values, options)));
@@ -69,7 +69,7 @@ export function readJournal(sql: Sql, column: 'calls' | 'closed'): number[] {
 }
 
 export class Cluster {
-  /** Rejects when a member stops by itself. */
+  /** Rejects when a member stops by itself, or logs damage: its repair would hide a divergence from the comparisons. */
   readonly crashed: Promise<never>;
   /** The current round of the journal. */
   round = 0;
@@ -148,7 +148,8 @@ export class Cluster {
 
   async #startMember(name: string): Promise<void> {
     const placement = { name, members: MEMBERS, network: this.#network, dataDirectory: join(this.#directory, name) };
-    const db = await replicatedSqlite({ ...placement, timing: FAST_TIMING }, { sizes: SIZES });
+    const logTo = { write: (line: string) => void (reportsDamage(line) && this.#onCrash(new Error(line))) };
+    const db = await replicatedSqlite({ ...placement, timing: FAST_TIMING, logLevel: 'warn', logTo }, { sizes: SIZES });
     this.#running.set(name, new Member(db));
     void db.stopped.then((cause) => {
       if (cause !== null) this.#onCrash(new Error(`Member ${name} stopped: ${cause.message}`, { cause }));
@@ -172,10 +173,21 @@ export class Cluster {
     await this.#involveAll();
   }
 
-  async close(): Promise<void> {
+  /** Closes the members, which checkpoints their WALs, and returns their database files. All must be current. */
+  async closeAndReadFiles(): Promise<Buffer[]> {
+    const paths = this.available.map(({ db }) => db.file);
+    await this.#closeMembers();
+    return Promise.all(paths.map((path) => readFile(path)));
+  }
+
+  async #closeMembers(): Promise<void> {
     const members = [...this.#running.values()];
     this.#running.clear();
     await Promise.all(members.map(({ db }) => db.close({ handOver: false })));
+  }
+
+  async close(): Promise<void> {
+    await this.#closeMembers();
     await rm(this.#directory, { recursive: true, force: true, maxRetries: 5 });
   }
 }

@@ -47,7 +47,9 @@ async function runOnOneCluster(first: number, end: number, coverage: Coverage): 
         return [seed + 1, [`Seed ${seed}: ${(error as Error).message}\n${steps}\nRerun it with ${replay}.`]];
       }
     }
-    return [end, []];
+    const files = await cluster.closeAndReadFiles();
+    const areEqual = files.every((file) => files[0]?.equals(file));
+    return [end, areEqual ? [] : [`The members' files differ after POLDER_SEED=${first} POLDER_SEEDS=${end - first}.`]];
   } finally {
     await cluster.close();
   }

@@ -10,6 +10,7 @@ export interface Call {
   readonly script: Script;
   /** Selects one of the members that are available. */
   readonly member: number;
+  /** With `mixedVersions`, each member has another version of the transaction, so followers execute their own calls. */
   readonly features: readonly Feature[];
 }
 
@@ -121,6 +122,7 @@ class ScenarioGenerator {
     if (use('thrownError', 0.08)) ending = 'throw';
     else if (use('lateStatement', 0.1)) ending = choose.pick(['await', 'leak']);
     const isAsync = ending === 'await' || use('asyncFunction', 0.4);
+    use('mixedVersions', 0.4);
     return { api, script: { statements, ending, isAsync }, member: choose.below(3), features };
   }
 
