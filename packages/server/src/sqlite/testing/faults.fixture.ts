@@ -1,11 +1,11 @@
 /**
  * A member in a process of its own, which transfers money between accounts and reports each acknowledged transfer to its
- * parent. It loads its modules first and starts on a message, so that the parent can keep spare processes ready.
+ * parent. argv holds its options. It starts on its first message, so that the parent can keep spare processes ready.
  */
 import { createHash, randomBytes, randomInt, randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { replicatedSqlite, type Sql, type SqliteOptions } from '../index.ts';
+import type { Sql, SqliteOptions } from '../index.ts';
 import { reportsDamage } from './member-log.ts';
 import { recordSyncs } from './power-loss.fixture.ts';
 
@@ -23,8 +23,8 @@ export type FromMember =
   | { readonly type: 'acknowledged'; readonly id: string; readonly attachmentBytes: number }
   | { readonly type: 'audit'; readonly audit: Audit };
 
-/** After its options, a member accepts these. `stop` ends the transfers, and is answered by `idle`. */
-export type ToMember = 'stop' | 'audit';
+/** `stop` ends the transfers, and is answered by `idle`. */
+export type ToMember = 'start' | 'stop' | 'audit';
 
 const CALLERS = 4;
 const ACCOUNTS = 20;
@@ -44,14 +44,19 @@ const send = (message: FromMember): void => void process.send?.(message);
 const hashOf = (bytes: Uint8Array): string => createHash('sha1').update(bytes).digest('hex');
 
 process.once('disconnect', () => process.exit());
-const [options] = (await once(process, 'message')) as [SqliteOptions];
+const started = once(process, 'message');
+const options = JSON.parse(process.argv[2] ?? '') as SqliteOptions;
 await recordSyncs(options.dataDirectory);
+// A static import would let modules capture fsync before it is intercepted.
+const { replicatedSqlite } = await import('../index.ts');
+await started;
+
 // A member would repair damage from the leader, and so hide it. But no fault of this test may cause any.
 const write = (line: string): void => {
   process.stdout.write(line);
   if (reportsDamage(line)) process.exit(1);
 };
-const db = await replicatedSqlite({ ...options, logTo: { write } }, { sizes: SIZES });
+const db = await replicatedSqlite({ ...options, slowRequestMs: null, logTo: { write } }, { sizes: SIZES });
 void db.stopped.then((error) => {
   throw error ?? new Error('The member was closed.');
 });

@@ -51,16 +51,17 @@ function recordOutput(chunk: Buffer): void {
 
 /** One incarnation of a member. It is spawned ahead of time, because loading takes longer than most faults. */
 class MemberProcess {
-  readonly child = fork(FIXTURE, {
-    execArgv: ['--disable-warning=ExperimentalWarning'],
-    env: { ...process.env, NODE_COMPILE_CACHE: join(directory, 'compile-cache') },
-    stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
-  });
+  readonly child: ChildProcess;
   readonly #received = new Map<FromMember['type'], FromMember>();
   acknowledged = 0;
   #isKilled = false;
 
-  constructor() {
+  constructor(options: SqliteOptions) {
+    this.child = fork(FIXTURE, [JSON.stringify(options)], {
+      execArgv: ['--disable-warning=ExperimentalWarning'],
+      env: { ...process.env, NODE_COMPILE_CACHE: join(directory, 'compile-cache') },
+      stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
+    });
     children.add(this.child);
     for (const stream of [this.child.stdout, this.child.stderr]) stream?.on('data', recordOutput);
     this.child.on('close', (code) => {
@@ -76,7 +77,7 @@ class MemberProcess {
     });
   }
 
-  /** Resolves once its port and files are free. */
+  /** Resolves once its port and files are free: its own children share its stderr, so `close` waits for them, too. */
   async kill(): Promise<void> {
     this.#isKilled = true;
     if (this.child.kill('SIGKILL')) await once(this.child, 'close');
@@ -91,18 +92,20 @@ class MemberProcess {
 
 class Member {
   readonly options: SqliteOptions;
-  process = new MemberProcess();
-  #spare = new MemberProcess();
+  process: MemberProcess;
+  #spare: MemberProcess;
 
   constructor(options: SqliteOptions) {
     this.options = options;
-    this.process.child.send(options);
+    this.process = new MemberProcess(options);
+    this.process.child.send('start');
+    this.#spare = new MemberProcess(options);
   }
 
   restart(): void {
     this.process = this.#spare;
-    this.process.child.send(this.options);
-    this.#spare = new MemberProcess();
+    this.process.child.send('start');
+    this.#spare = new MemberProcess(this.options);
   }
 }
 

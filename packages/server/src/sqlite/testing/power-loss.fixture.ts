@@ -46,7 +46,10 @@ const idOf = ({ ino, birthtimeMs }: fs.Stats): string => `${ino}@${birthtimeMs}`
 const journalOf = (dataDirectory: string): string => `${dataDirectory}.syncs`;
 const statOf = (path: string): fs.Stats | undefined => fs.statSync(path, { throwIfNoEntry: false });
 
-/** Records the fsyncs of this process beside the data directory. The records outlast it, as the page cache does. */
+/**
+ * Records the fsyncs of this process beside the data directory. The records outlast it, as the page cache does. Call it
+ * before the member's modules are loaded.
+ */
 export async function recordSyncs(dataDirectory: string): Promise<void> {
   const journal = fs.openSync(journalOf(dataDirectory), 'a');
   const begin = (fd: number): (() => void) => {
