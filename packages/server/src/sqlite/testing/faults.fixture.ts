@@ -4,6 +4,7 @@
  */
 import { createHash, randomBytes, randomInt, randomUUID } from 'node:crypto';
 import { once } from 'node:events';
+import { flushCompileCache } from 'node:module';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Sql, SqliteOptions } from '../index.ts';
 import { reportsDamage } from './member-log.ts';
@@ -49,6 +50,8 @@ const options = JSON.parse(process.argv[2] ?? '') as SqliteOptions;
 await recordSyncs(options.dataDirectory);
 // A static import would let modules capture fsync before it is intercepted.
 const { replicatedSqlite } = await import('../index.ts');
+// Node would write its compile cache only at a regular exit.
+flushCompileCache();
 await started;
 
 // A member would repair damage from the leader, and so hide it. But no fault of this test may cause any.

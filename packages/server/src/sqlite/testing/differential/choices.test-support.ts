@@ -35,7 +35,7 @@ const SHARES = {
   savepoint: 0.6,
   caughtError: 0.7,
   thrownError: 0.6,
-  transactionalDdl: 0.85,
+  transactionalDdl: 0.92,
   temporaryTable: 0.3,
   pragma: 0.4,
   asyncFunction: 0.5,
@@ -45,14 +45,14 @@ const SHARES = {
   batch: 0.6,
   query: 0.15,
   concurrency: 0.9,
-  migration: 0.4,
+  migration: 0.3,
   namedMigration: 0.7,
-  vacuum: 0.12,
+  vacuum: 0.08,
   leaderTransfer: 0.4,
   memberStop: 0.25,
   partition: 0.1,
   snapshot: 0.3,
-  restore: 0.06,
+  restore: 0.04,
 } as const;
 
 export type Feature = keyof typeof SHARES;

@@ -2,7 +2,6 @@
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
-import { FAST_TIMING } from '@polder/test-support/in-process-cluster';
 import { waitFor } from '@polder/test-support/waiting';
 import { LocalNetwork } from '../../../index.ts';
 import { type ReplicatedSqlite, replicatedSqlite, restoreSqlite, type Sql } from '../../index.ts';
@@ -15,6 +14,8 @@ import { definedCounters, runAsyncScript, runScript, type Script } from './scrip
 export const WAITING = { timeoutMs: 60_000 };
 
 const MEMBERS = ['a', 'b', 'c'].map((name, index) => ({ name, id: index + 1 }));
+/** Each stop of a leader costs one election timeout. Shorter ones cause elections of their own on a busy machine. */
+const TIMING = { electionTimeoutUs: 300_000, heartbeatUs: 50_000, proposalTimeoutUs: 30_000_000 };
 /** With a short log, a member that was away often needs a snapshot. */
 const SIZES = { snapshotEntries: 200, trailingEntries: 4 };
 /** Fails once the round is closed, so that a call with an unknown outcome cannot take effect later. */
@@ -149,7 +150,7 @@ export class Cluster {
   async #startMember(name: string): Promise<void> {
     const placement = { name, members: MEMBERS, network: this.#network, dataDirectory: join(this.#directory, name) };
     const logTo = { write: (line: string) => void (reportsDamage(line) && this.#onCrash(new Error(line))) };
-    const db = await replicatedSqlite({ ...placement, timing: FAST_TIMING, logLevel: 'warn', logTo }, { sizes: SIZES });
+    const db = await replicatedSqlite({ ...placement, timing: TIMING, logLevel: 'warn', logTo }, { sizes: SIZES });
     this.#running.set(name, new Member(db));
     void db.stopped.then((cause) => {
       if (cause !== null) this.#onCrash(new Error(`Member ${name} stopped: ${cause.message}`, { cause }));

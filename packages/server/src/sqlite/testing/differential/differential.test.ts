@@ -5,7 +5,10 @@
  * - POLDER_SEED=7 sets the first seed. Without POLDER_SEEDS only that one runs, and a failure prints all of its steps.
  * - POLDER_WITHOUT=trigger,memberStop disables features, to narrow a failure down.
  */
-import { expect, it } from 'vitest';
+import { execFileSync } from 'node:child_process';
+import { fileURLToPath } from 'node:url';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { FEATURES } from './choices.test-support.ts';
 import { Cluster } from './cluster.test-support.ts';
 import { Coverage } from './coverage.test-support.ts';
@@ -31,6 +34,18 @@ const ERRCODES = {
   trigger: 1811,
   unique: 2067,
 };
+
+// Each migration starts a child process, which spends half of its time stripping types unless they are cached. Members kill
+// their children before Node writes that cache, so one child runs here without a job.
+beforeAll(() => {
+  vi.stubEnv('NODE_COMPILE_CACHE', temporaryDirectory());
+  const main = fileURLToPath(new URL('../../subprocess/main.ts', import.meta.url));
+  execFileSync(process.execPath, [main, String(process.pid)], { stdio: 'ignore', timeout: 60_000 });
+});
+
+afterAll(() => {
+  vi.unstubAllEnvs();
+});
 
 /** Runs seeds on one cluster until one fails. Returns the next seed, and the report of the failure. */
 async function runOnOneCluster(first: number, end: number, coverage: Coverage): Promise<[number, string[]]> {
