@@ -32,6 +32,7 @@ const ACCOUNTS = 20;
 const ATTACHMENTS = 6;
 /** More than one log entry holds. */
 const MIN_ATTACHMENT_BYTES = 1_100_000;
+const MAX_BACKOFF_MS = 20_000;
 const WAITING = { timeoutMs: 120_000 };
 /** A short log, so that the database file soon is the only copy of a transaction. */
 const SIZES = { segmentBytes: 256 * 1024, snapshotEntries: 100, trailingEntries: 100, trailingBytes: 4 * 1024 * 1024 };
@@ -82,9 +83,12 @@ async function transferUntilStopped(maxPauseMs: number, nextAttachmentBytes: () 
   for (let count = 0; !isStopping; count++) {
     await sleep(randomInt(maxPauseMs));
     const [id, attachmentBytes] = [`${prefix}/${count}`, nextAttachmentBytes()];
+    const startMs = performance.now();
     try {
       await transfer(id, attachmentBytes);
       send({ type: 'acknowledged', id, attachmentBytes });
+      // Backs off on a busy machine, where a member that lags could otherwise never catch up.
+      if (attachmentBytes > 0) await sleep(Math.min(3 * (performance.now() - startMs), MAX_BACKOFF_MS));
     } catch (error) {
       // A fault may leave the outcome unknown, but must not make the transaction itself fail.
       const { outcome, code } = error as { outcome?: string; code?: string };
@@ -113,7 +117,7 @@ const transferring = db
   .then(() =>
     Promise.all([
       ...Array.from({ length: CALLERS }, () => transferUntilStopped(40, () => 0)),
-      transferUntilStopped(2_500, () => randomInt(MIN_ATTACHMENT_BYTES, 2 * MIN_ATTACHMENT_BYTES)),
+      transferUntilStopped(1_500, () => randomInt(MIN_ATTACHMENT_BYTES, 2 * MIN_ATTACHMENT_BYTES)),
     ]),
   );
 

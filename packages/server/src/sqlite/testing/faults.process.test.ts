@@ -28,7 +28,6 @@ const PLAN = [
   { type: 'pause', members: 1 },
   { type: 'powerLoss', members: 2 },
 ] as const;
-const TIMING = { electionTimeoutUs: 500_000, heartbeatUs: 50_000 };
 /** Twice the size at which a member checkpoints its WAL. */
 const MIN_ATTACHED_BYTES = 32 * 1024 * 1024;
 
@@ -131,7 +130,7 @@ it(`no acknowledged transaction is lost or happens twice, through ${FAULTS} faul
 }, async () => {
   const addresses = await loopbackMembers(3);
   const members = addresses.map(
-    ({ name }) => new Member({ name, members: addresses, dataDirectory: join(directory, name), timing: TIMING }),
+    ({ name }) => new Member({ name, members: addresses, dataDirectory: join(directory, name) }),
   );
   await untilProgress(members, 'after the start');
 
@@ -147,7 +146,7 @@ it(`no acknowledged transaction is lost or happens twice, through ${FAULTS} faul
     if (type === 'pause') {
       for (const { process } of victims) process.child.kill('SIGSTOP');
       // Only the long pauses exceed the election timeout.
-      await sleep(random.chance(0.3) ? random.between(500, 1_500) : random.below(300));
+      await sleep(random.chance(0.3) ? random.between(1_000, 2_000) : random.below(300));
       for (const { process } of victims) process.child.kill('SIGCONT');
     } else {
       await Promise.all(victims.map(({ process }) => process.kill()));
