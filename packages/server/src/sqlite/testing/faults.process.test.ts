@@ -31,6 +31,7 @@ const PLAN = [
 /** Twice the size at which a member checkpoints its WAL. */
 const MIN_ATTACHED_BYTES = 32 * 1024 * 1024;
 
+const REPORT_FAULTS = 20;
 const MAX_OUTPUT_CHARS = 8_000;
 
 const directory = temporaryDirectory();
@@ -140,6 +141,7 @@ it(`no acknowledged transaction is lost or happens twice, through ${FAULTS} faul
   let faults = 0;
   for (; faults < FAULTS || attachedBytes < MIN_ATTACHED_BYTES; faults++) {
     const { type, members: count } = PLAN[faults % PLAN.length] ?? PLAN[0];
+    if (faults > 0 && faults % REPORT_FAULTS === 0) console.info(`${faults} faults, ${acknowledged.size} transactions`);
     const first = random.below(3);
     const victims = [...members, ...members].slice(first, first + count);
     await sleep(random.below(300));
