@@ -23,7 +23,7 @@ export class PlainSqlite {
   readonly sql = {
     prepare: (text: string, options?: StatementOptions) => this.#prepare(text, options),
     exec: (text: string) => this.#database.exec(text),
-  } as Sql;
+  } as unknown as Sql;
 
   #prepare(text: string, { readBigInts = false }: StatementOptions = {}): StatementSync {
     const statement = this.#database.prepare(text);
