@@ -77,6 +77,7 @@ export class Host<Result, Query, Answer, Machine extends StateMachine<Result, Qu
   readonly changes: MembershipService;
   readonly membership: MembershipClient;
   readonly replacement: ReplacementService;
+  readonly admission: Admission;
   /** Whether, and when, this member's own state may be read. */
   readonly catchUp: CatchUp;
   /**
@@ -86,7 +87,6 @@ export class Host<Result, Query, Answer, Machine extends StateMachine<Result, Qu
   readonly stopped: Promise<Error | null>;
   readonly #disk: FileDisk | MemoryDisk;
   readonly #transport: MemberTransport;
-  readonly #admission: Admission;
   readonly #recovery: Recovery;
   /** null: no event log is written. */
   readonly #eventLog: MemberEventLog | null;
@@ -132,11 +132,11 @@ export class Host<Result, Query, Answer, Machine extends StateMachine<Result, Qu
     this.#emitter = new MemberEventEmitter((id) => this.addressesOf(id), this.#hosted.revision);
     this.clusterMembers = newClusterMembers(this.options, disk, (peers) => this.#transport.setPeers(peers));
     const rules = () => this.#hosted.machine.rules;
-    this.#admission = new Admission({ ...options, rules, cluster: () => clusterIn(this.status()) });
+    this.admission = new Admission({ ...options, rules, cluster: () => clusterIn(this.status()) });
     this.tcp = options.network === undefined && options.self.peerPort !== undefined ? this.#newTcp() : null;
     const onFrame = this.#onFrame.bind(this);
     const local = options.network?.join(this.clusterMembers.introduction, disk.identity.directory, onFrame);
-    this.#transport = this.#admission.over(this.tcp ?? local ?? NO_PEERS);
+    this.#transport = this.admission.over(this.tcp ?? local ?? NO_PEERS);
     this.#eventLog = this.#newEventLog();
     this.#links = this.#eventLog?.over(this.#transport) ?? this.#transport;
     const send = (to: number, frame: Uint8Array): void => this.#links.send(to, frame);
@@ -148,14 +148,14 @@ export class Host<Result, Query, Answer, Machine extends StateMachine<Result, Qu
       directory: disk.identity.directory,
       world: this.#world,
       awaits: (member) => this.replacement.awaits(this.#transport.reachable().includes(member)),
-      admission: this.#admission,
+      admission: this.admission,
       recovery: this.#recovery,
       hosted: this.#hosted,
       clients: this,
       observer: telemetry.progress,
       sizes: environment.sizes ?? {},
     });
-    this.replacement = new ReplacementService(this, disk, this.#admission, environment);
+    this.replacement = new ReplacementService(this, disk, this.admission, environment);
     this.#contact = this.#newContact();
     this.catchUp = new CatchUp(this, {
       isAlone: () => this.#contact.isAlone,
@@ -225,7 +225,7 @@ export class Host<Result, Query, Answer, Machine extends StateMachine<Result, Qu
   #newTcp(): PeerTransport {
     return newTransport(this.options, this.clusterMembers, {
       directory: this.#disk.identity.directory,
-      admission: this.#admission,
+      admission: this.admission,
       onFrame: (...received) => this.#onFrame(...received),
       onLink: (peer, up) => {
         if (!up) return this.#world.onUnreachable(peer);
@@ -248,7 +248,7 @@ export class Host<Result, Query, Answer, Machine extends StateMachine<Result, Qu
       member: this.options.self.id,
       timing: this.options.timing ?? {},
       status: () => this.status(),
-      ask: (peer) => this.#admission.probe(peer),
+      ask: (peer) => this.admission.probe(peer),
       onCutOff: (ids, why) => {
         const silent = ids.map((id) => this.addressesOf(id)?.name ?? id);
         this.options.logger.warn({ silent }, why);
@@ -260,7 +260,7 @@ export class Host<Result, Query, Answer, Machine extends StateMachine<Result, Qu
 
   #onFrame(from: number, directory: number, frame: Uint8Array, channel: number): void {
     this.#contact.heard(from);
-    if (!this.#admission.receives(from, channel, frame)) return;
+    if (!this.admission.receives(from, channel, frame)) return;
     this.#eventLog?.received(from, channel, frame);
     if (channel === CHANNELS.replica) return this.#world.onFrame(from, directory, frame);
     this.#channels.get(channel)?.(from, directory, frame);
@@ -343,11 +343,6 @@ export class Host<Result, Query, Answer, Machine extends StateMachine<Result, Qu
   /** Whether requests are refused because this member does not reach the majority. */
   get isCutOff(): boolean {
     return this.#contact.isCutOff;
-  }
-
-  /** The newest version of the rules that a connected peer can execute, or null if it is unknown. */
-  supportOf(peer: number): number | null {
-    return this.#admission.supportOf(peer);
   }
 
   reachable(): MemberAddresses[] {
@@ -492,7 +487,7 @@ export class Host<Result, Query, Answer, Machine extends StateMachine<Result, Qu
   onStarted(): void {
     // A member that starts on a full disk fails. A running one waits for space, because it can still serve reads.
     this.#disk.waitForRoom();
-    this.#admission.onStarted();
+    this.admission.onStarted();
     this.#contact.start(this.tcp !== null || this.options.network !== undefined);
     this.catchUp.start();
     this.#opening.resolve(null);

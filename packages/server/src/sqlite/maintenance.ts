@@ -15,7 +15,6 @@ const TICK_MS = 250;
 const SCRUB_TICKS = 20;
 const RETRY_MS = 5_000;
 const LONG_TIMEOUT_MS = 86_400_000;
-const RAISE_TIMEOUT_MS = 1_000;
 
 type Task = 'checkpoint' | 'shadow' | 'scrub' | 'verification' | 'upgrade' | 'retirement';
 
@@ -105,10 +104,12 @@ export class Maintenance {
     if (!member.isLeader || !host.catchUp.isDone) return;
     if (host.machine.rules.agreed < PAGES_VERSION) {
       // The core waits for every member. A database without data must not, because four of five members may found a cluster.
-      if (machine.legacy !== null || !host.reachable().every(({ id }) => (host.supportOf(id) ?? -1) >= PAGES_VERSION))
+      if (
+        machine.legacy !== null ||
+        !host.reachable().every(({ id }) => (host.admission.supportOf(id) ?? -1) >= PAGES_VERSION)
+      )
         return;
-      // This proposal gets no response.
-      await host.propose(encodeRaise(PAGES_VERSION), { timeoutMs: RAISE_TIMEOUT_MS }).catch(() => undefined);
+      host.submit(encodeRaise(PAGES_VERSION));
     } else if (machine.unconverted?.hasDiverged === true) await host.transferLeadership();
     else if (machine.unconverted !== null) {
       await Rewriter.use(member, this.#writes.lock, { timeoutMs: LONG_TIMEOUT_MS }, (rewriter) =>

@@ -31,7 +31,7 @@ it('a copy holds the database of one moment, whatever happens while it is read',
       for (const step of before) if (step !== 'read') take(step, database);
       const expected = database.prepare(DUMP).get();
 
-      const copy = Iterator.from(legacy.copy());
+      const copy = legacy.copy() as Generator<Uint8Array>;
       const pieces = [copy.next().value];
       for (const step of during) {
         if (step === 'read') pieces.push(copy.next().value);

@@ -14,7 +14,8 @@ const WATCHDOG = `
   setInterval(() => process.ppid === parent || process.kill(process.pid, 'SIGKILL'), 200);`;
 
 function send(message: JobMessage): void {
-  process.send?.(message);
+  // It fails only if the parent is gone, which ends this process anyway.
+  process.send?.(message, () => undefined);
 }
 
 process.on('message', (job: Job) => {
