@@ -5,10 +5,9 @@ import { readFormat, writeFormat } from '../consensus/rules-version.ts';
 import type { Engine } from './engine.ts';
 import { ChecksummedEngine } from './integrity/checksummed-engine.ts';
 import { corruptStore } from './integrity/damage.ts';
-import { byDirectory } from './integrity/group-counts.ts';
 import { INTEGRITY_RULES, type IntegrityRules } from './integrity/rules.ts';
 import { LARGE_VALUES, VersionsWithValues } from './large-values.ts';
-import { LEASE_ID_BYTES, type Lease } from './lease/lease.ts';
+import type { Lease } from './lease/lease.ts';
 import { LEASED_KEYS, LEASES } from './lease/lease-table.ts';
 import { OverlayStore } from './overlay-store.ts';
 import { CHECKSUM_RULES } from './rules.ts';
@@ -66,7 +65,7 @@ export class OpenStore {
       store: name,
       trees: KV_TREES,
       referencedTree: LARGE_VALUES_TREE,
-      mutableTrees: { current: byDirectory, leases: () => 0, leased: () => LEASE_ID_BYTES },
+      mutableTrees: ['current', 'leases', 'leased'],
       claimsChecksums,
       rules,
       onDamage: (error) => this.reportDamage(error),

@@ -105,6 +105,12 @@ test.each(Object.entries(DAMAGE))('reads, writes, snapshots and the scrub fail i
   const isNew = { key, target: 'create', result: 'equal', createRevision: 0 } as const;
   const source = machine.openSnapshot();
   expect(() => machine.query({ type: 'range', key })).toThrow(corrupt);
+  const rangeEnd = Uint8Array.of(...key, 0xff);
+  expect(() => machine.query({ type: 'range', key, rangeEnd })).toThrow(corrupt);
+  expect(() => machine.query({ type: 'range', key, rangeEnd, countOnly: true })).toThrow(corrupt);
+  expect(() => store.apply({ type: 'txn', compare: [{ ...isNew, rangeEnd }], success: [], failure: [] })).toThrow(
+    corrupt,
+  );
   expect(() => source.rest()).toThrow(corrupt);
   expect(() => store.scrub()).toThrow(corrupt);
   expect(() => [...checksums.verifyAll(10_000)]).toThrow(corrupt);

@@ -7,10 +7,10 @@
 import { type ByteReader, type ByteWriter, compareBytes, EMPTY_BYTES } from '../../base/bytes.ts';
 import type { PolderError } from '../../base/error.ts';
 import type { Change, Engine, NewTransaction } from '../engine.ts';
-import { corruptStore } from './damage.ts';
+import { corruptStore, isCorruptStore } from './damage.ts';
 import { EntryFormat, fingerprintOf, storedChecksum } from './entry-format.ts';
 import { EntryIndex } from './entry-index.ts';
-import type { Grouping } from './group-counts.ts';
+import type { Bucket, Fingerprinted } from './range-digests.ts';
 import { readBatch } from './read-batch.ts';
 import type { IntegrityRules } from './rules.ts';
 import { Scrub, type ScrubStep } from './scrub.ts';
@@ -39,10 +39,10 @@ export interface ChecksummedEngineOptions {
   readonly store: string;
   /** The order is part of the format. */
   readonly trees: readonly string[];
-  /** The tree whose keys are looked up only because another tree refers to them. */
+  /** The tree whose keys are looked up only because another tree refers to them. It needs no index. */
   readonly referencedTree: string;
-  /** The trees in which a key's value can be replaced by another one. Each has an index in memory, with these groups. */
-  readonly mutableTrees: Readonly<Record<string, Grouping>>;
+  /** The trees in which a key's value can be replaced by another one. Their indexes have each key. */
+  readonly mutableTrees: readonly string[];
   /** Whether the start of a record says that it has a checksum. */
   readonly claimsChecksums: (record: Uint8Array) => boolean;
   readonly rules: IntegrityRules;
@@ -53,7 +53,7 @@ export class ChecksummedEngine {
   readonly #engine: Engine;
   readonly #options: ChecksummedEngineOptions;
   readonly #scrub: Scrub;
-  /** By tree; null: the tree is not mutable. */
+  /** By tree; null for the referenced tree. */
   readonly #indexes: readonly (EntryIndex | null)[];
   /** The trees' digests after the last settled transaction. */
   #digests: readonly number[];
@@ -73,12 +73,11 @@ export class ChecksummedEngine {
   constructor(engine: Engine, options: ChecksummedEngineOptions) {
     this.#engine = engine;
     this.#options = options;
-    const { trees, mutableTrees } = options;
+    const { trees, referencedTree, mutableTrees } = options;
     this.#scrub = new Scrub(trees, (name) => this.tree(name));
-    this.#indexes = trees.map((name) => {
-      const grouping = mutableTrees[name];
-      return grouping === undefined ? null : new EntryIndex(grouping, engine.hashSeed ?? [0, 0]);
-    });
+    this.#indexes = trees.map((name) =>
+      name === referencedTree ? null : new EntryIndex(mutableTrees.includes(name), engine.hashSeed ?? [0, 0]),
+    );
     this.#digests = trees.map(() => 0);
     const evidence = this.#readRecord(engine.record);
     if (evidence !== null) throw corruptStore(options.store, evidence);
@@ -110,15 +109,22 @@ export class ChecksummedEngine {
     const { store, trees, referencedTree, rules, onDamage } = this.#options;
     const [index, commits] = [trees.indexOf(name), this.#commits];
     const entries = this.#indexes[index] ?? null;
+    const newest = (): EntryIndex | null =>
+      commits === this.#commits && entries?.isComplete === true ? entries : null;
+    let ranges = newest()?.ranges ?? null;
     return new VerifiedTree(this.#engine.tree(name), {
       store,
       name,
       format: new EntryFormat(index, this.#watermark, this.#engine, rules),
       verifiesNeighbours: rules.verifiesNeighbours,
       isReferenced: name === referencedTree,
-      isMutable: entries !== null,
+      isMutable: entries?.hasKeys === true,
       digest: this.#digests[index] as number,
-      index: () => (commits === this.#commits && entries?.isComplete === true ? entries : null),
+      index: entries?.hasKeys === true ? newest : () => null,
+      ranges: () => {
+        ranges ??= newest()?.ranges ?? null;
+        return ranges;
+      },
       onDamage,
     });
   }
@@ -133,8 +139,11 @@ export class ChecksummedEngine {
   /** Reads about `maxBytes` for the indexes that are not complete. Returns whether there is more to read. Throws `CorruptStore`. */
   buildIndexes(maxBytes: number): boolean {
     let leftBytes = maxBytes;
-    for (const [index, name] of this.#options.trees.slice(0, this.#watermark.tree).entries()) {
-      const entries = this.#indexes[index];
+    const { trees, mutableTrees } = this.#options;
+    // The history comes last, because it can be much larger, and only reads of earlier revisions depend on it.
+    for (const name of new Set([...mutableTrees, ...trees])) {
+      const index = trees.indexOf(name);
+      const entries = index < this.#watermark.tree ? this.#indexes[index] : null;
       if (entries?.isComplete !== false) continue;
       const tree = this.tree(name);
       try {
@@ -205,10 +214,12 @@ export class ChecksummedEngine {
   }
 
   settle(outcome: 'done' | 'error'): void {
+    for (const [index, name] of this.#options.trees.entries()) {
+      this.#indexes[index]?.onSettled(outcome === 'done' ? (bucket) => this.#readBucket(name, bucket) : null);
+    }
     this.#engine.settle(outcome);
     // A process image under older rules does not have the transaction's record.
     const record = this.#committing ?? this.#engine.record;
-    for (const entries of this.#indexes) entries?.onSettled(outcome);
     this.#committing = null;
     this.#scrub.onSettled(outcome);
     if (outcome === 'error') return;
@@ -243,21 +254,33 @@ export class ChecksummedEngine {
     const format = new EntryFormat(index, watermark, this.#engine, this.#options.rules);
     const entries = format.hasChecksums ? (this.#indexes[index] ?? null) : null;
     for (const { key, bytes, existed } of changes) {
-      const hash = entries?.hash(key);
+      const hash = entries?.hasKeys === true ? entries.hash(key) : null;
       let before: number | null = null;
       if (existed && oldFormat.covers(key)) {
         before =
-          hash === undefined
-            ? format.keyChecksum(key) | 0
-            : (entries?.checksumOf(hash) ?? this.#readChecksum(index, key));
+          hash === null ? format.keyChecksum(key) | 0 : (entries?.checksumOf(hash) ?? this.#readChecksum(index, key));
       }
       const stored = bytes === null ? null : format.encode(key, bytes);
-      const after = stored === null ? null : fingerprintOf(format, entries !== null, key, stored);
+      const after = stored === null ? null : fingerprintOf(format, hash !== null, key, stored);
       const change = { key, addedKeys: Number(bytes !== null) - Number(existed), before, after };
       digests[index] = updateDigest(digests[index] as number, before, after);
       this.#scrub.onChange(index, change);
-      if (hash !== undefined) entries?.onChange(hash, change);
+      entries?.onChange(hash, change);
       yield { key, bytes: stored, existed };
+    }
+  }
+
+  /** Returns null after it has reported damage, because a transaction must settle in any case. */
+  #readBucket(name: string, bucket: Bucket): readonly Fingerprinted[] | null {
+    if (bucket.keys === 0) return [];
+    const tree = this.tree(name);
+    try {
+      return tree.readBucket(bucket);
+    } catch (error) {
+      if (isCorruptStore(error)) return null;
+      throw error;
+    } finally {
+      tree.close();
     }
   }
 

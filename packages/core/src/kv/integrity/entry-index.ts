@@ -1,32 +1,40 @@
 /**
- * The checksums of a tree's entries by the hashes of their keys, in memory, as of the last settled transaction. A damaged page can
- * hide an entry or bring back an older copy of it, and a read notices that by comparing with this index.
+ * What a tree must contain as of the last settled transaction, in memory: the digests of its ranges and, if it is mutable, its entries'
+ * checksums by the hashes of their keys. A damaged page can hide an entry or bring back an older copy of it, and a read notices that by
+ * comparing with this index.
  *
  *   building ── a pass over the tree matches its digest, or the tree is empty ──► complete
  */
 import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { ChecksumTable } from './checksum-table.ts';
-import { GroupCounts, type Grouping } from './group-counts.ts';
 import { type HashSeed, hashKey, type KeyHash } from './key-hash.ts';
+import { type BucketSource, type Fingerprinted, RangeDigests } from './range-digests.ts';
 import { type EntryChange, Tally } from './tally.ts';
 import type { VerifiedTree } from './verified-tree.ts';
 
 export class EntryIndex {
-  readonly groups: GroupCounts;
+  /** Whether the index has each entry's checksum. */
+  readonly hasKeys: boolean;
   readonly #seed: HashSeed;
   readonly #table = new ChecksumTable();
-  /** The entries that the table has so far; null: it is complete. */
+  #ranges = new RangeDigests();
+  /** The entries that the index has so far; null: it is complete. */
   #built: Tally | null = new Tally();
   /** The changes of the transaction in progress. */
-  #pending: (readonly [KeyHash, EntryChange])[] = [];
+  #pending: (readonly [KeyHash | null, EntryChange])[] = [];
 
-  constructor(grouping: Grouping, seed: HashSeed) {
-    this.groups = new GroupCounts(grouping, seed);
+  constructor(hasKeys: boolean, seed: HashSeed) {
+    this.hasKeys = hasKeys;
     this.#seed = seed;
   }
 
   get isComplete(): boolean {
     return this.#built === null;
+  }
+
+  /** null until the index is complete. Later transactions do not change the result. */
+  get ranges(): RangeDigests | null {
+    return this.isComplete ? this.#ranges : null;
   }
 
   hash(key: Uint8Array): KeyHash {
@@ -46,10 +54,12 @@ export class EntryIndex {
   /** Adds about `maxBytes` of the newest tree, also during a transaction. Returns their size. Throws `CorruptStore`. */
   build(tree: VerifiedTree, maxBytes: number): number {
     if (this.#built === null) return 0;
-    const { sizeBytes, isComplete } = tree.advance(this.#built, maxBytes, (key, checksum) => {
-      if (checksum !== null) this.#table.add(this.hash(key), checksum);
-      this.groups.update(key, 1);
+    const entries: Fingerprinted[] = [];
+    const { sizeBytes, isComplete } = tree.advance(this.#built, maxBytes, (entry) => {
+      if (this.hasKeys && entry.fingerprint !== null) this.#table.add(this.hash(entry.key), entry.fingerprint);
+      entries.push(entry);
     });
+    this.#ranges.append(entries);
     if (isComplete) this.#built = null;
     return sizeBytes;
   }
@@ -59,17 +69,25 @@ export class EntryIndex {
     this.#built = null;
   }
 
-  onChange(hash: KeyHash, change: EntryChange): void {
+  onChange(hash: KeyHash | null, change: EntryChange): void {
     this.#pending.push([hash, change]);
   }
 
-  onSettled(outcome: 'done' | 'error'): void {
-    const changes = outcome === 'done' ? this.#pending : [];
+  /** `before` is the tree without the transaction's changes; null: the transaction has failed. */
+  onSettled(before: BucketSource | null): void {
+    const built = this.#built;
+    const changes = built === null ? this.#pending : this.#pending.filter(([, { key }]) => built.hasPassed(key));
     this.#pending = [];
+    if (before === null) return;
+    // While the index is being built, its last bucket also covers entries that it has not counted yet.
+    const source: BucketSource = (bucket) => (built !== null && bucket.to === null ? null : before(bucket));
+    this.#ranges = this.#ranges.after(
+      changes.map(([, change]) => change),
+      source,
+    );
     for (const [hash, change] of changes) {
-      if (this.#built?.hasPassed(change.key) === false) continue;
-      this.#built?.apply(change);
-      this.groups.update(change.key, change.addedKeys);
+      built?.apply(change);
+      if (hash === null) continue;
       if (change.after !== null) this.#table.add(hash, change.after);
       if (change.before !== null) this.#table.remove(hash, change.before);
     }
@@ -77,7 +95,7 @@ export class EntryIndex {
 
   save(writer: ByteWriter): void {
     this.#table.save(writer);
-    this.groups.save(writer);
+    this.#ranges.save(writer);
     Tally.save(writer, this.#built);
     writer.varint(this.#pending.length);
     for (const [, { key, addedKeys, before, after }] of this.#pending) {
@@ -90,7 +108,7 @@ export class EntryIndex {
   /** The index must be new, and have the seed of the saved one. */
   load(reader: ByteReader): void {
     this.#table.load(reader);
-    this.groups.load(reader);
+    this.#ranges = RangeDigests.load(reader);
     this.#built = Tally.load(reader);
     const readChecksum = (): number | null => {
       const value = reader.varint();
@@ -98,7 +116,12 @@ export class EntryIndex {
     };
     for (let left = reader.varint(); left > 0; left--) {
       const key = reader.bytes();
-      this.onChange(this.hash(key), { key, addedKeys: reader.u8() - 1, before: readChecksum(), after: readChecksum() });
+      this.onChange(this.hasKeys ? this.hash(key) : null, {
+        key,
+        addedKeys: reader.u8() - 1,
+        before: readChecksum(),
+        after: readChecksum(),
+      });
     }
   }
 }

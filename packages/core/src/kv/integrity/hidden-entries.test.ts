@@ -3,9 +3,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ByteReader, encoded, utf8 } from '../../base/bytes.ts';
 import { encodeRaise } from '../../consensus/rules-version.ts';
-import { encodeKvRequest } from '../codec.ts';
 import { DurableKvStateMachine } from '../durable-state-machine.ts';
-import type { Engine, Tree } from '../engine.ts';
 import { leaseIdBytes } from '../lease/lease.ts';
 import { MemoryEngine } from '../memory-engine.ts';
 import { MemoryStorage } from '../memory-storage.test-support.ts';
@@ -13,6 +11,7 @@ import { OpenStore } from '../open-store.ts';
 import type { KvRequest } from '../request.ts';
 import { KvStateMachine } from '../state-machine.ts';
 import { ChecksumTable } from './checksum-table.ts';
+import { apply, checkpoint, MisleadingEngine, open } from './misleading-engine.test-support.ts';
 
 const corrupt = expect.objectContaining({ code: 'CorruptStore' });
 const keyOf = (n: number): Uint8Array => utf8(`dir/${String(n).padStart(3, '0')}`);
@@ -20,61 +19,9 @@ const put = (n: number, value = 'old'): KvRequest => ({ type: 'put', key: keyOf(
 const KEY = keyOf(7);
 const ALL: KvRequest = { type: 'range', key: utf8('a'), rangeEnd: utf8('z') };
 
-/** Shows other contents than it has written, also in trees that are already open, and keeps the true numbers of keys. */
-class MisleadingEngine extends MemoryEngine {
-  readonly #shown = new Map<string, Tree>();
-  lookups = 0;
-
-  /** `bytes` null: the entry is hidden. */
-  show(name: string, key: Uint8Array, bytes: Uint8Array | null): void {
-    const copy = new MemoryEngine(() => undefined);
-    copy.load(new ByteReader(encoded((writer) => this.save(writer))));
-    const existed = copy.tree(name).has(key);
-    copy.restore({ changes: new Map([[name, [{ key, bytes, existed }]]]), record: new Uint8Array(0) });
-    this.#shown.set(name, copy.tree(name));
-  }
-
-  override tree(name: string): Tree {
-    const real = super.tree(name);
-    const shown = (): Tree => {
-      this.lookups++;
-      return this.#shown.get(name) ?? real;
-    };
-    const tree: Tree = {
-      size: real.size,
-      get: (key) => shown().get(key),
-      has: (key) => shown().has(key),
-      scan: (...range) => shown().scan(...range),
-      scanBackward: (...range) => shown().scanBackward(...range),
-      count: (...range) => shown().count(...range),
-      skip: (...range) => shown().skip(...range),
-      snapshot: () => tree,
-      close: () => undefined,
-    };
-    return tree;
-  }
-}
-
-function open(engine: Engine): OpenStore {
-  return new OpenStore('store', engine, { supportedRules: 4, onDamage: () => undefined });
-}
-
-function apply(machine: KvStateMachine | DurableKvStateMachine, request: KvRequest | Uint8Array): unknown {
-  const index = machine.appliedIndex() + 1;
-  const origin = { member: 1, boot: 1, sequence: index, acknowledgedThrough: index - 1 };
-  const command = request instanceof Uint8Array ? request : encodeKvRequest(request);
-  return machine.apply({ term: 1, index, origin, command });
-}
-
-function checkpoint(store: OpenStore, ...requests: readonly (KvRequest | Uint8Array)[]): void {
-  for (const request of requests) apply(store.machine, request);
-  store.commit(1, 1);
-  store.settle('done', { index: store.machine.appliedIndex(), term: 1 });
-}
-
 /** `KEY` is hidden, or shown as it was before its last change. */
 function damaged(damage: 'hidden' | 'outdated' | 'resurrected'): { store: OpenStore; engine: MisleadingEngine } {
-  const engine = new MisleadingEngine(() => undefined);
+  const engine = new MisleadingEngine();
   const store = open(engine);
   checkpoint(store, encodeRaise(4), ...Array.from({ length: 20 }, (_, n) => put(n)));
   const old = engine.tree('current').get(KEY) as Uint8Array;
@@ -137,7 +84,7 @@ it.each([{}, { sortTarget: 'create', sortOrder: 'ascend', limit: 1 }] as const)(
 );
 
 it('a hidden key of a lease does not survive the revocation unnoticed (I9)', () => {
-  const engine = new MisleadingEngine(() => undefined);
+  const engine = new MisleadingEngine();
   const store = open(engine);
   const puts = [6, 7, 8].map((n): KvRequest => ({ type: 'put', key: keyOf(n), lease: 7n }));
   checkpoint(store, encodeRaise(4), { type: 'leaseGrant', id: 7n, ttlSeconds: 60 }, ...puts);
@@ -146,7 +93,7 @@ it('a hidden key of a lease does not survive the revocation unnoticed (I9)', () 
 });
 
 it('a hidden lease is not reported as expired (I9)', () => {
-  const engine = new MisleadingEngine(() => undefined);
+  const engine = new MisleadingEngine();
   const store = open(engine);
   checkpoint(store, encodeRaise(4), { type: 'leaseGrant', id: 7n, ttlSeconds: 60 });
   engine.show('leases', leaseIdBytes(7n), null);
@@ -184,24 +131,21 @@ it('a miss reads nothing from the engine', () => {
   expect([store.machine.versions.get(keyOf(99)), engine.lookups]).toEqual([undefined, lookups]);
 });
 
-it('a range over a directory reads no other part of an intact tree, after its keys and subdirectories have changed', () => {
-  const engine = new MisleadingEngine(() => undefined);
+it('a short range reads one bucket, however the tree has grown', () => {
+  const engine = new MisleadingEngine();
   const store = open(engine);
-  const nested: KvRequest = { type: 'put', key: utf8('dir/sub/key') };
-  checkpoint(
-    store,
-    encodeRaise(4),
-    put(1),
-    put(2),
-    nested,
-    ...['x', 'y'].map((key): KvRequest => ({ type: 'put', key: utf8(key) })),
+  checkpoint(store, encodeRaise(4));
+  for (let n = 0; n < 400; n += 4) checkpoint(store, put(n), put(n + 1), put(n + 2), put(n + 3));
+  // Reading either of these would fail.
+  engine.shown.set(
+    'current',
+    engine.entriesOf('current').filter((_, n) => Math.abs(n - 200) !== 50),
   );
-  checkpoint(store, put(1, 'new'), put(3), { type: 'deleteRange', key: keyOf(2) });
-  // A pass over the whole tree would notice this.
-  engine.show('current', utf8('y'), null);
-  expect(store.machine.query({ type: 'range', key: utf8('dir/'), rangeEnd: utf8('dir0') })).toMatchObject({
-    response: { count: 3 },
+  const { lookups } = engine;
+  expect(store.machine.query({ type: 'range', key: keyOf(200), rangeEnd: keyOf(202) })).toMatchObject({
+    response: { count: 2 },
   });
+  expect(engine.lookups).toBe(lookups + 1);
 });
 
 it('an intact store reports no damage through writes, old snapshots, failed checkpoints, restarts and process images (I8 I9)', () => {

@@ -2,21 +2,23 @@
  * Verifies every entry that a read returns, and every gap that it relies on. A damaged key stays at its position, and a binary search
  * that it misleads ends beside it. So a key is absent only if the entries on both sides of the gap are intact and in order.
  *
- * A damaged page can also hide intact entries, or bring back older ones. The index reveals that to point reads of the newest tree,
- * and the digest to scans that together read a whole tree.
+ * A damaged page can also hide intact entries, or bring back older ones. Once the index is complete, point reads of the newest tree are
+ * compared with its checksums, and all other reads with its digests of ranges, which also vouch for the gaps. Until then, only scans
+ * that together read a whole tree notice that, by the tree's digest.
  */
 import { compareBytes, EMPTY_BYTES, equalBytes } from '../../base/bytes.ts';
 import type { PolderError } from '../../base/error.ts';
 import { isSingleKey } from '../bounds.ts';
 import type { Tree } from '../engine.ts';
 import type { Visit } from '../ordered-store.ts';
+import { BucketReader, type VerifiedEntry } from './bucket-reader.ts';
 import { corruptStore, isCorruptStore } from './damage.ts';
 import { type EntryFormat, fingerprintOf, storedChecksum } from './entry-format.ts';
 import type { EntryIndex } from './entry-index.ts';
-import type { GroupCounts } from './group-counts.ts';
 import type { KeyHash } from './key-hash.ts';
+import type { Bucket, Fingerprinted, RangeDigests } from './range-digests.ts';
 import { ENTRY_BYTES } from './read-batch.ts';
-import { Tally } from './tally.ts';
+import { Tally, updateDigest } from './tally.ts';
 
 export interface TreeContext {
   readonly store: string;
@@ -28,8 +30,10 @@ export interface TreeContext {
   /** Whether a key's value can be replaced by another one. */
   readonly isMutable: boolean;
   readonly digest: number;
-  /** Returns the complete index of exactly this version of the tree; null: there is none. */
+  /** Returns the complete index with the keys of exactly this version of the tree; null: there is none. */
   readonly index: () => EntryIndex | null;
+  /** Returns the complete digests of this version's ranges, also after later transactions; null: there are none. */
+  readonly ranges: () => RangeDigests | null;
   readonly onDamage: (error: PolderError) => void;
 }
 
@@ -53,6 +57,8 @@ export class VerifiedTree implements Tree {
   #gap: Gap | null = null;
   /** What consecutive scans have read since one began at the first key. */
   #scanned: Tally | null = null;
+  #buckets: BucketReader | null = null;
+  #isSnapshot = false;
 
   constructor(tree: Tree, context: TreeContext) {
     this.#tree = tree;
@@ -70,13 +76,16 @@ export class VerifiedTree implements Tree {
       const index = this.#context.index();
       const hash = index?.hash(key);
       if (hash !== undefined && index?.has(hash, null) === false) return undefined;
+      const buckets = this.#bucketReader();
+      if (index === null && buckets !== null) return buckets.get(key);
       const stored = this.#tree.get(key);
       if (stored !== undefined) return this.#decode(key, stored, hash);
+      // The index has the key's hash, so the entry is hidden unless hashes collide.
+      if (buckets !== null && buckets.get(key) !== undefined) throw this.#damage('a search misses an existing key');
       if (this.#context.isReferenced) throw this.#damage('a value is missing');
       if (!this.#verifiesGaps) return undefined;
       const gap = this.#gapAt(key);
       if (!isInside(gap, key)) throw this.#damage('a search misses an existing key');
-      if (index !== null) this.#proveAbsent(key);
       this.#gap = gap;
       return undefined;
     } catch (error) {
@@ -93,32 +102,30 @@ export class VerifiedTree implements Tree {
   scan(from: Uint8Array, to: Uint8Array | null, visit: Visit<Uint8Array>): void {
     if (to !== null && compareBytes(from, to) >= 0) return;
     if (this.#isPointRead(from, to)) return this.#visitKey(from, visit);
+    const buckets = this.#bucketReader();
+    if (buckets !== null) return this.#guard(() => buckets.scan({ from, to }, visit));
     this.#guard(() => {
       if (from.length === 0) this.#scanned = new Tally();
       const tally = this.#scanned;
       const isConsecutive = tally !== null && compareBytes(from, tally.next) <= 0;
       const end = this.#verifiesGaps ? null : to;
       if (this.#verifiesGaps) this.#keyBefore(from);
-      const countInGroup = this.#groupCounter(from);
       const isAtEnd = this.#ascend(from, end, (key, value, stored) => {
-        countInGroup?.(key);
         if (isConsecutive && !tally.hasPassed(key)) tally.add(key, this.#fingerprint(key, stored));
         return isBelow(key, to) && visit(key, value);
       });
-      if (!isAtEnd || end !== null) return;
-      countInGroup?.(null);
-      if (isConsecutive) this.#verifyTally(tally);
+      if (isAtEnd && end === null && isConsecutive) this.#verifyTally(tally);
     });
   }
 
   /** Adds about `maxBytes` of entries to a tally, which may have begun on an older version of the tree. */
-  advance(tally: Tally, maxBytes: number, visit?: (key: Uint8Array, fingerprint: number | null) => void): TallyStep {
+  advance(tally: Tally, maxBytes: number, visit?: (entry: Fingerprinted) => void): TallyStep {
     return this.#guard(() => {
       let sizeBytes = 0;
       const isComplete = this.#ascend(tally.next, null, (key, value, stored) => {
         const fingerprint = this.#fingerprint(key, stored);
         tally.add(key, fingerprint);
-        visit?.(key, fingerprint);
+        visit?.({ key, fingerprint, valueBytes: value.length });
         sizeBytes += ENTRY_BYTES + key.length + value.length;
         return sizeBytes < maxBytes;
       });
@@ -127,9 +134,31 @@ export class VerifiedTree implements Tree {
     });
   }
 
+  /** Returns all entries of a bucket of this version. */
+  readBucket(bucket: Bucket): VerifiedEntry[] {
+    return this.#guard(() => {
+      const entries: VerifiedEntry[] = [];
+      let digest = 0;
+      this.#tree.scan(bucket.from, bucket.to, (key, stored) => {
+        const previous = entries.at(-1)?.key;
+        if (previous !== undefined && compareBytes(previous, key) >= 0) throw this.#damage('keys are out of order');
+        const [value, fingerprint] = [this.#verifyChecksum(key, stored), this.#fingerprint(key, stored)];
+        entries.push({ key, value, fingerprint, valueBytes: value.length });
+        digest = updateDigest(digest, null, fingerprint);
+        return true;
+      });
+      if (entries.length !== bucket.keys)
+        throw this.#damage(`a range has ${entries.length} keys instead of ${bucket.keys}`);
+      if (digest !== bucket.digest) throw this.#damage('a range does not match its digest');
+      return entries;
+    });
+  }
+
   scanBackward(from: Uint8Array, to: Uint8Array | null, visit: Visit<Uint8Array>): void {
     if (to !== null && compareBytes(from, to) >= 0) return;
     if (this.#isPointRead(from, to)) return this.#visitKey(from, visit);
+    const buckets = this.#bucketReader();
+    if (buckets !== null) return this.#guard(() => buckets.scanBackward({ from, to }, visit));
     this.#guard(() => {
       if (this.#verifiesGaps && to !== null) this.#keyFrom(to);
       const lowest = this.#verifiesGaps ? EMPTY_BYTES : from;
@@ -140,6 +169,8 @@ export class VerifiedTree implements Tree {
   /** Does not read the entries in between: the count is right if it leads from the verified first key to the verified last one. */
   count(from: Uint8Array, to: Uint8Array | null): number {
     if (this.#isPointRead(from, to)) return Number(this.has(from));
+    const buckets = this.#bucketReader();
+    if (buckets !== null) return buckets.count({ from, to });
     return this.#guard(() => {
       const count = this.#tree.count(from, to);
       if (this.#verifiesGaps && isBelow(from, to)) this.#verifyCount(from, to, count);
@@ -148,6 +179,8 @@ export class VerifiedTree implements Tree {
   }
 
   skip(from: Uint8Array, to: Uint8Array | null, keys: number): Uint8Array | null {
+    const buckets = this.#bucketReader();
+    if (buckets !== null) return buckets.skip({ from, to }, keys);
     const next = this.#guard(() => this.#tree.skip(from, to, keys));
     if (!this.#verifiesGaps) return next;
     return this.#guard(() => {
@@ -159,7 +192,11 @@ export class VerifiedTree implements Tree {
   }
 
   snapshot(): Tree {
-    return new VerifiedTree(this.#tree.snapshot(), this.#context);
+    const copy = new VerifiedTree(this.#tree.snapshot(), this.#context);
+    copy.#isSnapshot = true;
+    // The digests of this version can be looked up only until the next transaction.
+    copy.#bucketReader();
+    return copy;
   }
 
   close(): void {
@@ -176,37 +213,13 @@ export class VerifiedTree implements Tree {
     if (value !== undefined) this.#guard(() => visit(key, value));
   }
 
-  /** The index has the key's hash, but a search misses it. Only the whole tree tells a hidden entry from a collision of hashes. */
-  #proveAbsent(key: Uint8Array): void {
-    this.advance(new Tally(), Number.POSITIVE_INFINITY, (found) => {
-      if (equalBytes(found, key)) throw this.#damage('a search misses an existing key');
-    });
-  }
-
-  /**
-   * Returns a function that takes the keys from `prefix` on, and null at the end of the tree. It verifies their number when they leave
-   * the group. null: `prefix` names no group.
-   */
-  #groupCounter(prefix: Uint8Array): ((key: Uint8Array | null) => void) | null {
-    const groups = this.#context.index()?.groups;
-    if (groups?.isGroup(prefix) !== true) return null;
-    let members = 0;
-    let hasLeft = false;
-    return (key) => {
-      if (hasLeft) return;
-      hasLeft = key === null || !startsWith(key, prefix);
-      if (key !== null && !hasLeft) members += Number(groups.isMember(prefix, key));
-      else if (members !== groups.sizeOf(prefix)) this.#proveGroupSize(groups, prefix, members);
-    };
-  }
-
-  /** Only the whole tree tells hidden entries from a collision of two groups' hashes. */
-  #proveGroupSize(groups: GroupCounts, prefix: Uint8Array, members: number): void {
-    let found = 0;
-    this.advance(new Tally(), Number.POSITIVE_INFINITY, (key) => {
-      if (startsWith(key, prefix) && groups.isMember(prefix, key)) found++;
-    });
-    if (found !== members) throw this.#damage('a scan misses existing keys');
+  /** A snapshot that has begun a tally of the whole tree continues without buckets, because only its end vouches for what was read. */
+  #bucketReader(): BucketReader | null {
+    if (this.#buckets !== null || !this.#verifiesGaps || (this.#isSnapshot && this.#scanned !== null))
+      return this.#buckets;
+    const ranges = this.#context.ranges();
+    if (ranges !== null) this.#buckets = new BucketReader(ranges, (bucket) => this.readBucket(bucket));
+    return this.#buckets;
   }
 
   #verifyTally({ keys, digest }: Tally): void {
@@ -278,11 +291,16 @@ export class VerifiedTree implements Tree {
   }
 
   #decode(key: Uint8Array, stored: Uint8Array, hash?: KeyHash): Uint8Array {
-    const value = this.#context.format.decode(key, stored);
-    if (value === null) throw this.#damage('an entry fails its checksum');
+    const value = this.#verifyChecksum(key, stored);
     const index = this.#context.index();
     if (index?.has(hash ?? index.hash(key), storedChecksum(stored)) === false)
       throw this.#damage('an entry is outdated');
+    return value;
+  }
+
+  #verifyChecksum(key: Uint8Array, stored: Uint8Array): Uint8Array {
+    const value = this.#context.format.decode(key, stored);
+    if (value === null) throw this.#damage('an entry fails its checksum');
     return value;
   }
 
@@ -306,11 +324,6 @@ export class VerifiedTree implements Tree {
 
 function isBelow(key: Uint8Array, bound: Uint8Array | null): boolean {
   return bound === null || compareBytes(key, bound) < 0;
-}
-
-function startsWith(key: Uint8Array, prefix: Uint8Array): boolean {
-  for (let i = prefix.length - 1; i >= 0; i--) if (key[i] !== prefix[i]) return false;
-  return true;
 }
 
 function isInside({ before, after }: Gap, key: Uint8Array): boolean {

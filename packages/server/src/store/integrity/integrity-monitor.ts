@@ -26,7 +26,7 @@ const IDLE_MS = 1_000;
 const SCRUB = { stepBytes: 64 * 1024, pauseMs: 400, fastBytes: 8 * 1024 * 1024, fastPauseMs: 20 } as const;
 /** The pause between two passes is a multiple of a pass's duration. */
 const SCRUB_REST = { minMs: 10_000, factor: 4 } as const;
-/** Point reads are not fully verified until the indexes are complete, so they are built fast. */
+/** Reads are not fully verified until the indexes are complete, so they are built fast. */
 const INDEXING = { stepBytes: 256 * 1024, pauseMs: 1 } as const;
 const BACKFILL = { stepBytes: 64 * 1024, pauseMs: 2, waitMs: 50 } as const;
 /** The first comparison waits longer for a large store, so that it does not slow down a rolling restart. */

@@ -1,0 +1,82 @@
+/** Answers reads of one version of a tree from whole buckets, each of which has matched its digest. */
+import { compareBytes, equalBytes } from '../../base/bytes.ts';
+import { isWithin, type KeyRange } from '../bounds.ts';
+import type { Visit } from '../ordered-store.ts';
+import type { Bucket, Fingerprinted, RangeDigests } from './range-digests.ts';
+
+export interface VerifiedEntry extends Fingerprinted {
+  readonly value: Uint8Array;
+}
+
+export class BucketReader {
+  readonly #digests: RangeDigests;
+  readonly #read: (bucket: Bucket) => readonly VerifiedEntry[];
+  /** The bucket that was read last. The next read often continues in it. */
+  #last: { readonly bucket: Bucket; readonly entries: readonly VerifiedEntry[] } | null = null;
+
+  /** `read` returns a bucket's entries, or throws `CorruptStore`. */
+  constructor(digests: RangeDigests, read: (bucket: Bucket) => readonly VerifiedEntry[]) {
+    this.#digests = digests;
+    this.#read = read;
+  }
+
+  get(key: Uint8Array): Uint8Array | undefined {
+    return this.#entriesOf(this.#digests.at(key)).find((entry) => equalBytes(entry.key, key))?.value;
+  }
+
+  scan(range: KeyRange, visit: Visit<Uint8Array>): void {
+    this.#digests.ascend(range.from, range.to, (bucket) =>
+      this.#entriesIn(bucket, range).every(({ key, value }) => visit(key, value)),
+    );
+  }
+
+  scanBackward(range: KeyRange, visit: Visit<Uint8Array>): void {
+    this.#digests.descend(range.from, range.to, (bucket) =>
+      this.#entriesIn(bucket, range)
+        .toReversed()
+        .every(({ key, value }) => visit(key, value)),
+    );
+  }
+
+  /** Reads only the buckets at the ends of the range. */
+  count(range: KeyRange): number {
+    let count = 0;
+    this.#digests.ascend(range.from, range.to, (bucket) => {
+      count += this.#countIn(bucket, range);
+      return true;
+    });
+    return count;
+  }
+
+  /** Returns the key after the first `keys` ones of the range; null: it has fewer. */
+  skip(range: KeyRange, keys: number): Uint8Array | null {
+    let left = keys;
+    let next: Uint8Array | null = null;
+    this.#digests.ascend(range.from, range.to, (bucket) => {
+      const count = this.#countIn(bucket, range);
+      if (left < count) next = this.#entriesIn(bucket, range)[left]?.key ?? null;
+      left -= count;
+      return left >= 0;
+    });
+    return next;
+  }
+
+  #countIn(bucket: Bucket, range: KeyRange): number {
+    return isInside(bucket, range) ? bucket.keys : this.#entriesIn(bucket, range).length;
+  }
+
+  #entriesIn(bucket: Bucket, range: KeyRange): readonly VerifiedEntry[] {
+    const entries = this.#entriesOf(bucket);
+    return isInside(bucket, range) ? entries : entries.filter(({ key }) => isWithin(range, key));
+  }
+
+  #entriesOf(bucket: Bucket): readonly VerifiedEntry[] {
+    if (bucket.keys === 0) return [];
+    if (this.#last?.bucket !== bucket) this.#last = { bucket, entries: this.#read(bucket) };
+    return this.#last.entries;
+  }
+}
+
+function isInside(inner: KeyRange, { from, to }: KeyRange): boolean {
+  return compareBytes(from, inner.from) <= 0 && (to === null || (inner.to !== null && compareBytes(inner.to, to) <= 0));
+}

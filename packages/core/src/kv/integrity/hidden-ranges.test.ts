@@ -1,0 +1,237 @@
+/** Compares every shape of request on a store whose pages hide, repeat or revert entries with a store in memory. */
+import { describe, expect, it } from 'vitest';
+import { ByteReader, compareBytes, EMPTY_BYTES, encoded, utf8 } from '../../base/bytes.ts';
+import { crc32c } from '../../base/crc32c.ts';
+import { draw, scaled } from '../../base/random.ts';
+import { encodeRaise } from '../../consensus/rules-version.ts';
+import { successor } from '../bounds.ts';
+import { MemoryStorage } from '../memory-storage.test-support.ts';
+import { OpenStore } from '../open-store.ts';
+import type { KvRequest, RangeRequest, RequestOp } from '../request.ts';
+import { KvStateMachine } from '../state-machine.ts';
+import type { VersionsView } from '../versioned-store.ts';
+import { VersionsHash } from '../versions-hash.ts';
+import { Watches } from '../watch/index.ts';
+import { isCorruptStore } from './damage.ts';
+import { apply, checkpoint, MisleadingEngine, open, type StoredEntry } from './misleading-engine.test-support.ts';
+
+const KEYS = 300;
+const LEASES = 12;
+const SEEDS = Array.from({ length: 12 }, (_, i) => i + 1);
+const TREES = ['current', 'past', 'leases', 'leased'] as const;
+const DAMAGES = ['hidden', 'repeated', 'reverted'] as const;
+
+type Below = (bound: number) => number;
+
+function randomOf(seed: number): Below {
+  let draws = 0;
+  return (bound) => scaled(draw(seed, 1, 0, draws++), bound);
+}
+
+const keyOf = (n: number): Uint8Array => utf8(`app/${Math.floor(n / 100)}/${String(n).padStart(3, '0')}`);
+
+function randomWrites(below: Below, count: number): KvRequest[] {
+  return Array.from({ length: count }, (_, i): KvRequest => {
+    const [n, kind, lease] = [below(KEYS), below(40), BigInt(1 + below(LEASES))];
+    if (kind < 3) return { type: 'leaseGrant', id: lease, ttlSeconds: 60 };
+    if (kind === 3) return { type: 'deleteRange', key: keyOf(n), rangeEnd: keyOf(n + 1 + below(12)) };
+    return { type: 'put', key: keyOf(n), value: utf8(`${i}`), lease: kind % 3 === 0 ? lease : 0n };
+  });
+}
+
+/** What a request is about: some adjacent keys, and an earlier revision. */
+interface Target {
+  readonly key: Uint8Array;
+  readonly rangeEnd: Uint8Array;
+  readonly revision: number;
+}
+
+type Shape = (machine: KvStateMachine, target: Target) => unknown;
+
+function read(machine: KvStateMachine, request: KvRequest): unknown {
+  const reading = machine.read(request);
+  if (reading.type === 'steps') {
+    for (;;) {
+      const result = reading.next();
+      if (result !== null) return result;
+    }
+  }
+  if (reading.type !== 'long') return reading;
+  const pairs = [];
+  while (!reading.isDone) pairs.push(...reading.next());
+  return [pairs, reading.outcome];
+}
+
+function range(options: (target: Target) => Partial<RangeRequest>): Shape {
+  return (machine, target) =>
+    read(machine, { type: 'range', key: target.key, rangeEnd: target.rangeEnd, ...options(target) });
+}
+
+function txn(success: readonly RequestOp[]): KvRequest & RequestOp {
+  return { type: 'txn', compare: [], success, failure: [] };
+}
+
+function watchFrom(machine: KvStateMachine, { key, rangeEnd, revision }: Target): unknown {
+  const watch = new Watches(machine).open({ keys: { from: key, to: rangeEnd }, fromRevision: revision }, () => {});
+  const events = [];
+  for (let news = watch.read(); news.type === 'events'; news = watch.read()) {
+    events.push(...news.events);
+    if (!news.more) break;
+  }
+  return events;
+}
+
+function hashOf(view: VersionsView): number {
+  const hash = new VersionsHash(view, view.revision);
+  while (hash.read(2_000));
+  return hash.value;
+}
+
+const everyLease = (): bigint[] => Array.from({ length: LEASES }, (_, i) => BigInt(i + 1));
+
+const SHAPES: Record<string, Shape> = {
+  key: range(() => ({ rangeEnd: EMPTY_BYTES })),
+  prefixOfOne: range(({ key }) => ({ rangeEnd: Uint8Array.of(...key, 0xff) })),
+  range: range(() => ({})),
+  nestedPrefix: range(() => ({ key: utf8('app/'), rangeEnd: utf8('app0') })),
+  countOnly: range(() => ({ countOnly: true })),
+  keysOnly: range(() => ({ keysOnly: true })),
+  limited: range(() => ({ limit: 2 })),
+  sorted: range(() => ({ sortTarget: 'mod', sortOrder: 'descend', limit: 3 })),
+  lastKey: range(() => ({ sortOrder: 'descend', limit: 1 })),
+  oldKey: range(({ revision }) => ({ revision, rangeEnd: EMPTY_BYTES })),
+  oldRange: range(({ revision }) => ({ revision })),
+  oldCount: range(({ revision }) => ({ revision, countOnly: true })),
+  nestedTxn: (machine, target) => apply(machine, txn([txn([{ type: 'range', ...target }])])),
+  comparison: (machine, { key }) => {
+    const rangeEnd = Uint8Array.of(...key, 0xff);
+    const isAbsent = { key, rangeEnd, target: 'create', result: 'equal', createRevision: 0 } as const;
+    return apply(machine, {
+      type: 'txn',
+      compare: [isAbsent],
+      success: [{ type: 'put', key: utf8('z') }],
+      failure: [],
+    });
+  },
+  put: (machine, { key }) => apply(machine, { type: 'put', key, prevKv: true }),
+  deletion: (machine, { key, rangeEnd }) => apply(machine, { type: 'deleteRange', key, rangeEnd, prevKv: true }),
+  watch: watchFrom,
+  leaseKeys: (machine) => everyLease().map((id) => read(machine, { type: 'leaseGet', id, keys: true })),
+  leaseList: (machine) => read(machine, { type: 'leaseList' }),
+  revocation: (machine) => everyLease().map((id) => apply(machine, { type: 'leaseRevoke', id })),
+  hash: (machine) => hashOf(machine.versions.view()),
+  snapshot: (machine) => crc32c(machine.openSnapshot().rest()),
+  compaction: (machine, { revision }) => {
+    const result = apply(machine, { type: 'compact', revision });
+    while (machine.continueCompaction());
+    return result;
+  },
+};
+
+/** Returns the answer together with the state's totals, which a wrongly applied entry would change. */
+function outcomeOf(shape: Shape, machine: KvStateMachine, target: Target): string {
+  const outcome = [shape(machine, target), machine.revision(), machine.keyCount(), machine.sizeBytes()];
+  return JSON.stringify(outcome, (_, value: unknown) =>
+    typeof value === 'bigint' || value instanceof Uint8Array ? String(value) : value,
+  );
+}
+
+/** Damages about a page of entries from `at` on. `older` is an earlier version of the tree. */
+function damage(
+  kind: (typeof DAMAGES)[number],
+  entries: StoredEntry[],
+  older: StoredEntry[],
+  at: number,
+  count: number,
+): StoredEntry[] {
+  const [from, to] = [entries[at]?.[0] ?? EMPTY_BYTES, entries[at + count]?.[0] ?? Uint8Array.of(0xff)];
+  const replacements = {
+    hidden: [],
+    repeated: entries.slice(at, at + count).map((entry) => entries[at - 1] ?? entry),
+    reverted: older.filter(([key]) => compareBytes(from, key) <= 0 && compareBytes(key, to) < 0),
+  };
+  return entries.toSpliced(at, count, ...replacements[kind]);
+}
+
+/** Writes in several checkpoints. Even seeds restart in between, and build their indexes during further writes. */
+function filled(seed: number, below: Below) {
+  const engine = new MisleadingEngine();
+  const model = new KvStateMachine();
+  let store = open(engine);
+  let older = new Map<string, StoredEntry[]>();
+  for (const machine of [store.machine, model]) apply(machine, encodeRaise(4));
+  for (let round = 0; round < 6; round++) {
+    if (round === 3 && seed % 2 === 0) store = open(engine);
+    if (round === 4) older = new Map(TREES.map((name) => [name, engine.entriesOf(name)]));
+    store.checksums.buildIndexes(5_000);
+    const writes = randomWrites(below, 1 + below(300));
+    for (const write of writes) apply(model, write);
+    checkpoint(store, ...writes);
+  }
+  store.checksums.buildIndexes(1e9);
+  const storage = Object.assign(new MemoryStorage(), { engine: () => engine });
+  const [image, state] = [encoded((writer) => store.save(writer)), encoded((writer) => model.save(writer))];
+  const copyStore = () => OpenStore.load(new ByteReader(image), storage, { supportedRules: 4, onDamage: () => {} });
+  const copyModel = (): KvStateMachine => {
+    const copy = new KvStateMachine();
+    copy.load(new ByteReader(state));
+    return copy;
+  };
+  return { engine, older, store, model, copyStore, copyModel };
+}
+
+describe.each(SEEDS)('seed %i', (seed) => {
+  it('every shape of request gives the right result, or fails with CorruptStore if entries are damaged (I9)', () => {
+    const below = randomOf(seed);
+    const { engine, older, model, copyStore, copyModel } = filled(seed, below);
+    const current = engine.entriesOf('current');
+    const at = 1 + below(current.length - 1);
+    const key = current[at]?.[0] ?? EMPTY_BYTES;
+    const rangeEnd = successor(current[at + below(60)]?.[0] ?? keyOf(KEYS));
+    const target = { key, rangeEnd, revision: 1 + below(model.revision()) };
+    const kind = DAMAGES[seed % DAMAGES.length] ?? 'hidden';
+    const damaged = TREES.map((name) => {
+      const entries = engine.entriesOf(name);
+      const near = entries.findIndex(([each]) => String(each).includes(String(key)));
+      const start = Math.max(1, near < 0 ? below(entries.length) : near);
+      return [name, damage(kind, entries, older.get(name) ?? [], start, 1 + below(8))] as const;
+    });
+    let failures = 0;
+    for (const [name, shape] of Object.entries(SHAPES)) {
+      const expected = outcomeOf(shape, copyModel(), target);
+      engine.shown.clear();
+      expect(outcomeOf(shape, copyStore().machine, target), `${name}, intact`).toBe(expected);
+      for (const [tree, entries] of damaged) {
+        engine.shown.clear();
+        const store = copyStore();
+        engine.shown.set(tree, entries);
+        try {
+          expect(outcomeOf(shape, store.machine, target), `${name}, ${kind} in ${tree}`).toBe(expected);
+        } catch (error) {
+          if (!isCorruptStore(error)) throw error;
+          expect(store.damage).not.toBeNull();
+          failures++;
+        }
+      }
+    }
+    expect(failures).toBeGreaterThan(0);
+  });
+
+  it('a view that is read after later checkpoints gives the right pairs and counts, and notices a hidden entry (I9)', () => {
+    const below = randomOf(seed);
+    const { engine, store, model } = filled(seed, below);
+    const entries = engine.entriesOf('current');
+    const [intact, misled] = [store.machine.versions.view(), store.machine.versions.view()];
+    for (let round = 0; round < 2; round++) checkpoint(store, ...randomWrites(below, 300));
+    const [from, to, keys] = [keyOf(below(50)), keyOf(KEYS - below(50)), 1 + below(20)];
+    const { count, next } = intact.current.countSome(from, to, keys);
+    expect(count).toBe(model.versions.current.count(from, next ?? to));
+    expect(hashOf(intact)).toBe(hashOf(model.versions.view()));
+    const at = below(entries.length);
+    const key = entries[at]?.[0] ?? EMPTY_BYTES;
+    engine.shown.set('current', entries.toSpliced(at, 1));
+    const corrupt = expect.objectContaining({ code: 'CorruptStore' });
+    expect(() => misled.current.get(key)).toThrow(corrupt);
+    expect(() => misled.current.scanBackward(key, null, () => true)).toThrow(corrupt);
+  });
+});

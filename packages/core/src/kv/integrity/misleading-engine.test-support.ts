@@ -1,0 +1,92 @@
+import { compareBytes, EMPTY_BYTES, equalBytes } from '../../base/bytes.ts';
+import { isWithin } from '../bounds.ts';
+import { encodeKvRequest } from '../codec.ts';
+import type { Engine, Tree } from '../engine.ts';
+import { MemoryEngine } from '../memory-engine.ts';
+import { OpenStore } from '../open-store.ts';
+import type { KvRequest, KvResult } from '../request.ts';
+import type { KvStateMachine } from '../state-machine.ts';
+
+export type StoredEntry = readonly [key: Uint8Array, bytes: Uint8Array];
+
+/** Shows other contents than it has written, also in trees that are already open, and keeps the true numbers of keys. */
+export class MisleadingEngine extends MemoryEngine {
+  /** The entries to show in place of a tree's own. */
+  readonly shown = new Map<string, readonly StoredEntry[]>();
+  lookups = 0;
+
+  constructor() {
+    super(() => undefined);
+  }
+
+  /** Returns what was written. */
+  entriesOf(name: string): StoredEntry[] {
+    const entries: StoredEntry[] = [];
+    super.tree(name).scan(EMPTY_BYTES, null, (key, bytes) => entries.push([key, bytes]) > 0);
+    return entries;
+  }
+
+  /** `bytes` null: the entry is hidden. */
+  show(name: string, key: Uint8Array, bytes: Uint8Array | null): void {
+    const entries = this.entriesOf(name).filter(([each]) => !equalBytes(each, key));
+    if (bytes !== null) entries.push([key, bytes]);
+    this.shown.set(
+      name,
+      entries.sort(([a], [b]) => compareBytes(a, b)),
+    );
+  }
+
+  override tree(name: string): Tree {
+    const real = super.tree(name);
+    const shown = (): Reads => {
+      this.lookups++;
+      const entries = this.shown.get(name);
+      return entries === undefined ? real : readsOf(entries);
+    };
+    const tree: Tree = {
+      size: real.size,
+      get: (key) => shown().get(key),
+      has: (key) => shown().get(key) !== undefined,
+      scan: (...range) => shown().scan(...range),
+      scanBackward: (...range) => shown().scanBackward(...range),
+      count: (...range) => shown().count(...range),
+      skip: (...range) => shown().skip(...range),
+      snapshot: () => tree,
+      close: () => undefined,
+    };
+    return tree;
+  }
+}
+
+type Reads = Pick<Tree, 'get' | 'scan' | 'scanBackward' | 'count' | 'skip'>;
+
+function readsOf(entries: readonly StoredEntry[]): Reads {
+  const within = (from: Uint8Array, to: Uint8Array | null) => entries.filter(([key]) => isWithin({ from, to }, key));
+  return {
+    get: (key) => entries.find(([each]) => equalBytes(each, key))?.[1],
+    scan: (from, to, visit) => void within(from, to).every((entry) => visit(...entry)),
+    scanBackward: (from, to, visit) => void within(from, to).findLast((entry) => !visit(...entry)),
+    count: (from, to) => within(from, to).length,
+    skip: (from, to, keys) => within(from, to)[keys]?.[0] ?? null,
+  };
+}
+
+export function open(engine: Engine): OpenStore {
+  return new OpenStore('store', engine, { supportedRules: 4, onDamage: () => undefined });
+}
+
+export function apply(
+  machine: Pick<KvStateMachine, 'appliedIndex' | 'apply'>,
+  request: KvRequest | Uint8Array,
+): KvResult | null {
+  const index = machine.appliedIndex() + 1;
+  const origin = { member: 1, boot: 1, sequence: index, acknowledgedThrough: index - 1 };
+  const command = request instanceof Uint8Array ? request : encodeKvRequest(request);
+  return machine.apply({ term: 1, index, origin, command });
+}
+
+export function checkpoint(store: OpenStore, ...requests: readonly (KvRequest | Uint8Array)[]): void {
+  for (const request of requests) apply(store.machine, request);
+  store.commit(1, 1);
+  store.settle('done', { index: store.machine.appliedIndex(), term: 1 });
+}
