@@ -92,6 +92,8 @@ export interface DurableStateMachine<Result, Query, Answer> extends StateMachine
   /** Begins to make the complete staged store durable. `term` is the term of its last entry. */
   finishStage(token: number, term: number): void;
   discardStage(): void;
+  /** Whether `open` found no store, and created an empty one. Missing: unknown. */
+  readonly isStoreNew?: boolean;
   /** The first evidence that the store is damaged, until `adopt`. Missing: the machine detects none. */
   readonly damage?: PolderError | null;
   /**

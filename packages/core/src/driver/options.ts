@@ -32,6 +32,8 @@ export type DriverEvent =
   /** This member has found its state damaged. A repair begins, or the member stops. */
   | { readonly type: 'damageFound'; readonly code: string; readonly message: string; readonly repairs: boolean }
   | { readonly type: 'repaired'; readonly index: number }
+  /** The store was missing at a start. The log is whole, so applying it again restores the state. */
+  | { readonly type: 'storeMissing' }
   /** A chunk of a snapshot leaves for a peer. Chunks may be sent more than once. */
   | {
       readonly type: 'chunkSent';

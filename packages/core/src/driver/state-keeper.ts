@@ -111,11 +111,14 @@ export class StateKeeper extends Archived {
   }
 
   #start(): void {
-    const { stateMachine } = this.#options;
+    const { stateMachine, durable } = this.#options;
     const log = this.#port.recovered();
     assert(log !== null, 'the log is open');
     const recovered = this.#checkpoints?.join(log) ?? log;
     assert(stateMachine.appliedIndex() === recovered.snapshotIndex, 'the state is the snapshot’s');
+    // A member creates its store before it appends its first entry.
+    const hasEntries = log.entries.length > 0 || (log.accepted?.length ?? 0) > 0;
+    if (hasEntries && durable?.isStoreNew === true) this.#report({ type: 'storeMissing' });
     this.#startReplica(log, { recovered, configuration: stateMachine.configuration() });
   }
 

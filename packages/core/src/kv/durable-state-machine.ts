@@ -147,6 +147,10 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
     return this.#name;
   }
 
+  get isStoreNew(): boolean {
+    return this.#opened?.engine.isNew === true;
+  }
+
   /** The first evidence that the current store is damaged; null: there is none. */
   get damage(): PolderError | null {
     return this.#isLost ? storeIsLost() : (this.#opened?.damage ?? null);

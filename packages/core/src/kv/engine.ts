@@ -59,6 +59,8 @@ export interface Engine {
   tree(name: string): Tree;
   /** The record of the last settled transaction; null: there was none. */
   readonly record: Uint8Array | null;
+  /** Whether the engine's file was missing or empty when it was opened. Missing: unknown. */
+  readonly isNew?: boolean;
   /** Size on disk. */
   readonly sizeBytes: number;
   /**

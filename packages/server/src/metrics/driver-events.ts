@@ -46,6 +46,13 @@ export class DriverEvents {
       case 'repaired':
         this.#counts.repairs++;
         return this.#logger.warn({ code: 'StoreRepaired', index: event.index }, 'the data is repaired; check the disk');
+      case 'storeMissing':
+        this.#counts.damages++;
+        this.#counts.repairs++;
+        return this.#logger.warn(
+          { code: 'StoreRepaired' },
+          'the store was missing, and is rebuilt from the log; check the disk',
+        );
       case 'chunkSent':
         return this.#onChunkSent(event, nameOf);
       case 'sendingEnded':

@@ -55,6 +55,7 @@ const MEMORY_BYTES = 32 * 1024 * 1024;
 export class LmdbEngine implements Engine {
   readonly crc32 = crc32;
   readonly hashSeed = [randomInt(2 ** 32), randomInt(2 ** 32)] as const;
+  readonly isNew: boolean;
   readonly #options: LmdbEngineOptions;
   readonly #pageCheck: PageCheck;
   readonly #closing = new AbortController();
@@ -82,6 +83,7 @@ export class LmdbEngine implements Engine {
     this.#options = options;
     this.#file = file;
     this.#pageCheck = pageCheck;
+    this.isNew = !pageCheck.hasFoundFile;
     this.#settled.resolve();
     this.#view = this.#newView();
     this.#state = this.#readState();

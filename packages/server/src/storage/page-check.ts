@@ -23,6 +23,7 @@ export class PageCheck {
   readonly #path: string;
   readonly #smallBytes: number;
   #isPending = false;
+  #hasFoundFile = false;
 
   constructor(path: string, smallBytes = SMALL_FILE_BYTES) {
     this.#path = path;
@@ -32,6 +33,11 @@ export class PageCheck {
   /** Whether `inBackground` has yet to pass. */
   get isPending(): boolean {
     return this.#isPending;
+  }
+
+  /** Whether `beforeOpen` has found a file that is not empty. */
+  get hasFoundFile(): boolean {
+    return this.#hasFoundFile;
   }
 
   /** Throws `CorruptStore`, `ForeignStore`, `UnknownFormat`, or `DiskFull` if a new file would not fit on the disk. */
@@ -47,6 +53,7 @@ export class PageCheck {
       const { size } = await file.stat();
       // The file is empty if the member died while creating it.
       if (size === 0) return;
+      this.#hasFoundFile = true;
       const marker = await readFile(this.#markerPath, 'utf8').catch(() => '');
       const isWhole = size <= this.#smallBytes || marker === this.#markerOf('checking');
       await runSteps(verifyPages(this.#path, file.fd, isWhole ? 'all' : 'catalog'), nextTurn);

@@ -148,6 +148,24 @@ describe.each(['raft', 'paxos'] as const)('a damaged store under %s', (consensus
 });
 
 it.each(['raft', 'paxos'] as const)(
+  'a store that is rebuilt from a whole log is counted as repaired (%s)',
+  async (consensus) => {
+    const dataDirectory = temporaryDirectory();
+    const options = { consensus, dataDirectory, name: 'm1', members: await loopbackMembers(1), timing: FAST_TIMING };
+    for (const [start, isDeleted] of [false, false, true, false].entries()) {
+      if (isDeleted) rmSync(join(dataDirectory, 'store-0-0'));
+      const member = await track(startMember(options));
+      if (start === 0) await member.put('key', 'value');
+      expect(await valueAt(member, 'key')).toBe('value');
+      const { body } = await get(member, '/metrics');
+      expect(body).toContain(`polder_store_damages_total ${Number(isDeleted)}`);
+      expect(body).toContain(`polder_store_repairs_total ${Number(isDeleted)}`);
+      await member.close();
+    }
+  },
+);
+
+it.each(['raft', 'paxos'] as const)(
   'a member whose disk hangs fails /livez, and still closes (%s)',
   async (consensus) => {
     const hang = { until: null as Promise<void> | null };
