@@ -35,7 +35,7 @@ import type { Exposition, MetricSource } from '../metrics/exposition.ts';
 import { RegistersClient } from '../registers/registers-client.ts';
 import { firstMembers, RegistersService } from '../registers/registers-service.ts';
 import { checkRegistersSettings, type RegistersSettings } from '../registers/settings.ts';
-import { LmdbStorage } from '../storage/lmdb-storage.ts';
+import { DAMAGED_STORE, LmdbStorage } from '../storage/lmdb-storage.ts';
 import { QUOTA_BYTES, SpaceMonitor } from '../storage/space-monitor.ts';
 import { IntegrityMonitor, isDamaged } from '../store/integrity/integrity-monitor.ts';
 import { LeaseKeeper } from '../store/lease/lease-keeper.ts';
@@ -298,6 +298,12 @@ function spaceMonitorOf(
     isAlarmed,
     onFull: (why) =>
       why === null ? logger.info('writes are accepted again') : logger.warn(`this member refuses writes: ${why}`),
+    isRepairing: () => host.status().isRepairing,
+    onRepairShort: () =>
+      logger.warn(
+        { directory: dataDirectory },
+        `the repair needs disk space for about twice the data, and waits if it has less; free some, or delete ${DAMAGED_STORE} in the data directory, which is kept only for diagnosis`,
+      ),
     onDisk: (isShort) => {
       if (!isShort) return logger.info('the disk has free space again');
       logger.warn('the disk is nearly full; this member refuses writes until there is free space');

@@ -10,7 +10,7 @@ import { removeCopy } from './store-copy.ts';
 import { isStoreName } from './store-name.ts';
 
 /** The last store that was found damaged. It is kept for diagnosis, and never opened again. */
-const DAMAGED_STORE = 'damaged-store';
+export const DAMAGED_STORE = 'damaged-store';
 
 export interface LmdbStorageOptions {
   /**

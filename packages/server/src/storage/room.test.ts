@@ -16,7 +16,7 @@ import { utf8 } from '@polder/core';
 import type { KvRequest } from '@polder/core/kv';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { freePort } from '@polder/test-support/ports';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { type Member, type MemberConfig, startMember } from '../embed/member.ts';
 import type { MemberEnvironment } from '../host/options.ts';
 import { LmdbStorage, type LmdbStorageOptions, type MemberStorage } from './lmdb-storage.ts';
@@ -273,4 +273,33 @@ describe('the space on a disk', () => {
     expect(space.admits({ type: 'deleteRange', key: utf8('k') })).toBe(true);
     space.stop();
   });
+});
+
+it('reports each repair that lacks disk space once, also if the disk was nearly full before', async () => {
+  vi.useFakeTimers();
+  const state = { isRepairing: false, freeBytes: 0, reports: 0 };
+  const monitor = new SpaceMonitor({
+    directory,
+    usedBytes: () => 0,
+    quotaBytes: 1,
+    storeIsFull: () => false,
+    spaceOf: async () => ({ freeBytes: state.freeBytes, totalBytes: 100 * RESERVE_BYTES }),
+    isRepairing: () => state.isRepairing,
+    onRepairShort: () => state.reports++,
+  });
+  const reportsAfter = async (change: Partial<typeof state>): Promise<number> => {
+    Object.assign(state, change);
+    await vi.advanceTimersByTimeAsync(5_000);
+    return state.reports;
+  };
+  try {
+    expect(await reportsAfter({})).toBe(0);
+    expect(await reportsAfter({ isRepairing: true })).toBe(1);
+    expect(await reportsAfter({ isRepairing: false, freeBytes: 10 * RESERVE_BYTES })).toBe(1);
+    expect(await reportsAfter({ isRepairing: true })).toBe(1);
+    expect(await reportsAfter({ freeBytes: 0 })).toBe(2);
+  } finally {
+    monitor.stop();
+    vi.useRealTimers();
+  }
 });

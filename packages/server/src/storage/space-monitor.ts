@@ -20,6 +20,10 @@ export interface SpaceMonitorOptions {
   readonly storeIsFull: () => boolean;
   /** Returns whether a client has stopped writes with etcd's alarm. Default: never. */
   readonly isAlarmed?: () => boolean;
+  /** Returns whether the member is replacing its damaged store. Default: never. */
+  readonly isRepairing?: () => boolean;
+  /** Called once in each repair during which the disk lacks space. */
+  readonly onRepairShort?: () => void;
   /** Called when the disk is nearly full, and when it has space again. */
   readonly onDisk?: (isShort: boolean) => void;
   /**
@@ -70,11 +74,13 @@ export class SpaceMonitor {
   #checking: Promise<void> | null = null;
   /** Last value that `onFull` was called with. */
   #reported: string | null = null;
+  #hasReportedRepair = false;
 
   constructor(options: SpaceMonitorOptions) {
     this.#options = options;
     this.#timer = setInterval(() => {
       this.#report();
+      this.#reportRepair();
       void this.check();
     }, options.everyMs ?? EVERY_MS);
     this.#timer.unref();
@@ -122,6 +128,15 @@ export class SpaceMonitor {
     if (why === null && wasQuota && usedBytes() >= quotaBytes * FREE_AGAIN_SHARE) return;
     this.#reported = why;
     onFull?.(why);
+  }
+
+  #reportRepair(): void {
+    const { isRepairing, storeIsFull, onRepairShort } = this.#options;
+    if (isRepairing?.() !== true) this.#hasReportedRepair = false;
+    else if (!this.#hasReportedRepair && (this.#diskIsShort || storeIsFull())) {
+      this.#hasReportedRepair = true;
+      onRepairShort?.();
+    }
   }
 
   /** On a busy machine a check may be late. Until then, accept no more than the last one found space for. */
