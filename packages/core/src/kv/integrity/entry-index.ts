@@ -12,12 +12,15 @@ import { type BucketSource, type Fingerprinted, RangeDigests } from './range-dig
 import { type EntryChange, Tally } from './tally.ts';
 import type { VerifiedTree } from './verified-tree.ts';
 
+/** The history has more entries, and fewer short reads. */
+const BUCKET_KEYS = { mutable: 8, history: 16 } as const;
+
 export class EntryIndex {
   /** Whether the index has each entry's checksum. */
   readonly hasKeys: boolean;
   readonly #seed: HashSeed;
   readonly #table = new ChecksumTable();
-  #ranges = new RangeDigests();
+  #ranges: RangeDigests;
   /** The entries that the index has so far; null: it is complete. */
   #built: Tally | null = new Tally();
   /** The changes of the transaction in progress. */
@@ -25,6 +28,7 @@ export class EntryIndex {
 
   constructor(hasKeys: boolean, seed: HashSeed) {
     this.hasKeys = hasKeys;
+    this.#ranges = new RangeDigests(hasKeys ? BUCKET_KEYS.mutable : BUCKET_KEYS.history);
     this.#seed = seed;
   }
 
@@ -108,7 +112,7 @@ export class EntryIndex {
   /** The index must be new, and have the seed of the saved one. */
   load(reader: ByteReader): void {
     this.#table.load(reader);
-    this.#ranges = RangeDigests.load(reader);
+    this.#ranges.load(reader);
     this.#built = Tally.load(reader);
     const readChecksum = (): number | null => {
       const value = reader.varint();

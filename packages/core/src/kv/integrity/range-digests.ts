@@ -7,11 +7,10 @@ import { isWithin, type KeyRange, successor } from '../bounds.ts';
 import { MemoryStore } from '../memory-store.ts';
 import { type EntryChange, updateDigest } from './tally.ts';
 
-/** A new bucket is full at either limit. Smaller buckets need more memory, and larger ones slow down short reads. */
-const NEW_KEYS = 16;
+/** A new bucket is full at this size, even with few keys. */
 const NEW_BYTES = 32 * 1024;
-/** A bucket that grows beyond this is split, for which its earlier entries are read once. */
-const MAX_KEYS = 48;
+/** A bucket that grows beyond this many times the keys of a new one is split, for which its earlier entries are read once. */
+const MAX_GROWTH = 3;
 /** A bucket that shrinks below this is merged into the one before it, if that has room. */
 const MIN_KEYS = 4;
 
@@ -33,10 +32,13 @@ export type BucketSource = (bucket: Bucket) => readonly Fingerprinted[] | null;
 const WHOLE_EMPTY: Bucket = { from: EMPTY_BYTES, to: null, keys: 0, digest: 0 };
 
 export class RangeDigests {
+  readonly #newKeys: number;
   /** By `from`. The buckets cover all possible keys without overlap. */
   #buckets = new MemoryStore<Bucket>();
 
-  constructor() {
+  /** `newKeys`: the number of keys in a new bucket. Smaller buckets need more memory, and larger ones slow down short reads. */
+  constructor(newKeys: number) {
+    this.#newKeys = newKeys;
     this.#put(WHOLE_EMPTY);
   }
 
@@ -67,7 +69,7 @@ export class RangeDigests {
   /** Returns the version after a transaction, and leaves this one to the readers of the old tree. `changes` are ordered by key. */
   after(changes: readonly EntryChange[], source: BucketSource): RangeDigests {
     if (changes.length === 0) return this;
-    const next = new RangeDigests();
+    const next = new RangeDigests(this.#newKeys);
     next.#buckets = this.#buckets.snapshot();
     for (let start = 0, end = 0; start < changes.length; start = end) {
       const old = this.at((changes[start] as EntryChange).key);
@@ -76,7 +78,7 @@ export class RangeDigests {
         keys += change.addedKeys;
         digest = updateDigest(digest, change.before, change.after);
       }
-      const entries = keys > MAX_KEYS ? source(old) : null;
+      const entries = keys > MAX_GROWTH * this.#newKeys ? source(old) : null;
       if (entries === null) next.#replace({ from: old.from, to: old.to, keys, digest });
       else next.#divide(old, merge(entries, changes.slice(start, end)));
     }
@@ -93,15 +95,14 @@ export class RangeDigests {
     });
   }
 
-  static load(reader: ByteReader): RangeDigests {
-    const loaded = new RangeDigests();
+  /** The digests must be new. */
+  load(reader: ByteReader): void {
     let to: Uint8Array | null = null;
     for (let left = reader.varint(); left > 0; left--) {
       const from = reader.bytes();
-      loaded.#put({ from, to, keys: reader.u32() | 0, digest: reader.u32() | 0 });
+      this.#put({ from, to, keys: reader.u32() | 0, digest: reader.u32() | 0 });
       to = from;
     }
-    return loaded;
   }
 
   #before(bound: Uint8Array | null): Bucket {
@@ -119,7 +120,7 @@ export class RangeDigests {
 
   #replace(bucket: Bucket): void {
     const previous = bucket.keys < MIN_KEYS && bucket.from.length > 0 ? this.#before(bucket.from) : null;
-    if (previous === null || (bucket.keys > 0 && previous.keys >= NEW_KEYS)) return this.#put(bucket);
+    if (previous === null || (bucket.keys > 0 && previous.keys >= this.#newKeys)) return this.#put(bucket);
     this.#buckets.delete(bucket.from);
     const digest = (previous.digest + bucket.digest) | 0;
     this.#put({ from: previous.from, to: bucket.to, keys: previous.keys + bucket.keys, digest });
@@ -130,7 +131,7 @@ export class RangeDigests {
     let { from } = range;
     let [keys, digest, bytes] = [0, 0, 0];
     for (const { key, fingerprint, valueBytes } of entries) {
-      if (keys >= NEW_KEYS || bytes >= NEW_BYTES) {
+      if (keys >= this.#newKeys || bytes >= NEW_BYTES) {
         // A copy, because the key may share the memory of a whole log entry.
         const to = new Uint8Array(key);
         this.#put({ from, to, keys, digest });
