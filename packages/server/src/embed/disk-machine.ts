@@ -20,13 +20,12 @@ import {
 } from '@polder/core';
 import { asError } from '../base/errors.ts';
 import { syncDirectory } from '../storage/disk/sync-directory.ts';
+import { DAMAGED_STORE, isStoreName } from '../storage/store-name.ts';
 import { ArrivingCopy, CopySource } from './disk-copy.ts';
 import { type Applied, Execution, type ExecutionOptions, failed } from './execution.ts';
 import { type Answered, answerOf, type Query } from './replicated-machine.ts';
 import type { DiskStateMachine, ValueCodec } from './state-machine.ts';
 
-const STORE = /^store-[0-9]+-[0-9]+$/;
-const DAMAGED_STORE = 'damaged-store';
 const NOTHING_LOST = 'Nothing is lost: start again once the cause is removed';
 
 /** A state machine that finds damage in its files, and is then replaced by a copy from the leader. */
@@ -204,7 +203,7 @@ export class DiskMachine<Command, Result, View> implements DurableStateMachine<A
     const remove = async (): Promise<void> => {
       await this.#dropped;
       const names = await readdir(this.#options.directory);
-      const others = names.filter((name) => STORE.test(name) && name !== store && name !== this.#staging?.name);
+      const others = names.filter((name) => isStoreName(name) && name !== store && name !== this.#staging?.name);
       for (const name of others) await rm(this.#pathOf(name), { recursive: true, force: true });
     };
     // If this fails, the space stays in use until the next start, which removes the directory again.

@@ -7,10 +7,7 @@ import { syncDirectory } from './disk/sync-directory.ts';
 import { LmdbEngine } from './lmdb-engine.ts';
 import { PageCheck } from './page-check.ts';
 import { removeCopy } from './store-copy.ts';
-import { isStoreName } from './store-name.ts';
-
-/** The last store that was found damaged. It is kept for diagnosis, and never opened again. */
-export const DAMAGED_STORE = 'damaged-store';
+import { DAMAGED_STORE, isStoreName } from './store-name.ts';
 
 export interface LmdbStorageOptions {
   /**
