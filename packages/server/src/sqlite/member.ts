@@ -1,7 +1,7 @@
 /** The parts of a member's host that the components of a replicated database use. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { PolderError } from '@polder/core';
-import { OperationError, stopped } from '../base/errors.ts';
+import { PolderError } from '@polder/core';
+import { stopped } from '../base/errors.ts';
 import type { HostedOnDisk } from '../embed/replicated-on-disk.ts';
 import type { CallOptions } from '../host/calls.ts';
 import { repairing } from '../host/not-serving.ts';
@@ -13,8 +13,8 @@ export type Hosted = HostedOnDisk<Uint8Array, boolean, null>;
 
 const POLL_MS = 10;
 const RETRY_MS = 100;
-/** The errors of a read that reached no leader. */
-const LEADERLESS_CODES = new Set(['NoLeader', 'NotApplied', 'Unknown']);
+/** The errors of a read that reached no leader, or must wait for a repair. */
+const TRANSIENT_CODES = new Set(['NoLeader', 'NotApplied', 'Unknown', 'CorruptStore']);
 
 export class SqliteMember {
   readonly host: Hosted['host'];
@@ -76,9 +76,12 @@ export class SqliteMember {
     const endMs = performance.now() + (options.timeoutMs ?? CALL_TIMEOUT_MS);
     for (let limits = options; ; limits = { ...options, timeoutMs: endMs - performance.now() }) {
       try {
-        return (await this.host.whenCurrent(() => use(this.publish()), limits)).value;
+        // The host calls this in its own turn, where an error would stop the member.
+        const { value: outcome } = await this.host.whenCurrent(() => attempt(() => use(this.publish())), limits);
+        if ('error' in outcome) throw outcome.error;
+        return outcome.value;
       } catch (error) {
-        const isTransient = error instanceof OperationError && LEADERLESS_CODES.has(error.code);
+        const isTransient = error instanceof PolderError && TRANSIENT_CODES.has(error.code);
         if (!isTransient || this.closed.aborted || performance.now() + 2 * RETRY_MS > endMs) throw error;
       }
       await sleep(RETRY_MS);
@@ -101,5 +104,13 @@ export class SqliteMember {
       members: [this.host.options.self.name],
       error,
     });
+  }
+}
+
+function attempt<Value>(work: () => Value): { readonly value: Value } | { readonly error: unknown } {
+  try {
+    return { value: work() };
+  } catch (error) {
+    return { error };
   }
 }

@@ -3,9 +3,10 @@ import { existsSync, rmSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { temporaryDirectory } from '@polder/test-support/directories';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { column, numbers, SqliteCluster, startAlone } from './cluster.test-support.ts';
 import { type ReplicatedSqlite, replicatedSqlite } from './index.ts';
+import { SqliteMachine } from './machine/machine.ts';
 
 const SCHEMA = `create table accounts (note text); insert into accounts values ('balance=1000'); create table others (n); ${numbers(5)} insert into others select i from n`;
 const NOTES = 'select note from accounts';
@@ -62,6 +63,17 @@ it.each([
   await expect.poll(() => isSetAside(all[at])).toBe(true);
   await all[at].execute('insert into others values (6)');
   for (const db of all) expect(await column(db, NOTES)).toEqual(['balance=1000']);
+});
+
+it('an error in the table of migrations fails the call, and not its member', async () => {
+  const db = await startAlone();
+  await db.migrate(SCHEMA);
+  const find = vi
+    .spyOn(SqliteMachine.prototype, 'findMigration')
+    .mockThrowOnce(new Error('database disk image is malformed'));
+  onTestFinished(() => find.mockRestore());
+  await expect(db.migrate(SCHEMA)).rejects.toThrow(/malformed/);
+  expect(await column(db, NOTES)).toEqual(['balance=1000']);
 });
 
 it('damage in the shadow is not replicated by a transaction or a migration', async () => {
