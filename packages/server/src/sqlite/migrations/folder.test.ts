@@ -64,6 +64,16 @@ it.each([
   expect(await readMigrations(folder)).toEqual([{ name: '1', sql: `${up}\ncreate table t (a);\n` }]);
 });
 
+it.each([
+  ['001.do.users.sql', '001.undo.users.sql'],
+  ['0001.users.sql', '0001.users.rollback.sql'],
+  ['2024-users-up.sql', '2024-users-down.sql'],
+  ['V1__users.sql', 'U1__users.sql'],
+  ['1_scale_down.sql', '1_scale_down_down.sql'],
+])('reads %s, but not %s', async (up, down) => {
+  expect(await readMigrations(folderWith({ [up]: 'up', [down]: 'down' }))).toMatchObject([{ sql: 'up' }]);
+});
+
 it('keeps what follows a comment that only looks like a down section', async () => {
   const sql = 'create table votes (\n-- down\ndown integer);';
   expect(await readMigrations(folderWith({ '1.sql': sql }))).toEqual([{ name: '1', sql }]);

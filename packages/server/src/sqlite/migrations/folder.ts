@@ -25,7 +25,10 @@ interface MigrationFile {
 
 const JOURNAL = join('meta', '_journal.json');
 const UP_SUFFIX = /(?:\.up)?\.sql$/i;
-const DOWN_FILE = /(?:^|\.)down\.sql$/i;
+/** Files that undo a migration: `NAME.down.sql`, yoyo's `NAME.rollback.sql`, Postgrator's `1.undo.NAME.sql` and Flyway's `U1__NAME.sql`. */
+const DOWN_FILE = /(?:^|\.)(?:down|rollback)\.sql$|\.undo\.|^U[\d._]+__/i;
+/** This could be an ordinary name, such as `3_scale_down.sql`, so it counts only beside the file that it undoes. */
+const PAIRED_DOWN_SUFFIX = /([-_])(?:down|rollback|undo|revert)\.sql$/i;
 /** The line with which dbmate, goose and sql-migrate begin the statements that undo a migration. */
 const DOWN_SECTION = /^--\s*(?:migrate:|\+goose\s+|\+migrate\s+)down\b/im;
 /** The same in the `sqlite` package. It could be an ordinary comment, so it counts only in a file with `-- Up`. */
@@ -84,13 +87,19 @@ async function listMigrations(folder: string): Promise<MigrationFile[]> {
     .map((name) => ({ name, path: join(folder, name, 'migration.sql') }))
     .filter(({ path }) => existsSync(path));
   const plain = names
-    .filter((name) => UP_SUFFIX.test(name) && !DOWN_FILE.test(name))
+    .filter((name) => UP_SUFFIX.test(name) && !isDownFile(name, names))
     .map((name) => ({ name: name.replace(UP_SUFFIX, ''), path: join(folder, name) }))
     .sort((a, b) => NATURAL_ORDER.compare(a.name, b.name));
   if (nested.length === 0) return plain;
   // Prisma ignores files beside its folders. Without its lock file, skipping them would be a guess.
   if (plain[0] === undefined || names.includes('migration_lock.toml')) return nested;
   throw invalid(`The folder ${folder} has both NAME/migration.sql and files such as ${plain[0].path}. Use one layout.`);
+}
+
+function isDownFile(name: string, names: readonly string[]): boolean {
+  if (DOWN_FILE.test(name)) return true;
+  if (!PAIRED_DOWN_SUFFIX.test(name)) return false;
+  return ['$1up.sql', '.sql'].some((suffix) => names.includes(name.replace(PAIRED_DOWN_SUFFIX, suffix)));
 }
 
 /** Returns the sorted names, without hidden ones such as the `._NAME.sql` that macOS puts into archives. */
