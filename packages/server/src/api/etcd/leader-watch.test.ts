@@ -7,12 +7,12 @@ const NEEDED = { hasleader: 'true' };
 const NO_LEADER = { code: 14, message: 'etcdserver: no leader' };
 
 /** There is no leader in any test. */
-let status: { leader: 0; leaderChanges: number; isCutOff: boolean };
+let status: { leader: 0; leaderChanges: number; isCutOff: boolean; isDiskStalled: boolean; isDiskFull: boolean };
 let leaders: LeaderWatch;
 
 beforeEach(() => {
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
-  status = { leader: 0, leaderChanges: 1, isCutOff: false };
+  status = { leader: 0, leaderChanges: 1, isCutOff: false, isDiskStalled: false, isDiskFull: false };
   leaders = new LeaderWatch(() => status, EVERY_MS);
   return () => vi.useRealTimers();
 });
@@ -25,29 +25,33 @@ test('a call that requires a leader is served during an election, but not if the
   expect(method.handle(served, signal, null, NEEDED)).toBe(served);
   status.isCutOff = true;
   expect(() => method.handle(served, signal, null, NEEDED)).toThrow(expect.objectContaining(NO_LEADER));
-  status = { leader: 0, leaderChanges: 0, isCutOff: false };
+  status = { ...status, leaderChanges: 0, isCutOff: false };
   expect(() => method.handle(served, signal, null, NEEDED)).toThrow(expect.objectContaining(NO_LEADER));
   expect(method.handle(served, signal, null, {})).toBe(served);
   expect(method.handle(served, signal, null)).toBe(served);
 });
 
-test('a stream that requires a leader may begin during an election, and ends when the member is cut off', () => {
-  const failures: unknown[] = [];
-  const closed: string[] = [];
-  const open = (name: string, metadata: DuplexClient['metadata']) => {
-    const handler = { onMessage: () => {}, onClose: () => closed.push(name) };
-    const [, method] = leaders.guard(['/a', { type: 'duplex', open: () => handler }] satisfies [string, GrpcMethod]);
-    if (method.type !== 'duplex') throw new Error('it was duplex');
-    return method.open({ metadata, send: () => true, fail: (error) => failures.push(error), end: () => {} });
-  };
-  const stream = open('needs one', NEEDED);
-  open('waits', {});
-  vi.advanceTimersByTime(EVERY_MS);
-  expect(failures).toEqual([]);
-  status.isCutOff = true;
-  vi.advanceTimersByTime(EVERY_MS);
-  expect(failures).toMatchObject([NO_LEADER]);
-  stream.onClose?.();
-  expect(closed).toEqual(['needs one']);
-  expect(vi.getTimerCount()).toBe(0);
-});
+test.each(['isCutOff', 'isDiskStalled'] as const)(
+  'a stream that requires a leader may begin during an election, and ends when %s',
+  (fault) => {
+    const failures: unknown[] = [];
+    const closed: string[] = [];
+    const open = (name: string, metadata: DuplexClient['metadata']) => {
+      const handler = { onMessage: () => {}, onClose: () => closed.push(name) };
+      const [, method] = leaders.guard(['/a', { type: 'duplex', open: () => handler }] satisfies [string, GrpcMethod]);
+      if (method.type !== 'duplex') throw new Error('it was duplex');
+      return method.open({ metadata, send: () => true, fail: (error) => failures.push(error), end: () => {} });
+    };
+    const stream = open('needs one', NEEDED);
+    open('waits', {});
+    vi.advanceTimersByTime(EVERY_MS);
+    expect(failures).toEqual([]);
+    status[fault] = true;
+    vi.advanceTimersByTime(EVERY_MS);
+    expect(failures).toMatchObject([NO_LEADER]);
+    expect(() => open('comes later', NEEDED)).toThrow(expect.objectContaining(NO_LEADER));
+    stream.onClose?.();
+    expect(closed).toEqual(['needs one']);
+    expect(vi.getTimerCount()).toBe(0);
+  },
+);

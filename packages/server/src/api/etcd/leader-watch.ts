@@ -6,7 +6,7 @@ import type { DuplexClient, GrpcMethod } from '../grpc/server.ts';
 /** Time between checks for a leader. */
 const EVERY_MS = 250;
 
-type Seen = Pick<StoreStatus, 'isCutOff' | 'leaderChanges'>;
+type Seen = Pick<StoreStatus, 'isCutOff' | 'leaderChanges' | 'isDiskStalled' | 'isDiskFull'>;
 
 /**
  * Serves clients that prefer an error to waiting for a leader. They send the metadata `hasleader: true`, which etcd
@@ -26,7 +26,7 @@ export class LeaderWatch {
     this.#everyMs = everyMs;
   }
 
-  /** Makes a method refuse such clients while this member is cut off, and end their streams when that happens. */
+  /** Makes a method refuse such clients while this member is cut off, and end their streams when that happens or its disk stalls. */
   guard([path, method]: readonly [string, GrpcMethod]): [string, GrpcMethod] {
     if (method.type === 'unary') {
       // A call in progress continues, because nobody could say whether its request takes effect.
@@ -38,6 +38,7 @@ export class LeaderWatch {
     }
     const open: typeof method.open = (client) => {
       if (!this.#check(client.metadata)) return method.open(client);
+      if (this.#isStalled) throw noLeader();
       const handler = method.open(client);
       this.#add(client);
       const onClose = handler.onClose?.bind(handler);
@@ -63,6 +64,12 @@ export class LeaderWatch {
     return !isCutOff && leaderChanges > 0;
   }
 
+  /** A member whose disk hangs applies nothing, so its watches would stay silent. One that waits for space serves what it has. */
+  get #isStalled(): boolean {
+    const { isDiskStalled, isDiskFull } = this.#status();
+    return isDiskStalled && !isDiskFull;
+  }
+
   #add(client: DuplexClient): void {
     this.#clients.add(client);
     this.#timer ??= setInterval(() => this.#look(), this.#everyMs);
@@ -76,7 +83,7 @@ export class LeaderWatch {
   }
 
   #look(): void {
-    if (this.#isInCluster) return;
+    if (this.#isInCluster && !this.#isStalled) return;
     for (const client of this.#clients) client.fail(noLeader());
   }
 }
