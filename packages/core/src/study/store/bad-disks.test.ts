@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { paxosBadDisks } from '../paxos/searches.ts';
 import { BUGS } from '../protocols.ts';
 import { generalRaft, raftBadDisks } from '../raft/searches.ts';
+import { disk } from '../simulation/faults/index.ts';
 import { Run } from '../simulation/search/run.ts';
 import { unseen } from '../simulation/search/search.ts';
 import { formatTrace, parseTrace } from '../simulation/search/trace.ts';
@@ -49,8 +50,10 @@ describe('the invariants for bad disks', () => {
 
   it('catch a store that serves damaged data', () => {
     const search = raftBadDisks({ sabotage: { ...noSabotage(), integrityRules: { isIntact: () => true } } });
-    const rules = Array.from({ length: 12 }, (_, i) => new Run(search.spec, i + 1).play().violation?.rule);
-    expect(rules).toContain('Integrity');
+    // Most damage stops a member or shows when states are compared, before a client reads it.
+    const { spec } = search.faults(disk.storeRot());
+    const seeds = Array.from({ length: 100 }, (_, i) => i + 1);
+    expect(seeds.find((seed) => new Run(spec, seed).play().violation?.rule === 'Integrity')).toBeDefined();
   });
 });
 
