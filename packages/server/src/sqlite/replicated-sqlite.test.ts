@@ -96,6 +96,8 @@ describe('during a deployment', () => {
     const returning = (value: string) => () => value;
     leader.transaction('versioned', returning('old'), { version: '1' });
     expect(await follower.transaction('versioned', returning('new'), { version: '2' })()).toBe('new');
+    leader.transaction('bound', returning('old').bind(null));
+    expect(await follower.transaction('bound', returning('new').bind(null))()).toBe('new');
     expect(await follower.transaction('unknown', returning('here'))()).toBe('here');
   });
 });

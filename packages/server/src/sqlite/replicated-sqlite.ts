@@ -24,8 +24,9 @@ import { checkStatement, isReportingPragma } from './sql/rules.ts';
 import { isSelect, leadingWords } from './sql/tokens.ts';
 import type { BoundStatement, Row, SQLInputValue, Sql, StatementOptions, StatementResult } from './sql/types.ts';
 import { Subprocess } from './subprocess/subprocess.ts';
+import { assertOutsideTransaction } from './write/nesting.ts';
 import type { TransactionFunction } from './write/transaction-runner.ts';
-import { STATEMENTS, Writes } from './write/writes.ts';
+import { STATEMENTS, versionOf, Writes } from './write/writes.ts';
 
 type MachineOptions = OnDiskOptions<Uint8Array, boolean, null>;
 
@@ -132,7 +133,11 @@ export class ReplicatedSqlite extends HostedMember {
     accept(TEXT, name, 'name');
     accept(FUNCTION, run, 'run');
     accept(TRANSACTION_OPTIONS, options, 'options');
-    const definition = this.#writes.define(name, options.version ?? String(run), run as unknown as TransactionFunction);
+    const definition = this.#writes.define(
+      name,
+      options.version ?? versionOf(run),
+      run as unknown as TransactionFunction,
+    );
     const within =
       (limits: CallOptions) =>
       async (...args: Args): Promise<Awaited<Result>> => {
@@ -191,6 +196,7 @@ export class ReplicatedSqlite extends HostedMember {
   }
 
   #rewrite(options: RewriterOptions, use: (rewriter: Rewriter) => Promise<void>): Promise<void> {
+    assertOutsideTransaction();
     return this.#track(Rewriter.use(this.#member, this.#writes.lock, options, use));
   }
 

@@ -3,7 +3,7 @@ import { OperationError } from '../../base/errors.ts';
 import type { SqliteMachine } from '../machine/machine.ts';
 import type { SqliteMember } from '../member.ts';
 import { describeError } from '../sql/error-fields.ts';
-import { lateStatementError } from '../sql/late-statement.ts';
+import { lateStatementError } from '../sql/misuse.ts';
 import { checkStatement } from '../sql/rules.ts';
 import { splitStatements } from '../sql/tokens.ts';
 import type { StatementResult } from '../sql/types.ts';

@@ -35,6 +35,7 @@ export type Schema = Record<string, unknown>;
 
 /** What all sessions of one Drizzle instance share. */
 export interface Settings<Tables extends Schema> {
+  readonly casing: string | undefined;
   readonly dialect: SQLiteAsyncDialect;
   readonly schema: RelationalSchemaConfig<ExtractTablesWithRelations<Tables>> | undefined;
   readonly logger: Logger | undefined;

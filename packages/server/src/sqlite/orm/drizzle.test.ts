@@ -359,3 +359,19 @@ it('logs queries, and rejects a database that was not awaited and the option cac
   expect(() => drizzle(Promise.resolve(db) as never)).toThrow(/await replicatedSqlite/);
   expect(() => drizzle(db, { cache: {} } as never)).toThrow(/cache/);
 });
+
+it("a named transaction uses its caller's column definitions, whichever member leads", async () => {
+  const [first, second] = await startMembers((db) => db);
+  await first.migrate('create table events (at integer, source text)');
+  const define = (db: typeof first, mode: 'timestamp' | 'timestamp_ms') => {
+    const events = sqliteTable('events', { at: integer({ mode }), source: text().default(mode) });
+    return drizzle(db, { schema: { events } }).namedTransaction('add', (tx) =>
+      tx.insert(events).values({ at: new Date(5_000) }),
+    );
+  };
+  for (const add of [define(first, 'timestamp'), define(second, 'timestamp_ms')]) await add();
+  expect((await first.execute('select * from events')).rows).toEqual([
+    [5, 'timestamp'],
+    [5_000, 'timestamp_ms'],
+  ]);
+});

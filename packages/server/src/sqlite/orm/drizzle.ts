@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto';
 import { PolderError } from '@polder/core';
 import {
+  type Column,
   createTableRelationsHelpers,
   DefaultLogger,
   type DrizzleConfig,
@@ -19,10 +20,11 @@ import type { CallOptions } from '../../host/calls.ts';
 import type { MigrateOptions, ReplicatedSqlite, SQLInputValue, Transaction, TransactionOptions } from '../index.ts';
 import { type JournalEntry, readJournal, readMigrations } from '../migrations/folder.ts';
 import { quoteName } from '../sql/database.ts';
+import { versionOf } from '../write/writes.ts';
 import { DrizzleTransaction, type RunResult, type Schema, Session, type Settings } from './drizzle-session.ts';
 import { clusterExecutor, DATABASE, type Executor } from './executor.ts';
 import { readMigrationTable } from './migration-table.ts';
-import { assertOutsideTransaction, defineTransaction, type Watch } from './named-transaction.ts';
+import { defineTransaction, type Watch } from './named-transaction.ts';
 
 export type { DrizzleTransaction, RunResult };
 
@@ -75,7 +77,6 @@ export class ReplicatedDrizzle<Tables extends Schema = Record<string, never>> ex
   async batch<Item extends BatchItem<'sqlite'>, Items extends Readonly<[Item, ...Item[]]>>(
     queries: Items,
   ): Promise<BatchResponse<Items>> {
-    assertOutsideTransaction();
     const prepared = queries.map((query) => (query as unknown as Preparable)._prepare());
     const statements = prepared.map((query) => {
       const { sql: text, params } = query.getQuery();
@@ -95,7 +96,7 @@ export class ReplicatedDrizzle<Tables extends Schema = Record<string, never>> ex
   namedTransaction<Args extends unknown[], Result>(
     name: string,
     run: (tx: DrizzleTransaction<Tables>, ...args: Args) => Result,
-    { version = `${String(run)}\n${schemaHash(this.#settings)}` }: TransactionOptions = {},
+    { version = `${versionOf(run)}\n${schemaHash(this.#settings)}` }: TransactionOptions = {},
   ): Transaction<Args, Awaited<Result>> {
     const connect = (execute: Executor, watch: Watch) => new DrizzleTransaction(execute, this.#settings, watch);
     return defineTransaction(this.$client, name, version, connect, run);
@@ -155,19 +156,32 @@ function toSettings<Tables extends Schema>({ schema, casing, logger }: DrizzleOp
   const relational =
     schema && extractTablesRelationalConfig<ExtractTablesWithRelations<Tables>>(schema, createTableRelationsHelpers);
   return {
+    casing,
     dialect: new SQLiteAsyncDialect(casing && { casing }),
     schema: relational && { fullSchema: schema, schema: relational.tables, tableNamesMap: relational.tableNamesMap },
     logger: logger === true ? new DefaultLogger() : logger || undefined,
   };
 }
 
-function schemaHash<Tables extends Schema>({ schema }: Settings<Tables>): string {
-  const tables = Object.values((schema?.schema ?? {}) as TablesRelationalConfig).map(
+/** Covers all that decides which value is stored: the mode, the defaults, and the functions of a custom type. */
+function describeColumn(column: Column): string {
+  const { config } = column as unknown as { config: object };
+  // Tables refer to their columns, so an SQL default that names one is cut off there.
+  return JSON.stringify(config, (key, value: unknown) => {
+    if (key === 'table' || key === 'usedTables') return undefined;
+    return typeof value === 'function' || typeof value === 'bigint' ? String(value) : value;
+  });
+}
+
+function schemaHash<Tables extends Schema>(settings: Settings<Tables>): string {
+  const tables = Object.values((settings.schema?.schema ?? {}) as TablesRelationalConfig).map(
     ({ dbName, columns, relations }) => [
       dbName,
-      Object.entries(columns).map(([key, { name, columnType }]) => [key, name, columnType]),
+      Object.entries(columns).map(([key, column]) => [key, describeColumn(column)]),
       Object.keys(relations),
     ],
   );
-  return createHash('sha256').update(JSON.stringify(tables)).digest('hex');
+  return createHash('sha256')
+    .update(JSON.stringify([settings.casing, tables]))
+    .digest('hex');
 }

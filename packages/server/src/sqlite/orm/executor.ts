@@ -3,7 +3,7 @@ import { kind } from '../../base/accepted.ts';
 import { OperationError } from '../../base/errors.ts';
 import type { CallOptions } from '../../host/calls.ts';
 import type { ReplicatedSqlite, SQLInputValue, SQLOutputValue, StatementResult } from '../index.ts';
-import { assertOutsideTransaction } from './named-transaction.ts';
+import { assertOutsideTransaction } from '../write/nesting.ts';
 
 /** Runs one statement: in the cluster, in a named transaction, or in a migration. Integers may come back as BigInts. */
 export type Executor = (

@@ -1,9 +1,11 @@
 /** @packageDocumentation Kysely on a replicated SQLite database. Needs the package `kysely`. */
+import { inspect } from 'node:util';
 import { Kysely, type KyselyConfig } from 'kysely';
 import type { MigrationProvider } from 'kysely/migration';
 import { ANYTHING, accept, FLAG, fields, MILLISECONDS, objectWith, TEXT } from '../../base/accepted.ts';
 import type { MigrateOptions, Migration, ReplicatedSqlite, Transaction, TransactionOptions } from '../index.ts';
 import { quoteName } from '../sql/database.ts';
+import { versionOf } from '../write/writes.ts';
 import { clusterExecutor, DATABASE, type Executor } from './executor.ts';
 import { ClusterDialect, NestedDialect } from './kysely-dialect.ts';
 import { readMigrationTable } from './migration-table.ts';
@@ -30,12 +32,15 @@ const CONNECT = Symbol('connect');
 /** A Kysely instance whose writes are replicated. Created by `kysely`. */
 export class ReplicatedKysely<Tables> extends Kysely<Tables> {
   readonly $client: ReplicatedSqlite;
+  /** The options that change what a transaction's queries do. */
+  readonly #settings: string;
   readonly [CONNECT]: (execute: Executor) => Kysely<Tables>;
 
   constructor(db: ReplicatedSqlite, { readBigInts = false, timeoutMs, ...config }: KyselyOptions) {
     const execute = clusterExecutor(db, timeoutMs === undefined ? {} : { timeoutMs });
     super({ ...config, dialect: new ClusterDialect(execute, readBigInts) });
     this.$client = db;
+    this.#settings = inspect([readBigInts, config.plugins], { depth: 3 });
     this[CONNECT] = (nested) => new Kysely({ ...config, dialect: new NestedDialect(nested, readBigInts) });
   }
 
@@ -46,7 +51,7 @@ export class ReplicatedKysely<Tables> extends Kysely<Tables> {
   namedTransaction<Args extends unknown[], Result>(
     name: string,
     run: (tx: Kysely<Tables>, ...args: Args) => Result,
-    { version = String(run) }: TransactionOptions = {},
+    { version = `${versionOf(run)}\n${this.#settings}` }: TransactionOptions = {},
   ): Transaction<Args, Awaited<Result>> {
     return defineTransaction(this.$client, name, version, this[CONNECT], run);
   }

@@ -2,7 +2,6 @@
  * Runs an ORM's code in a named transaction. A forgotten `await` must fail the call. As an unhandled rejection it would end the
  * leader's process, and then that of each new leader to which the call is retried.
  */
-import { AsyncLocalStorage } from 'node:async_hooks';
 import { accept, FUNCTION } from '../../base/accepted.ts';
 import { OperationError } from '../../base/errors.ts';
 import type { ReplicatedSqlite, Sql, Transaction } from '../index.ts';
@@ -11,20 +10,6 @@ import type { Executor } from './executor.ts';
 
 /** Returns a promise of the same outcome. If it is rejected and nobody awaits it, the transaction fails with its error. */
 export type Watch = <Value>(query: Promise<Value>) => Promise<Value>;
-
-/** The name of the transaction whose function is running. */
-const currentTransaction = new AsyncLocalStorage<string>();
-
-/** A write through the outer ORM instance would commit on its own, although the transaction that waits for it fails. */
-export function assertOutsideTransaction(): void {
-  const name = currentTransaction.getStore();
-  if (name === undefined) return;
-  throw new OperationError(
-    'StatementRefused',
-    'notApplied',
-    `The transaction ${JSON.stringify(name)} used the outer ORM instance. Use the first argument of its function instead.`,
-  );
-}
 
 /** Defines a named transaction whose function receives the ORM instance that `connect` creates for each run. */
 export function defineTransaction<Orm, Args extends unknown[], Result>(
@@ -35,10 +20,10 @@ export function defineTransaction<Orm, Args extends unknown[], Result>(
   run: (orm: Orm, ...args: Args) => Result,
 ): Transaction<Args, Awaited<Result>> {
   accept(FUNCTION, run, 'run');
-  const runOnce = (sql: Sql, ...args: Args): Promise<Awaited<Result>> => {
+  const runOnce = async (sql: Sql, ...args: Args): Promise<Awaited<Result>> => {
     const attempt = new Attempt(sql);
     const orm = connect(attempt.execute, attempt.watch);
-    return currentTransaction.run(name, () => attempt.run(() => run(orm, ...args)));
+    return await attempt.run(() => run(orm, ...args));
   };
   return db.transaction(name, runOnce, { version });
 }

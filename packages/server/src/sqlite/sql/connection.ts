@@ -3,7 +3,7 @@ import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import { PolderError } from '@polder/core';
 import { asError } from '../../base/errors.ts';
 import { isInTransaction } from './database.ts';
-import { lateStatementError } from './late-statement.ts';
+import { lateStatementError } from './misuse.ts';
 import { checkStatement, type SqlContext, type StatementKind } from './rules.ts';
 import { splitStatements } from './tokens.ts';
 import type { Sql, Statement, StatementOptions } from './types.ts';
@@ -56,7 +56,7 @@ export class Scope {
   #hasEnded = false;
   /** The kinds of statements that were compiled. */
   readonly kinds = new Set<StatementKind>();
-  /** The error with which SQLite has rolled back the whole transaction, as for `raise(rollback)`. */
+  /** The error that has doomed the whole transaction, as `raise(rollback)` does. */
   rollbackError: Error | null = null;
   /** The last statement that SQLite could not compile. */
   invalidText: string | null = null;
@@ -70,6 +70,10 @@ export class Scope {
 
   constructor(connection: Connection) {
     this.#connection = connection;
+  }
+
+  get hasEnded(): boolean {
+    return this.#hasEnded;
   }
 
   #prepare(text: string, options: PrepareOptions): Statement<unknown> {

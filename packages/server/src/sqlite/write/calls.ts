@@ -9,6 +9,7 @@ import type { Outcome } from '../machine/commands.ts';
 import type { ErrorFields } from '../sql/error-fields.ts';
 import { restoreError } from '../sql/errors.ts';
 import { type Call, type CallId, decodeValue, encodeValue } from './call.ts';
+import { assertOutsideTransaction } from './nesting.ts';
 
 export const CALL_TIMEOUT_MS = 30_000;
 const RETRY_MS = 1_000;
@@ -55,6 +56,7 @@ export class Calls {
     values: readonly unknown[],
     { signal, timeoutMs = CALL_TIMEOUT_MS }: CallOptions,
   ): Promise<unknown> {
+    assertOutsideTransaction();
     if (this.#hasEnded) throw stopped();
     if (signal?.aborted === true) throw aborted(signal, false);
     const args = encodeArguments(values);

@@ -10,6 +10,7 @@ import { createOwnTables, guardOwnTables, isOwnName, STORE_SEQUENCE } from '../s
 import { tokenize } from '../sql/tokens.ts';
 import type { Sql } from '../sql/types.ts';
 import { type Call, decodeValue, encodeValue } from './call.ts';
+import { runInScope } from './nesting.ts';
 
 export type TransactionFunction = (sql: Sql, ...args: never[]) => unknown;
 
@@ -52,7 +53,7 @@ export class TransactionRunner {
     const rollBack = (error: unknown): Outcome => this.#rollBack(call, scope, error);
     this.#statements.begin.run();
     try {
-      const result = run(scope.sql, ...(decodeValue(call.args) as never[]));
+      const result = runInScope(scope, run, [scope.sql, ...(decodeValue(call.args) as unknown[])]);
       return isThenable(result) ? settleWithoutEventLoop(result).then(commit).catch(rollBack) : commit(result);
     } catch (error) {
       return rollBack(error);

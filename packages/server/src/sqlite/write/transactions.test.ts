@@ -92,6 +92,21 @@ it('an asynchronous transaction may wait for its own statements', async () => {
   expect(await texts()).toEqual(['a1', 'a2', 'b1', 'b2']);
 });
 
+it('a transaction that calls another one fails, and neither has an effect', async () => {
+  const { db, add: addAlone, texts } = await start();
+  const nested = [
+    db.transaction('unawaited', (sql) => void [add(sql, 'outer'), addAlone('inner').catch(() => undefined)]),
+    db.transaction('swallowed', async (sql) => {
+      await Promise.resolve(add(sql, 'outer'));
+      await db.execute("insert into notes (text) values ('inner')").catch(() => undefined);
+    }),
+  ];
+  for (const call of nested)
+    await expect(call()).rejects.toMatchObject({ code: 'StatementRefused', outcome: 'notApplied' });
+  await addAlone('after');
+  expect(await texts()).toEqual(['after']);
+});
+
 it('a statement throws after its transaction has ended, also inside the next one', async () => {
   const { db, texts } = await start();
   let kept: Statement | undefined;

@@ -1,5 +1,5 @@
 /** Routes this member's calls to the member that executes them, and passes the write lock between members. */
-import { createHash } from 'node:crypto';
+import { createHash, randomUUID } from 'node:crypto';
 import { type Network, PolderError } from '@polder/core';
 import { CHANNELS } from '../../base/channels.ts';
 import type { AppliedBatch } from '../machine/batches.ts';
@@ -18,6 +18,12 @@ import { LockGrantor, WriteLock } from './write-lock.ts';
 /** The definition that every member has. Its argument is a list of statements. */
 export const STATEMENTS = 'statements';
 const DEFINITION_LENGTH = 16;
+
+/** Returns the function's source text. A bound function has none, so it gets a version that no other member has. */
+export function versionOf(run: (...args: never[]) => unknown): string {
+  const source = Function.prototype.toString.call(run);
+  return source.endsWith('{ [native code] }') ? randomUUID() : source;
+}
 
 export class Writes {
   readonly calls: Calls;

@@ -1,19 +1,24 @@
 /**
- * The error of a statement that runs after its function has finished. The cause is a forgotten `await`, so nobody handles the
+ * Errors for work that a transaction's function starts in the wrong place. It often lacks an `await`, so nobody handles the
  * rejection. Node would end the leader's process for it, and then that of each new leader to which the call is retried.
  */
 import { OperationError } from '../../base/errors.ts';
 
 const thrown = new WeakSet<object>();
 
-/** Until the event loop continues, an unhandled rejection with this error is only a warning. */
 export function lateStatementError(context: string): OperationError {
   const remedy = 'Await each statement before the function returns, and wait for nothing else';
-  const error = new OperationError(
-    'TransactionEnded',
-    'notApplied',
-    `The statement did not run, because its ${context} has ended. ${remedy}.`,
-  );
+  return misuse('TransactionEnded', `The statement did not run, because its ${context} has ended. ${remedy}.`);
+}
+
+export function nestedCallError(): OperationError {
+  const what = 'A transaction called another one, or wrote through db or the outer ORM instance. Nothing was changed';
+  return misuse('StatementRefused', `${what}. Use the first argument of its function instead.`);
+}
+
+/** Until the event loop continues, an unhandled rejection with the returned error is only a warning. */
+function misuse(code: string, message: string): OperationError {
+  const error = new OperationError(code, 'notApplied', message);
   thrown.add(error);
   if (!process.listeners('unhandledRejection').includes(onUnhandledRejection)) {
     process.on('unhandledRejection', onUnhandledRejection);
