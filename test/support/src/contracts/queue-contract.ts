@@ -431,13 +431,15 @@ export function queueContract(start: StartWorld): void {
     const begunMs = scene.world.clock.monotonicMs();
     await store.queue('mail').add('later', { after: '1s' });
     await store.queue('mail').add('now', { id: 'now' });
+    const isAddedInTime = scene.world.clock.monotonicMs() - begunMs < 1_000;
     const begun = await work(
       scene,
       store,
       () => undefined,
       () => isEmpty(store),
     );
-    expect(begun[0]).toBe('now');
+    // On a busy machine, the delayed job may be due before the other one is added.
+    expect(isAddedInTime ? begun.slice(0, 1) : begun).toContain('now');
     expect(begun).toHaveLength(2);
     expect(scene.world.clock.monotonicMs() - begunMs).toBeGreaterThanOrEqual(1_000);
   });
