@@ -77,9 +77,14 @@ export class Rewriter {
     }
   }
 
+  /** The signal covers the time limit, so no step has one of its own. */
+  get #limits(): { readonly signal: AbortSignal; readonly timeoutMs: number } {
+    return { signal: this.#signal, timeoutMs: Number.POSITIVE_INFINITY };
+  }
+
   /** Calls `read` once this member is current, and waits for a leader if necessary. */
   read<Value>(read: (machine: SqliteMachine) => Value): Promise<Value> {
-    return this.#withRetries(() => this.#member.whenCurrent(read, { signal: this.#signal }));
+    return this.#withRetries(() => this.#member.whenCurrent(read, this.#limits));
   }
 
   /** Throws the errors of `change`, `Timeout`, `Aborted` and `Stopped`. */
@@ -113,13 +118,13 @@ export class Rewriter {
   /** Returns false if another batch came first. */
   async #attempt({ isDone, change, records }: Rewrite): Promise<boolean> {
     const [member, signal] = [this.#member, this.#signal];
-    if (await member.whenCurrent(isDone, { signal })) return true;
+    if (await member.whenCurrent(isDone, this.#limits)) return true;
     const machine = member.writableMachine;
     if (machine === null) return false;
     const { shadow, batches } = machine;
     const base = batches.sequence;
     const subprocess = this.#subprocess;
-    const run: RunJob = (job) => subprocess.run(job, { signal, timeoutMs: Number.POSITIVE_INFINITY });
+    const run: RunJob = (job) => subprocess.run(job, this.#limits);
     let isApplied = false;
     try {
       await shadow.lend();
