@@ -12,6 +12,7 @@ import type { DurableStateMachine } from '../consensus/state-machine.ts';
 import { REPLACE_MEMBER } from '../log/index.ts';
 import type { DiskResult } from '../world/world.ts';
 import { diskError, SNAPSHOT_NAME_OR_NULL, type SnapshotName, type SnapshotSink } from './snapshot-file.ts';
+import { isDamage } from './store-repair.ts';
 
 export interface Place {
   readonly index: number;
@@ -198,16 +199,27 @@ export class Checkpoints extends Archived {
     };
   }
 
-  /** Writes the received part to disk. `hungry` follows. */
-  flush(): void {
-    this.#begin('flushing');
-    this.#machine.flushStage(this.#awaited);
+  /** Writes the received part to disk. `hungry` follows, unless it returns `unstaged`. */
+  flush(): CheckpointProgress | null {
+    return this.#writeStage('flushing', () => this.#machine.flushStage(this.#awaited));
   }
 
-  /** Makes the complete snapshot durable. `staged` follows. */
-  finish({ term }: SnapshotName): void {
-    this.#begin('finishing');
-    this.#machine.finishStage(this.#awaited, term);
+  /** Makes the complete snapshot durable. `staged` follows, unless it returns `unstaged`. */
+  finish({ term }: SnapshotName): CheckpointProgress | null {
+    return this.#writeStage('finishing', () => this.#machine.finishStage(this.#awaited, term));
+  }
+
+  /** Discards the staged store if the write finds it damaged. */
+  #writeStage(job: 'flushing' | 'finishing', write: () => void): CheckpointProgress | null {
+    this.#begin(job);
+    try {
+      write();
+      return null;
+    } catch (error) {
+      if (!isDamage(error, false)) throw error;
+      this.#job = 'idle';
+      return this.#onStaged(true, false);
+    }
   }
 
   /** Drops the received part, because it was damaged. */

@@ -251,7 +251,8 @@ export class SnapshotLoader extends Archived {
     try {
       return this.#onPiece(job, result.bytes);
     } catch (error) {
-      if (!(error instanceof PolderError) || error.code !== 'MalformedBytes') throw error;
+      // `CorruptStore` is about the store that is being filled. It is discarded, and the transfer starts again.
+      if (!(error instanceof PolderError) || !['MalformedBytes', 'CorruptStore'].includes(error.code)) throw error;
       this.#job = null;
       return { type: 'malformed', name: job.name, why: error.message };
     }

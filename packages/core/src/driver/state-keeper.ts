@@ -253,7 +253,8 @@ export class StateKeeper extends Archived {
     return this.#snapshots.busy || this.#port.isNaming();
   }
 
-  #onCheckpoint(progress: CheckpointProgress): void {
+  #onCheckpoint(progress: CheckpointProgress | null): void {
+    if (progress === null) return;
     switch (progress.type) {
       case 'opened':
         return this.#start();
@@ -289,7 +290,7 @@ export class StateKeeper extends Archived {
   #onSnapshot(progress: SnapshotProgress): void {
     switch (progress.type) {
       case 'working':
-        if (this.#snapshots.fillPauses) this.#checkpoints?.flush();
+        if (this.#snapshots.fillPauses) this.#onCheckpoint(this.#checkpoints?.flush() ?? null);
         return;
       case 'started':
         return this.#start();
@@ -302,7 +303,7 @@ export class StateKeeper extends Archived {
       case 'stored':
         return this.#onStored(progress.stored);
       case 'arrived':
-        if (this.#checkpoints !== null) return this.#checkpoints.finish(progress.snapshot);
+        if (this.#checkpoints !== null) return this.#onCheckpoint(this.#checkpoints.finish(progress.snapshot));
         return this.#maybeNameArrived();
       case 'refused':
         this.#checkpoints?.discard();

@@ -230,16 +230,16 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
 
   flushStage(token: number): void {
     assert(this.#job.type === 'idle', 'one thing at a time');
-    this.#job = { type: 'flushing' };
     this.#currentStaging.open.commit(token, START.term);
+    this.#job = { type: 'flushing' };
   }
 
   finishStage(token: number, term: number): void {
     assert(this.#job.type === 'idle', 'one thing at a time');
     const { open, stage } = this.#currentStaging;
     stage.install();
-    this.#job = { type: 'finishing', position: { index: open.machine.appliedIndex(), term } };
     open.commit(token, term);
+    this.#job = { type: 'finishing', position: { index: open.machine.appliedIndex(), term } };
   }
 
   /** Does nothing if no snapshot is being staged, because a leader may have started again with a newer one. */
