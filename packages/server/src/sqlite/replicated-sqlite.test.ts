@@ -112,6 +112,14 @@ describe('reads', () => {
     expect(await db.read(all)).toEqual([{ id: 1, text: 'x' }]);
   });
 
+  it('keep the values that they were called with', async () => {
+    const db = await startAlone();
+    const values = [1];
+    const both = Promise.all([db.execute('select ?', values), db.query('select ? as n', values)]);
+    values[0] = 2;
+    expect(await both).toMatchObject([{ rows: [[1]] }, [{ n: 1 }]]);
+  });
+
   it('stay current after a read has abandoned or returned an iterator', async () => {
     const db = await startAlone();
     await db.migrate(SEATS);

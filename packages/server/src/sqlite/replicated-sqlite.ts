@@ -157,7 +157,8 @@ export class ReplicatedSqlite extends HostedMember {
     accept(VALUES, values, 'values');
     accept(STATEMENT_OPTIONS, options, 'options');
     const { readBigInts = false, local = false, ...limits } = options;
-    const statement = { text, values, readBigInts };
+    // A copy, because the caller may reuse its array before a read runs.
+    const statement = { text, values: [...values], readBigInts };
     if (isSelect(text) || isReportingPragma(text)) {
       return this.read((sql) => executeStatement(sql, statement), { ...limits, local });
     }
@@ -236,8 +237,9 @@ export class ReplicatedSqlite extends HostedMember {
     accept(STATEMENT_OPTIONS, options, 'options');
     checkStatement(text, 'read');
     const { readBigInts = false, signal, timeoutMs = QUERY_TIMEOUT_MS } = options;
+    const statement = { text, values: [...values], readBigInts };
     return this.#inSubprocess({ ...options, timeoutMs }, ({ path }, leftMs) =>
-      this.#queries.run({ type: 'query', path, text, values, readBigInts }, { signal, timeoutMs: leftMs }),
+      this.#queries.run({ type: 'query', path, ...statement }, { signal, timeoutMs: leftMs }),
     );
   }
 

@@ -64,6 +64,7 @@ it.each<[string, (bytes: Buffer) => Uint8Array | string]>([
   ['empty', () => ''],
   ['no database', () => 'This is no database. '.repeat(50)],
   ['cut off', (bytes) => bytes.subarray(0, 20_000)],
+  ['cut off inside its last page', (bytes) => bytes.subarray(0, -100)],
   ['partly zeroed', (bytes) => bytes.fill(0, 10 * 4096, 12 * 4096)],
 ])('a restore rejects a file that is %s, and leaves nothing behind', async (_, damage) => {
   const [file, existing] = [leftBy(NOTES), temporaryDirectory()];

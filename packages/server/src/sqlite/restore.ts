@@ -1,7 +1,7 @@
 /** Creates the data directory of a new cluster's member from a database file. */
 import { createHash } from 'node:crypto';
 import { createReadStream, createWriteStream, existsSync } from 'node:fs';
-import { mkdir, realpath, stat } from 'node:fs/promises';
+import { mkdir, open, realpath } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { PolderError, SessionTable } from '@polder/core';
@@ -22,6 +22,8 @@ import { Subprocess } from './subprocess/subprocess.ts';
 export const STATE_NAME = 'sqlite';
 /** A WAL may hold commits that the main file lacks, and a journal what undoes an unfinished one. */
 const SUFFIXES = ['', '-wal', '-journal'];
+/** Offset in the database's header. 1 stands for 65,536. */
+const PAGE_SIZE_AT = 16;
 const TIMEOUT_MS = 3_600_000;
 
 export interface RestoreSqliteOptions extends CallOptions {
@@ -49,8 +51,7 @@ export async function restoreSqlite(options: RestoreSqliteOptions): Promise<void
   accept(OPTIONS, options, 'options');
   const { dataDirectory, name = 'm1', cluster = 'polder' } = options;
   const file = await realpath(options.file);
-  // SQLite would take it for a new database.
-  if ((await stat(file)).size === 0) throw damagedDatabase(file, 'it is empty');
+  await checkSize(file);
   const suffixes = SUFFIXES.filter((suffix) => existsSync(`${file}${suffix}`));
   const owner = { cluster, member: name, state: machineKind(STATE_NAME) };
   await newDirectory(
@@ -73,6 +74,20 @@ export async function restoreSqlite(options: RestoreSqliteOptions): Promise<void
       return firstStore(term);
     },
   );
+}
+
+/** SQLite would take an empty file for a new database, and read the missing end of a page as zeros. */
+async function checkSize(file: string): Promise<void> {
+  const handle = await open(file);
+  try {
+    const { size } = await handle.stat();
+    if (size === 0) throw damagedDatabase(file, 'it is empty');
+    const { buffer: header } = await handle.read(Buffer.alloc(PAGE_SIZE_AT + 2), 0, PAGE_SIZE_AT + 2, 0);
+    const stored = header.readUInt16BE(PAGE_SIZE_AT);
+    if (size % (stored === 1 ? 65_536 : stored) !== 0) throw damagedDatabase(file, 'it does not end with a whole page');
+  } finally {
+    await handle.close();
+  }
 }
 
 async function adopt(path: string, { file, signal, timeoutMs = TIMEOUT_MS }: RestoreSqliteOptions): Promise<void> {

@@ -364,7 +364,7 @@ it("a named transaction uses its caller's column definitions, whichever member l
   const [first, second] = await startMembers((db) => db);
   await first.migrate('create table events (at integer, source text)');
   const define = (db: typeof first, mode: 'timestamp' | 'timestamp_ms') => {
-    const events = sqliteTable('events', { at: integer({ mode }), source: text().default(mode) });
+    const events = sqliteTable('events', { at: integer({ mode: mode as 'timestamp' }), source: text().default(mode) });
     return drizzle(db, { schema: { events } }).namedTransaction('add', (tx) =>
       tx.insert(events).values({ at: new Date(5_000) }),
     );
