@@ -82,6 +82,14 @@ it('damage in the shadow is not replicated by a transaction or a migration', asy
   flipBit(shadow);
   await all[0].migrate('delete from others');
   flipBit(shadow);
+  await all[0].execute('create table copies as select note as copy from accounts');
+  expect(await column(all[1], 'select copy from copies')).toEqual(['balance=1000']);
+  await all[0].migrate('drop table copies; vacuum');
+  // Rot leaves the time of modification alone.
+  const stamp = join(temporaryDirectory(), 'stamp');
+  spawnSync('touch', ['-r', shadow, stamp]);
+  flipBit(shadow);
+  spawnSync('touch', ['-r', stamp, shadow]);
   await all[0].execute("insert into accounts values ('second')");
   for (const db of all) expect(await column(db, NOTES)).toEqual(['balance=1000', 'second']);
 });

@@ -38,6 +38,8 @@ export class Shadow {
   #isLent = false;
   /** False if pages that are not marked as stale may differ from the replica. */
   #isVerified = false;
+  /** The file's time of modification after this process last wrote it. */
+  #modifiedNs = 0n;
   #isClosed = false;
 
   constructor(path: string, replica: Replica) {
@@ -92,7 +94,21 @@ export class Shadow {
 
   /** Whether `connect` or `lend` may be called without `catchUp`. */
   get isCurrent(): boolean {
+    this.#noticeOtherWriters();
     return this.#isVerified && this.#stale.size === 0;
+  }
+
+  /** Transactions verify no page that they only read, so a write by another program must not wait for the scrub. */
+  #noticeOtherWriters(): void {
+    if (this.#updateModifiedTime()) this.distrust();
+  }
+
+  /** Must follow each write of this process. Returns whether the time has changed. */
+  #updateModifiedTime(): boolean {
+    if (this.#isClosed) return false;
+    const before = this.#modifiedNs;
+    this.#modifiedNs = fstatSync(this.#file, { bigint: true }).mtimeNs;
+    return this.#modifiedNs !== before;
   }
 
   /** Whether `catchUp` has so much to do that it should not wait for the next write. */
@@ -103,6 +119,7 @@ export class Shadow {
   /** Disconnects, and makes the file equal to the replica. Returns the number of pages that differed unexpectedly. */
   async catchUp(): Promise<number> {
     this.disconnect();
+    this.#noticeOtherWriters();
     let differing = 0;
     for (let first = 1; !this.#isVerified && first <= this.#replica.pageCount; first += this.#replica.slicePages) {
       const found = this.#findDifferences(this.#replica.readSlice(first));
@@ -111,8 +128,17 @@ export class Shadow {
       await nextTurn();
     }
     this.#isVerified = true;
-    while (!this.#copyStalePages()) await nextTurn();
+    while (!this.#write(() => this.#copyStalePages())) await nextTurn();
     return differing;
+  }
+
+  #write<Value>(work: () => Value): Value {
+    this.#noticeOtherWriters();
+    try {
+      return work();
+    } finally {
+      this.#updateModifiedTime();
+    }
   }
 
   /** Returns whether none is left. */
@@ -187,7 +213,7 @@ export class Shadow {
     if (this.#connection === null) return;
     const { database, wal } = this.#connection;
     if (wal.bytes < CHECKPOINT_WAL_BYTES && !wal.hasDeadFrames) return;
-    database.exec('pragma wal_checkpoint(restart)');
+    this.#write(() => database.exec('pragma wal_checkpoint(restart)'));
     wal.frames.clear();
   }
 
@@ -203,7 +229,7 @@ export class Shadow {
       this.markStale(wal.frames.keys());
     } finally {
       wal.close();
-      database.close();
+      this.#write(() => database.close());
       this.#removeJournals();
     }
     // The checkpoint at closing shortens the file if the discarded changes have shrunk the database.
@@ -234,6 +260,7 @@ export class Shadow {
   /** `isReplicated`: whether the replica has the borrower's changes. The borrower must have closed the file, or be dead. */
   takeBack(isReplicated: boolean): void {
     this.#isLent = false;
+    this.#updateModifiedTime();
     if (!isReplicated) this.distrust();
     if (!this.#isClosed) this.#removeJournals();
   }
