@@ -1,6 +1,6 @@
 import { PolderMember } from '@polder/client/polder';
 import { startMember } from '@polder/server';
-import { closeMembers, STABLE_TIMING, startCluster } from '@polder/test-support/in-process-cluster';
+import { closeMembers, STABLE_TIMING, startCluster, track } from '@polder/test-support/in-process-cluster';
 import { freePort } from '@polder/test-support/ports';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { runProgram } from '../program.ts';
@@ -45,4 +45,23 @@ test('a removal outlasts an earlier change that blocks several attempts, but not
   change.mockReset().mockResolvedValueOnce(blocked).mockResolvedValueOnce(blocked);
   expect(await remove('200000')).toBe(0);
   expect(await followers[0].stopped).toMatchObject({ code: 'Removed' });
+});
+
+test('a promotion succeeds although its step has timed out after the change was proposed', async () => {
+  onTestFinished(closeMembers);
+  const { leader } = await startCluster({ transport: 'tcp', timing: STABLE_TIMING });
+  const [id, peerPort] = [leader.membership.nextMember, await freePort()];
+  await track(
+    startMember({ name: 'new', members: [{ name: 'new', id, peerPort }], join: true, timing: STABLE_TIMING }),
+  );
+  await leader.membership.add({ name: 'new', peerHost: '127.0.0.1', peerPort });
+  const change = vi.spyOn(PolderMember.prototype, 'changeMembership').mockImplementationOnce(async () => {
+    await leader.membership.promote('new', { timeoutMs: 60_000 });
+    return { type: 'refused', refusal: { code: 'Timeout', outcome: 'unknown', message: 'It took too long.' } };
+  });
+  onTestFinished(() => change.mockRestore());
+  const terminal = { data() {}, bytes() {}, progress() {}, style: (_: unknown, text: string) => text };
+  const promote = ['member', 'promote', 'new', '--endpoints', leader.clientUrl ?? '', '--timeout-ms', '200000'];
+  expect(await runProgram(promote, terminal)).toBe(0);
+  expect(change).toHaveBeenCalledTimes(2);
 });

@@ -7,7 +7,7 @@ import { type ConfiguredMember, fetchStatus } from '../cluster/member-http.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { shellWord } from '../shell-word.ts';
 import type { Terminal } from '../terminal.ts';
-import { memberNamed, viewCluster } from './cluster-view.ts';
+import { type ClusterView, memberNamed, viewCluster } from './cluster-view.ts';
 import { addressOf, hasStarted, type JoinOptions, joinedLearner, until } from './joining.ts';
 import { MembershipRefusal, performMembership } from './membership-call.ts';
 
@@ -140,11 +140,17 @@ async function changeWhenReady(
   const leftMs = (): number => Math.max(1, Math.ceil(deadlineMs - performance.now()));
   const request = { type: 'change', changes, waits: learner !== undefined } as const;
   const stepMs = learner === undefined ? CALL_TIMEOUT_MS : STEP_TIMEOUT_MS;
+  let mayBeMade = false;
   for (;;) {
     try {
       await performMembership(located, request, Math.min(stepMs, leftMs()));
       return;
     } catch (error) {
+      // A learner may catch up just before a step ends. Repeating the change is safe, because it names members by their IDs.
+      const isUnknown = error instanceof CommandError && error.exitCode === ExitCode.unknown;
+      mayBeMade ||= isUnknown;
+      if (isUnknown && learner !== undefined && leftMs() >= MIN_STEP_MS) continue;
+      if (mayBeMade && !isUnknown && isMade(changes, await viewCluster(located))) return;
       const code = error instanceof MembershipRefusal ? error.code : null;
       if (code === 'LearnerBehind' && learner !== undefined) {
         const [status, view] = await Promise.all([fetchStatus(learner.clientUrl), viewCluster(located)]);
@@ -157,6 +163,13 @@ async function changeWhenReady(
       } else if (code !== 'ChangeUnderWay' || leftMs() < MIN_STEP_MS) throw error;
     }
   }
+}
+
+function isMade(changes: readonly NumberedChange[], { members }: ClusterView): boolean {
+  return changes.every((change) => {
+    const member = members.find(({ id }) => 'member' in change && id === change.member);
+    return change.type === 'remove' ? member === undefined : member?.isLearner === false;
+  });
 }
 
 /** Waits until a removed member has stopped, and drops it from the cluster file. */
