@@ -148,7 +148,7 @@ try { ${store} } catch (error) { console.log((error as { code: string }).code); 
 
 it('the samples of docs/REGISTERS.md and the backup of docs/SQLITE.md compile and do what they say', async () => {
   const [registers] = await samplesOf('REGISTERS');
-  const [seats = '', backup = ''] = await samplesOf('SQLITE');
+  const [seats = '', , backup = ''] = await samplesOf('SQLITE');
   const printed = await runSamples(
     'stores',
     `
