@@ -105,7 +105,7 @@ async function steps<Types extends ProtocolTypes>(
     for (let life = shared.waiting.shift(); life !== undefined; life = shared.waiting.shift()) {
       shared.active = life;
       while (life.next()) {
-        for (let quiet = 0; quiet < shared.turns; quiet++) {
+        for (let quiet = 0; quiet < life.turns; quiet++) {
           const { acts } = shared;
           await settle();
           if (shared.acts !== acts) quiet = 0;

@@ -86,6 +86,8 @@ export interface Program<Request = Intent> {
   onControl?(command: Control): void;
   /** Returns false from `onTerminate` until the program has started again. */
   isReady?(): boolean;
+  /** Returns a higher value for the option `turns`, if this member needs one now. */
+  turns?(): number;
   /** Called with an error that nobody caught. Returns whether the program has handled it. */
   onError?(error: unknown, event: UncaughtEvent): boolean;
   /** Called after a crash and at the end of the run. It frees what the garbage collector does not; nothing else counts. */

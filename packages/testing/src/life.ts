@@ -110,6 +110,11 @@ export class Life<Request, State> implements Process<ProgramStatus> {
     });
   }
 
+  /** The number of idle iterations of the event loop after which an event is over. */
+  get turns(): number {
+    return Math.max(this.#shared.turns, this.#program?.turns?.() ?? 0);
+  }
+
   onFrame(from: number, frame: Uint8Array): void {
     this.#tasks.push(() => {
       if (this.#program === null) return;

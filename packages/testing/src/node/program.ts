@@ -3,14 +3,14 @@ import type { Answer, Control, Intent, Json } from '@polder/core/simulation';
 import { globalsOf, withRealGlobals } from '../globals.ts';
 import type { Host, Program, ProgramsOptions, States } from '../host.ts';
 import { type AsyncProtocol, checkProtocolOptions, type ProgramTypes, programs } from '../protocol.ts';
-import { type Bundle, bundle } from './bundle.ts';
+import { type Application, type LoadOptions, loadApplication } from './modules/application.ts';
+import type { StandIn } from './modules/resolver.ts';
 import type { Handle } from './network/context.ts';
 import { fetchOf } from './network/fetch.ts';
 import { Names } from './network/names.ts';
 import { Network } from './network/network.ts';
 import { firstLineOf } from './network/segment.ts';
 import { type Code, Machine } from './processes/machine.ts';
-import { startedFile, withStartedFiles } from './processes/started-files.ts';
 import { NotSimulated } from './refusal.ts';
 import { simulatorOf } from './simulator-global.ts';
 
@@ -29,16 +29,14 @@ interface HostOptions {
 }
 
 /** A host that runs a Node program of its own. */
-export interface HostFile extends HostOptions {
+export interface HostFile extends HostOptions, LoadOptions {
   readonly file: string | URL;
-  readonly cwd?: string | URL;
-  readonly starts?: readonly (string | URL)[];
   readonly args?: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
 }
 
 /**
- * A host whose code is not bundled, such as a database that a package provides. The code sees Node's real globals, so
+ * A host whose code the simulator does not load, such as a database that a package provides. The code sees Node's real globals, so
  * it must take time, random numbers, sockets and files from `host` and `load`.
  */
 export interface HostService extends HostOptions {
@@ -55,7 +53,7 @@ export interface HostService extends HostOptions {
 }
 
 /** Options of `program`. `State` is what the program shows with `globalThis.polder?.expose`. */
-export interface ProgramOptions<State = unknown> {
+export interface ProgramOptions<State = unknown> extends LoadOptions {
   /** How many members run the program. Only they get the operations of clients. */
   readonly members: number;
   /**
@@ -69,10 +67,6 @@ export interface ProgramOptions<State = unknown> {
   readonly args?: (member: number) => readonly string[];
   /** The environment of a member's process, in addition to `MEMBER` and `MEMBERS`. */
   readonly env?: (member: number) => Readonly<Record<string, string>>;
-  /** The working directory, whose files each member finds on its disk. Default: the folder of the program's package.json. */
-  readonly cwd?: string | URL;
-  /** Files that the program starts as processes or threads. Those that its own code names in full are found without this. */
-  readonly starts?: readonly (string | URL)[];
   /** The host name of a member, beside `member-1`, `member-2` and so on. Several members may share a name. */
   readonly hostname?: (member: number) => string;
   /** Further members by their host names, each with a program of its own. Their numbers follow those of `members`. */
@@ -89,12 +83,12 @@ export interface ProgramOptions<State = unknown> {
 
 /** The event of `process` with which a service gets the commands of the fault `control`. */
 const CONTROL = Symbol('control');
+/** Node's HTTP/2 may skip two iterations of the event loop before it goes on. */
+const HTTP2_TURNS = 4;
 
 /** What one member runs. */
 interface Role extends HostOptions {
-  readonly code: Code;
-  /** Its own file, and those that it may start. */
-  readonly bundles: ReadonlyMap<string, Bundle>;
+  readonly application: Application;
   readonly args: () => readonly string[] | undefined;
   readonly env: () => Readonly<Record<string, string>> | undefined;
 }
@@ -106,30 +100,36 @@ export async function program<State = unknown>(
 ): Promise<AsyncProtocol<ProgramTypes>> {
   const usage = "await program('server.js', { members: 1, operation: (operation, { fetch }) => … })";
   checkProtocolOptions(options, 'operation', usage);
+  return programWith({}, file, options);
+}
+
+/** Does what `program` does, with further stand-ins for packages. */
+export async function programWith<State>(
+  standIns: Readonly<Record<string, StandIn>>,
+  file: string | URL,
+  options: ProgramOptions<State>,
+): Promise<AsyncProtocol<ProgramTypes>> {
   const { members, hosts = {} } = options;
   const numbers = Array.from({ length: members }, (_, at) => at + 1);
   const names = new Names([...numbers.map((member) => options.hostname?.(member)), ...Object.keys(hosts)]);
-  const bundled = await bundle(file, options.cwd);
-  const started = await withStartedFiles(bundled, options.starts);
+  const application = await loadApplication(file, options, standIns);
   const roles: Role[] = [
     ...numbers.map((member) => ({
-      code: bundled,
-      bundles: started,
+      application,
       args: () => options.args?.(member),
       env: () => options.env?.(member),
     })),
     ...(await Promise.all(Object.entries(hosts).map((host, at) => roleOf(host, members + 1 + at)))),
   ];
-  const bundles = [...new Set(roles.flatMap((role) => [...role.bundles.values()]))];
+  const applications = [...new Set(roles.map((role) => role.application))];
   return programs<Intent, State>({
     ...options,
-    name: options.name ?? bundled.file.replace(/.*\/|\.\w+$/g, ''),
+    name: options.name ?? application.main.file.replace(/.*\/|\.\w+$/g, ''),
     members: roles.length,
     stopsGracefully: true,
     askedMembers: members,
     reliable: roles.flatMap(({ reliable }, at) => (reliable === true ? [at + 1] : [])),
-    whereOf: (error) => bundles.reduce<string | null>((found, { whereOf }) => found ?? whereOf(error), null),
-    turns: Math.max(...bundles.map(({ turns }) => turns)),
+    whereOf: (error) => applications.reduce<string | null>((found, { whereOf }) => found ?? whereOf(error), null),
     hostname: (member) => (member > members ? Object.keys(hosts)[member - members - 1] : options.hostname?.(member)),
     readable: firstLineOf,
     start: (host) => start(host, roles[host.member - 1] as Role, names, options),
@@ -149,16 +149,12 @@ async function roleOf(
       run: ({ load, process }, own) =>
         host.start({ host: own, load, onControl: (listener) => void process.on(CONTROL, listener) }),
     };
-    return { code, bundles: new Map(), reliable, args: () => [], env: () => ({}) };
+    const codeOf = (file: string): never => {
+      throw new NotSimulated(`Starting ${file}`, `the host ${name} has no files`);
+    };
+    return { application: { main: code, codeOf, whereOf: () => null }, reliable, args: () => [], env: () => ({}) };
   }
-  const code = await bundle(host.file, host.cwd);
-  return {
-    code,
-    bundles: await withStartedFiles(code, host.starts),
-    reliable,
-    args: () => host.args,
-    env: () => host.env,
-  };
+  return { application: await loadApplication(host.file, host), reliable, args: () => host.args, env: () => host.env };
 }
 
 function start<State>(given: Host, role: Role, names: Names, options: ProgramOptions<State>): Program {
@@ -172,8 +168,8 @@ function start<State>(given: Host, role: Role, names: Names, options: ProgramOpt
     host,
     network,
     polder,
-    main: { code: role.code, args: role.args() ?? [], env },
-    codeOf: (file) => startedFile(role.bundles, file),
+    main: { code: role.application.main, args: role.args() ?? [], env },
+    codeOf: role.application.codeOf,
     print: (line) => {
       host.here()?.({ type: 'print', data: line });
       options.print?.(`${(host.nowUs() / 1_000).toFixed(1)} ms, member ${member}: ${line}`);
@@ -207,6 +203,7 @@ function start<State>(given: Host, role: Role, names: Names, options: ProgramOpt
       for (const { process } of machine.running) process.emit(CONTROL, command);
     },
     isReady: () => machine.isReady,
+    turns: () => (network.hasHttp2 ? HTTP2_TURNS : 1),
     onError: (error, event) => machine.onError(error, event),
     onOperation: (id, operation) => {
       enter();

@@ -3,8 +3,12 @@ export class NotSimulated extends Error {
   override readonly name = 'NotSimulated';
   readonly code = 'NotSimulated';
 
-  constructor(what: string, why = 'it would act on the real system') {
-    super(`${what} is not simulated: ${why}. Replace it, or leave it out in the simulator.`);
+  constructor(
+    what: string,
+    why = 'it would act on the real system',
+    remedy = 'Replace it, or leave it out in the simulator',
+  ) {
+    super(`${what} is not simulated: ${why}. ${remedy}.`);
   }
 }
 

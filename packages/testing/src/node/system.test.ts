@@ -126,11 +126,6 @@ describe('what would act on the real system', () => {
     });
   });
 
-  it('includes ES modules that are loaded by a computed name, which the bundle cannot contain', async () => {
-    const { report } = await linesOf(`await import(import.meta.url + '');`);
-    expect(report.violation?.sentence).toMatch(/Loading the module .*program.ts by a computed name is not simulated/);
-  });
-
   it('may be imported if it is not called', async () => {
     const { lines } = await linesOf(`
       import * as children from 'node:child_process';

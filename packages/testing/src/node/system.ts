@@ -117,7 +117,7 @@ export function systemOf(context: Context, start: Start, ofMachine: OfMachine): 
     crypto: () => crypto,
     fs: () => fsOf(files, load('fs/promises')),
     'fs/promises': () => promisesOf(files),
-    // The bundle adds `createRequire`.
+    // The module loader adds `createRequire`.
     module: () => withRefusals('node:module', { builtinModules, isBuiltin }),
     os: () => withRefusals('node:os', { ...osOf(), ...interfacesOf(context) }),
     path: () => pathModuleOf(() => files.kernel.cwd()),

@@ -100,7 +100,7 @@ export class Lines {
     return frame;
   }
 
-  /** Returns null for code that no file contains, such as the helpers of the bundler. */
+  /** Returns null for code that no file contains, such as the helpers of the compiler. */
   #lineOf(file: string, line: number): SourceLine | null {
     if (!this.#files.has(file)) this.#files.set(file, linesIn(file));
     const following = this.#files.get(file)?.slice(line - 1, line - 1 + MAX_CODE_LINES) ?? [];

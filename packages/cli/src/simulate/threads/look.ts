@@ -112,7 +112,7 @@ async function describe(thread: ThreadDebugger, frames: readonly Frame[]): Promi
   return user === undefined ? null : { seed: null, step: 0, member: 0, callback: '', place };
 }
 
-/** Returns file and line. A Node program runs as a bundle, whose positions only its protocol can translate. */
+/** Returns file and line. Only its protocol has the source maps of a Node program. */
 async function placeOf(thread: ThreadDebugger, { location }: Frame): Promise<string> {
   const file = thread.fileOf(location.scriptId);
   const line = location.lineNumber + 1;

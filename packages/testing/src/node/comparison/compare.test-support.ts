@@ -1,6 +1,6 @@
 /**
  * Runs small programs in the real Node and in the simulator, and expects both to print the same. All programs of a test
- * file share one bundle and a few processes, so that hundreds take seconds.
+ * file share one simulated program and a few processes, so that hundreds take seconds.
  */
 import { execFile } from 'node:child_process';
 import { mkdir, realpath, writeFile } from 'node:fs/promises';

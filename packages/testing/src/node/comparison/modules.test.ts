@@ -98,6 +98,68 @@ compare({
     'b.cjs': `console.log('b');`,
     'c.mjs': `await new Promise((done) => setTimeout(done, 1)); console.log('c');`,
   },
+  'ES modules are loaded from a folder, once': {
+    'main.mjs': `import { readdirSync } from 'node:fs'; import { count } from './shared.mjs';
+      const folder = new URL('routes/', import.meta.url);
+      for (const name of [...readdirSync(folder), 'a.mjs']) console.log((await import(new URL(name, folder))).default, count);`,
+    'shared.mjs': 'export let count = 0; export const next = () => ++count;',
+    'routes/a.mjs': `import { next } from '../shared.mjs'; export default next();`,
+    'routes/b.mjs': `import { next } from '../shared.mjs'; await 0; export default next();`,
+  },
+  'an import that is hidden in a string loads the same module': {
+    'main.cjs': `const own = require('./a.mjs'), url = require('url').pathToFileURL(__dirname + '/a.mjs').href;
+      Promise.all([new Function('path', 'return import(path)')(url), Function("return path => import(path)")()(url), eval('import(url)')])
+        .then((all) => console.log(all.map(({ state }) => state === own.state)));`,
+    'a.mjs': 'export const state = {};',
+  },
+  'every form of export arrives': {
+    'main.mjs': `import * as all from './all.mjs'; import anonymous, { 'a name' as spaced, inner } from './all.mjs';
+      console.log(Object.keys(all).filter((name) => name !== 'module.exports').sort(), anonymous.name, spaced, inner.a, all.fromCommonJs, all.b, all.rest, String(all[Symbol.toStringTag]));`,
+    'all.mjs': `export * from './a.mjs'; export * from './c.cjs'; export * as inner from './a.mjs'; export * from './all.mjs'
+      import { a } from './a.mjs'; export { a as 'a name' }; export { default as renamed } from './a.mjs'
+      export default
+        () => {}
+      export const { x: [b = 2], ...rest } = { x: [], y: 3 }
+      if (b) { var nested = 4 } export { nested }`,
+    'a.mjs': 'export const a = 1; export default (5)',
+    'c.cjs': 'exports.fromCommonJs = 6;',
+  },
+  'every form of assignment reaches the importers': {
+    'main.mjs': `import { a, b, steps } from './again.mjs'; for (const step of steps) console.log(step(), a, b);`,
+    'again.mjs': `export * from './a.mjs';`,
+    'a.mjs': `export let a = 1, b
+      export const steps = [() => a++, () => a = b = 5, () => [a, b] = [b + 1, a], () => ({ a, c: b = 9 } = { a: 0 }), () => b ||= 1,
+        (a) => a = 'shadowed', () => { a--
+          [b] = [a] }]`,
+  },
+  'a cycle of ES modules sees functions at once, and variables once they are set': {
+    'main.mjs': `import { early, late } from './a.mjs'; export function hoisted() { return early; } export const own = 2; console.log(late());`,
+    'a.mjs': `import { hoisted, own } from './main.mjs'; export const early = 1; console.log(hoisted()); export const late = () => own;`,
+  },
+  'a top-level await holds up importers, but not siblings': {
+    'main.mjs': `import './a.mjs'; import './b.mjs'; console.log('main');`,
+    'a.mjs': `import './slow.mjs'; console.log('a');`,
+    'slow.mjs': `console.log('slow begins'); for await (const each of [1]) await new Promise((done) => setTimeout(done, each)); console.log('slow ends');`,
+    'b.mjs': `console.log('b', this, typeof require, typeof __dirname);`,
+  },
+  'an ES module that has failed fails again without running': {
+    'main.mjs': `for (const name of ['throws', 'throws', 'lacks', 'missing', 'missing', 'broken']) await import('./' + name + '.mjs').catch((error) => console.log(error.code ?? error.name));`,
+    'throws.mjs': `console.log('runs'); throw new RangeError();`,
+    'lacks.mjs': `import { none } from './empty.mjs';`,
+    'empty.mjs': '',
+    'missing.mjs': `import './none.mjs';`,
+    'broken.mjs': 'export let',
+  },
+  'require marks an ES module for interop, and rejects a top-level await': {
+    'main.cjs': `${FAILURE} console.log(require('./a.mjs').__esModule, require('./a.mjs').default, require('./b.mjs'), failure(() => require('./c.mjs')));`,
+    'a.mjs': 'export default 1;',
+    'b.mjs': `const all = 2; export { all as 'module.exports' };`,
+    'c.mjs': 'await 0;',
+  },
+  'an ES module knows where it is': {
+    'main.mjs': `const { url, dirname, filename, resolve } = import.meta;
+      console.log(url.endsWith(filename), filename.slice(dirname.length), resolve('./a.mjs').slice(-6), resolve('fs'), /main.mjs:\\d+:\\d+/.exec(new Error().stack)[0]);`,
+  },
   'stacks of CommonJS name file and line': {
     'main.cjs': `\n\nconsole.log(/main.cjs:\\d+:\\d+/.exec(new Error().stack)[0]);`,
   },

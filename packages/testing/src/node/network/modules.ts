@@ -14,7 +14,10 @@ export function networkModulesOf(context: Context, load: (name: string) => unkno
     dns: () => dnsOf(context),
     'dns/promises': () => (load('dns') as Exports)['promises'],
     http: () => httpOf(context, 'http'),
-    http2: () => withRefusals('node:http2', http2Of(context)),
+    http2: () => {
+      context.network.hasHttp2 = true;
+      return withRefusals('node:http2', http2Of(context));
+    },
     https: () => httpOf(context, 'https'),
     net: () => withRefusals('node:net', netOf(context)),
     tls: () => withRefusals('node:tls', tlsOf(context)),

@@ -35,6 +35,8 @@ export class Network {
   readonly names: Names;
   /** The address under which other members reach this one. */
   readonly address: string;
+  /** Whether a process has loaded `node:http2`. */
+  hasHttp2 = false;
   #host: Pick<Host, 'member' | 'members' | 'draw' | 'nowUs' | 'send' | 'setTimer'>;
   readonly #wire: Wire;
   readonly #connections = new Map<number, Connection>();

@@ -123,7 +123,6 @@ it('runs the own file again in the workers of a cluster, and reports a worker th
 });
 
 it.each([
-  [`require('child_process').fork('other' + '.js')`, /other.js is not simulated: .* the option `starts`/],
   [`require('child_process').fork(__filename, { silent: true })`, /`silent` of `fork`/],
   [`require('child_process').fork(__filename, { stdio: 'pipe' })`, /`stdio` of `fork`/],
   [`new (require('worker_threads').Worker)('1', { eval: true })`, /`eval` of `Worker`/],

@@ -13,7 +13,7 @@ const SHARE_ENV = Symbol.for('nodejs.worker_threads.SHARE_ENV');
 const NO_PIPES = 'simulated threads have no pipes; they print where their process does';
 
 const REFUSED = {
-  eval: 'the simulator bundles files before a run',
+  eval: 'the simulator loads only files',
   resourceLimits: 'simulated threads share one real heap',
   stderr: NO_PIPES,
   stdin: NO_PIPES,

@@ -1,0 +1,250 @@
+/** Links and evaluates the ES modules of one process, after ECMAScript's Cyclic Module Records. */
+import type { ModuleHooks, ModuleRecord, Reference } from './es-transform.ts';
+
+type Listener = (value: unknown) => void;
+/** Calls the listener with the value of an export once it has one, and after each change. */
+type Binding = (listener: Listener) => void;
+
+/** What an ES module can import. */
+export interface Importable {
+  readonly namespace: object;
+  /** Creates the modules that this one imports. */
+  instantiate(created: EsModule[]): void;
+  /** Runs the module and its dependencies, once. Returns a promise if one of them has a top-level `await`. */
+  evaluate(): Promise<void> | undefined;
+  /** `visited` is given while `export *` is followed, and ends its cycles. */
+  resolveExport(name: string, visited?: Set<Importable>): Export | null;
+  exportedNames(visited: Set<Importable>): string[];
+}
+
+interface Export {
+  readonly read: () => unknown;
+  readonly bind: Binding;
+}
+
+type Steps = Generator<void, void> | AsyncGenerator<void, void>;
+
+export interface EsModuleOptions {
+  readonly record: ModuleRecord;
+  readonly meta: object;
+  readonly start: (hooks: ModuleHooks) => Steps;
+  readonly resolve: (specifier: string) => Importable;
+  /** TypeScript may import a type without saying so. No module exports that name at run time. */
+  readonly mayImportTypes: boolean;
+}
+
+export class EsModule implements Importable {
+  readonly #options: EsModuleOptions;
+  readonly #dependencies = new Map<string, Importable>();
+  readonly #listeners = new Map<number, Listener[]>();
+  #state: 'new' | 'instantiated' | 'evaluating' | 'running' | 'evaluated' = 'new';
+  #steps!: Steps;
+  #read!: (index: number) => unknown;
+  #write!: (index: number, value: unknown) => void;
+  /** The indexes of imports that are not bound yet. CommonJS behind `export *` has no names before it has run. */
+  #unbound: readonly number[];
+  #namespace: object | undefined;
+  #promise: Promise<void> | undefined;
+  #failure: { readonly error: unknown } | undefined;
+
+  constructor(options: EsModuleOptions) {
+    this.#options = options;
+    this.#unbound = [...options.record.imports.keys()];
+  }
+
+  get namespace(): object {
+    if (this.#namespace === undefined) {
+      this.#namespace = newNamespace();
+      this.#fillNamespace();
+    }
+    return this.#namespace;
+  }
+
+  /** Prepares the module and all that it imports. Returns whether a new one of them has a top-level `await`. */
+  link(): boolean {
+    const created: EsModule[] = [];
+    try {
+      this.instantiate(created);
+    } catch (error) {
+      for (const module of created) module.#state = 'new';
+      throw error;
+    }
+    for (const module of created) module.#bindImports();
+    return created.some((module) => module.#options.record.hasTopLevelAwait);
+  }
+
+  instantiate(created: EsModule[]): void {
+    if (this.#state !== 'new') return;
+    this.#state = 'instantiated';
+    created.push(this);
+    const { record, meta, start, resolve } = this.#options;
+    this.#steps = start({
+      meta,
+      link: (read, write) => void ([this.#read, this.#write] = [read, write]),
+      changed: (index, result) => {
+        for (const listener of this.#listeners.get(index) ?? []) this.#publish(index, listener);
+        return result;
+      },
+    });
+    void this.#steps.next();
+    for (const specifier of record.requests) this.#dependencies.set(specifier, resolve(specifier));
+    for (const dependency of this.#dependencies.values()) dependency.instantiate(created);
+  }
+
+  evaluate(): Promise<void> | undefined {
+    if (this.#failure !== undefined) throw this.#failure.error;
+    if (this.#state !== 'instantiated') return this.#state === 'evaluated' ? undefined : this.#promise;
+    this.#state = 'evaluating';
+    try {
+      const pending = [...this.#dependencies.values()].flatMap((dependency) => dependency.evaluate() ?? []);
+      this.#promise = pending.length === 0 ? this.#run() : Promise.all(pending).then(() => this.#run());
+      return this.#promise;
+    } catch (error) {
+      this.#failure = { error };
+      throw error;
+    }
+  }
+
+  resolveExport(name: string, visited = new Set<Importable>()): Export | null {
+    const { exports, starExports } = this.#options.record;
+    const own = exports.get(name);
+    if (typeof own === 'number') return { read: () => this.#read(own), bind: (listener) => this.#bind(own, listener) };
+    if (own !== undefined) return this.#resolveReference(own);
+    if (name === 'default' || visited.has(this)) return null;
+    visited.add(this);
+    for (const specifier of starExports) {
+      const found = this.#dependencyOf(specifier).resolveExport(name, visited);
+      if (found !== null) return found;
+    }
+    return null;
+  }
+
+  exportedNames(visited: Set<Importable>): string[] {
+    if (visited.has(this)) return [];
+    visited.add(this);
+    const { exports, starExports } = this.#options.record;
+    const others = starExports.flatMap((specifier) => this.#dependencyOf(specifier).exportedNames(visited));
+    return [...exports.keys(), ...others.filter((name) => name !== 'default')];
+  }
+
+  #run(): Promise<void> | undefined {
+    this.#bindImports();
+    const { record, mayImportTypes } = this.#options;
+    const missing = record.imports[this.#unbound[0] ?? -1];
+    if (missing !== undefined && !mayImportTypes) {
+      const { specifier, name } = missing;
+      throw new SyntaxError(`The requested module '${specifier}' does not provide an export named '${name}'`);
+    }
+    this.#state = 'running';
+    const step = this.#steps.next();
+    return step instanceof Promise ? step.then(() => this.#finish()) : void this.#finish();
+  }
+
+  #finish(): void {
+    this.#state = 'evaluated';
+    // A `var` in a block, or the variable of a loop, has not been reported.
+    for (const [index, listeners] of this.#listeners) for (const listener of listeners) this.#publish(index, listener);
+    if (this.#namespace !== undefined) this.#fillNamespace();
+  }
+
+  #bindImports(): void {
+    this.#unbound = this.#unbound.filter((index) => {
+      const found = this.#resolveReference(this.#options.record.imports[index] as Reference);
+      found?.bind((value) => this.#write(index, value));
+      return found === null;
+    });
+  }
+
+  #bind(index: number, listener: Listener): void {
+    this.#listeners.set(index, [...(this.#listeners.get(index) ?? []), listener]);
+    const hasRun = this.#state === 'running' || this.#state === 'evaluated';
+    if (hasRun || this.#options.record.hoisted.has(index)) this.#publish(index, listener);
+  }
+
+  #publish(index: number, listener: Listener): void {
+    try {
+      listener(this.#read(index));
+    } catch {
+      // The variable is in its temporal dead zone. Its declaration will report it.
+    }
+  }
+
+  #resolveReference({ specifier, name }: Reference): Export | null {
+    const dependency = this.#dependencyOf(specifier);
+    if (name !== null) return dependency.resolveExport(name);
+    return { read: () => dependency.namespace, bind: (listener) => listener(dependency.namespace) };
+  }
+
+  #dependencyOf(specifier: string): Importable {
+    return this.#dependencies.get(specifier) as Importable;
+  }
+
+  #fillNamespace(): void {
+    defineExports(this.namespace, this.exportedNames(new Set()), (name) => this.resolveExport(name)?.read());
+  }
+}
+
+/** CommonJS, JSON or a built-in module, as an ES module sees it. */
+export class SyntheticModule implements Importable {
+  readonly #load: () => unknown;
+  readonly #honoursEsModule: boolean;
+  readonly #waiting: (() => void)[] = [];
+  #loaded: { readonly exports: unknown } | undefined;
+  #namespace: object | undefined;
+
+  /** With `honoursEsModule`, the default export is that of TypeScript's `esModuleInterop`, not that of Node. */
+  constructor(load: () => unknown, honoursEsModule: boolean) {
+    this.#load = load;
+    this.#honoursEsModule = honoursEsModule;
+  }
+
+  get namespace(): object {
+    if (this.#namespace === undefined) {
+      const namespace = newNamespace();
+      this.#namespace = namespace;
+      this.#whenLoaded(() => defineExports(namespace, this.exportedNames(), (name) => this.#read(name)));
+    }
+    return this.#namespace;
+  }
+
+  instantiate(): void {}
+
+  evaluate(): undefined {
+    this.#loaded ??= { exports: this.#load() };
+    for (const resume of this.#waiting.splice(0)) resume();
+  }
+
+  resolveExport(name: string, visited?: Set<Importable>): Export | null {
+    if (visited !== undefined && !this.exportedNames().includes(name)) return null;
+    const read = (): unknown => this.#read(name);
+    return { read, bind: (listener) => this.#whenLoaded(() => listener(read())) };
+  }
+
+  exportedNames(): string[] {
+    const exports = this.#loaded?.exports;
+    if (Object(exports) !== exports) return ['default'];
+    const names = typeof exports === 'function' ? Object.keys(exports) : Object.getOwnPropertyNames(exports);
+    return ['default', ...names];
+  }
+
+  #read(name: string): unknown {
+    const exports = this.#loaded?.exports;
+    const isWhole = name === 'default' && !(this.#honoursEsModule && Object(exports).__esModule);
+    return isWhole ? exports : Object(exports)[name];
+  }
+
+  #whenLoaded(act: () => void): void {
+    if (this.#loaded === undefined) this.#waiting.push(act);
+    else act();
+  }
+}
+
+function newNamespace(): object {
+  return Object.create(null, { [Symbol.toStringTag]: { value: 'Module' } });
+}
+
+function defineExports(namespace: object, names: readonly string[], read: (name: string) => unknown): void {
+  for (const name of names.toSorted()) {
+    if (!(name in namespace)) Object.defineProperty(namespace, name, { enumerable: true, get: () => read(name) });
+  }
+}

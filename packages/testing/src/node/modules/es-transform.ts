@@ -1,0 +1,215 @@
+/**
+ * Rewrites an ES module as a generator function, which can run any number of times. The first step hoists the
+ * module's declarations, and the second runs its body.
+ *
+ * Imports become local variables. The module reports each assignment to an exported name, and the linker
+ * (es-module.ts) copies the value to the importers. Reporting too much is harmless, so no scopes are analysed.
+ */
+import {
+  applyEdits,
+  child,
+  children,
+  DynamicImports,
+  type Edit,
+  insert,
+  nameOf,
+  overwrite,
+  type SyntaxNode,
+  walk,
+} from './syntax.ts';
+
+/** An export of another module. The name null stands for its namespace object. */
+export interface Reference {
+  readonly specifier: string;
+  readonly name: string | null;
+}
+
+/** What the linker needs to know of a module, as in ECMAScript's Source Text Module Record. */
+export interface ModuleRecord {
+  /** The specifiers of static imports, in the order of evaluation. */
+  readonly requests: readonly string[];
+  /** The imported bindings, by the index that `write` takes. */
+  readonly imports: readonly Reference[];
+  /** Each export is a re-export, or the index that `read` takes. */
+  readonly exports: ReadonlyMap<string, Reference | number>;
+  readonly starExports: readonly string[];
+  /** The indexes of exported function declarations, which have a value before the body runs. */
+  readonly hoisted: ReadonlySet<number>;
+  readonly hasTopLevelAwait: boolean;
+}
+
+/** What the generator calls. It has these under the name `__es`. */
+export interface ModuleHooks {
+  readonly meta: object;
+  link(read: (index: number) => unknown, write: (index: number, value: unknown) => void): void;
+  /** Reports an assignment to an exported variable, and returns `result`. */
+  changed<T>(index: number, result?: T): T | undefined;
+}
+
+export interface Transformed {
+  readonly record: ModuleRecord;
+  /** The generator up to the module's own code, on one line. */
+  readonly head: string;
+  readonly body: string;
+  readonly dynamicImports: readonly string[];
+}
+
+const DEFAULT_LOCAL = '__dflt';
+const ANONYMOUS = /^(?:Arrow)?(?:Function|Class)(?:Declaration|Expression)$/;
+
+export function transformModule(code: string, tree: SyntaxNode): Transformed {
+  return new ModuleTransform(code).run(tree);
+}
+
+class ModuleTransform {
+  readonly #code: string;
+  readonly #edits: Edit[] = [];
+  readonly #requests = new Set<string>();
+  /** By local name. */
+  readonly #imports = new Map<string, Reference>();
+  /** The local name or the re-export, by exported name. */
+  readonly #exports = new Map<string, Reference | string>();
+  readonly #starExports: string[] = [];
+  /** The index of each exported local variable. */
+  readonly #locals = new Map<string, number>();
+  #hasTopLevelAwait = false;
+
+  constructor(code: string) {
+    this.#code = code;
+  }
+
+  run(tree: SyntaxNode): Transformed {
+    const statements = children(tree, 'body');
+    for (const statement of statements) this.#readStatement(statement);
+    const exports = new Map([...this.#exports].map(([name, target]) => [name, this.#bindingOf(target)]));
+    const dynamic = new DynamicImports(this.#code);
+    // Edits that close an expression precede those that follow its statement.
+    const statementEdits = this.#edits.splice(0);
+    walk(tree, (node, isInFunction) => {
+      dynamic.visit(node);
+      this.#visit(node, isInFunction);
+    });
+    const edits = [...this.#edits, ...dynamic.edits, ...statementEdits];
+    const hoisted = new Set<number>();
+    for (const statement of statements) {
+      const declaration = child(statement, 'declaration') ?? statement;
+      const isDefault = statement.type === 'ExportDefaultDeclaration' && !isNamedDeclaration(declaration);
+      for (const index of this.#indexesOf(isDefault ? [DEFAULT_LOCAL] : declaredNames(declaration))) {
+        if (declaration.type === 'FunctionDeclaration' && !isDefault) hoisted.add(index);
+        else edits.push(insert(statement.end, `;__es.changed(${index});`));
+      }
+    }
+    const record: ModuleRecord = {
+      requests: [...this.#requests],
+      imports: [...this.#imports.values()],
+      exports,
+      starExports: this.#starExports,
+      hoisted,
+      hasTopLevelAwait: this.#hasTopLevelAwait,
+    };
+    return { record, head: this.#head(), body: applyEdits(this.#code, edits), dynamicImports: dynamic.specifiers };
+  }
+
+  #head(): string {
+    const imported = [...this.#imports.keys()];
+    const reads = [...this.#locals].map(([local, index]) => `case ${index}: return ${local};`);
+    const writes = imported.map((local, index) => `case ${index}: ${local} = __v; break;`);
+    return [
+      `${this.#hasTopLevelAwait ? 'async ' : ''}function* () { 'use strict';`,
+      ...imported.map((local) => `var ${local};`),
+      `__es.link((__i) => { switch (__i) { ${reads.join(' ')} } },`,
+      `(__i, __v) => { switch (__i) { ${writes.join(' ')} } }); yield;`,
+    ].join(' ');
+  }
+
+  #bindingOf(target: Reference | string): Reference | number {
+    if (typeof target !== 'string') return target;
+    const binding = this.#imports.get(target) ?? this.#locals.get(target) ?? this.#locals.size;
+    if (typeof binding === 'number') this.#locals.set(target, binding);
+    return binding;
+  }
+
+  #indexesOf(names: readonly string[]): number[] {
+    return names.flatMap((name) => this.#locals.get(name) ?? []);
+  }
+
+  #readStatement(statement: SyntaxNode): void {
+    if (!/^(?:Import|Export\w+)Declaration$/.test(statement.type)) return;
+    const declaration = child(statement, 'declaration');
+    if (declaration !== null) return this.#readDeclaration(statement, declaration);
+    this.#edits.push(overwrite(this.#code, statement.start, statement.end, ';'));
+    const specifier = statement['source'] ? nameOf(child(statement, 'source')) : null;
+    if (specifier !== null) this.#requests.add(specifier);
+    for (const each of children(statement, 'specifiers')) {
+      const local = nameOf(child(each, 'local'));
+      if (each.type === 'ExportSpecifier') {
+        this.#exports.set(nameOf(child(each, 'exported')), specifier === null ? local : { specifier, name: local });
+      } else this.#imports.set(local, { specifier: String(specifier), name: importedName(each) });
+    }
+    if (statement.type !== 'ExportAllDeclaration' || specifier === null) return;
+    if (statement['exported']) this.#exports.set(nameOf(child(statement, 'exported')), { specifier, name: null });
+    else this.#starExports.push(specifier);
+  }
+
+  #readDeclaration(statement: SyntaxNode, declaration: SyntaxNode): void {
+    const isDefault = statement.type === 'ExportDefaultDeclaration';
+    if (!isDefault || isNamedDeclaration(declaration)) {
+      for (const name of declaredNames(declaration)) this.#exports.set(isDefault ? 'default' : name, name);
+      this.#edits.push(overwrite(this.#code, statement.start, declaration.start, ';'));
+      return;
+    }
+    this.#exports.set('default', DEFAULT_LOCAL);
+    // A property gives an anonymous function or class the name "default".
+    const [before, after] = ANONYMOUS.test(declaration.type) ? ['{default:', '}.default'] : ['', ''];
+    this.#edits.push(overwrite(this.#code, statement.start, declaration.start, `;let ${DEFAULT_LOCAL}=${before}`));
+    this.#edits.push(insert(declaration.end, after));
+  }
+
+  #visit(node: SyntaxNode, isInFunction: boolean): void {
+    const { type, start, end } = node;
+    if (type === 'MetaProperty' && nameOf(child(node, 'meta')) === 'import') {
+      this.#edits.push(overwrite(this.#code, start, end, '__es.meta'));
+    }
+    const awaits = type === 'AwaitExpression' || node['await'] === true || node['kind'] === 'await using';
+    if (awaits && !isInFunction) this.#hasTopLevelAwait = true;
+    if (type !== 'AssignmentExpression' && type !== 'UpdateExpression') return;
+    for (const index of this.#indexesOf(boundNames(child(node, 'left') ?? child(node, 'argument')))) {
+      // A line that starts with a bracket was no continuation of the expression, and must not become one of the call.
+      const endsStatement = /^\s*[([`]/.test(this.#code.slice(end, end + 200));
+      this.#edits.push(insert(start, `__es.changed(${index}, `));
+      this.#edits.unshift(insert(end, endsStatement ? ');' : ')'));
+    }
+  }
+}
+
+function importedName(specifier: SyntaxNode): string | null {
+  if (specifier.type === 'ImportNamespaceSpecifier') return null;
+  return specifier.type === 'ImportDefaultSpecifier' ? 'default' : nameOf(child(specifier, 'imported'));
+}
+
+function isNamedDeclaration(node: SyntaxNode): boolean {
+  return node.type.endsWith('Declaration') && child(node, 'id') !== null;
+}
+
+function declaredNames(statement: SyntaxNode): string[] {
+  if (isNamedDeclaration(statement)) return boundNames(child(statement, 'id'));
+  return children(statement, 'declarations').flatMap((declarator) => boundNames(child(declarator, 'id')));
+}
+
+/** Returns the variables in a binding or assignment pattern. */
+function boundNames(pattern: SyntaxNode | null): string[] {
+  switch (pattern?.type) {
+    case 'Identifier':
+      return [nameOf(pattern)];
+    case 'ArrayPattern':
+      return children(pattern, 'elements').flatMap(boundNames);
+    case 'ObjectPattern':
+      return children(pattern, 'properties').flatMap((each) => boundNames(child(each, 'value') ?? each));
+    case 'AssignmentPattern':
+      return boundNames(child(pattern, 'left'));
+    case 'RestElement':
+      return boundNames(child(pattern, 'argument'));
+    default:
+      return [];
+  }
+}

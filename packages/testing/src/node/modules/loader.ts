@@ -1,0 +1,217 @@
+/** The module loader of one process: `require`, `import` and their caches, as in Node. */
+import { isBuiltin } from 'node:module';
+import { dirname, extname, join, resolve } from 'node:path';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+import { standInFor } from '../../databases/sqlite/better-sqlite3.ts';
+import { nodeError } from '../errors.ts';
+import { NotSimulated } from '../refusal.ts';
+import type { System } from '../system.ts';
+import { EsModule, type EsModuleOptions, type Importable, SyntheticModule } from './es-module.ts';
+import type { ModuleHooks } from './es-transform.ts';
+import type { MimeTable } from './mime-table.ts';
+import type { Resolver, StandIn, Target } from './resolver.ts';
+import { type Compiled, compileJson, isTranspiled, type ResolveKind, type Sources } from './sources.ts';
+import { IMPORT } from './syntax.ts';
+
+/** What all processes of a program share. */
+export interface LoaderOptions {
+  readonly sources: Sources;
+  readonly resolver: Resolver;
+  readonly mimeTable: MimeTable;
+}
+
+/** The `module` of CommonJS. */
+interface Module {
+  readonly id: string;
+  readonly filename: string;
+  readonly path: string;
+  readonly parent: Module | null;
+  readonly children: Module[];
+  readonly paths: string[];
+  exports: unknown;
+  loaded: boolean;
+  require?: unknown;
+}
+
+export class Loader {
+  readonly system: System;
+  /** The main script of the process. */
+  readonly entry: string;
+  readonly #options: LoaderOptions;
+  readonly #cache: Record<string, Module | undefined> = Object.create(null);
+  readonly #esModules = new Map<string, EsModule>();
+  readonly #standIns = new Map<StandIn, unknown>();
+  #main: Module | undefined;
+
+  constructor(options: LoaderOptions, system: System, entry: string) {
+    this.system = system;
+    this.#options = options;
+    this.entry = entry;
+  }
+
+  /** Runs a file as Node runs its main script. The promise is fulfilled when the top level has run. */
+  run(given: string): Promise<unknown> {
+    return new Promise((done, fail) => {
+      const file = String(this.#resolve(given, given, 'require'));
+      if (this.#compile(file).record !== null) return done(this.import(file, file));
+      // Node does not start CommonJS from a promise, so there `nextTick` comes before promises.
+      process.nextTick(() => {
+        try {
+          done(void this.#require(file, null));
+        } catch (error) {
+          fail(error);
+        }
+      });
+    });
+  }
+
+  /** Returns the `require` of a file. */
+  requireOf(from: string, parent: Module | null = null): (specifier: string) => unknown {
+    const find = (specifier: string, options?: { readonly paths?: readonly string[] }): string => {
+      if (isBuiltin(specifier)) return specifier;
+      const bases = options?.paths?.map((path) => join(path, '_')) ?? [from];
+      const found = bases.map((base) => this.#options.sources.resolve(base, specifier, 'require')).find(Boolean);
+      return found ?? this.#resolveWritten(from, specifier, 'require');
+    };
+    const require = (specifier: string): unknown =>
+      standInFor(from, specifier, this.system.betterSqlite) ??
+      this.#options.mimeTable.share(from, specifier, () =>
+        this.#require(this.#resolve(from, specifier, 'require'), parent),
+      );
+    return Object.assign(require, { resolve: find, cache: this.#cache, main: this.#main, extensions: {} });
+  }
+
+  /** Does what `import(specifier)` does in a file. */
+  async import(from: string, specifier: unknown): Promise<object> {
+    // The module runs after the caller has gone on.
+    await Promise.resolve();
+    const module = this.#importableOf(from, String(specifier));
+    // An asynchronous generator reaches its first `yield` only after a microtask.
+    if (module instanceof EsModule && module.link()) await Promise.resolve();
+    await module.evaluate();
+    return module.namespace;
+  }
+
+  #resolve(from: string, specifier: string, kind: ResolveKind): Target {
+    return this.#options.resolver.resolve(from, specifier, kind) ?? this.#resolveWritten(from, specifier, kind);
+  }
+
+  /** Returns the path of a file that exists only on the simulated disk, or throws Node's error. */
+  #resolveWritten(from: string, specifier: string, kind: ResolveKind): string {
+    const path = specifier.startsWith('file:') ? fileURLToPath(specifier) : resolve(dirname(from), specifier);
+    if (/^(?:[./]|file:)/.test(specifier) && this.system.written(path) !== null) return path;
+    throw kind === 'import'
+      ? nodeError('ERR_MODULE_NOT_FOUND', `Cannot find module '${specifier}' imported from ${from}`)
+      : nodeError('MODULE_NOT_FOUND', `Cannot find module '${specifier}'\nRequire stack:\n- ${from}`);
+  }
+
+  #importableOf(from: string, specifier: string): Importable {
+    const target = this.#resolve(from, specifier, 'import');
+    const compiled = typeof target === 'string' && !isBuiltin(target) ? this.#compile(target) : null;
+    if (compiled?.record) return this.#esModuleOf(String(target), compiled);
+    return new SyntheticModule(() => this.#require(target, null), this.#options.sources.compilesToCommonJs(from));
+  }
+
+  #esModuleOf(file: string, compiled: Compiled): EsModule {
+    const known = this.#esModules.get(file);
+    if (known !== undefined) return known;
+    const module = new EsModule({
+      record: compiled.record as EsModuleOptions['record'],
+      meta: this.#metaOf(file),
+      start: (hooks) => {
+        const generator = this.#call(compiled, file, hooks, isTranspiled(file) ? this.#newModule(file, null) : null);
+        return (generator as () => ReturnType<EsModuleOptions['start']>)();
+      },
+      resolve: (specifier) => this.#importableOf(file, specifier),
+      mayImportTypes: isTranspiled(file),
+    });
+    this.#esModules.set(file, module);
+    return module;
+  }
+
+  #metaOf(file: string): object {
+    const resolveUrl = (specifier: string): string => {
+      if (isBuiltin(specifier)) return specifier.replace(/^(?:node:)?/, 'node:');
+      if (/^(?:\.{0,2}\/|file:)/.test(specifier)) return new URL(specifier, pathToFileURL(file)).href;
+      const found = this.#options.sources.resolve(file, specifier, 'import');
+      return pathToFileURL(found ?? this.#resolveWritten(file, specifier, 'import')).href;
+    };
+    return {
+      dirname: dirname(file),
+      filename: file,
+      main: file === this.entry,
+      resolve: resolveUrl,
+      // Most modules never ask, and the conversion is slow.
+      get url(): string {
+        return pathToFileURL(file).href;
+      },
+    };
+  }
+
+  #require(target: Target, parent: Module | null): unknown {
+    if (typeof target === 'function') {
+      if (!this.#standIns.has(target)) this.#standIns.set(target, target(this));
+      return this.#standIns.get(target);
+    }
+    if (isBuiltin(target)) return this.system.load(target);
+    const cached = this.#cache[target];
+    if (cached !== undefined) return cached.exports;
+    const compiled = this.#compile(target);
+    const module = this.#newModule(target, parent, compiled.record === null);
+    parent?.children.push(module);
+    this.#cache[target] = module;
+    try {
+      if (compiled.record === null) this.#call(compiled, target, null, module);
+      else module.exports = requireEsModule(this.#esModuleOf(target, compiled), target);
+      module.loaded = true;
+    } finally {
+      if (!module.loaded) delete this.#cache[target];
+    }
+    return module.exports;
+  }
+
+  #newModule(file: string, parent: Module | null, mayBeMain = true): Module {
+    const isMain = mayBeMain && file === this.entry && this.#main === undefined;
+    const [id, path] = [isMain ? '.' : file, dirname(file)];
+    const module: Module = { id, filename: file, path, parent, children: [], paths: [], exports: {}, loaded: false };
+    if (isMain) this.#main = module;
+    module.require = this.requireOf(file, module);
+    return module;
+  }
+
+  #call({ bind }: Compiled, file: string, hooks: ModuleHooks | null, module: Module | null): unknown {
+    const load = (specifier: unknown): Promise<object> => this.import(file, specifier);
+    // See `DynamicImports`. It is called with `new`, too.
+    load.Function = function (...args: string[]): unknown {
+      return new Function(IMPORT, `return function (${args.slice(0, -1).join()}) {\n${args.at(-1)}\n}`)(load);
+    };
+    const { exports, require, path } = module ?? {};
+    return bind(...this.system.globals).call(exports, load, hooks, exports, require, module, file, path);
+  }
+
+  #compile(file: string): Compiled {
+    const written = this.system.written(file);
+    if (written !== null && extname(file) === '.json') return compileJson(written);
+    if (written !== null) throw new NotSimulated(`Loading ${file}`, 'the program has written this code itself');
+    if (extname(file) === '.node') throw new NotSimulated(`The native addon ${file}`, undefined, remedyFor(file));
+    return this.#options.sources.compile(file);
+  }
+}
+
+/** Returns what Node's `require` returns for an ES module. */
+function requireEsModule(module: EsModule, file: string): unknown {
+  if (module.link() || module.evaluate() !== undefined) {
+    const message = `require() cannot be used on an ESM graph with top-level await. Use import() instead: ${file}`;
+    throw nodeError('ERR_REQUIRE_ASYNC_MODULE', message);
+  }
+  const { namespace } = module;
+  if ('module.exports' in namespace) return namespace['module.exports'];
+  if (!('default' in namespace) || '__esModule' in namespace) return namespace;
+  const marked = { __esModule: { value: true, enumerable: true }, ...Object.getOwnPropertyDescriptors(namespace) };
+  return Object.create(null, marked);
+}
+
+function remedyFor(addon: string): string {
+  const [, name = 'package'] = /.*node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(addon) ?? [];
+  return `Give \`program\` a module in JavaScript for the package that loads it, as in replace: { '${name}': 'stand-in.js' }`;
+}

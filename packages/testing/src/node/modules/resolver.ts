@@ -1,0 +1,40 @@
+/** Decides what a specifier means, after the option `replace` and the simulator's own stand-ins. */
+import { isBuiltin } from 'node:module';
+import type { Loader } from './loader.ts';
+import type { ResolveKind, Sources } from './sources.ts';
+
+/** Creates the exports that one process gets instead of a package. */
+export type StandIn = (loader: Pick<Loader, 'system' | 'entry' | 'import' | 'requireOf'>) => unknown;
+
+/** A file, the name of a built-in module, or a stand-in. */
+export type Target = string | StandIn;
+
+export class Resolver {
+  readonly #sources: Sources;
+  readonly #replacements: ReadonlyMap<string, Target>;
+
+  /** The keys of `replacements` are specifiers of packages, names with `node:`, and absolute paths. */
+  constructor(sources: Sources, replacements: ReadonlyMap<string, Target>) {
+    this.#sources = sources;
+    this.#replacements = replacements;
+  }
+
+  /** Returns null if there is no such module. */
+  resolve(from: string, specifier: string, kind: ResolveKind): Target | null {
+    if (isBuiltin(specifier)) return this.#replacementOf(withNodePrefix(specifier), from) ?? specifier;
+    const byName = this.#replacementOf(specifier, from);
+    if (byName !== null) return byName;
+    const file = this.#sources.resolve(from, specifier, kind);
+    return file === null ? null : (this.#replacementOf(file, from) ?? file);
+  }
+
+  /** A replacement that imports what it replaces gets the original, so that it can wrap it. */
+  #replacementOf(key: string, from: string): Target | null {
+    const replacement = this.#replacements.get(key) ?? null;
+    return replacement === from ? null : replacement;
+  }
+}
+
+export function withNodePrefix(builtin: string): string {
+  return builtin.startsWith('node:') ? builtin : `node:${builtin}`;
+}

@@ -1,0 +1,78 @@
+/** Translates stack frames to the lines that people edit, as Node does with --enable-source-maps. */
+import { existsSync, readFileSync } from 'node:fs';
+import { SourceMap, type SourceMapPayload } from 'node:module';
+import { relative } from 'node:path';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+import { packageOf } from '../files/own-files.ts';
+import type { Sources } from './sources.ts';
+
+const FRAME = /^ +at (?:async )?(?:.*? \()?(.+):(\d+):(\d+)\)?$/gm;
+const MAP_COMMENT = /^\/\/[#@] sourceMappingURL=(\S+)\s*$/gm;
+const PACKAGE = /[\\/]node_modules[\\/]/;
+
+interface LoadedMap {
+  readonly map: SourceMap;
+  /** What the map's sources are relative to. */
+  readonly base: URL;
+}
+
+export class SourceLocations {
+  readonly #sources: Sources;
+  readonly #maps = new Map<string, LoadedMap | null>();
+
+  constructor(sources: Sources) {
+    this.#sources = sources;
+  }
+
+  /** Returns `file:line` of the first frame that belongs to the program or its packages, or null. */
+  whereOf({ stack = '' }: Error): string | null {
+    for (const [, name = '', line, column] of stack.matchAll(FRAME)) {
+      const file = name.startsWith('file:') ? fileURLToPath(name) : name;
+      if (this.#sources.find(file) === undefined) continue;
+      const original = this.#originalOf(file, Number(line), Number(column)) ?? { file, line };
+      return `${relative('', original.file)}:${original.line}`;
+    }
+    return null;
+  }
+
+  #originalOf(file: string, line: number, column: number): { readonly file: string; readonly line: number } | null {
+    if (!this.#maps.has(file)) this.#maps.set(file, this.#loadMap(file));
+    const loaded = this.#maps.get(file);
+    const entry = loaded?.map.findEntry(line - 1, column - 1);
+    if (!loaded || !entry || !('originalSource' in entry)) return null;
+    // Webpack names its sources webpack://PROJECT/./src/main.ts.
+    const [, fromProject] = /^webpack:\/\/[^/]*\/(.*)/.exec(entry.originalSource) ?? [];
+    const url = URL.parse(fromProject ?? entry.originalSource, (fromProject ? projectOf(file) : loaded.base).href);
+    return url?.protocol === 'file:' && existsSync(url)
+      ? { file: fileURLToPath(url), line: entry.originalLine + 1 }
+      : null;
+  }
+
+  /** Packages keep the lines of their installed files. A map that cannot be read is ignored, as in Node. */
+  #loadMap(file: string): LoadedMap | null {
+    const own = this.#sources.find(file)?.map;
+    const fileUrl = pathToFileURL(file);
+    if (own !== undefined) return { map: newMap({ ...own, sources: [fileUrl.href] }), base: fileUrl };
+    if (PACKAGE.test(file)) return null;
+    try {
+      const [, link] = [...readFileSync(file, 'utf8').matchAll(MAP_COMMENT)].at(-1) ?? [];
+      if (link === undefined) return null;
+      const isInline = link.startsWith('data:');
+      const url = isInline ? fileUrl : new URL(link, fileUrl);
+      const payload = JSON.parse(
+        String(isInline ? Buffer.from(link.replace(/^.*?,/, ''), 'base64') : readFileSync(url)),
+      );
+      return { map: newMap(payload), base: new URL(String(payload.sourceRoot || '.').replace(/\/?$/, '/'), url) };
+    } catch {
+      return null;
+    }
+  }
+}
+
+function newMap(payload: object): SourceMap {
+  return new SourceMap(payload as SourceMapPayload);
+}
+
+function projectOf(file: string): URL {
+  return pathToFileURL(`${packageOf(file)}/`);
+}

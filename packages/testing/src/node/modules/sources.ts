@@ -1,0 +1,168 @@
+/** Resolves and compiles the files of a program. Each is compiled once, and runs again in each process of each run. */
+import { readFileSync } from 'node:fs';
+import { url as debuggerUrl } from 'node:inspector';
+import { createRequire } from 'node:module';
+import { extname, join } from 'node:path';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+import { Script } from 'node:vm';
+import { packageOf } from '../files/own-files.ts';
+import { GLOBALS } from '../system.ts';
+import { type ModuleRecord, transformModule } from './es-transform.ts';
+import { applyEdits, DynamicImports, IMPORT, walk } from './syntax.ts';
+import type { Toolchain } from './toolchain.ts';
+
+const REQUIRE = /\brequire\s*\(\s*(['"`])([^'"`\n]+)\1\s*\)/g;
+const COMMENT_LINES = /^\s*(?:\*|\/\/).*$/gm;
+const TRANSPILED = /\.(?:[cm]?ts|[jt]sx)$/;
+/** TypeScript ends a file with this if all its imports were types. */
+const EMPTY_EXPORT = /^export \{\};\s*$(?![\s\S])/m;
+const COMMONJS_NAMES = 'exports, require, module, __filename, __dirname';
+
+export type ResolveKind = 'import' | 'require';
+
+export interface Compiled {
+  /**
+   * Returns the file's code for a process with these globals. It takes the function for `import()`, the hooks of an ES
+   * module, and the arguments of Node's module wrapper. That of an ES module returns its generator function.
+   */
+  readonly bind: (...globals: readonly unknown[]) => (...args: unknown[]) => unknown;
+  /** null for CommonJS and JSON. */
+  readonly record: ModuleRecord | null;
+  /** The literal specifiers of `require` and `import()`, which the file may never call. */
+  readonly optional: readonly (readonly [specifier: string, kind: ResolveKind])[];
+  /** The source map of TypeScript or JSX. */
+  readonly map?: object | undefined;
+}
+
+export class Sources {
+  readonly #toolchain: Toolchain;
+  readonly #compiled = new Map<string, Compiled>();
+  readonly #resolved = new Map<string, Map<string, string | null>>();
+  readonly #isInModulePackage = new Map<string, boolean>();
+
+  constructor(toolchain: Toolchain) {
+    this.#toolchain = toolchain;
+  }
+
+  /** Returns a file that has been compiled. */
+  find(file: string): Compiled | undefined {
+    return this.#compiled.get(file);
+  }
+
+  compile(file: string): Compiled {
+    const compiled = this.#compiled.get(file) ?? this.#compile(file);
+    this.#compiled.set(file, compiled);
+    return compiled;
+  }
+
+  /** Returns the file that a specifier means in the file `from`, or null. */
+  resolve(from: string, specifier: string, kind: ResolveKind): string | null {
+    const known = this.#resolved.get(from) ?? new Map<string, string | null>();
+    this.#resolved.set(from, known);
+    const key = kind === 'require' ? specifier : `\0${specifier}`;
+    if (!known.has(key)) known.set(key, this.#resolve(from, specifier, kind));
+    return known.get(key) ?? null;
+  }
+
+  /** Whether the file is TypeScript that a compiler would turn into CommonJS. */
+  compilesToCommonJs(file: string): boolean {
+    return isTranspiled(file) && !this.#isDeclaredModule(file);
+  }
+
+  #resolve(from: string, specifier: string, kind: ResolveKind): string | null {
+    if (this.#toolchain.helpers.has(specifier)) return specifier;
+    if (kind === 'import') {
+      const path = specifier.startsWith('file:') ? fileURLToPath(specifier) : specifier;
+      return this.#toolchain.resolve(from, path, kind)?.replace(/\?[^/]*$/, '') ?? null;
+    }
+    try {
+      return createRequire(from).resolve(specifier);
+    } catch {
+      return isTranspiled(from) ? this.#toolchain.resolve(from, specifier, kind) : null;
+    }
+  }
+
+  #compile(file: string): Compiled {
+    const helper = this.#toolchain.helpers.get(file);
+    if (helper !== undefined) return this.#compileModule(file, helper);
+    const source = readFileSync(file, 'utf8').replace(/^\uFEFF/, '');
+    if (extname(file) === '.json') return compileJson(source);
+    const original = source.replace(/^#!/, '//');
+    const { code, map } = isTranspiled(file)
+      ? this.#toolchain.transpile(file, original)
+      : { code: original, map: undefined };
+    if (this.#isDeclaredModule(file)) return this.#compileModule(file, code, map);
+    try {
+      return this.#compileCommonJs(file, map === undefined ? code : code.replace(EMPTY_EXPORT, ''), map);
+    } catch (error) {
+      // Node, too, takes such a file for an ES module.
+      if (extname(file) === '.cjs') throw error;
+      // TypeScript compiles `export =` to an assignment, and leaves the imports.
+      const isAssigned = map !== undefined && /^module\.exports = /m.test(code);
+      const tail = `\nconst __all = module.exports; export { __all as default, __all as 'module.exports' };`;
+      return this.#compileModule(file, isAssigned ? code + tail : code, map);
+    }
+  }
+
+  #compileCommonJs(file: string, code: string, map?: object): Compiled {
+    const dynamic = new DynamicImports(code);
+    if (/\bimport\s*\(/.test(code.replace(COMMENT_LINES, ''))) {
+      walk(this.#toolchain.parse(file, code, 'commonjs'), (node) => dynamic.visit(node));
+    }
+    const head = `function (${IMPORT}, __es, ${COMMONJS_NAMES}) {`;
+    const bind = compileFunction(file, head, `${applyEdits(code, dynamic.edits)}\n}`, map);
+    return { bind, record: null, optional: optionalSpecifiers(code, dynamic.specifiers), map };
+  }
+
+  #compileModule(file: string, code: string, map?: object): Compiled {
+    const { record, head, body, dynamicImports } = transformModule(code, this.#toolchain.parse(file, code, 'module'));
+    // TypeScript is often written for a compiler that emits CommonJS.
+    const names = `${IMPORT}, __es${map === undefined ? '' : `, ${COMMONJS_NAMES}`}`;
+    const bind = compileFunction(pathToFileURL(file).href, `(${names}) => ${head}`, `${body}\n}`, map);
+    return { bind, record, optional: optionalSpecifiers(code, dynamicImports), map };
+  }
+
+  #isDeclaredModule(file: string): boolean {
+    if (/\.[cm][jt]s$/.test(file)) return /\.m[jt]s$/.test(file);
+    const folder = packageOf(file);
+    if (!this.#isInModulePackage.has(folder)) this.#isInModulePackage.set(folder, typeOfPackage(folder) === 'module');
+    return this.#isInModulePackage.get(folder) === true;
+  }
+}
+
+export function isTranspiled(file: string): boolean {
+  return TRANSPILED.test(file);
+}
+
+export function compileJson(source: string): Compiled {
+  const run = (...[, , , , module]: unknown[]): void => void (Object(module).exports = JSON.parse(source));
+  return { bind: () => run, record: null, optional: [] };
+}
+
+/** `head` must have no line break. */
+function compileFunction(filename: string, head: string, body: string, map?: object): Compiled['bind'] {
+  const code = `(function (${GLOBALS.join(', ')}) { return ${head}\n${body} })`;
+  if (map === undefined || debuggerUrl() === undefined) {
+    return new Script(code, { filename, lineOffset: -1 }).runInThisContext();
+  }
+  // With the map, breakpoints in TypeScript work. A debugger counts the line of the head.
+  const inline = Buffer.from(JSON.stringify({ ...map, mappings: `;${Object(map).mappings}` })).toString('base64');
+  const mapped = `${code}\n//# sourceMappingURL=data:application/json;base64,${inline}`;
+  return new Script(mapped, { filename, lineOffset: -1 }).runInThisContext();
+}
+
+function optionalSpecifiers(code: string, imported: readonly string[]): Compiled['optional'] {
+  const required = [...code.replace(COMMENT_LINES, '').matchAll(REQUIRE)];
+  return [
+    ...required.map(([, , specifier = '']) => [specifier, 'require'] as const),
+    ...imported.map((specifier) => [specifier, 'import'] as const),
+  ];
+}
+
+function typeOfPackage(folder: string): unknown {
+  try {
+    return JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')).type;
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,67 @@
+/** The parser, the TypeScript compiler and the resolver of the package rolldown. */
+import { stripVTControlCharacters } from 'node:util';
+import { PolderError } from '@polder/core';
+import type { SyntaxNode } from './syntax.ts';
+
+export interface Toolchain {
+  parse(file: string, code: string, sourceType: 'module' | 'commonjs'): SyntaxNode;
+  /** Compiles TypeScript or JSX by the nearest tsconfig.json. */
+  transpile(file: string, code: string): { readonly code: string; readonly map: object | undefined };
+  /** Resolves as Node does, and also paths of tsconfig.json, omitted extensions, and `.js` for `.ts`. */
+  resolve(from: string, specifier: string, kind: 'import' | 'require'): string | null;
+  /** The ES modules that compiled decorators import, by specifier. */
+  readonly helpers: ReadonlyMap<string, string>;
+}
+
+const HELPERS = ['decorate', 'decorateMetadata', 'decorateParam'];
+
+export async function loadToolchain(): Promise<Toolchain> {
+  const [{ parseSync, transformSync, TsconfigCache }, { ResolverFactory }] = await Promise.all([
+    import('rolldown/utils'),
+    import('rolldown/experimental'),
+  ]).catch((cause) => {
+    const sentence = 'The simulator loads Node programs with the package rolldown';
+    throw new PolderError('MissingPackage', `${sentence}. Install it: npm install --save-dev rolldown`, { cause });
+  });
+  const resolverOf = (kind: string) =>
+    new ResolverFactory({
+      conditionNames: ['node', 'module-sync', kind],
+      mainFields: ['main', 'module'],
+      extensions: ['.js', '.ts', '.tsx', '.jsx', '.json', '.node'],
+      extensionAlias: { '.js': ['.js', '.ts', '.tsx'], '.mjs': ['.mjs', '.mts'], '.cjs': ['.cjs', '.cts'] },
+      tsconfig: 'auto',
+    });
+  const resolvers = { import: resolverOf('import'), require: resolverOf('require') };
+  const tsconfigs = new TsconfigCache();
+  helpers ??= extractHelpers();
+  return {
+    parse: (file, code, sourceType) => {
+      const { program, errors } = parseSync(file, code, { lang: 'js', sourceType, preserveParens: true });
+      const [error] = errors;
+      if (error === undefined) return program as unknown as SyntaxNode;
+      throw syntaxError(error.message, file, code.slice(0, error.labels[0]?.start).split('\n').length);
+    },
+    transpile: (file, source) => {
+      const { code, map, errors } = transformSync(file, source, { sourcemap: true }, tsconfigs);
+      const [error] = errors;
+      if (error === undefined) return { code, map };
+      throw syntaxError(error.message.split('\n')[0] ?? '', file, Object(error).loc?.line ?? 1);
+    },
+    resolve: (from, specifier, kind) => resolvers[kind].resolveFileSync(from, specifier).path ?? null,
+    helpers: await helpers,
+  };
+}
+
+let helpers: Promise<Map<string, string>> | undefined;
+
+/** The bundler has the helpers built in, and gives them out only in a bundle. */
+async function extractHelpers(): Promise<Map<string, string>> {
+  const { build } = await import('rolldown');
+  const input = Object.fromEntries(HELPERS.map((name) => [name, `@oxc-project/runtime/helpers/${name}`]));
+  const { output } = await build({ input, write: false, tsconfig: false, logLevel: 'silent' });
+  return new Map(output.flatMap((each) => (each.type === 'chunk' ? [[String(input[each.name]), each.code]] : [])));
+}
+
+function syntaxError(message: string, file: string, line: number): SyntaxError {
+  return new SyntaxError(`${stripVTControlCharacters(message)} (${file}:${line})`);
+}

@@ -1,0 +1,95 @@
+/**
+ * Stands in for the package thread-stream, which runs pino's transports in a thread and waits for it with
+ * `Atomics.wait`. Here a transport runs in the thread that logs.
+ */
+import { EventEmitter } from 'node:events';
+import type { Writable } from 'node:stream';
+import type { StandIn } from '../modules/resolver.ts';
+
+interface Options {
+  /** The module whose default export creates the destination. */
+  readonly filename: string;
+  readonly workerData?: object;
+}
+
+type Destination = Writable & { flushSync?(): void };
+type Import = (file: string) => Promise<object>;
+
+export const threadStreamOf: StandIn = (loader) =>
+  class extends ThreadStream {
+    constructor(options: Options) {
+      super(options, (file) => loader.import(loader.entry, file));
+    }
+  };
+
+class ThreadStream extends EventEmitter {
+  closed = false;
+  writableEnded = false;
+  readonly writableNeedDrain = false;
+  #destination: Destination | null = null;
+  /** What was written before the destination was open. */
+  #buffered = '';
+
+  constructor(options: Options, load: Import) {
+    super();
+    this.#open(options, load).catch((error: unknown) => this.emit('error', error));
+  }
+
+  get ready(): boolean {
+    return this.#destination !== null;
+  }
+
+  get destroyed(): boolean {
+    return this.closed;
+  }
+
+  get writable(): boolean {
+    return !this.closed && !this.writableEnded;
+  }
+
+  write(data: string): boolean {
+    if (!this.writable) process.nextTick(() => this.emit('error', new Error('the worker has exited')));
+    else if (this.#destination === null) this.#buffered += data;
+    else this.#destination.write(data);
+    return this.writable;
+  }
+
+  flush(done?: () => void): void {
+    if (this.ready) process.nextTick(() => done?.());
+    else this.once('ready', () => done?.());
+  }
+
+  flushSync(): void {
+    try {
+      this.#destination?.flushSync?.();
+    } catch {
+      // pino's file destination throws while its file is not open. The real package does not reach it either.
+    }
+  }
+
+  end(): void {
+    if (this.writable) this.#destination?.end();
+    this.writableEnded = true;
+  }
+
+  /** There is no thread that could keep the process alive. */
+  ref(): void {}
+
+  unref(): void {}
+
+  async #open({ filename, workerData }: Options, load: Import): Promise<void> {
+    const { default: exported } = Object(await load(filename));
+    const create = typeof exported === 'function' ? exported : exported.default;
+    const destination: Destination = await create(structuredClone({ $context: {}, ...workerData }));
+    destination.on('error', (error) => this.emit('error', error));
+    destination.on('close', () => {
+      this.closed = true;
+      this.emit('finish');
+      this.emit('close');
+    });
+    this.#destination = destination;
+    if (this.#buffered !== '') destination.write(this.#buffered);
+    if (this.writableEnded) destination.end();
+    this.emit('ready');
+  }
+}
