@@ -46,7 +46,7 @@ test('fails with the seed, the story and the command of the runner, and says wha
 });
 
 test('POLDER_SEED repeats the failure with and without its trace, and passes once the code is right', async () => {
-  const failing = simulate({ scenario: hasty, out });
+  const failing = simulate({ scenario: hasty, out, shrinkForMs: Number.POSITIVE_INFINITY });
   const first = await messageOf(failing(IN_VITEST));
   vi.stubEnv('POLDER_SEED', /by seed (\d+)/.exec(first)?.[1]);
   expect(await messageOf(failing(IN_VITEST))).toBe(first);
