@@ -64,8 +64,11 @@ export interface Host {
   mark(name: string): void;
   /** Counts an HTTP response that a client got, for the summary of a search. */
   countResponse(route: string, status: number): void;
-  /** Reports an error that the code does not handle. It breaks the rule `No crash`, as an exception does. */
-  fail(error: unknown): void;
+  /**
+   * Reports an error that the code does not handle. It breaks the rule `No crash`, as an exception does. With a `rule`
+   * it breaks that one, and the program's listeners for uncaught errors are not asked.
+   */
+  fail(error: unknown, rule?: string): void;
   /** Ends this life with an error. The rule `No stop` is broken unless the member's disk was damaged. */
   stop(error: Error): void;
 }

@@ -10,5 +10,5 @@ export { type NodesOptions, nodes } from './nodes.ts';
 export { type AsyncProtocol, type ProgramTypes, programs } from './protocol.ts';
 export { type PlayOptions, play, record, replay, run, shrink } from './run.ts';
 export * from './scenario-api.ts';
-export { type SimulateOptions, simulate } from './simulate.ts';
+export { type SimulateBodyOptions, type SimulateOptions, simulate } from './simulate.ts';
 export { type Told, tellRun } from './story.ts';

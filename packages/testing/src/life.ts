@@ -82,7 +82,7 @@ export class Life<Request, State> implements Process<ProgramStatus> {
   #steps = 0;
   readonly #submitted = new Map<number, (result: DiskResult) => void>();
   #answers: { readonly id: number; readonly answer: Answer }[] = [];
-  #failure: { readonly error: unknown } | null = null;
+  #failure: { readonly error: unknown; readonly rule: string } | null = null;
   #stopped: Error | null = null;
   /** Set with `#stopped` if a fault, and not the code, has ended this life. */
   #interruption: { readonly power: boolean } | null = null;
@@ -209,8 +209,12 @@ export class Life<Request, State> implements Process<ProgramStatus> {
   /** Notes an error that the code did not handle. After `stop` nothing counts. */
   fail(error: unknown, event: UncaughtEvent = 'uncaughtException'): void {
     if (this.#stopped !== null || this.#program?.onError?.(error, event) === true) return;
+    this.#violate(error, 'No crash');
+  }
+
+  #violate(error: unknown, rule: string): void {
     if (this.#failure === null) this.#shared.witness?.onThrown(error);
-    this.#failure ??= { error };
+    this.#failure ??= { error, rule };
   }
 
   /** Lets what the code has done take effect. Throws `Violation`. */
@@ -219,11 +223,11 @@ export class Life<Request, State> implements Process<ProgramStatus> {
     const { member, answer, stop } = this.#environment;
     this.#shared.witness?.onEventOver();
     if (this.#failure !== null) {
-      const { error } = this.#failure;
+      const { error, rule } = this.#failure;
       const where = (error instanceof Error && this.#options.whereOf?.(error)) || null;
-      const what = error instanceof Error ? `${error.name}: ${error.message}` : String(error);
+      const what = error instanceof Error ? `${error.name}: ${error.message}`.trimEnd() : String(error);
       throw new Violation(
-        'No crash',
+        rule,
         `member ${member}: ${what}${where === null ? '' : ` (${where})`}`,
         simulation.nowUs,
         error,
@@ -354,7 +358,7 @@ export class Life<Request, State> implements Process<ProgramStatus> {
       countResponse: (route, status) => {
         this.#shared.responses = addResponses(this.#shared.responses ?? {}, { [route]: { [status]: 1 } });
       },
-      fail: (error) => this.fail(error),
+      fail: (error, rule) => (rule === undefined ? this.fail(error) : this.#violate(error, rule)),
       stop: (error) => {
         if (this.#mayAct('stopped')) this.#stopped ??= error;
       },

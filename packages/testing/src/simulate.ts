@@ -1,4 +1,4 @@
-/** Makes a test for Vitest or `node:test` of a scenario. */
+/** Makes a test for Vitest or `node:test` of a scenario or a test body. */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
 import { PolderError } from '@polder/core';
@@ -20,11 +20,10 @@ import {
 } from '@polder/core/simulation';
 import { type Finding, investigate, realMs } from './finding.ts';
 import { play, record, replay, run } from './run.ts';
+import { BODY_OPTIONS, type BodyOptions, bodyScenario, type TestLocation } from './test-body/body-scenario.ts';
 
-/** Options of `simulate`. */
-export interface SimulateOptions<Types extends ProtocolTypes> {
-  readonly scenario: Scenario<Types>;
-  /** Number of seeds to run. Default: 10. */
+interface SearchOptions {
+  /** Number of seeds to run. Default: 10 for a scenario, and 100 for a test body. */
   readonly seeds?: number;
   /** The first seed. Default: 1. */
   readonly from?: number;
@@ -34,16 +33,32 @@ export interface SimulateOptions<Types extends ProtocolTypes> {
   readonly out?: string;
 }
 
+/** Options of `simulate` with a scenario. */
+export interface SimulateOptions<Types extends ProtocolTypes> extends SearchOptions {
+  readonly scenario: Scenario<Types>;
+}
+
+/** Options of `simulate` with a test body. */
+export interface SimulateBodyOptions extends SearchOptions, BodyOptions {}
+
 /** What test runners tell a test about itself. */
 interface TestContext {
   readonly signal?: AbortSignal;
   /** Only from Vitest. */
-  readonly task?: { readonly name: string; readonly timeout?: number; readonly file: { readonly filepath: string } };
+  readonly task?: VitestTask & { readonly timeout?: number; readonly file: { readonly filepath: string } };
   readonly onTestFailed?: (hook: (context: FailedTest) => Promise<void>, timeoutMs: number) => void;
   /** Only from `node:test`. */
   readonly name?: string;
+  readonly fullName?: string;
   readonly filePath?: string | undefined;
 }
+
+interface VitestTask {
+  readonly name: string;
+  readonly suite?: VitestTask | undefined;
+}
+
+type TestFunction = (context?: TestContext) => Promise<void>;
 
 /** What Vitest passes to the hook of `onTestFailed`. */
 interface FailedTest {
@@ -66,6 +81,7 @@ interface Test {
 type Settings = Required<SimulateOptions<ProtocolTypes>>;
 
 const DEFAULTS = { seeds: 10, from: 1, shrinkForMs: 30_000, out: 'polder-traces' } as const;
+const BODY_SEEDS = 100;
 /** As in `polder hunt`: fewer seeds may miss a situation by chance. */
 const SEEDS_TO_SEE_ALL = 100;
 const WIDTH_COLUMNS = 120;
@@ -79,17 +95,49 @@ const OVERTIME_MS = 120_000;
  * With the environment variable `POLDER_SEED` it runs only that seed, and a debugger stops before the last step of the
  * story, or before the step at the millisecond in `POLDER_STOP`.
  */
-export function simulate<Types extends ProtocolTypes>(
-  options: SimulateOptions<Types>,
-): (context?: TestContext) => Promise<void> {
-  const settings = settingsOf(options);
+export function simulate<Types extends ProtocolTypes>(options: SimulateOptions<Types>): TestFunction;
+/**
+ * Returns the function of a test that runs `body` under many seeds: `test('…', simulate(async () => { … }))`. Each seed
+ * loads the test's file again in the simulator, with new copies of all that it imports. An error of the body, such as a
+ * failed assertion, is the violation.
+ */
+export function simulate(body: () => unknown, options?: SimulateBodyOptions): TestFunction;
+export function simulate(first: object, second: SimulateBodyOptions = {}): TestFunction {
+  const start = typeof first === 'function' ? bodyStarter(second) : scenarioStarter(first);
   // Vitest reads the names of fixtures from this pattern, and runners take a parameter without a default for a callback.
-  return ({ signal, task, name, filePath, onTestFailed } = {}) => {
-    const context = { signal, task, name, filePath } as TestContext;
-    const outcome = perform(settings, testOf(context, settings.scenario.name));
+  return ({ signal, task, name, fullName, filePath, onTestFailed } = {}) => {
+    const outcome = start({ signal, task, name, fullName, filePath } as TestContext);
     onTestFailed?.((failed) => reportLateError(failed, outcome), OVERTIME_MS);
     return outcome;
   };
+}
+
+function scenarioStarter(options: object): (context: TestContext) => Promise<void> {
+  const { scenario } = Object(options) as Settings;
+  if (scenario?.spec === undefined) {
+    refuse(
+      '`simulate` needs a scenario or a function, as in simulate({ scenario: seats }) or simulate(async () => {})',
+    );
+  }
+  const settings = { ...settingsOf(options, ['scenario']), scenario };
+  return (context) => perform(settings, testOf(context, scenario.name));
+}
+
+function bodyStarter(options: SimulateBodyOptions): (context: TestContext) => Promise<void> {
+  const settings = settingsOf({ ...options, seeds: options.seeds ?? BODY_SEEDS }, BODY_OPTIONS);
+  const { timeoutUs = 1 } = options;
+  if (!Number.isSafeInteger(timeoutUs) || timeoutUs < 1) refuse(`\`timeoutUs\` is ${timeoutUs}. Use seconds(60), say`);
+  return async (context) => {
+    const test = testOf(context, '');
+    await perform({ ...settings, scenario: await bodyScenario(locationOf(context), options) }, test);
+  };
+}
+
+function locationOf({ task, name, fullName = name, filePath }: TestContext): TestLocation {
+  const titlesOf = (each?: VitestTask): string[] => (each === undefined ? [] : [...titlesOf(each.suite), each.name]);
+  if (task !== undefined) return { path: task.file.filepath, fullName: titlesOf(task).join(' > '), isVitest: true };
+  if (filePath !== undefined && fullName !== undefined) return { path: filePath, fullName, isVitest: false };
+  return refuse('`simulate(body)` does not know its test. Pass it to Vitest or node:test: test(title, simulate(body))');
 }
 
 /** If Vitest's limit has ended the test, makes it report the test's own error first. */
@@ -102,12 +150,11 @@ async function reportLateError({ task: { result } }: FailedTest, outcome: Promis
   });
 }
 
-function settingsOf(options: object): Settings {
+function settingsOf(options: object, otherNames: readonly string[]): Required<SearchOptions> {
   const given = Object.entries(options ?? {}).filter(([, value]) => value !== undefined);
   const settings = { ...DEFAULTS, ...Object.fromEntries(given) } as Settings;
-  const { scenario, seeds, from, shrinkForMs, out } = settings;
-  if (scenario?.spec === undefined) refuse('`simulate` needs a scenario, as in simulate({ scenario: seats })');
-  const names = ['scenario', ...Object.keys(DEFAULTS)];
+  const { seeds, from, shrinkForMs, out } = settings;
+  const names = [...otherNames, ...Object.keys(DEFAULTS)];
   const [unknown] = given.find(([name]) => !names.includes(name)) ?? [];
   if (unknown !== undefined) refuse(`\`simulate\` has no option "${unknown}". It has ${names.join(', ')}`);
   if (!Number.isSafeInteger(seeds) || seeds < 1) refuse(`\`seeds\` is ${seeds}. Use a whole number from 1 on`);

@@ -3,8 +3,13 @@ import type { Answer, Control, Intent, Json } from '@polder/core/simulation';
 import { globalsOf, withRealGlobals } from '../globals.ts';
 import type { Host, Program, ProgramsOptions, States } from '../host.ts';
 import { type AsyncProtocol, checkProtocolOptions, type ProgramTypes, programs } from '../protocol.ts';
-import { type Application, type LoadOptions, loadApplication } from './modules/application.ts';
-import type { StandIn } from './modules/resolver.ts';
+import {
+  type Application,
+  type Harness,
+  type LoadOptions,
+  loadApplication,
+  NO_HARNESS,
+} from './modules/application.ts';
 import type { Handle } from './network/context.ts';
 import { fetchOf } from './network/fetch.ts';
 import { Names } from './network/names.ts';
@@ -100,19 +105,19 @@ export async function program<State = unknown>(
 ): Promise<AsyncProtocol<ProgramTypes>> {
   const usage = "await program('server.js', { members: 1, operation: (operation, { fetch }) => … })";
   checkProtocolOptions(options, 'operation', usage);
-  return programWith({}, file, options);
+  return programWith(NO_HARNESS, file, options);
 }
 
-/** Does what `program` does, with further stand-ins for packages. */
+/** Does what `program` does, with a harness around the members' program. */
 export async function programWith<State>(
-  standIns: Readonly<Record<string, StandIn>>,
+  harness: Harness,
   file: string | URL,
   options: ProgramOptions<State>,
 ): Promise<AsyncProtocol<ProgramTypes>> {
   const { members, hosts = {} } = options;
   const numbers = Array.from({ length: members }, (_, at) => at + 1);
   const names = new Names([...numbers.map((member) => options.hostname?.(member)), ...Object.keys(hosts)]);
-  const application = await loadApplication(file, options, standIns);
+  const application = await loadApplication(file, options, harness);
   const roles: Role[] = [
     ...numbers.map((member) => ({
       application,

@@ -4,6 +4,7 @@ import { isBuiltin } from 'node:module';
 import { dirname, isAbsolute, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { argumentChecks, PolderError } from '@polder/core';
+import type { Host } from '../../host.ts';
 import { OwnFiles, packageOf } from '../files/own-files.ts';
 import type { Code } from '../processes/machine.ts';
 import { STAND_INS } from '../stand-ins/stand-ins.ts';
@@ -29,6 +30,15 @@ export interface LoadOptions {
   readonly starts?: readonly (string | URL)[];
 }
 
+/** Lets the simulator run code of its own in a program's first process. */
+export interface Harness {
+  readonly standIns: Readonly<Record<string, StandIn>>;
+  /** Called at each start. `load` runs the preloaded modules and the program. */
+  readonly around: (load: () => Promise<void>, loader: Loader, host: Host) => Promise<void>;
+}
+
+export const NO_HARNESS: Harness = { standIns: {}, around: (load) => load() };
+
 export interface Application {
   /** The program, with what is preloaded. */
   readonly main: Code;
@@ -41,7 +51,7 @@ export interface Application {
 export async function loadApplication(
   program: string | URL,
   { cwd, replace = {}, preload = [], starts = [] }: LoadOptions,
-  standIns: Readonly<Record<string, StandIn>> = {},
+  { standIns, around }: Harness = NO_HARNESS,
 ): Promise<Application> {
   const file = existingPath(program, 'The program');
   const sources = new Sources(await loadToolchain());
@@ -53,21 +63,23 @@ export async function loadApplication(
   const preloaded = preload.map((each) => preloadedPath(each, file, sources));
   const files = compileAhead([...preloaded, file, ...starts.map((each) => existingPath(each, 'The file'))], options);
   const own = ownFilesOf(file, cwd === undefined ? packageOf(file) : pathOf(cwd), files);
-  const codeOf = (entry: string, before: readonly string[]): Code => ({
+  const codeOf = (entry: string, before: readonly string[], wrap: Harness['around']): Code => ({
     file: entry,
     own,
-    run: async (system) => {
+    run: (system, host) => {
       const loader = new Loader(options, system, entry);
       const createRequire = (from: string | URL): unknown => loader.requireOf(baseOf(from) ?? entry);
       Object.assign(system.load('module') as object, { createRequire });
-      for (const each of before) await loader.run(each);
-      await loader.run(entry);
+      const load = async (): Promise<void> => {
+        for (const each of [...before, entry]) await loader.run(each);
+      };
+      return wrap(load, loader, host);
     },
   });
   const locations = new SourceLocations(sources);
   return {
-    main: codeOf(file, preloaded),
-    codeOf: (entry) => codeOf(sources.resolve(entry, entry, 'require') ?? entry, []),
+    main: codeOf(file, preloaded, around),
+    codeOf: (entry) => codeOf(sources.resolve(entry, entry, 'require') ?? entry, [], NO_HARNESS.around),
     whereOf: (error) => locations.whereOf(error),
   };
 }

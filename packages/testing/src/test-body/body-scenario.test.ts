@@ -1,0 +1,107 @@
+import { readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { seconds, simulate } from '@polder/testing';
+import { beforeEach, describe, expect, test, vi } from 'vitest';
+
+/** Runs the test "it" of a file for `node:test`, whose own body is only a placeholder here. */
+async function outcomeOf(source: string, options: object = {}, fullName = 'it'): Promise<string> {
+  const out = temporaryDirectory();
+  const filePath = join(out, 'own.test.mjs');
+  const imports = `import assert from 'node:assert/strict'; import test, * as runner from 'node:test'; import { simulate, postgres } from '@polder/testing';`;
+  await writeFile(filePath, `${imports} import { readFile, writeFile } from 'node:fs/promises';\n${source}`);
+  const quiet = vi.spyOn(console, 'error').mockImplementation(() => {});
+  const outcome = simulate(() => {}, { out, seeds: 5, ...options })({ name: 'it', fullName, filePath });
+  return outcome
+    .then(
+      () => 'passed',
+      ({ code, message }) => `${code}: ${message}`,
+    )
+    .finally(() => quiet.mockRestore());
+}
+
+describe.each([1])('a suite from a table, which the simulator skips', () => {
+  test('leaves the other tests of the file alone', () => expect(process.env['MEMBER']).toBeUndefined());
+});
+
+describe('a body under Vitest', () => {
+  const calls: string[] = [];
+  beforeEach(() => void calls.push('hook'));
+
+  test(
+    'has virtual time, a new disk, its own copy of the file, and the matchers and mock functions of Vitest',
+    simulate(
+      async () => {
+        const woken = vi.fn();
+        await new Promise((done) => setTimeout(done, 3_600_000)).then(woken);
+        await expect(readFile('left-over')).rejects.toThrow('ENOENT');
+        await writeFile('left-over', '');
+        expect(woken).toHaveBeenCalledOnce();
+        expect([calls, process.env['ROLE']]).toEqual([['hook'], 'test']);
+        expect(() => vi.useFakeTimers()).toThrow('vi.useFakeTimers is not simulated');
+      },
+      { seeds: 3, env: { ROLE: 'test' }, timeoutUs: seconds(3_601) },
+    ),
+  );
+});
+
+test('a failed assertion is the violation, with its line, the story and the seed', async () => {
+  const outcome = await outcomeOf(`test('it', simulate(async () => {
+    await writeFile('count', '0');
+    const add = async () => writeFile('count', String(Number(await readFile('count', 'utf8')) + 1));
+    await Promise.all([add(), add()]);
+    assert.equal(await readFile('count', 'utf8'), '2');
+  }));`);
+  expect(outcome).toMatch(
+    /^RuleBroken: The test is broken, by seed \d: .*AssertionError.*'1' !== '2' \(.*own\.test\.mjs:6\)/s,
+  );
+  expect(outcome).toMatch(/writes `1` to count.*POLDER_SEED=\d node /s);
+});
+
+test.each([
+  [
+    'a listener for uncaught errors',
+    `process.on('unhandledRejection', () => {}).on('uncaughtException', () => {}); assert.fail('lost')`,
+    /lost/,
+  ],
+  [
+    'a promise that never settles',
+    'await new Promise(() => setInterval(() => {}, 1000))',
+    /has not ended after 60000 ms/,
+  ],
+  ['an exit without an error', 'process.exit(0)', /^RuleBroken/],
+  ['a rejection that nobody awaits', `Promise.reject(new Error('floating'))`, /floating/],
+])('%s does not let a body pass', async (_, body, expected) => {
+  expect(await outcomeOf(`test('it', simulate(async () => { ${body} }));`)).toMatch(expected);
+});
+
+test('only the body of the named test runs, between the hooks of its suites', async () => {
+  const source = `const seen = []; const note = (name) => () => void seen.push(name); const db = postgres().lostCommit();
+    runner.beforeEach(note('outer'));
+    runner.after(() => assert.fail(seen.join()));
+    test('it', simulate(note('wrong')));
+    runner.describe('other', () => { runner.before(note('wrong')); test('it', simulate(note('wrong'))); });
+    runner.describe('suite', () => { test.only('it', {}, simulate(note('body'))); runner.before(note('inner')); runner.afterEach(note('after')); });`;
+  expect(await outcomeOf(source, {}, 'suite > it')).toContain('AssertionError: outer,inner,body,after (');
+});
+
+test.each([
+  [`test('it', (t) => simulate(() => {})(t));`, 'no test'],
+  [`test('it', simulate(() => {})); test('it', simulate(() => {}));`, 'several tests'],
+])('`%s` is rejected with a remedy', async (source, problem) => {
+  expect(await outcomeOf(source)).toContain(`declares ${problem} "it". Import`);
+});
+
+test('a host that is a program has started when the body begins', async () => {
+  const api = join(temporaryDirectory(), 'api.mjs');
+  const listen = `(await import('node:http')).createServer((_, response) => response.end('up')).listen(80)`;
+  await writeFile(api, `await new Promise((done) => setTimeout(done, 200)); ${listen}`);
+  const source = `test('it', simulate(async () => assert.equal(await (await fetch('http://api')).text(), 'up')));`;
+  expect(await outcomeOf(source, { hosts: { api } })).toBe('passed');
+});
+
+test('a body is rejected with an unknown option, or outside of a test', async () => {
+  expect(() => simulate(() => {}, { faults: [] } as never)).toThrow('no option "faults"');
+  expect(() => simulate(() => {}, { timeoutUs: 0 })).toThrow('`timeoutUs` is 0');
+  await expect(simulate(() => {})()).rejects.toMatchObject({ code: 'InvalidOptions' });
+});

@@ -1,0 +1,127 @@
+/**
+ * What a test file gets in the simulator instead of its test runner and `@polder/testing`. Loading the file only
+ * collects its tests and hooks.
+ */
+import { milliseconds, seconds } from '@polder/core/simulation';
+import { NotSimulated } from '../node/refusal.ts';
+
+export type TestBody = () => unknown;
+
+interface Suite {
+  readonly parent: Suite | null;
+  readonly title: string;
+  readonly before: TestBody[];
+  readonly after: TestBody[];
+}
+
+export interface CollectedTest {
+  /** The titles of its suites and its own, joined as in `fullName` of `node:test`. */
+  readonly fullName: string;
+  /** The hooks and the body, in the order in which they run. */
+  readonly steps: () => readonly TestBody[];
+}
+
+/** The functions of `vi` that use no timer and no module loader. */
+const MOCK_FUNCTIONS = ['fn', 'spyOn', 'mocked', 'isMockFunction', 'clearAllMocks', 'resetAllMocks', 'restoreAllMocks'];
+
+/** Collects the tests of one process. */
+export class TestCollector {
+  readonly tests: CollectedTest[] = [];
+  readonly #bodies = new WeakSet<object>();
+  #suite: Suite = { parent: null, title: '', before: [], after: [] };
+
+  /** Returns the exports of `@polder/testing`. Scenarios and hosts exist only outside, so most do nothing. */
+  polderExports(): object {
+    const simulate = (body: unknown): unknown => {
+      if (typeof body === 'function') this.#bodies.add(body);
+      return body;
+    };
+    const own = { milliseconds, postgres: INERT, redis: INERT, seconds, simulate };
+    return new Proxy(own, { get: (_, name) => Reflect.get(own, name) ?? Reflect.get(INERT, name) });
+  }
+
+  nodeTestExports(): object {
+    const test = declarer((title, body) => this.#addTest(title, body));
+    const [before, after] = [this.#hook('before'), this.#hook('after')];
+    return Object.assign(test, this.#declarations(), { before, after, mock: rejecting('mock', {}, []) });
+  }
+
+  /** `real` is the module of the running Vitest. */
+  vitestExports(real: Readonly<Record<string, unknown>>): object {
+    const [beforeAll, afterAll] = [this.#hook('before'), this.#hook('after')];
+    const vi = rejecting('vi', Object(real['vi']), MOCK_FUNCTIONS);
+    return { ...real, ...this.#declarations(), beforeAll, afterAll, vi, vitest: vi };
+  }
+
+  #declarations(): object {
+    const test = declarer((title, body) => this.#addTest(title, body));
+    const describe = declarer((title, body) => this.#addSuite(title, body));
+    return {
+      test,
+      it: test,
+      describe,
+      suite: describe,
+      beforeEach: this.#hook('before'),
+      afterEach: this.#hook('after'),
+    };
+  }
+
+  #hook(kind: 'before' | 'after'): (hook: TestBody) => void {
+    return (hook) => void this.#suite[kind].push(hook);
+  }
+
+  #addSuite(title: string, declare: TestBody): void {
+    const parent = this.#suite;
+    this.#suite = { parent, title, before: [], after: [] };
+    declare();
+    this.#suite = parent;
+  }
+
+  #addTest(title: string, body: TestBody): void {
+    if (!this.#bodies.has(body)) return;
+    const suites: Suite[] = [];
+    for (let suite: Suite | null = this.#suite; suite !== null; suite = suite.parent) suites.unshift(suite);
+    this.tests.push({
+      fullName: [...suites.slice(1).map((suite) => suite.title), title].join(' > '),
+      steps: () => [
+        ...suites.flatMap(({ before }) => before),
+        body,
+        ...suites.toReversed().flatMap(({ after }) => after),
+      ],
+    });
+  }
+}
+
+/** Can be called and has every property, and each gives itself again. It is no promise. */
+const INERT: object = new Proxy(() => {}, {
+  apply: () => INERT,
+  get: (_, name) => (name === 'then' || typeof name === 'symbol' ? undefined : INERT),
+});
+
+/** Returns a function such as `test`, with modifiers such as `test.only` and `test.skipIf(…)`. */
+function declarer(add: (title: string, body: TestBody) => void): object {
+  const declare = (title: unknown, ...rest: unknown[]): object => {
+    const body = rest.find((each) => typeof each === 'function');
+    if (body !== undefined) add(typeof title === 'function' ? title.name : String(title), body as TestBody);
+    return self;
+  };
+  const self: object = new Proxy(declare, {
+    get: (own, name) => {
+      if (name in own || name === 'then' || typeof name === 'symbol') return Reflect.get(own, name);
+      // Only the runner knows how it formats the titles of a table.
+      return name === 'each' || name === 'for' ? INERT : self;
+    },
+  });
+  return self;
+}
+
+/** Returns an object that has the allowed members of `real`. Its other methods throw. */
+function rejecting(owner: string, real: object, allowed: readonly string[]): object {
+  const rejected = (name: string) => (): never => {
+    const remedy = 'Replace modules with the option `replace`, and wait with ordinary timers, which take no real time';
+    throw new NotSimulated(`${owner}.${name}`, 'it would act on the test runner', remedy);
+  };
+  const get = (_: object, name: string | symbol): unknown =>
+    typeof name === 'symbol' || allowed.includes(name) ? Reflect.get(real, name) : rejected(name);
+  return new Proxy({}, { get });
+}
