@@ -8,8 +8,9 @@ import { syncBuiltinESMExports } from 'node:module';
 import { PRESENT } from './drive.ts';
 import type { Host } from './host.ts';
 import { Clock } from './node/clock.ts';
-import { cryptoOf } from './node/randomness.ts';
+import { cryptoOf } from './node/crypto/module.ts';
 import { refuse } from './node/refusal.ts';
+import { ThreadPool } from './node/thread-pool.ts';
 
 type Functions = Readonly<Record<string, unknown>>;
 type Simulated = ReturnType<typeof simulatedFor> & { readonly fetch: unknown };
@@ -50,7 +51,7 @@ function simulatedFor(host: Host) {
     abortAfter: (ms: number) => clock.abortAfter(ms),
     random: () => host.draw(2 ** 32) / 2 ** 32,
     // Few members need it, and it takes a while to create.
-    crypto: () => (crypto ??= cryptoOf(host)),
+    crypto: () => (crypto ??= cryptoOf(host, new ThreadPool(host))),
   };
 }
 

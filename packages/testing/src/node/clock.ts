@@ -10,6 +10,8 @@ const TURN_US = 50;
 
 /** Node's timers and clocks, by the virtual time of a member. */
 export class Clock {
+  /** Milliseconds since 1970 at which this process began. */
+  readonly timeOrigin: number;
   readonly #host: Host;
   readonly #startUs: number;
   readonly #numbered: Numbered = { last: 0, timers: new Map() };
@@ -18,6 +20,7 @@ export class Clock {
   constructor(host: Host) {
     this.#host = host;
     this.#startUs = host.nowUs();
+    this.timeOrigin = this.wallMs();
   }
 
   /** Milliseconds since this life began. */

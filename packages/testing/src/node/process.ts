@@ -8,6 +8,7 @@ import type { Files } from './files/files.ts';
 import type { OwnFiles } from './files/own-files.ts';
 import { type Exports, NotSimulated, refusalsOfMethods, refuse } from './refusal.ts';
 import type { Simulator } from './simulator-global.ts';
+import { reportOf, usageOf } from './statistics.ts';
 
 /** How a member's process was started. */
 export interface Start {
@@ -39,7 +40,6 @@ for (const [name, { value }] of Object.entries(Object.getOwnPropertyDescriptors(
 }
 Object.assign(Refusing.prototype, {
   finalization: refusalsOfMethods('process.finalization', process.finalization),
-  report: refusalsOfMethods('process.report', process.report),
 });
 
 /** Returns the `process` of a member. Its machine adds `pid`, `exit` and `kill`. */
@@ -78,21 +78,20 @@ export function processOf(clock: Clock, files: Files, { file, args, env, print }
       });
     },
   });
-  return own;
+  return Object.assign(own, { report: reportOf(clock, own) });
 }
 
 /** What is the same for all processes, apart from the time. */
 function factsOf(clock: Clock) {
   const { allowedNodeEnvironmentFlags, arch, config, features, platform, release, version, versions } = process;
   const none = (): number => 0;
-  const memoryUsage = () => ({ rss: 0, heapTotal: 0, heapUsed: 0, external: 0, arrayBuffers: 0 });
   return {
     ...{ allowedNodeEnvironmentFlags, arch, config, features, platform, release, version, versions },
     ...{ argv0: 'node', execArgv: [], execPath: EXECUTABLE, title: 'node' },
     ...{ getegid: none, geteuid: none, getgid: none, getuid: none, getgroups: () => [0] },
-    cpuUsage: () => ({ user: 0, system: 0 }),
+    ...usageOf(),
+    hasUncaughtExceptionCaptureCallback: () => false,
     hrtime: Object.assign(clock.hrtime.bind(clock), { bigint: () => clock.hrtimeBigint() }),
-    memoryUsage: Object.assign(memoryUsage, { rss: none }),
     nextTick: process.nextTick.bind(process),
     setSourceMapsEnabled: () => {},
     uptime: () => clock.now() / 1_000,

@@ -114,7 +114,7 @@ describe('what would act on the real system', () => {
       3,
     ],
     [`process.on('uncaughtException', () => {});\nrequire('fs').watch('/etc/hosts');`, 'node:fs.watch', 2],
-    [`process.getActiveResourcesInfo();`, 'process.getActiveResourcesInfo', 1],
+    [`process.report.writeReport();`, 'process.report.writeReport', 1],
     [`process.env.TZ = 'Antarctica/Troll';`, "process.env.TZ = 'Antarctica/Troll'", 1],
     [`Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1);`, 'Atomics.wait', 1],
     [`\nnew EventSource('http://localhost');`, 'EventSource', 2],

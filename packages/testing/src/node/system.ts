@@ -4,8 +4,10 @@ import { builtinModules, isBuiltin } from 'node:module';
 import { betterSqliteOf } from '../databases/sqlite/better-sqlite3.ts';
 import { openerOf } from '../databases/sqlite/connection.ts';
 import { nodeSqliteOf } from '../databases/sqlite/node-sqlite.ts';
+import type { Host } from '../host.ts';
 import { Clock } from './clock.ts';
 import { compressionStreamsOf, webAssemblyOf, zlibOf } from './computing.ts';
+import { cryptoOf } from './crypto/module.ts';
 import { promisesOf } from './files/file-handle.ts';
 import { Files } from './files/files.ts';
 import { fsOf } from './files/module.ts';
@@ -16,9 +18,10 @@ import { interfacesOf } from './network/dns.ts';
 import { fetchOf } from './network/fetch.ts';
 import { networkModulesOf } from './network/modules.ts';
 import { webSocketOf } from './network/websocket.ts';
+import { perfHooksOf } from './performance.ts';
 import { consoleOf, processOf, type Start, utilOf } from './process.ts';
-import { cryptoOf, mathOf } from './randomness.ts';
-import { type Exports, refusalsOfMethods, refuse, withRefusals } from './refusal.ts';
+import { type Exports, refuse, withRefusals } from './refusal.ts';
+import { osOf, v8Of } from './statistics.ts';
 import { ThreadPool } from './thread-pool.ts';
 
 /** Modules that only compute. Their functions act on what the program gives them. */
@@ -41,6 +44,14 @@ const PURE = new Set([
   'util/types',
 ]);
 
+const OF_PERF_HOOKS = [
+  'performance',
+  'PerformanceEntry',
+  'PerformanceMark',
+  'PerformanceMeasure',
+  'PerformanceObserver',
+  'PerformanceObserverEntryList',
+];
 const REFUSED_GLOBALS = ['BroadcastChannel', 'EventSource'];
 
 /** Waiting would block the simulator's own thread, or take real time. */
@@ -90,7 +101,7 @@ export const GLOBALS = [
   'Math',
   'MessageChannel',
   'MessagePort',
-  'performance',
+  ...OF_PERF_HOOKS,
   'polder',
   'process',
   'WebSocket',
@@ -104,8 +115,6 @@ export function systemOf(context: Context, start: Start, ofMachine: OfMachine): 
   const clock = new Clock(host);
   const files = new Files(host, start.own ?? new OwnFiles('/app', []), (bytes) => process.stdout.write(bytes));
   const process = processOf(clock, files, start);
-  const performance = performanceOf(clock);
-  const crypto = cryptoOf(host);
   const pool = new ThreadPool(host);
   const compressionStreams = compressionStreamsOf(pool);
   const timers = clock.globals();
@@ -114,15 +123,15 @@ export function systemOf(context: Context, start: Start, ofMachine: OfMachine): 
   const simulated: Record<string, () => unknown> = {
     ...networkModulesOf(context, (name) => load(name)),
     console: () => consoleOf(process),
-    crypto: () => crypto,
+    crypto: () => cryptoOf(host, pool),
     fs: () => fsOf(files, load('fs/promises')),
     'fs/promises': () => promisesOf(files),
     // The module loader adds `createRequire`.
     module: () => withRefusals('node:module', { builtinModules, isBuiltin }),
-    os: () => withRefusals('node:os', { ...osOf(), ...interfacesOf(context) }),
+    os: () => withRefusals('node:os', { ...osOf(clock), ...interfacesOf(context) }),
     path: () => pathModuleOf(() => files.kernel.cwd()),
     'path/posix': () => load('path'),
-    perf_hooks: () => withRefusals('node:perf_hooks', { performance }),
+    perf_hooks: () => perfHooksOf(clock),
     process: () => process,
     sqlite: () => nodeSqliteOf(sqlite),
     'stream/web': () => ({ ...globalThis.process.getBuiltinModule('node:stream/web'), ...compressionStreams }),
@@ -131,6 +140,7 @@ export function systemOf(context: Context, start: Start, ofMachine: OfMachine): 
     tty: () => withRefusals('node:tty', { isatty: () => false }),
     url: () => urlModuleOf(() => files.kernel.cwd()),
     util: () => utilOf(process),
+    v8: v8Of,
     zlib: () => zlibOf(pool),
     ...ofMachine.modules,
   };
@@ -152,9 +162,9 @@ export function systemOf(context: Context, start: Start, ofMachine: OfMachine): 
     Date: dateOf(clock),
     Math: mathOf(host),
     console: load('console'),
-    crypto,
+    crypto: (load('crypto') as Exports)['webcrypto'],
     fetch: fetchOf(context),
-    performance,
+    ...Object.fromEntries(OF_PERF_HOOKS.map((name) => [name, (load('perf_hooks') as Exports)[name]])),
     polder: start.polder,
     process,
     WebSocket: webSocketOf(context),
@@ -169,54 +179,13 @@ export function systemOf(context: Context, start: Start, ofMachine: OfMachine): 
   return { load, written: (path) => files.written(path), betterSqlite, process, globals: values };
 }
 
-function osOf(): Exports {
-  const { arch, platform } = globalThis.process;
-  return {
-    arch: () => arch,
-    availableParallelism: () => 1,
-    cpus: () => [{ model: 'simulated', speed: 0, times: { user: 0, nice: 0, sys: 0, idle: 0, irq: 0 } }],
-    platform: () => platform,
-    tmpdir: () => '/tmp',
-    endianness: () => 'LE',
-    freemem: () => 2 ** 30,
-    homedir: () => '/root',
-    loadavg: () => [0, 0, 0],
-    release: () => '6.0.0',
-    totalmem: () => 2 ** 31,
-    type: () => 'Linux',
-    userInfo: () => ({ uid: 0, gid: 0, username: 'root', homedir: '/root', shell: '/bin/sh' }),
-  };
-}
-
-interface Between {
-  readonly start?: string | number;
-  readonly end?: string | number;
-}
-
-function performanceOf(clock: Clock): Exports {
-  const marks = new Map<unknown, number>();
-  const nothing = (): void => {};
-  const entry = (entryType: string, name: string, startTime: number, endTime: number): object => {
-    return { entryType, name, startTime, duration: endTime - startTime, detail: null };
-  };
-  const timeOf = (mark: string | number | undefined, otherwise: number): number =>
-    typeof mark === 'number' ? mark : (marks.get(mark) ?? otherwise);
-  return {
-    ...refusalsOfMethods('performance', globalThis.performance),
-    now: () => clock.now(),
-    timeOrigin: clock.wallMs(),
-    mark: (name: string, { startTime = clock.now() } = {}) => {
-      marks.set(name, startTime);
-      return entry('mark', name, startTime, startTime);
-    },
-    measure: (name: string, first?: string | Between, last?: string) => {
-      const { start, end } = typeof first === 'object' ? first : { start: first, end: last };
-      return entry('measure', name, timeOf(start, 0), timeOf(end, clock.now()));
-    },
-    clearMarks: nothing,
-    clearMeasures: nothing,
-    markResourceTiming: nothing,
-  };
+/** Returns a `Math` whose random numbers depend on the seed. */
+function mathOf(host: Host): Math {
+  const random = (): number => host.draw(2 ** 32) / 2 ** 32;
+  return Object.defineProperties({} as Math, {
+    ...Object.getOwnPropertyDescriptors(Math),
+    random: { value: random, configurable: true, writable: true },
+  });
 }
 
 /** A `Date` that knows the member's time. */

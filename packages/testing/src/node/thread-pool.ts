@@ -21,11 +21,11 @@ export class ThreadPool {
   }
 
   /** Computes now, because the caller may change its buffers afterwards, and settles later. */
-  async run<T>(compute: () => T): Promise<T> {
+  async run<T>(compute: () => T, kind?: WorkKind): Promise<T> {
     try {
       return compute();
     } finally {
-      await new Promise<void>((done) => this.submit(done));
+      await new Promise<void>((done) => this.submit(done, kind));
     }
   }
 }

@@ -1,0 +1,54 @@
+import { compare } from './compare.test-support.ts';
+
+const prelude = `
+  import os from 'node:os';
+  import hooks from 'node:perf_hooks';
+  import { setTimeout as sleep } from 'node:timers/promises';
+  import v8 from 'node:v8';
+  const shapeOf = (value) => Object.entries(value).map(([name, field]) => name + ':' + typeof field).sort().join();`;
+
+compare(
+  {
+    'performance keeps marks and measures, and tells observers later': `
+      const brief = (entries) => entries.map(({ entryType, name, startTime, duration, detail }) => [entryType, name, startTime, duration, detail].join()).join(' ');
+      performance.mark('b', { startTime: 9, detail: 'late' });
+      const observer = new PerformanceObserver((list, self) => console.log(brief(list.getEntries()), self === observer));
+      observer.observe({ type: 'mark', buffered: true });
+      observer.observe({ type: 'measure' });
+      console.log(performance.mark('a', { startTime: 2 }) instanceof PerformanceMark);
+      performance.measure('m', 'a', 'b');
+      performance.measure('n', { start: 3, duration: 4 });
+      performance.measure('o', { end: 'b', duration: 4 });
+      try { performance.measure('p', 'missing'); } catch ({ name }) { console.log(name); }
+      await sleep(20);
+      performance.mark('c', { startTime: 1 });
+      console.log(brief(observer.takeRecords()), brief(performance.getEntriesByName('m')));
+      observer.disconnect();
+      performance.clearMarks('a');
+      performance.clearMeasures();
+      console.log(brief(performance.getEntries()));
+      performance.clearMarks();`,
+    'timerify reports calls': `
+      const histogram = hooks.createHistogram();
+      const observer = new PerformanceObserver((list) => console.log(list.getEntries().map(({ name, detail }) => name + detail)));
+      observer.observe({ entryTypes: ['function'] });
+      console.log(await performance.timerify(async function wait(ms) { return sleep(ms, 'done'); }, { histogram })(5), histogram.count, histogram.min > 3e6);
+      await sleep(20);
+      observer.disconnect();`,
+    'the delay of the event loop is sampled while the monitor is enabled': `
+      const monitor = hooks.monitorEventLoopDelay({ resolution: 5 });
+      console.log(monitor.mean, monitor.enable(), monitor.enable());
+      while (monitor.count < 3) await sleep(10);
+      console.log(monitor.disable(), monitor.disable(), monitor.percentile(99) > 4e6);
+      monitor.reset();
+      await sleep(20);
+      console.log(monitor.count, shapeOf(performance.eventLoopUtilization(performance.eventLoopUtilization())));`,
+    'statistics have the fields of Node': `
+      for (const value of [v8.getHeapStatistics(), v8.getHeapSpaceStatistics()[0], v8.getHeapCodeStatistics(), process.resourceUsage(), process.memoryUsage()]) console.log(shapeOf(value));
+      console.log([os.uptime(), os.version(), os.machine(), os.getPriority(), process.availableMemory(), process.getActiveResourcesInfo()].map((value) => typeof value));
+      const { header, sharedObjects } = process.report.getReport();
+      console.log(header.nodejsVersion, header.cwd === process.cwd(), header.processId === process.pid, Array.isArray(sharedObjects));
+      console.log(v8.deserialize(v8.serialize(new Map([[1n, new Date(0)]]))), v8.startupSnapshot.isBuildingSnapshot());`,
+  },
+  { prelude },
+);

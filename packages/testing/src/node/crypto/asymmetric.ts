@@ -1,0 +1,211 @@
+/**
+ * The public-key operations that need random values. OpenSSL would take them from the operating system, so the steps
+ * that use them are done here, with values from the seed. The results are valid, and offer no security.
+ */
+import crypto, { KeyObject } from 'node:crypto';
+import type { Host } from '../../host.ts';
+import { nodeError } from '../errors.ts';
+import { NotSimulated } from '../refusal.ts';
+import { randomBuffer } from './random.ts';
+
+const { RSA_NO_PADDING, RSA_PKCS1_OAEP_PADDING, RSA_PKCS1_PADDING, RSA_PKCS1_PSS_PADDING } = crypto.constants;
+const WHY = 'it needs random values that the seed cannot supply';
+
+/** The name in JWK, the name in OpenSSL, and the order of the base point (SEC 2). */
+const CURVES = [
+  ['P-256', 'prime256v1', 0xffffffff00000000ffffffffffffffffbce6faada7179e84f3b9cac2fc632551n],
+  ['P-384', 'secp384r1', 2n ** 384n - 0x389cb27e0bc8d220a7e5f24db74f58851313e695333ad68dn],
+  ['P-521', 'secp521r1', 2n ** 521n - 0x5ae79787c40d069948033feb708f65a2fc44a36477663b851449048e16ec79bf7n],
+  ['secp256k1', 'secp256k1', 2n ** 256n - 0x14551231950b75fc4402da1732fc9bebfn],
+] as const;
+
+/** The last byte of the object identifier (RFC 8410), and the size of a private key. */
+const OCTET_KEYS: Readonly<Record<string, readonly [number, number]>> = {
+  x25519: [110, 32],
+  x448: [111, 56],
+  ed25519: [112, 32],
+  ed448: [113, 57],
+};
+
+export interface KeyPairOptions {
+  readonly modulusLength?: number;
+  readonly publicExponent?: number;
+  readonly namedCurve?: string;
+}
+
+export function generatePrivateKey(host: Host, type: string, options: KeyPairOptions): KeyObject {
+  if (type === 'rsa') return generateRsaKey(host, options);
+  if (type === 'ec') {
+    const { crv, size, scalar, x, y } = generatePoint(host, String(options.namedCurve));
+    const [d, ...point] = [scalar, x, y].map((value) => toBytes(value, size).toString('base64url'));
+    return importJwk({ kty: 'EC', crv, d, x: point[0], y: point[1] });
+  }
+  const [id, size] = OCTET_KEYS[type] ?? [];
+  if (id === undefined || size === undefined) throw new NotSimulated(`Generating a key of type ${type}`, WHY);
+  const key = der(
+    0x30,
+    der(2, Buffer.of(0)),
+    der(0x30, der(6, Buffer.of(43, 101, id))),
+    der(4, der(4, randomBuffer(host, size))),
+  );
+  return crypto.createPrivateKey({ key, format: 'der', type: 'pkcs8' });
+}
+
+function importJwk(key: object): KeyObject {
+  return crypto.createPrivateKey({ key: key as never, format: 'jwk' });
+}
+
+/** Returns a random scalar and its multiple of the curve's base point. */
+export function generatePoint(host: Host, curve: string) {
+  const found = CURVES.find(([jwk, openSsl]) => curve === jwk || curve === openSsl);
+  if (found === undefined) throw new NotSimulated(`A key or signature on the curve ${curve}`, WHY);
+  const [crv, name, order] = found;
+  const size = Math.ceil(bitLength(order) / 8);
+  const scalar = 1n + (toBigInt(randomBuffer(host, size)) % (order - 1n));
+  const ecdh = crypto.createECDH(name);
+  const privateKey = toBytes(scalar, size);
+  ecdh.setPrivateKey(privateKey);
+  const point = ecdh.getPublicKey().subarray(1);
+  const [x, y] = [toBigInt(point.subarray(0, size)), toBigInt(point.subarray(size))];
+  return { crv, order, size, scalar, privateKey, x, y };
+}
+
+function generateRsaKey(host: Host, { modulusLength = 0, publicExponent = 65_537 }: KeyPairOptions): KeyObject {
+  const isValid =
+    Number.isInteger(modulusLength) && modulusLength >= 512 && publicExponent > 1 && publicExponent % 2 === 1;
+  if (!isValid) {
+    const message = `Invalid RSA parameters (${modulusLength} bits, exponent ${publicExponent}). Use at least 512 bits and an odd exponent.`;
+    throw nodeError('ERR_INVALID_ARG_VALUE', message, TypeError);
+  }
+  const e = BigInt(publicExponent);
+  const generatePrime = (bits: number): bigint => {
+    // With the two highest bits set, the product has the full length.
+    let candidate =
+      BigInt.asUintN(bits, toBigInt(randomBuffer(host, Math.ceil(bits / 8)))) | (3n << BigInt(bits - 2)) | 1n;
+    while (invert(e, candidate - 1n) === 0n || !crypto.checkPrimeSync(candidate)) candidate += 2n;
+    return candidate;
+  };
+  const [p, q] = [generatePrime(Math.ceil(modulusLength / 2)), generatePrime(Math.floor(modulusLength / 2))];
+  const d = invert(e, (p - 1n) * (q - 1n));
+  const numbers = Object.entries({ n: p * q, e, d, p, q, dp: d % (p - 1n), dq: d % (q - 1n), qi: invert(q, p) });
+  const fields = numbers.map(([name, value]) => [name, toBytes(value).toString('base64url')]);
+  return importJwk({ kty: 'RSA', ...Object.fromEntries(fields) });
+}
+
+interface KeyOptions {
+  readonly key?: unknown;
+  readonly padding?: number;
+  readonly saltLength?: number;
+  readonly dsaEncoding?: string;
+  readonly oaepHash?: string;
+  readonly oaepLabel?: Uint8Array;
+}
+
+/** Splits a key argument of `node:crypto` into the key and its options. */
+function parseKey(given: unknown, create: (key: never) => KeyObject): [KeyObject, KeyOptions] {
+  const options: KeyOptions = Object(given).key === undefined ? { key: given } : Object(given);
+  const { key } = options;
+  if (key instanceof KeyObject) return [key, options];
+  return [
+    Object(key)[Symbol.toStringTag] === 'CryptoKey' ? KeyObject.from(key as never) : create(given as never),
+    options,
+  ];
+}
+
+/** Does what `crypto.sign` does. */
+export function sign(host: Host, algorithm: string | null | undefined, data: Uint8Array, given: unknown): Buffer {
+  const [key, { padding, saltLength, dsaEncoding }] = parseKey(given, crypto.createPrivateKey);
+  // Node checks the arguments, and its result is right for the schemes without random values.
+  const signature = crypto.sign(algorithm, data, given as never);
+  const type = key.asymmetricKeyType;
+  const hash = algorithm ?? 'sha256';
+  if (type === 'ec') return signEcdsa(host, digest(hash, data), key, dsaEncoding);
+  if (type === 'rsa' && padding === RSA_PKCS1_PSS_PADDING) return signPss(host, hash, data, key, saltLength);
+  if (type === 'rsa' || type === 'ed25519' || type === 'ed448') return signature;
+  throw new NotSimulated(`Signing with a key of type ${type}`, WHY);
+}
+
+/** SEC 1, section 4.1.3. */
+function signEcdsa(host: Host, hashed: Buffer, key: KeyObject, encoding = 'der'): Buffer {
+  const { order, size, scalar, x } = generatePoint(host, String(key.asymmetricKeyDetails?.namedCurve));
+  const d = toBigInt(Buffer.from(String(key.export({ format: 'jwk' }).d), 'base64url'));
+  const z = toBigInt(hashed) >> BigInt(Math.max(0, 8 * hashed.length - bitLength(order)));
+  const r = x % order;
+  const pair = [r, (invert(scalar, order) * (z + r * d)) % order];
+  if (encoding !== 'der') return Buffer.concat(pair.map((value) => toBytes(value, size)));
+  return der(0x30, ...pair.map((value) => der(2, toBytes(value, Math.floor(bitLength(value) / 8) + 1))));
+}
+
+/** RFC 8017, section 9.1.1. A negative `saltLength` is one of OpenSSL's constants: -1 for the digest's size. */
+function signPss(host: Host, hash: string, data: Uint8Array, key: KeyObject, saltLength = -2): Buffer {
+  const bits = modulusBits(key) - 1;
+  const hashed = digest(hash, data);
+  const block = Buffer.alloc(Math.ceil(bits / 8) - hashed.length - 1);
+  const salt = randomBuffer(host, saltLength >= 0 ? saltLength : saltLength === -1 ? hashed.length : block.length - 1);
+  block.set([1, ...salt], block.length - salt.length - 1);
+  const salted = digest(hash, Buffer.concat([Buffer.alloc(8), hashed, salt]));
+  const encoded = BigInt.asUintN(bits, toBigInt(Buffer.concat([mask(hash, block, salted), salted, Buffer.of(0xbc)])));
+  return crypto.privateEncrypt({ key, padding: RSA_NO_PADDING }, toBytes(encoded, Math.ceil((bits + 1) / 8)));
+}
+
+/** Does what `crypto.publicEncrypt` does: RFC 8017, sections 7.1.1 and 7.2.1. */
+export function publicEncrypt(host: Host, given: unknown, input: Uint8Array | string): Buffer {
+  const checked = crypto.publicEncrypt(given as never, input as Uint8Array);
+  const [key, options] = parseKey(given, crypto.createPublicKey);
+  const { padding = RSA_PKCS1_OAEP_PADDING, oaepHash = 'sha1', oaepLabel = Buffer.alloc(0) } = options;
+  const data = Buffer.from(input);
+  const encrypt = (...parts: Uint8Array[]): Buffer =>
+    crypto.publicEncrypt({ key, padding: RSA_NO_PADDING }, Buffer.concat([Buffer.of(0), ...parts]));
+  if (padding === RSA_NO_PADDING) return checked;
+  if (padding === RSA_PKCS1_PADDING) {
+    const filler = randomBuffer(host, checked.length - data.length - 3).map((byte) => byte || 1);
+    return encrypt(Buffer.of(2), filler, Buffer.of(0), data);
+  }
+  const label = digest(oaepHash, oaepLabel);
+  const zeros = Buffer.alloc(checked.length - data.length - 2 * label.length - 2);
+  const seed = randomBuffer(host, label.length);
+  const block = mask(oaepHash, Buffer.concat([label, zeros, Buffer.of(1), data]), seed);
+  return encrypt(mask(oaepHash, seed, block), block);
+}
+
+/** Returns the bytes XOR MGF1 of the seed: RFC 8017, appendix B.2.1. */
+function mask(hash: string, bytes: Uint8Array, seed: Uint8Array): Uint8Array {
+  const stream: number[] = [];
+  for (let counter = 0n; stream.length < bytes.length; counter++) {
+    stream.push(...digest(hash, Buffer.concat([seed, toBytes(counter, 4)])));
+  }
+  return bytes.map((byte, at) => byte ^ (stream[at] ?? 0));
+}
+
+function modulusBits(key: KeyObject): number {
+  return key.asymmetricKeyDetails?.modulusLength ?? 0;
+}
+
+export function digest(hash: string, data: Uint8Array): Buffer {
+  return crypto.createHash(hash).update(data).digest();
+}
+
+/** Encodes an ASN.1 value of less than 256 bytes. */
+function der(tag: number, ...parts: Uint8Array[]): Buffer {
+  const content = Buffer.concat(parts);
+  return Buffer.of(tag, ...(content.length < 128 ? [] : [0x81]), content.length, ...content);
+}
+
+/** Returns the modular inverse, or 0 if there is none. */
+function invert(value: bigint, modulus: bigint): bigint {
+  let [a, b, x, y] = [value % modulus, modulus, 1n, 0n];
+  while (b !== 0n) [a, b, x, y] = [b, a % b, y, x - (a / b) * y];
+  return a === 1n ? (x + modulus) % modulus : 0n;
+}
+
+function bitLength(value: bigint): number {
+  return value.toString(2).length;
+}
+
+export function toBigInt(bytes: Buffer): bigint {
+  return BigInt(`0x0${bytes.toString('hex')}`);
+}
+
+export function toBytes(value: bigint, size = Math.ceil(bitLength(value) / 8)): Buffer {
+  return Buffer.from(value.toString(16).padStart(2 * size, '0'), 'hex');
+}

@@ -1,0 +1,166 @@
+/** `node:crypto`, with random values from the seed and with the simulated thread pool. */
+import real from 'node:crypto';
+import { Writable } from 'node:stream';
+import { promisify } from 'node:util';
+import type { Host } from '../../host.ts';
+import { integerOf } from '../files/arguments.ts';
+import { type Exports, withRefusals } from '../refusal.ts';
+import type { ThreadPool, WorkKind } from '../thread-pool.ts';
+import { generatePoint, generatePrivateKey, type KeyPairOptions, publicEncrypt, sign } from './asymmetric.ts';
+import { fillRandom, formatUuid, randomBuffer } from './random.ts';
+import { subtleOf } from './subtle.ts';
+
+type Compute = (...args: never[]) => unknown;
+
+/** Synchronous functions and classes whose results depend only on their arguments. */
+const PURE = [
+  ...['Certificate', 'Cipheriv', 'Decipheriv', 'Hash', 'Hmac', 'KeyObject', 'Verify', 'X509Certificate'],
+  ...['createCipheriv', 'createDecipheriv', 'createHash', 'createHmac', 'createVerify', 'hash', 'timingSafeEqual'],
+  ...['createPrivateKey', 'createPublicKey', 'createSecretKey', 'privateDecrypt', 'privateEncrypt', 'publicDecrypt'],
+  ...['getCipherInfo', 'getCiphers', 'getCurves', 'getFips', 'getHashes', 'secureHeapUsed'],
+  ...['argon2Sync', 'checkPrimeSync', 'hkdfSync', 'pbkdf2Sync', 'scryptSync'],
+];
+
+/** Functions that Node runs on its thread pool, with their synchronous forms. */
+const POOLED = [
+  ['argon2', 'argon2Sync', 'passwordHash'],
+  ['checkPrime', 'checkPrimeSync', 'brief'],
+  ['diffieHellman', 'diffieHellman', 'brief'],
+  ['hkdf', 'hkdfSync', 'brief'],
+  ['pbkdf2', 'pbkdf2Sync', 'passwordHash'],
+  ['scrypt', 'scryptSync', 'passwordHash'],
+  ['verify', 'verify', 'brief'],
+] as const;
+
+/** Lets the last argument be a callback that gets the result later. */
+function withCallback(pool: ThreadPool, compute: Compute, kind?: WorkKind): (...args: readonly unknown[]) => unknown {
+  return (...args) => {
+    const done = args.at(-1);
+    if (typeof done !== 'function') return compute(...(args as never[]));
+    const result = compute(...(args.slice(0, -1) as never[]));
+    pool.submit(() => done(null, result), kind);
+    return undefined;
+  };
+}
+
+export function cryptoOf(host: Host, pool: ThreadPool): Exports {
+  const exports = real as unknown as Record<string, Compute>;
+  const pure = PURE.filter((name) => name in real).map((name) => [name, exports[name]]);
+  const pooled = POOLED.filter(([name]) => name in real).map(([name, sync, kind]) => [
+    name,
+    withCallback(pool, exports[sync] as Compute, kind),
+  ]);
+  const random = randomFunctionsOf(host, pool);
+  const { getRandomValues, randomUUID } = random;
+  const subtle = subtleOf(host, pool);
+  return withRefusals('node:crypto', {
+    ...Object.fromEntries([...pure, ...pooled]),
+    ...random,
+    ...keyFunctionsOf(host, pool),
+    subtle,
+    webcrypto: { getRandomValues, randomUUID, subtle, CryptoKey },
+  });
+}
+
+function randomFunctionsOf(host: Host, pool: ThreadPool): Exports {
+  const fillPart = (target: Uint8Array | ArrayBuffer, offset = 0, size?: number): unknown => {
+    const view = ArrayBuffer.isView(target) ? target : new Uint8Array(target);
+    fillRandom(host, view.subarray(offset, size === undefined ? undefined : offset + size));
+    return target;
+  };
+  const between = (first: number, second?: number): number => {
+    const min = second === undefined ? 0 : integerOf(first, 'min', Number.MIN_SAFE_INTEGER);
+    return min + host.draw(integerOf(second ?? first, 'max', min + 1) - min);
+  };
+  const randomUUIDv7 = (): string => {
+    const bytes = randomBuffer(host, 16);
+    bytes.writeUIntBE(Math.floor(host.wallMs()), 0, 6);
+    return formatUuid(bytes, 7);
+  };
+  const randomBytes = withCallback(pool, (size: number) => randomBuffer(host, size));
+  return {
+    getRandomValues: (view: ArrayBufferView) => fillRandom(host, view),
+    randomFill: withCallback(pool, fillPart),
+    randomFillSync: fillPart,
+    randomBytes,
+    pseudoRandomBytes: randomBytes,
+    randomInt: withCallback(pool, between),
+    randomUUID: () => formatUuid(randomBuffer(host, 16), 4),
+    ...('randomUUIDv7' in real && { randomUUIDv7 }),
+  };
+}
+
+interface Encodings {
+  readonly publicKeyEncoding?: never;
+  readonly privateKeyEncoding?: never;
+}
+
+function keyFunctionsOf(host: Host, pool: ThreadPool): Exports {
+  const generateKeySync = (type: string, options: { readonly length: number }): real.KeyObject =>
+    real.createSecretKey(randomBuffer(host, real.generateKeySync(type as 'aes', options).symmetricKeySize ?? 0));
+  const generateKeyPairSync = (type: string, options: KeyPairOptions & Encodings = {}) => {
+    const key = generatePrivateKey(host, type, options);
+    const encode = (each: real.KeyObject, encoding: undefined): unknown => (encoding ? each.export(encoding) : each);
+    return {
+      publicKey: encode(real.createPublicKey(key), options.publicKeyEncoding),
+      privateKey: encode(key, options.privateKeyEncoding),
+    };
+  };
+  const generateKeyPair = (...args: unknown[]): void => {
+    const done = args.pop() as (error: null, ...keys: unknown[]) => void;
+    const { publicKey, privateKey } = Reflect.apply(generateKeyPairSync, null, args);
+    pool.submit(() => done(null, publicKey, privateKey));
+  };
+  const promised = (...args: unknown[]) => pool.run(() => Reflect.apply(generateKeyPairSync, null, args));
+  const createECDH = (curve: string): real.ECDH => {
+    const ecdh = real.createECDH(curve);
+    const generateKeys = (...args: unknown[]): unknown => {
+      ecdh.setPrivateKey(generatePoint(host, curve).privateKey);
+      return Reflect.apply(ecdh.getPublicKey, ecdh, args);
+    };
+    return Object.assign(ecdh, { generateKeys });
+  };
+  return {
+    createECDH,
+    createSign: (algorithm: string) => new Sign(host, algorithm),
+    generateKey: withCallback(pool, generateKeySync),
+    generateKeySync,
+    generateKeyPair: Object.assign(generateKeyPair, { [promisify.custom]: promised }),
+    generateKeyPairSync,
+    publicEncrypt: publicEncrypt.bind(null, host),
+    sign: withCallback(pool, sign.bind(null, host)),
+  };
+}
+
+/** Collects the data, because Node's class would not reveal the digest that it signs. */
+class Sign extends Writable {
+  readonly #host: Host;
+  readonly #algorithm: string;
+  readonly #chunks: Buffer[] = [];
+
+  constructor(host: Host, algorithm: string) {
+    super();
+    // Throws for an unknown digest.
+    real.createSign(algorithm);
+    this.#host = host;
+    this.#algorithm = algorithm;
+  }
+
+  override _write(chunk: Buffer, _encoding: string, done: () => void): void {
+    this.update(chunk);
+    done();
+  }
+
+  update(data: string | ArrayBufferView, encoding?: BufferEncoding): this {
+    const isView = ArrayBuffer.isView(data);
+    this.#chunks.push(
+      isView ? Buffer.from(new Uint8Array(data.buffer, data.byteOffset, data.byteLength)) : Buffer.from(data, encoding),
+    );
+    return this;
+  }
+
+  sign(key: unknown, encoding?: BufferEncoding | 'buffer'): Buffer | string {
+    const signature = sign(this.#host, this.#algorithm, Buffer.concat(this.#chunks), key);
+    return encoding === undefined || encoding === 'buffer' ? signature : signature.toString(encoding);
+  }
+}

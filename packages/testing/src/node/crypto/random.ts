@@ -1,0 +1,22 @@
+import type { Host } from '../../host.ts';
+
+/** Fills a view with bytes that depend on the seed. */
+export function fillRandom<T extends ArrayBufferView>(host: Host, view: T): T {
+  const bytes = new Uint8Array(view.buffer, view.byteOffset, view.byteLength);
+  for (let at = 0; at < bytes.length; at += 4) {
+    const word = host.draw(2 ** 32);
+    for (let i = at; i < Math.min(at + 4, bytes.length); i++) bytes[i] = word >>> (8 * (i - at));
+  }
+  return view;
+}
+
+export function randomBuffer(host: Host, size: number): Buffer {
+  return fillRandom(host, Buffer.alloc(size));
+}
+
+/** Formats 16 bytes as a UUID (RFC 9562), whose version and variant overwrite six of their bits. */
+export function formatUuid(bytes: Buffer, version: number): string {
+  bytes[6] = ((bytes[6] ?? 0) & 0x0f) | (version << 4);
+  bytes[8] = ((bytes[8] ?? 0) & 0x3f) | 0x80;
+  return bytes.toString('hex').replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-');
+}

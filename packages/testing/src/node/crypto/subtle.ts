@@ -1,0 +1,275 @@
+/** `crypto.subtle`. Node runs it on the real thread pool, so it is rebuilt here from the synchronous functions. */
+import crypto, { KeyObject, type webcrypto } from 'node:crypto';
+import { types } from 'node:util';
+import type { Host } from '../../host.ts';
+import { wrongType } from '../errors.ts';
+import { type Exports, NotSimulated, refusalsOfMethods } from '../refusal.ts';
+import type { ThreadPool } from '../thread-pool.ts';
+import { digest, generatePrivateKey, publicEncrypt, sign, toBigInt, toBytes } from './asymmetric.ts';
+import { randomBuffer } from './random.ts';
+
+type Key = webcrypto.CryptoKey;
+type Usage = webcrypto.KeyUsage;
+
+/** The fields of all algorithms. `name` is in upper case, and `hash` is OpenSSL's name. */
+interface Parameters {
+  readonly name: string;
+  readonly hash: string;
+  readonly length?: number;
+  readonly iterations?: number;
+  readonly saltLength?: number;
+  readonly tagLength?: number;
+  readonly publicExponent?: Uint8Array;
+  readonly public?: Key;
+  readonly iv?: unknown;
+  readonly counter?: unknown;
+  readonly additionalData?: unknown;
+  readonly label?: unknown;
+  readonly salt?: unknown;
+  readonly info?: unknown;
+}
+
+const NOTHING = Buffer.alloc(0);
+const PUBLIC_USAGES: readonly Usage[] = ['verify', 'encrypt', 'wrapKey'];
+const KEY_WRAP_IV = Buffer.alloc(8, 0xa6);
+const { RSA_PKCS1_PSS_PADDING } = crypto.constants;
+
+/** Node imports and exports keys without its thread pool. The instance's own methods are routed by globals.ts. */
+const REAL: webcrypto.SubtleCrypto = Object.getPrototypeOf(crypto.subtle);
+const exportKey = (...args: unknown[]): Promise<unknown> => Reflect.apply(REAL.exportKey, crypto.subtle, args);
+
+/** The material of imported keys. Node deprecates `KeyObject.from` for keys that are not extractable. */
+const materials = new WeakMap<Key, KeyObject>();
+
+async function importKey(...args: unknown[]): Promise<Key> {
+  const importWith = (given: unknown[]): Promise<Key> => Reflect.apply(REAL.importKey, crypto.subtle, given);
+  const [format, data, algorithm, extractable, usages] = args;
+  if (extractable) return importWith(args);
+  const extract = async (): Promise<KeyObject> => {
+    if (format === 'raw' && /^(?:PBKDF2|HKDF)$/.test(parse(algorithm).name))
+      return crypto.createSecretKey(bytesOf(data));
+    return KeyObject.from(
+      await importWith([format, format === 'jwk' ? { ...Object(data), ext: true } : data, algorithm, true, usages]),
+    );
+  };
+  const [key, material] = await Promise.all([importWith(args), extract().catch(() => null)]);
+  if (material !== null) materials.set(key, material);
+  return key;
+}
+
+function keyObjectOf(key: Key): KeyObject {
+  return materials.get(key) ?? KeyObject.from(key);
+}
+
+export function subtleOf(host: Host, pool: ThreadPool): Exports {
+  const cipher = (usage: Usage, algorithm: unknown, key: Key, data: unknown): Promise<ArrayBuffer> =>
+    pool.run(() => {
+      const [parameters, bytes] = [parseFor(usage, algorithm, key), bytesOf(data)];
+      const encrypts = usage === 'encrypt' || usage === 'wrapKey';
+      return operate(() =>
+        parameters.name === 'RSA-OAEP'
+          ? oaep(host, encrypts, parameters, key, bytes)
+          : aes(encrypts, parameters, key, bytes),
+      );
+    });
+  const derive = (usage: Usage, algorithm: unknown, key: Key, length: number | null): Promise<ArrayBuffer> =>
+    pool.run(
+      () => {
+        const parameters = parseFor(usage, algorithm, key);
+        return operate(() => deriveBits(parameters, key, length));
+      },
+      key?.algorithm?.name === 'PBKDF2' ? 'passwordHash' : 'brief',
+    );
+  return {
+    ...refusalsOfMethods('crypto.subtle', REAL),
+    importKey,
+    exportKey,
+    digest: (algorithm: unknown, data: unknown) => pool.run(() => copyOf(digest(hashOf(algorithm), bytesOf(data)))),
+    sign: (algorithm: unknown, key: Key, data: unknown) =>
+      pool.run(() => {
+        const [parameters, bytes] = [parseFor('sign', algorithm, key), bytesOf(data)];
+        const [hash, options] = schemeOf(parameters, key);
+        return operate(() => (parameters.name === 'HMAC' ? hmac(key, bytes) : sign(host, hash, bytes, options)));
+      }),
+    verify: (algorithm: unknown, key: Key, signature: unknown, data: unknown) =>
+      pool.run(() => {
+        const parameters = parseFor('verify', algorithm, key);
+        if (parameters.name === 'HMAC') return hmac(key, bytesOf(data)).equals(bytesOf(signature));
+        const [hash, options] = schemeOf(parameters, key);
+        const isEcdsa = parameters.name === 'ECDSA';
+        // Node throws for an ECDSA signature of the wrong size, where the standard says false.
+        if (
+          isEcdsa &&
+          bytesOf(signature).length !== 2 * Math.ceil(Number(Object(key.algorithm).namedCurve.slice(2)) / 8)
+        )
+          return false;
+        return crypto.verify(hash, bytesOf(data), options, bytesOf(signature));
+      }),
+    encrypt: (algorithm: unknown, key: Key, data: unknown) => cipher('encrypt', algorithm, key, data),
+    decrypt: (algorithm: unknown, key: Key, data: unknown) => cipher('decrypt', algorithm, key, data),
+    deriveBits: (algorithm: unknown, key: Key, length = null) => derive('deriveBits', algorithm, key, length),
+    deriveKey: async (algorithm: unknown, key: Key, derived: unknown, ...rest: unknown[]) =>
+      importKey('raw', await derive('deriveKey', algorithm, key, secretBitsOf(parse(derived))), derived, ...rest),
+    generateKey: async (algorithm: unknown, extractable: boolean, usages: Iterable<Usage>) => {
+      const key = await pool.run(() => generateKey(host, parse(algorithm)));
+      const all = [...usages];
+      if (!(key instanceof KeyObject)) return importKey('raw', key, algorithm, extractable, all);
+      const spki = crypto.createPublicKey(key).export({ format: 'der', type: 'spki' });
+      const pkcs8 = key.export({ format: 'der', type: 'pkcs8' });
+      return {
+        publicKey: await importKey(
+          'spki',
+          spki,
+          algorithm,
+          true,
+          all.filter((usage) => PUBLIC_USAGES.includes(usage)),
+        ),
+        privateKey: await importKey(
+          'pkcs8',
+          pkcs8,
+          algorithm,
+          extractable,
+          all.filter((usage) => !PUBLIC_USAGES.includes(usage)),
+        ),
+      };
+    },
+    wrapKey: async (format: string, key: Key, wrappingKey: Key, algorithm: unknown) => {
+      const exported = await exportKey(format, key);
+      if (format !== 'jwk') return cipher('wrapKey', algorithm, wrappingKey, exported);
+      const json = JSON.stringify(exported);
+      const size = parse(algorithm).name === 'AES-KW' ? 8 * Math.ceil(json.length / 8) : 0;
+      return cipher('wrapKey', algorithm, wrappingKey, Buffer.from(json.padEnd(size)));
+    },
+    unwrapKey: async (format: string, wrapped: unknown, key: Key, algorithm: unknown, ...rest: unknown[]) => {
+      const bytes = await cipher('unwrapKey', algorithm, key, wrapped);
+      return importKey(format, format === 'jwk' ? JSON.parse(Buffer.from(bytes).toString()) : bytes, ...rest);
+    },
+  };
+}
+
+function parse(algorithm: unknown): Parameters {
+  const given = typeof algorithm === 'string' ? { name: algorithm } : Object(algorithm);
+  return { ...given, name: String(given.name).toUpperCase(), hash: given.hash && hashOf(given.hash) };
+}
+
+/** Parses an algorithm, and checks that the key may be used with it. */
+function parseFor(usage: Usage, algorithm: unknown, key: Key): Parameters {
+  if (!types.isCryptoKey(key)) throw wrongType('key', 'an instance of CryptoKey', key);
+  const parameters = parse(algorithm);
+  if (parameters.name === key.algorithm.name.toUpperCase() && key.usages.includes(usage)) return parameters;
+  throw new DOMException(`Unable to use this key to ${usage}`, 'InvalidAccessError');
+}
+
+function hashOf(algorithm: unknown): string {
+  const name = String(Object(algorithm).name ?? algorithm).toLowerCase();
+  if (/^sha-(?:1|256|384|512)$/.test(name)) return name.replace('-', '');
+  if (/^sha3-(?:256|384|512)$/.test(name)) return name;
+  throw new DOMException('Unrecognized algorithm name', 'NotSupportedError');
+}
+
+function bytesOf(data: unknown): Buffer {
+  if (ArrayBuffer.isView(data)) return Buffer.from(data.buffer, data.byteOffset, data.byteLength);
+  if (types.isArrayBuffer(data)) return Buffer.from(data);
+  throw wrongType('data', 'an instance of ArrayBuffer, Buffer, TypedArray, or DataView', data);
+}
+
+function copyOf(bytes: Uint8Array): ArrayBuffer {
+  return new Uint8Array(bytes).buffer;
+}
+
+/** Reports a failure of OpenSSL as the standard's `OperationError`. */
+function operate(compute: () => Uint8Array): ArrayBuffer {
+  try {
+    return copyOf(compute());
+  } catch (cause) {
+    if (cause instanceof NotSimulated || Object(cause).code === 'ERR_INVALID_ARG_TYPE') throw cause;
+    throw new DOMException('The operation failed for an operation-specific reason', { name: 'OperationError', cause });
+  }
+}
+
+function unsupported(name: string): Error {
+  return new NotSimulated(`This use of the algorithm ${name} in crypto.subtle`, 'Node runs it on real threads');
+}
+
+function hmac(key: Key, data: Uint8Array): Buffer {
+  return crypto.createHmac(parse(key.algorithm).hash, keyObjectOf(key)).update(data).digest();
+}
+
+/** Returns the hash and the key options with which `node:crypto` signs and verifies. */
+function schemeOf(parameters: Parameters, cryptoKey: Key): [string | null, crypto.SignKeyObjectInput] {
+  const { name, hash, saltLength } = parameters;
+  const key = keyObjectOf(cryptoKey);
+  const keyHash = parse(cryptoKey.algorithm).hash;
+  if (name === 'ECDSA') return [hash, { key, dsaEncoding: 'ieee-p1363' }];
+  if (name === 'RSA-PSS') return [keyHash, { key, padding: RSA_PKCS1_PSS_PADDING, saltLength }];
+  if (name === 'RSASSA-PKCS1-V1_5' || name === 'HMAC') return [keyHash, { key }];
+  if (name === 'ED25519' || (name === 'ED448' && !('context' in parameters))) return [null, { key }];
+  throw unsupported(name);
+}
+
+function oaep(host: Host, encrypts: boolean, { label = NOTHING }: Parameters, key: Key, data: Buffer): Buffer {
+  const options = { key: keyObjectOf(key), oaepHash: parse(key.algorithm).hash, oaepLabel: bytesOf(label) };
+  return encrypts ? publicEncrypt(host, options, data) : crypto.privateDecrypt(options, data);
+}
+
+function aes(encrypts: boolean, parameters: Parameters, key: Key, data: Buffer): Buffer {
+  const { name, iv, additionalData = NOTHING, tagLength = 128 } = parameters;
+  const bits = Object(key.algorithm).length;
+  const create = (cipher: string, start: unknown, options?: object) =>
+    Reflect.apply(encrypts ? crypto.createCipheriv : crypto.createDecipheriv, null, [
+      cipher,
+      keyObjectOf(key),
+      bytesOf(start),
+      options,
+    ]) as crypto.CipherGCM & crypto.DecipherGCM;
+  const finish = (cipher: crypto.CipherGCM, input: Buffer): Buffer =>
+    Buffer.concat([cipher.update(input), cipher.final()]);
+  if (name === 'AES-CBC') return finish(create(`aes-${bits}-cbc`, iv), data);
+  if (name === 'AES-KW') return finish(create(`id-aes${bits}-wrap`, KEY_WRAP_IV), data);
+  if (name === 'AES-CTR') {
+    // Only the last `length` bits count. OpenSSL would carry into the others.
+    const [counter, period] = [toBigInt(bytesOf(parameters.counter)), 2n ** BigInt(parameters.length ?? 0)];
+    if (period === 1n || BigInt(data.length) > 16n * period) throw new RangeError('The counter would repeat.');
+    const wrapsAt = Math.min(data.length, 16 * Number(period - (counter % period)));
+    const head = finish(create(`aes-${bits}-ctr`, parameters.counter), data.subarray(0, wrapsAt));
+    const wrapped = create(`aes-${bits}-ctr`, toBytes(counter - (counter % period), 16));
+    return Buffer.concat([head, finish(wrapped, data.subarray(wrapsAt))]);
+  }
+  if (name !== 'AES-GCM') throw unsupported(name);
+  const authTagLength = tagLength / 8;
+  const gcm = create(`aes-${bits}-gcm`, iv, { authTagLength }).setAAD(bytesOf(additionalData));
+  if (encrypts) return Buffer.concat([finish(gcm, data), gcm.getAuthTag()]);
+  return finish(gcm.setAuthTag(data.subarray(-authTagLength)), data.subarray(0, -authTagLength));
+}
+
+function deriveBits(parameters: Parameters, cryptoKey: Key, bits: number | null): Uint8Array {
+  const { name, hash, salt, info, iterations = 0 } = parameters;
+  const key = keyObjectOf(cryptoKey);
+  if (name === 'PBKDF2' || name === 'HKDF') {
+    if (bits === null || bits % 8 !== 0) throw new RangeError('The length must be a multiple of 8.');
+    if (bits === 0) return NOTHING;
+    if (name === 'PBKDF2') return crypto.pbkdf2Sync(key.export(), bytesOf(salt), iterations, bits / 8, hash);
+    return Buffer.from(crypto.hkdfSync(hash, key, bytesOf(salt), bytesOf(info), bits / 8));
+  }
+  if (!['ECDH', 'X25519', 'X448'].includes(name)) throw unsupported(name);
+  const secret = crypto.diffieHellman({ privateKey: key, publicKey: keyObjectOf(parameters.public as Key) });
+  if (bits === null) return secret;
+  if (bits > 8 * secret.length) throw new RangeError('The shared secret is too short.');
+  return secret.subarray(0, Math.ceil(bits / 8)).map((byte, at) => byte & (0xff00 >> Math.min(8, bits - 8 * at)));
+}
+
+/** Returns the size of a secret key, or null if the algorithm has none. HMAC defaults to the hash's block size. */
+function secretBitsOf({ name, hash, length }: Parameters): number | null {
+  return length ?? (name === 'HMAC' ? (/^sha(?:384|512)$/.test(hash) ? 1_024 : 512) : null);
+}
+
+function generateKey(host: Host, parameters: Parameters): Buffer | KeyObject {
+  const { name, publicExponent = NOTHING } = parameters;
+  if (name === 'HMAC' || name.startsWith('AES-')) {
+    const bits = secretBitsOf(parameters) ?? 0;
+    if (name === 'HMAC' || [128, 192, 256].includes(bits)) return randomBuffer(host, Math.ceil(bits / 8));
+    throw new DOMException('AES key length must be 128, 192, or 256 bits', 'OperationError');
+  }
+  const type = name.startsWith('RSA') ? 'rsa' : name.startsWith('ECD') ? 'ec' : name.toLowerCase();
+  return generatePrivateKey(host, type, { ...parameters, publicExponent: Number(toBigInt(bytesOf(publicExponent))) });
+}

@@ -1,0 +1,227 @@
+/** `node:perf_hooks` by the member's clock. Code takes no virtual time, so the event loop is always idle and on time. */
+import real from 'node:perf_hooks';
+import type { Clock } from './clock.ts';
+import { nodeError, wrongType } from './errors.ts';
+import { type Exports, withRefusals } from './refusal.ts';
+
+class PerformanceEntry {
+  readonly name: string;
+  readonly entryType: string;
+  readonly startTime: number;
+  readonly duration: number;
+  readonly detail: unknown;
+
+  constructor(name: string, entryType: string, startTime: number, duration: number, detail: unknown) {
+    this.name = String(name);
+    this.entryType = entryType;
+    this.startTime = startTime;
+    this.duration = duration;
+    this.detail = detail ?? null;
+  }
+
+  toJSON(): object {
+    return { ...this };
+  }
+}
+
+class PerformanceMeasure extends PerformanceEntry {}
+
+class PerformanceObserverEntryList {
+  readonly #entries: readonly PerformanceEntry[];
+
+  constructor(entries: readonly PerformanceEntry[]) {
+    this.#entries = entries;
+  }
+
+  getEntries(): PerformanceEntry[] {
+    return this.#entries.toSorted((a, b) => a.startTime - b.startTime);
+  }
+
+  getEntriesByType(type: string): PerformanceEntry[] {
+    return this.getEntries().filter(({ entryType }) => entryType === type);
+  }
+
+  getEntriesByName(name: string, type?: string): PerformanceEntry[] {
+    return (type === undefined ? this.getEntries() : this.getEntriesByType(type)).filter((each) => each.name === name);
+  }
+}
+
+interface MeasureOptions {
+  readonly start?: string | number | undefined;
+  readonly end?: string | number | undefined;
+  readonly duration?: number;
+  readonly detail?: unknown;
+}
+
+interface ObserveOptions {
+  readonly entryTypes?: readonly string[];
+  readonly type?: string;
+  readonly buffered?: boolean;
+}
+
+/** The entries of one process, and the functions that pass new ones to its observers. */
+interface Timeline {
+  entries: PerformanceEntry[];
+  readonly observers: Set<(entry: PerformanceEntry) => void>;
+}
+
+export function perfHooksOf(clock: Clock): Exports {
+  const timeline: Timeline = { entries: [], observers: new Set() };
+  class PerformanceMark extends PerformanceEntry {
+    constructor(name: string, options?: { readonly startTime?: number; readonly detail?: unknown }) {
+      super(name, 'mark', options?.startTime ?? clock.now(), 0, structuredClone(options?.detail));
+    }
+  }
+  const eventLoopUtilization = (first?: { readonly idle: number }, second?: { readonly idle: number }) => {
+    const idle = second ? (first?.idle ?? 0) - second.idle : clock.now() - (first?.idle ?? 0);
+    return { idle, active: 0, utilization: 0 };
+  };
+  const timerify = timerifyOf(clock, timeline);
+  const timeOrigin = clock.timeOrigin;
+  const startup = { nodeStart: 0, v8Start: 0, environment: 0, bootstrapComplete: 0, loopStart: 0, loopExit: -1 };
+  const nodeTiming = Object.defineProperties(Object.assign(new PerformanceEntry('node', 'node', 0, 0, null), startup), {
+    duration: { get: () => clock.now() },
+    idleTime: { get: () => clock.now(), enumerable: true },
+  });
+  const performance = Object.assign(new EventTarget(), userTimingOf(clock, timeline, PerformanceMark), {
+    ...{ eventLoopUtilization, nodeTiming, timeOrigin, timerify },
+    now: () => clock.now(),
+    toJSON: () => ({ nodeTiming, timeOrigin, eventLoopUtilization: eventLoopUtilization() }),
+    // undici reports each request, and nothing keeps these entries.
+    markResourceTiming: () => {},
+    clearResourceTimings: () => {},
+    setResourceTimingBufferSize: () => {},
+  });
+  return withRefusals('node:perf_hooks', {
+    ...{ PerformanceEntry, PerformanceMark, PerformanceMeasure, PerformanceObserverEntryList },
+    ...{ eventLoopUtilization, performance, timerify },
+    PerformanceObserver: observerClassOf(clock, timeline),
+    createHistogram: real.createHistogram,
+    monitorEventLoopDelay: (options?: { readonly resolution?: number }) => delayMonitorOf(clock, options?.resolution),
+  });
+}
+
+function publish(timeline: Timeline, entry: PerformanceEntry): PerformanceEntry {
+  if (entry.entryType !== 'function') timeline.entries.push(entry);
+  for (const enqueue of timeline.observers) enqueue(entry);
+  return entry;
+}
+
+function userTimingOf(
+  clock: Clock,
+  timeline: Timeline,
+  Mark: new (name: string, options?: object) => PerformanceEntry,
+) {
+  const list = (): PerformanceObserverEntryList => new PerformanceObserverEntryList(timeline.entries);
+  const clear = (type: string) => (name?: string) => {
+    timeline.entries = timeline.entries.filter((each) => each.entryType !== type || (name ?? each.name) !== each.name);
+  };
+  const timeOf = (mark: string | number | undefined): number | undefined => {
+    if (typeof mark !== 'string') return mark;
+    const found = timeline.entries.findLast(({ entryType, name }) => entryType === 'mark' && name === mark);
+    if (found === undefined) throw new DOMException(`The "${mark}" performance mark has not been set`, 'SyntaxError');
+    return found.startTime;
+  };
+  return {
+    mark: (name: string, options?: object) => publish(timeline, new Mark(name, options)),
+    measure: (name: string, first?: string | MeasureOptions, last?: string) => {
+      const options: MeasureOptions = typeof first === 'object' ? { ...first } : { start: first };
+      const { duration, detail } = options;
+      const from = timeOf(options.start);
+      const end =
+        timeOf(last ?? options.end) ?? (from === undefined || duration === undefined ? clock.now() : from + duration);
+      const start = from ?? (duration === undefined ? 0 : end - duration);
+      return publish(timeline, new PerformanceMeasure(name, 'measure', start, end - start, structuredClone(detail)));
+    },
+    clearMarks: clear('mark'),
+    clearMeasures: clear('measure'),
+    getEntries: () => list().getEntries(),
+    getEntriesByName: (name: string, type?: string) => list().getEntriesByName(name, type),
+    getEntriesByType: (type: string) => list().getEntriesByType(type),
+  };
+}
+
+function timerifyOf(clock: Clock, timeline: Timeline) {
+  return (timed: (...args: unknown[]) => unknown, options?: { readonly histogram?: real.RecordableHistogram }) => {
+    if (typeof timed !== 'function') throw wrongType('fn', 'of type function', timed);
+    return function timerified(this: unknown, ...args: unknown[]): unknown {
+      const start = clock.now();
+      const finish = (): void => {
+        options?.histogram?.record(Math.max(1, Math.ceil(1e6 * (clock.now() - start))));
+        publish(timeline, new PerformanceEntry(timed.name, 'function', start, clock.now() - start, args));
+      };
+      const result = new.target === undefined ? timed.apply(this, args) : Reflect.construct(timed, args);
+      if (result instanceof Promise) return result.finally(finish);
+      finish();
+      return result;
+    };
+  };
+}
+
+function observerClassOf(clock: Clock, timeline: Timeline) {
+  return class PerformanceObserver {
+    static readonly supportedEntryTypes = Reflect.get(real.PerformanceObserver, 'supportedEntryTypes');
+    readonly #callback: (list: PerformanceObserverEntryList, observer: unknown) => void;
+    #types: readonly unknown[] = [];
+    #queue: PerformanceEntry[] = [];
+
+    constructor(callback: () => void) {
+      if (typeof callback !== 'function') throw wrongType('callback', 'of type function', callback);
+      this.#callback = callback;
+    }
+
+    observe({ entryTypes, type, buffered = false }: ObserveOptions = {}): void {
+      if (entryTypes === undefined && type === undefined) {
+        throw nodeError(
+          'ERR_MISSING_ARGS',
+          'The "options.entryTypes" and "options.type" arguments must be specified',
+          TypeError,
+        );
+      }
+      this.#types = entryTypes ?? [...this.#types, type];
+      timeline.observers.add(this.#enqueue);
+      if (buffered) for (const entry of timeline.entries) if (entry.entryType === type) this.#enqueue(entry);
+    }
+
+    disconnect(): void {
+      timeline.observers.delete(this.#enqueue);
+      this.#types = [];
+      this.#queue = [];
+    }
+
+    takeRecords(): PerformanceEntry[] {
+      return this.#queue.splice(0);
+    }
+
+    readonly #enqueue = (entry: PerformanceEntry): void => {
+      if (!this.#types.includes(entry.entryType) || this.#queue.push(entry) > 1) return;
+      clock.setImmediate(() => {
+        if (this.#queue.length > 0) this.#callback(new PerformanceObserverEntryList(this.takeRecords()), this);
+      });
+    };
+  };
+}
+
+/** Samples with a timer, as Node does, so a paused member reports its pause. */
+function delayMonitorOf(clock: Clock, resolutionMs = 10): object {
+  const histogram = real.createHistogram();
+  let timer: unknown = null;
+  const enable = (): boolean => {
+    if (timer !== null) return false;
+    let lastNs = clock.hrtimeBigint();
+    const sample = (): void => {
+      const nowNs = clock.hrtimeBigint();
+      histogram.record(Math.max(1, Number(nowNs - lastNs)));
+      lastNs = nowNs;
+    };
+    timer = clock.setInterval(sample, resolutionMs).unref();
+    return true;
+  };
+  const disable = (): boolean => {
+    const wasEnabled = timer !== null;
+    clock.clearTimeout(timer);
+    timer = null;
+    return wasEnabled;
+  };
+  return Object.assign(histogram, { enable, disable, [Symbol.dispose]: disable });
+}
