@@ -113,7 +113,7 @@ describe('what would act on the real system', () => {
       'node:dns/promises.lookupService',
       3,
     ],
-    [`process.on('uncaughtException', () => {});\nrequire('fs').watch('/etc/hosts');`, 'node:fs.watch', 2],
+    [`process.on('uncaughtException', () => {});\nrequire('fs').symlinkSync('a', 'b');`, 'node:fs.symlinkSync', 2],
     [`process.report.writeReport();`, 'process.report.writeReport', 1],
     [`process.env.TZ = 'Antarctica/Troll';`, "process.env.TZ = 'Antarctica/Troll'", 1],
     [`Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1);`, 'Atomics.wait', 1],

@@ -26,6 +26,7 @@ import {
   viewsOf,
   writingOf,
 } from './arguments.ts';
+import { expandGlob } from './glob.ts';
 import type { Kernel, Target } from './kernel.ts';
 import { Dir, direntOf, statsOf } from './stats.ts';
 
@@ -300,6 +301,30 @@ function opendir({ kernel }: Context, directory: unknown, given: unknown): Steps
   return looking(() => new Dir(path, entriesOf(kernel, path, options, 'opendir')));
 }
 
+function glob({ kernel }: Context, pattern: unknown, options: unknown): Steps<unknown[]> {
+  return looking(() => expandGlob(kernel, pattern, options));
+}
+
+/** The disk reports 64 GiB of ext4, half of them free. */
+function statfs({ kernel }: Context, file: unknown, options: unknown): Steps<object> {
+  const path = pathOf(file);
+  const figures = {
+    type: 0xef53,
+    bsize: 4_096,
+    frsize: 4_096,
+    blocks: 2 ** 24,
+    bfree: 2 ** 23,
+    bavail: 2 ** 23,
+    files: 2 ** 22,
+    ffree: 2 ** 21,
+  };
+  const convert = Object(options).bigint === true ? BigInt : Number;
+  return looking(() => {
+    kernel.existing(path, 'statfs');
+    return Object.fromEntries(Object.entries(figures).map(([name, value]) => [name, convert(value)]));
+  });
+}
+
 function realpath({ kernel }: Context, file: unknown, given: unknown): Steps<string | Buffer> {
   const [path, options] = [pathOf(file), optionsOf(given)];
   return looking(() => encoded(kernel.existing(path || '.', 'realpath').path, options));
@@ -370,12 +395,12 @@ export type Call = (context: Context, ...args: unknown[]) => Steps<unknown>;
 /** The calls that begin with a path. `node:fs/promises` has only these. */
 export const BY_PATH: Readonly<Record<string, Call>> = {
   ...{ access, copyFile, cp, link, mkdir, mkdtemp, open, opendir, readdir, readFile, readlink, realpath },
-  ...{ rename, rm, rmdir, truncate, unlink, ...attributeCalls(''), ...attributeCalls('l') },
+  ...{ rename, rm, rmdir, statfs, truncate, unlink, ...attributeCalls(''), ...attributeCalls('l') },
   writeFile: (context, file, data, options) => writeFile(context, file, data, options),
   appendFile: (context, file, data, options) => writeFile(context, file, data, options, 'a'),
 };
 
 export const CALLS: Readonly<Record<string, Call>> = {
   ...BY_PATH,
-  ...{ close, fdatasync: fsync, fsync, ftruncate, read, readv, write, writev, ...attributeCalls('f') },
+  ...{ close, fdatasync: fsync, fsync, ftruncate, glob, read, readv, write, writev, ...attributeCalls('f') },
 };

@@ -3,20 +3,26 @@ import { EventEmitter } from 'node:events';
 import { constants, ReadStream, WriteStream } from 'node:fs';
 import { createInterface, type Interface } from 'node:readline';
 import { Readable } from 'node:stream';
+import type { Context } from '../network/context.ts';
 import { type Exports, withRefusals } from '../refusal.ts';
 import { checkSignal, optionsOf } from './arguments.ts';
 import { BY_PATH } from './calls.ts';
 import type { Files } from './files.ts';
+import { watchEvents } from './watch.ts';
 
 const BUFFER_BYTES = 16_384;
 
 type Callback = (error: unknown, ...results: unknown[]) => void;
 
-export function promisesOf(files: Files): Exports {
+export function promisesOf(context: Context, files: Files): Exports {
   const calls = Object.keys(BY_PATH).map((name) => [name, async (...args: unknown[]) => files.later(name, args)]);
   return withRefusals('node:fs/promises', {
     ...Object.fromEntries(calls),
     constants,
+    async *glob(...args: unknown[]) {
+      yield* (await files.later('glob', args)) as unknown[];
+    },
+    watch: (file: unknown, options: unknown) => watchEvents(context, files.kernel, file, options),
     open: async (...args: unknown[]) => new FileHandle(files, (await files.later('open', args)) as number),
     readFile: async (file: unknown, options: unknown) =>
       file instanceof FileHandle ? file.readFile(options) : files.later('readFile', [file, options]),

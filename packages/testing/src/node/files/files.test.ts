@@ -151,7 +151,6 @@ it('reports a full disk, on which bytes can still be replaced', async () => {
 
 it.each([
   [`fs.symlinkSync('a', 'b')`, 'node:fs.symlinkSync'],
-  [`fs.watch('.')`, 'node:fs.watch'],
   [`fs.copyFileSync('a', 'b', fs.constants.COPYFILE_FICLONE_FORCE)`, 'COPYFILE_FICLONE_FORCE'],
   [`fs.writeSync(fs.openSync('a', 'w'), 'x', 2 ** 40)`, 'A file of more than 1 GiB'],
 ])('refuses %s by name', async (call, name) => {

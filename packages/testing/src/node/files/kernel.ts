@@ -1,6 +1,7 @@
 import { constants } from 'node:fs';
 import { posix } from 'node:path';
 import type { DiskOperation, DiskResult } from '@polder/core';
+import type { SimulatedDisk } from '@polder/core/simulation';
 import type { Did, Host } from '../../host.ts';
 import { fileError } from '../errors.ts';
 import { NotSimulated } from '../refusal.ts';
@@ -22,6 +23,12 @@ export interface Status extends Attributes {
   readonly size: number;
   readonly nlink: number;
 }
+
+/** Gets the absolute path of each entry that changes. An entry that a rename replaces counts as removed. */
+export type ChangeListener = (change: 'create' | 'modify' | 'move' | 'remove', path: string) => void;
+
+/** The listeners of all processes that share a disk. */
+const listeners = new WeakMap<SimulatedDisk, Set<ChangeListener>>();
 
 interface Opened {
   entry: Entry;
@@ -94,7 +101,7 @@ export class Kernel {
       this.#tell(writes ? 'write' : 'read', this.resolve(path), { error: problem });
       throw fileError(problem, 'open', path);
     }
-    entry ??= this.#tree.create(this.resolve(path), false, mode & ~this.umask);
+    entry ??= this.#create(path, false, mode);
     let fd = 0;
     while (this.#opened.has(fd)) fd++;
     if (!isDevice(entry) && (flags & O_TRUNC) !== 0 && this.#tree.sizeOf(entry) > 0) this.#truncate(entry, 0);
@@ -143,7 +150,7 @@ export class Kernel {
     const bytes = new Uint8Array(given);
     const file = this.#tree.nameOf(entry.path);
     const result = this.#host.disk().execute({ type: 'write', file, offset, bytes }, entry.file);
-    this.#tree.touch(entry);
+    this.#touch(entry);
     const place = !appends && offset > 0 && { offset };
     this.#finish(result, 'write', entry, appends ? 'append' : 'write', { data: bytes, ...place });
     if (position === null) opened.position = offset + bytes.length;
@@ -190,6 +197,7 @@ export class Kernel {
     if (isDevice(entry)) return;
     const ctimeMs = Math.floor(this.#host.wallMs());
     Object.assign(this.#tree.attributesOf(this.#stored(entry)), { ctimeMs }, changes);
+    this.#notify('modify', entry.path);
   }
 
   list(path: string, syscall = 'scandir'): string[] {
@@ -201,7 +209,7 @@ export class Kernel {
   mkdir(path: string, mode = 0o777, syscall = 'mkdir'): void {
     const problem = this.find(path.replace(/(.)\/+$/, '$1')) === null ? this.#whyNoPlace(path) : 'EEXIST';
     if (problem !== null) throw fileError(problem, syscall, path);
-    this.#tree.create(this.resolve(path), true, mode & ~this.umask);
+    this.#create(path, true, mode);
   }
 
   rmdir(path: string): void {
@@ -220,6 +228,7 @@ export class Kernel {
     const problem = this.find(dest) === null ? this.#whyNoPlace(dest) : 'EEXIST';
     if (problem !== null || entry.isDirectory) throw fileError(problem ?? 'EPERM', 'link', path, dest);
     this.#tree.link(entry, this.resolve(dest));
+    this.#notify('create', this.resolve(dest));
   }
 
   rename(path: string, dest: string): void {
@@ -233,11 +242,35 @@ export class Kernel {
     if (replaced?.isDirectory && this.#tree.list(to).length > 0) problem ??= 'ENOTEMPTY';
     if (problem !== null) throw fileError(problem, 'rename', path, dest);
     this.#unlink(entry, 'rename', path, dest);
+    this.#notify(replaced === null ? 'create' : 'remove', to);
     for (const opened of this.#opened.values()) {
       const { path: old, file } = opened.entry;
       if (file === null || !isInside(old, entry.path)) continue;
       opened.entry = { ...opened.entry, path: to + old.slice(entry.path.length) };
     }
+  }
+
+  /** Returns a function that removes the listener. */
+  watch(listener: ChangeListener): () => void {
+    const disk = this.#host.disk();
+    const all = listeners.get(disk) ?? new Set();
+    listeners.set(disk, all.add(listener));
+    return () => void all.delete(listener);
+  }
+
+  #notify(...change: Parameters<ChangeListener>): void {
+    for (const listener of listeners.get(this.#host.disk()) ?? []) listener(...change);
+  }
+
+  #create(path: string, isDirectory: boolean, mode: number): Entry {
+    const entry = this.#tree.create(this.resolve(path), isDirectory, mode & ~this.umask);
+    this.#notify('create', entry.path);
+    return entry;
+  }
+
+  #touch(entry: Entry): void {
+    this.#tree.touch(entry);
+    this.#notify('modify', entry.path);
   }
 
   #unlink(entry: Entry, syscall: string, path: string, dest?: string): void {
@@ -247,6 +280,7 @@ export class Kernel {
     const details = { ...(to !== null && { to: this.#tree.nameOf(to) }), ...(error !== null && { error }) };
     this.#tell(to === null ? 'remove' : 'rename', entry.path, details);
     if (error !== null) throw fileError(error, syscall, path, dest);
+    this.#notify(to === null ? 'remove' : 'move', entry.path);
   }
 
   #truncate(found: Entry, length: number): void {
@@ -254,7 +288,7 @@ export class Kernel {
     const entry = this.#stored(found);
     const file = this.#tree.nameOf(entry.path);
     const result = this.#host.disk().execute({ type: 'truncate', file, length }, entry.file ?? undefined);
-    this.#tree.touch(entry);
+    this.#touch(entry);
     this.#finish(result, 'ftruncate', entry, 'truncate', { offset: length });
   }
 

@@ -2,12 +2,14 @@
 import * as real from 'node:fs';
 import { promisify } from 'node:util';
 import { nodeError, wrongType } from '../errors.ts';
+import type { Context } from '../network/context.ts';
 import { type Exports, withRefusals } from '../refusal.ts';
 import { optionsOf, pathOf } from './arguments.ts';
 import { CALLS } from './calls.ts';
 import { FileHandle, withBuffer } from './file-handle.ts';
 import type { Files } from './files.ts';
 import { Dir } from './stats.ts';
+import { watchFunctionsOf } from './watch.ts';
 
 type Act = (...args: unknown[]) => unknown;
 
@@ -19,7 +21,7 @@ const TRANSFERS: Readonly<Record<string, readonly [string, string]>> = {
   writev: ['bytesWritten', 'buffer'],
 };
 
-export function fsOf(files: Files, promises: unknown): Exports {
+export function fsOf(context: Context, files: Files, promises: unknown): Exports {
   const calls: Record<string, Act> = {};
   for (const name of Object.keys(CALLS)) {
     calls[name] = withCallback(files, name);
@@ -47,6 +49,7 @@ export function fsOf(files: Files, promises: unknown): Exports {
     );
   const fs: Record<string, unknown> = withRefusals('node:fs', {
     ...calls,
+    ...watchFunctionsOf(context, files.kernel),
     ...{ constants: real.constants, Dir, Dirent: real.Dirent, Stats: real.Stats, promises, existsSync },
     exists: Object.assign(
       (path: unknown, callback: unknown) => {

@@ -8,9 +8,25 @@ const { S_IFDIR, S_IFREG } = constants;
 const KINDS = { file: 1, directory: 2 };
 const TIMES = ['atime', 'mtime', 'ctime', 'birthtime'] as const;
 
-export function statsOf(status: Status, bigint: boolean): Stats {
+const MISSING: Status = {
+  isDirectory: false,
+  nlink: 0,
+  uid: 0,
+  gid: 0,
+  ino: 0,
+  size: 0,
+  mode: 0,
+  atimeMs: 0,
+  mtimeMs: 0,
+  ctimeMs: 0,
+  birthtimeMs: 0,
+};
+
+/** `watchFile` passes null for a file that does not exist. */
+export function statsOf(found: Status | null, bigint: boolean): Stats {
+  const status = found ?? MISSING;
   const { isDirectory, nlink, uid, gid, ino, size } = status;
-  const mode = status.mode | (isDirectory ? S_IFDIR : S_IFREG);
+  const mode = found === null ? 0 : status.mode | (isDirectory ? S_IFDIR : S_IFREG);
   const blocks = 8 * Math.ceil(size / 4_096);
   const numbers: Record<string, number> = { dev: 1, mode, nlink, uid, gid, rdev: 0, blksize: 4_096, ino, size, blocks };
   for (const time of TIMES) numbers[`${time}Ms`] = status[`${time}Ms`];

@@ -1,0 +1,47 @@
+import type { Dirent } from 'node:fs';
+import { posix } from 'node:path';
+import { wrongType } from '../errors.ts';
+import { optionsOf, pathOf } from './arguments.ts';
+import type { Kernel } from './kernel.ts';
+import { direntOf } from './stats.ts';
+
+/** Returns what `fs.globSync` does, in sorted order. Node's own matcher decides about each segment of a pattern. */
+export function expandGlob(kernel: Kernel, given: unknown, settings: unknown): (string | Dirent)[] {
+  const { cwd = '.', exclude, withFileTypes } = optionsOf(settings);
+  const root = kernel.resolve(pathOf(cwd, 'options.cwd'));
+  const resolve = (path: string): string => posix.resolve(root, path);
+  const isDirectory = (path: string): boolean => kernel.find(resolve(path))?.isDirectory === true;
+  const resultOf = (path: string): string | Dirent =>
+    withFileTypes ? direntOf(posix.basename(resolve(path)), isDirectory(path), posix.dirname(resolve(path))) : path;
+  const isExcluded = (path: string): boolean =>
+    typeof exclude === 'function'
+      ? exclude(resultOf(path))
+      : Array.isArray(exclude) && exclude.some((pattern) => posix.matchesGlob(resolve(path), resolve(pattern)));
+  const found = new Set<string>();
+  const visit = (path: string, segments: readonly string[]): void => {
+    const [segment, ...rest] = segments;
+    if (kernel.find(resolve(path)) === null || (path !== '.' && isExcluded(path))) return;
+    if (segment === undefined) return void found.add(path);
+    if (!isDirectory(path)) return;
+    if (!/[*?[(]/.test(segment)) return visit(posix.join(path, segment), rest);
+    if (segment === '**') visit(path, rest);
+    for (const name of kernel.list(resolve(path)).filter((each) => posix.matchesGlob(each, segment))) {
+      const child = posix.join(path, name);
+      visit(child, segment === '**' && isDirectory(child) ? segments : rest);
+    }
+  };
+  for (const pattern of [given].flat()) {
+    if (typeof pattern !== 'string') throw wrongType('patterns', 'of type string', pattern);
+    for (const each of expandBraces(pattern)) visit(each.startsWith('/') ? '/' : '.', each.split('/'));
+  }
+  return [...found].sort().map(resultOf);
+}
+
+/** Expands `{a,b}` and `{1..3}`, innermost first. */
+function expandBraces(pattern: string): string[] {
+  const [whole, list, first, last] = /\{(?:([^{}]*,[^{}]*)|(\d+)\.\.(\d+))\}/.exec(pattern) ?? [];
+  if (whole === undefined) return [pattern];
+  const length = Number(last) - Number(first) + 1;
+  const choices = list?.split(',') ?? Array.from({ length }, (_, at) => String(Number(first) + at));
+  return choices.flatMap((choice) => expandBraces(pattern.replace(whole, () => choice)));
+}

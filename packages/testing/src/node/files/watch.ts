@@ -1,0 +1,182 @@
+/** `fs.watch` with the events of Linux's inotify, and `fs.watchFile`. They see the changes of all processes of a member. */
+import { AsyncResource } from 'node:async_hooks';
+import { EventEmitter, on } from 'node:events';
+import type { Stats } from 'node:fs';
+import { posix } from 'node:path';
+import { fileError, wrongType } from '../errors.ts';
+import type { Context, Handle } from '../network/context.ts';
+import type { Exports } from '../refusal.ts';
+import { checkSignal, encoded, optionsOf, pathOf } from './arguments.ts';
+import type { ChangeListener, Kernel } from './kernel.ts';
+import { isInside } from './own-files.ts';
+import { statsOf } from './stats.ts';
+
+const NOTIFY_US = 50;
+const DEFAULT_POLL_MS = 5_007;
+
+type Listener = (...args: unknown[]) => void;
+
+/** What both kinds of watchers share. An open one keeps its process alive unless it is unreferenced. */
+class Watcher extends EventEmitter {
+  readonly #context: Context;
+  readonly #handle: Handle;
+  readonly #resource = new AsyncResource('SimulatedWatcher');
+  #hasRef: boolean;
+  #cancel = (): void => {};
+
+  constructor(context: Context, persistent: unknown, release: () => void = () => {}) {
+    super();
+    this.#context = context;
+    this.#hasRef = persistent !== false;
+    this.#handle = { keepsAlive: () => this.#hasRef, release };
+    context.handles.add(this.#handle);
+  }
+
+  ref(): this {
+    this.#hasRef = true;
+    return this;
+  }
+
+  unref(): this {
+    this.#hasRef = false;
+    return this;
+  }
+
+  protected schedule(afterUs: number, act: () => void): void {
+    this.#cancel = this.#context.host.setTimer(
+      afterUs,
+      () => this.#resource.runInAsyncScope(act),
+      () => false,
+    );
+  }
+
+  protected finish(event: string): void {
+    if (!this.#context.handles.delete(this.#handle)) return;
+    this.#cancel();
+    this.#handle.release();
+    process.nextTick(() => this.emit(event));
+  }
+}
+
+class FSWatcher extends Watcher {
+  readonly #pending: (readonly [type: string, name: string])[] = [];
+  readonly #encode: (name: string) => string | Buffer;
+
+  constructor(context: Context, kernel: Kernel, file: unknown, given: unknown) {
+    const [name, options] = [pathOf(file, 'filename'), optionsOf(given)];
+    const entry = kernel.find(name);
+    if (entry === null) throw Object.assign(fileError('ENOENT', 'watch', name), { filename: name });
+    const { path, isDirectory } = entry;
+    const onChange: ChangeListener = (change, changed) => {
+      const type = change === 'modify' ? 'change' : 'rename';
+      if (changed === path) {
+        // inotify follows the inode: it reports the lost link, the deletion, and the end of the watch.
+        const types = change === 'remove' ? [...(isDirectory ? [] : ['change']), type, type] : [type];
+        if (change !== 'modify') unsubscribe();
+        this.#enqueue(types, posix.basename(path));
+      } else if (options['recursive'] ? isInside(changed, path) : posix.dirname(changed) === path) {
+        this.#enqueue([type], posix.relative(path, changed));
+      }
+    };
+    const unsubscribe = kernel.watch(onChange);
+    super(context, options['persistent'], unsubscribe);
+    this.#encode = (each) => encoded(each, options);
+    const signal = options['signal'] as AbortSignal | undefined;
+    if (signal?.aborted) process.nextTick(() => this.close());
+    else signal?.addEventListener('abort', () => this.close(), { once: true });
+  }
+
+  close(): void {
+    this.#pending.length = 0;
+    this.finish('close');
+  }
+
+  #enqueue(types: readonly string[], name: string): void {
+    const last = this.#pending.at(-1);
+    // inotify merges a change with an identical one that is still unread.
+    if (types.join() === 'change' && last?.[0] === 'change' && last[1] === name) return;
+    this.#pending.push(...types.map((type) => [type, name] as const));
+    if (last === undefined) this.schedule(NOTIFY_US, () => this.#deliver());
+  }
+
+  #deliver(): void {
+    const event = this.#pending.shift();
+    if (this.#pending.length > 0) this.schedule(0, () => this.#deliver());
+    if (event !== undefined) this.emit('change', event[0], this.#encode(event[1]));
+  }
+}
+
+class StatWatcher extends Watcher {
+  constructor(context: Context, kernel: Kernel, path: string, given: unknown) {
+    const { bigint = false, interval = DEFAULT_POLL_MS, persistent } = Object(given);
+    super(context, persistent);
+    const look = (): Stats | null => (kernel.find(path) === null ? null : statsOf(kernel.status(path, 'stat'), bigint));
+    const versionOf = (stats: Stats | null): string =>
+      stats === null ? '' : [stats.ino, stats.size, stats.mode, stats.mtimeMs, stats.ctimeMs].join();
+    const missing = statsOf(null, bigint);
+    const first = look();
+    let previous = first ?? missing;
+    // The first poll reports a file that does not exist.
+    let version = first === null ? null : versionOf(first);
+    const poll = (): void => {
+      this.schedule(1_000 * Math.max(1, Math.trunc(interval)), poll);
+      const [current, before] = [look(), previous];
+      if (versionOf(current) === version) return;
+      version = versionOf(current);
+      previous = current ?? previous;
+      this.emit('change', current ?? missing, before);
+    };
+    this.schedule(NOTIFY_US, poll);
+  }
+
+  stop(): void {
+    this.finish('stop');
+  }
+}
+
+/** Returns the functions of `node:fs` that watch. */
+export function watchFunctionsOf(context: Context, kernel: Kernel): Exports {
+  const polled = new Map<string, StatWatcher>();
+  return {
+    watch: (file: unknown, options?: unknown, last?: Listener) => {
+      const listener = typeof options === 'function' ? (options as Listener) : last;
+      const watcher = new FSWatcher(context, kernel, file, options);
+      return listener === undefined ? watcher : watcher.on('change', listener);
+    },
+    watchFile: (file: unknown, options: unknown, last?: unknown) => {
+      const [path, listener] = [kernel.resolve(pathOf(file)), typeof options === 'object' ? last : options];
+      if (typeof listener !== 'function') throw wrongType('listener', 'of type function', listener);
+      const watcher = polled.get(path) ?? new StatWatcher(context, kernel, path, options);
+      polled.set(path, watcher);
+      return watcher.on('change', listener as Listener);
+    },
+    unwatchFile: (file: unknown, listener?: Listener) => {
+      const path = kernel.resolve(pathOf(file));
+      const watcher = polled.get(path);
+      if (listener === undefined) watcher?.removeAllListeners('change');
+      else watcher?.off('change', listener);
+      if (watcher?.listenerCount('change') !== 0) return;
+      watcher.stop();
+      polled.delete(path);
+    },
+  };
+}
+
+/** `watch` of `node:fs/promises`. */
+export async function* watchEvents(
+  context: Context,
+  kernel: Kernel,
+  file: unknown,
+  given: unknown,
+): AsyncGenerator<object> {
+  const options = optionsOf(given);
+  checkSignal(options);
+  const watcher = new FSWatcher(context, kernel, file, given);
+  try {
+    for await (const [eventType, filename] of on(watcher, 'change', { signal: options['signal'] as AbortSignal })) {
+      yield Object.assign(Object.create(null), { eventType, filename });
+    }
+  } finally {
+    watcher.close();
+  }
+}
