@@ -1,58 +1,70 @@
 /** The same programs talk to Debian's PostgreSQL on loopback and to the simulated one, and must print the same. */
-import { type ChildProcess, execFile, spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { existsSync, readdirSync } from 'node:fs';
-import { chmod } from 'node:fs/promises';
-import { join } from 'node:path';
+import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { temporaryDirectory } from '@polder/test-support/directories';
-import { freePort } from '@polder/test-support/ports';
-import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { CONVERSATIONS, talking } from './conversations.test-support.ts';
 import { postgres } from './postgres.ts';
+import { hasRealServer, type RealServer, startRealServer } from './real-server.test-support.ts';
 
-const VERSIONS = '/usr/lib/postgresql';
-const programs = (existsSync(VERSIONS) ? readdirSync(VERSIONS) : [])
-  .map((version) => join(VERSIONS, version, 'bin'))
-  .findLast((folder) => existsSync(join(folder, 'initdb')));
 const { compared } = (await import(CONVERSATIONS.href)) as { readonly compared: object };
 const EMPTY = 'drop schema public cascade; create schema public; grant usage on schema public to public';
-const run = promisify(execFile);
-/** PostgreSQL refuses to run as root. */
-const owner = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : {};
+const DUMPED = String.raw`
+  create extension hstore; create extension pg_trgm; create extension "uuid-ossp";
+  create type mood as enum ('ok', 'a;b');
+  create table notes (id serial primary key, body text, mood mood, tags hstore, key uuid default uuid_generate_v4());
+  create table "Empty ; one" (n int generated always as identity);
+  create index on notes using gin (body gin_trgm_ops);
+  create function sign_of(n int) returns int begin atomic select 1; select case when n < 0 then -1 else 1 end; end;
+  create function shout() returns trigger language plpgsql as $$ begin new.body = new.body || '!'; return new; end $$;
+  insert into notes (body, mood, tags) values (E'it''s\n\\.\n\\restrict; -- ä\t', 'a;b', 'a=>1'), (null, 'ok', null);
+  create trigger shout before insert on notes for each row execute function shout();
+  comment on table notes is 'from stdin; /*';
+  alter table notes owner to "Shop owner", enable row level security;
+  create policy few on notes to reader using (id = 2);
+  grant select on notes to reader;
+  alter default privileges for role "Shop owner" grant select on tables to reader;
+  alter database shop set work_mem = '7MB'`;
 
-describe.skipIf(programs === undefined)('answers as the real server (apt-get install postgresql)', () => {
-  let folder = '';
-  let server: ChildProcess | undefined;
-  let env: Record<string, string>;
+describe.skipIf(!hasRealServer)('answers as the real server (apt-get install postgresql)', () => {
+  let real: RealServer;
   let talk: Awaited<ReturnType<typeof talking>>;
 
   beforeAll(async () => {
-    folder = temporaryDirectory();
-    await chmod(folder, 0o777);
-    const [data, port, options] = [join(folder, 'data'), await freePort(), { ...owner, cwd: folder }];
-    await run(
-      `${programs}/initdb`,
-      ['-N', '-U', 'postgres', '-A', 'trust', '-E', 'UTF8', '--no-locale', data],
-      options,
-    );
-    const settings = ['listen_addresses=127.0.0.1', 'unix_socket_directories=', 'timezone=UTC', `port=${port}`];
-    const args = ['-F', '-D', data, ...settings.flatMap((setting) => ['-c', setting])];
-    server = spawn(`${programs}/postgres`, args, { ...options, stdio: 'ignore', timeout: 900_000 });
-    env = { PGHOST: '127.0.0.1', PGPORT: String(port), PGUSER: 'postgres' };
-    await vi.waitFor(() => run(`${programs}/pg_isready`, { env }), { timeout: 60_000 });
+    real = await startRealServer();
     talk = await talking(postgres());
   });
-  afterAll(async () => {
-    if (server?.kill('SIGQUIT') === true) await once(server, 'exit');
-  });
+  afterAll(() => real?.stop());
+
+  async function talkToReal(title: string, env: object = {}): Promise<string> {
+    const options = { env: { ...real.env, CONVERSATION: title, ...env }, timeout: 60_000 };
+    const { stdout } = await promisify(execFile)(process.execPath, [fileURLToPath(CONVERSATIONS)], options);
+    expect(stdout).toMatch(/\["done"\]\n$/);
+    return stdout.trimEnd();
+  }
 
   it.each(Object.keys(compared))('%s', async (title) => {
-    await run(`${programs}/psql`, ['-Xc', EMPTY], { env });
-    const options = { env: { ...env, CONVERSATION: title }, timeout: 60_000 };
-    const { stdout } = await run(process.execPath, [fileURLToPath(CONVERSATIONS)], options);
-    expect(stdout).toMatch(/\["done"\]\n$/);
-    expect((await talk(title)).join('\n')).toBe(stdout.trimEnd());
+    await real.client('psql', '-Xc', EMPTY);
+    expect((await talk(title)).join('\n')).toBe(await talkToReal(title));
+  });
+
+  it('starts from the output of pg_dump', async () => {
+    await real.client('psql', '-X', '-c', 'create role "Shop owner"; create role reader', '-c', 'create database shop');
+    await real.client('psql', '-Xc', DUMPED, 'shop');
+    const dumps = [
+      await real.client('pg_dump', '--create', 'shop'),
+      await real.client('pg_dump', '--clean', '--if-exists', '--inserts', '--use-set-session-authorization', 'shop'),
+    ];
+    const sql = [
+      `insert into notes (body) values ('new') returning id, body, sign_of(-id)`,
+      'select body, mood, tags, key from notes where id < 3 order by id',
+      `select tableowner, obj_description('notes'::regclass) from pg_tables where tablename = 'notes'`,
+      'set role reader; select id from notes; delete from notes',
+    ].join('\n');
+    const expected = await talkToReal('statements', { SQL: sql, PGDATABASE: 'shop' });
+    for (const schema of dumps) {
+      const restored = await talking(postgres({ schema }));
+      expect((await restored('statements', { sql })).join('\n')).toBe(expected);
+    }
   });
 });

@@ -116,6 +116,10 @@ export class Engine {
     return Buffer.concat(parts);
   }
 
+  writeFile(path: string, data: string): void {
+    this.#pglite.Module.FS.writeFile(path, data);
+  }
+
   /** Whether PostgreSQL has tried to load a library since `keep`. That fails, because `reset` could not undo it. */
   get loadedLate(): boolean {
     return this.#loadedLate;
@@ -187,6 +191,14 @@ function fixedSurroundings(): Surroundings {
     randomByte: () => (state = (state * 48_271) % 2_147_483_647) >>> 23,
     ask: () => 't',
   };
+}
+
+/** Whether PGlite's folder `contrib` has this extension. */
+export function hasExtension(name: string): Promise<boolean> {
+  return extensionsOf([name]).then(
+    () => true,
+    () => false,
+  );
 }
 
 async function extensionsOf(names: readonly string[]): Promise<Record<string, unknown>> {

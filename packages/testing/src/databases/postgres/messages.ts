@@ -70,3 +70,7 @@ export function fatal(code: string, sentence: string): Message {
 export function literal(text: string): string {
   return `E'${text.replaceAll('\\', '\\\\').replaceAll("'", "''")}'`;
 }
+
+export function identifier(name: string): string {
+  return `"${name.replaceAll('"', '""')}"`;
+}

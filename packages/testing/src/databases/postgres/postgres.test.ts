@@ -10,7 +10,7 @@ const schema = `
   create function keep(int) returns void language sql as 'insert into kept values ($1)';
   create unlogged table scratch as select 1 n`;
 
-const extensions = ['pgcrypto', 'uuid-ossp', 'citext', 'intarray'];
+const extensions = ['intarray'];
 
 let db: Postgres;
 let talk: Awaited<ReturnType<typeof talking>>;
@@ -46,9 +46,19 @@ it('gives the same answers for a seed whatever ran before, also with another eng
   expect(await other('statements', { sql, seed: 5 })).toEqual(first);
 });
 
-it('lets each run create the extensions that the options name', async () => {
+it('lets each run create the common extensions and those that the options name', async () => {
   const sql = `create extension "uuid-ossp"\ncreate extension citext; create extension intarray\nselect length(uuid_generate_v4()::text) n where 'a'::citext = 'A'`;
   for (const seed of [1, 2]) expect(await talk('statements', { sql, seed })).toContain(rows(36));
+});
+
+it('runs a list of migrations, each as one transaction where it can be', async () => {
+  const migrations = [
+    `create type size as enum ('s'); create table t (n int primary key, next int references t initially deferred, size size);
+     insert into t values (1, 2); insert into t values (2, 1); set search_path = ''`,
+    `alter type size add value 'm'; update t set size = 'm' where n = 2; create index concurrently on t (size)`,
+  ];
+  const migrated = await talking(postgres({ schema: migrations }));
+  expect(await migrated('statements', { sql: `select n from t where size = 'm'` })).toContain(rows(2));
 });
 
 it('serves clients that ask for TLS', async () => {
@@ -125,7 +135,9 @@ it('tells which line waits because transactions run one after another', async ()
 it('says what is wrong with its options', async () => {
   expect(() => postgres({ shema: '' } as never)).toThrow('no option "shema"');
   await expect(talking(postgres({ extensions: ['postgis'] }))).rejects.toThrow('no extension "postgis"');
-  await expect(talking(postgres({ schema: 'create tabel t ()' }))).rejects.toThrow('syntax error at or near "tabel"');
+  await expect(talking(postgres({ schema: 'select 1;\ncreate tabel t ()' }))).rejects.toThrow(
+    'line 2 of the string: syntax error at or near "tabel"',
+  );
   const twice = program(CONVERSATIONS, { members: 1, hosts: { a: db, b: db }, operation: () => null });
   await expect(twice).rejects.toThrow('cannot be member 3');
 });

@@ -1,22 +1,28 @@
 /** PostgreSQL as a host of `program`. */
-import { readFile } from 'node:fs/promises';
 import type * as net from 'node:net';
 import type * as tls from 'node:tls';
 import { PolderError } from '@polder/core';
 import type { FaultSource } from '@polder/core/simulation';
 import type { HostService } from '../../node/program.ts';
-import { Engine } from './engine.ts';
+import { Engine, hasExtension } from './engine.ts';
 import { FUNCTIONS } from './functions.ts';
 import { literal } from './messages.ts';
+import { extensionsIn, readScripts, runScript, type SchemaSource } from './schema.ts';
 import { type CommitMoment, type Database, Server } from './server.ts';
-import { reportedSettings, rowsOf, SqlError } from './settings.ts';
+import { reportedSettings, rowsOf } from './settings.ts';
 import { customNamesIn, hidesSet } from './sql-text.ts';
 
 /** Options of `postgres`. */
 export interface PostgresOptions {
-  /** Statements, or the URL of a file with them. Each run begins with the tables and rows that they create. */
-  readonly schema?: string | URL;
-  /** The extensions that `CREATE EXTENSION` finds, such as `pgcrypto`. They are those in PGlite's folder `contrib`. */
+  /**
+   * Statements, the URL of a file with them such as the output of `pg_dump`, or a list of migrations in their order.
+   * Each run begins with the tables and rows that they create.
+   */
+  readonly schema?: string | URL | readonly (string | URL)[];
+  /**
+   * Further extensions from PGlite's folder `contrib` that the program creates. `citext`, `pgcrypto`, `uuid-ossp` and
+   * those that the `schema` creates are always available.
+   */
   readonly extensions?: readonly string[];
   /** Default: 5432. */
   readonly port?: number;
@@ -32,6 +38,8 @@ export interface Postgres extends HostService {
 
 /** The libraries that PostgreSQL loads by itself when it needs them. */
 const LIBRARIES = ['plpgsql', 'dict_snowball'];
+/** ORMs create these when they connect. */
+const DEFAULT_EXTENSIONS = ['citext', 'pgcrypto', 'uuid-ossp'];
 const CUTS: Readonly<Record<string, CommitMoment>> = {
   resetTheConnectionBeforeTheNextCommit: 'before',
   resetTheConnectionAfterTheNextCommit: 'after',
@@ -85,8 +93,15 @@ export function postgres(options: PostgresOptions = {}): Postgres {
 }
 
 /** Starts the engine and creates the schema. Returns a function that brings back this state. */
-async function prepared(schema: string | URL, extensions: readonly string[]): Promise<() => Database> {
-  const sql = schema instanceof URL ? await readFile(schema, 'utf8') : schema;
+async function prepared(
+  schema: SchemaSource | readonly SchemaSource[],
+  named: readonly string[],
+): Promise<() => Database> {
+  const scripts = await readScripts(schema);
+  const extensions = [...new Set([...DEFAULT_EXTENSIONS, ...named])];
+  for (const name of extensionsIn(scripts)) {
+    if (!extensions.includes(name) && (await hasExtension(name))) extensions.push(name);
+  }
   const engine = await Engine.start(extensions);
   const libraries = rowsOf(engine, `select pg_ls_dir(setting) from pg_config where name = 'PKGLIBDIR'`).flat();
   const own = extensions.map((name) => (name === 'intarray' ? '_int' : name));
@@ -94,20 +109,15 @@ async function prepared(schema: string | URL, extensions: readonly string[]): Pr
     rowsOf(engine, `load ${literal(name)}`);
   }
   rowsOf(engine, FUNCTIONS);
-  try {
-    rowsOf(engine, sql);
-  } catch (cause) {
-    if (!(cause instanceof SqlError)) throw cause;
-    const sentence = `PostgreSQL refuses the \`schema\`: ${cause.message} (${cause.code})`;
-    throw new PolderError('InvalidArgument', `${sentence}. Correct it; it must be plain SQL.`, { cause });
-  }
-  rowsOf(engine, 'commit');
+  for (const script of scripts) runScript(engine, script);
   rowsOf(engine, 'discard all');
+  const sql = scripts.flatMap(({ statements }) => statements.map(({ text }) => text)).join(';\n');
+  const setsInRoutines = scripts.some(({ statements }) => statements.some(({ text }) => hidesSet(text)));
   const reported = reportedSettings(engine);
   engine.keep();
   return () => {
     engine.reset();
-    return { engine, reported, customNames: new Set(customNamesIn(sql)), hidesSet: hidesSet(sql), lastPid: 0 };
+    return { engine, reported, customNames: new Set(customNamesIn(sql)), hidesSet: setsInRoutines, lastPid: 0 };
   };
 }
 

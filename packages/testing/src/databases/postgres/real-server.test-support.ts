@@ -1,0 +1,48 @@
+/** Debian's PostgreSQL on loopback, as the oracle of tests. */
+import { execFile, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, readdirSync } from 'node:fs';
+import { chmod } from 'node:fs/promises';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { freePort } from '@polder/test-support/ports';
+import { vi } from 'vitest';
+
+export interface RealServer {
+  readonly env: { readonly PGHOST: string; readonly PGPORT: string; readonly PGUSER: string };
+  /** Runs a client program such as `psql`, and returns its output. */
+  client(name: string, ...args: string[]): Promise<string>;
+  stop(): Promise<void>;
+}
+
+const VERSIONS = '/usr/lib/postgresql';
+const programs = (existsSync(VERSIONS) ? readdirSync(VERSIONS) : [])
+  .map((version) => join(VERSIONS, version, 'bin'))
+  .findLast((folder) => existsSync(join(folder, 'initdb')));
+const run = promisify(execFile);
+/** PostgreSQL refuses to run as root. */
+const owner = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : {};
+
+export const hasRealServer = programs !== undefined;
+
+export async function startRealServer(): Promise<RealServer> {
+  const folder = temporaryDirectory();
+  await chmod(folder, 0o777);
+  const [data, port, options] = [join(folder, 'data'), await freePort(), { ...owner, cwd: folder }];
+  await run(`${programs}/initdb`, ['-N', '-U', 'postgres', '-A', 'trust', '-E', 'UTF8', '--no-locale', data], options);
+  const settings = ['listen_addresses=127.0.0.1', 'unix_socket_directories=', 'timezone=UTC', `port=${port}`];
+  const args = ['-F', '-D', data, ...settings.flatMap((setting) => ['-c', setting])];
+  const server = spawn(`${programs}/postgres`, args, { ...options, stdio: 'ignore', timeout: 900_000 });
+  const env = { PGHOST: '127.0.0.1', PGPORT: String(port), PGUSER: 'postgres' };
+  const client: RealServer['client'] = async (name, ...rest) =>
+    (await run(`${programs}/${name}`, rest, { env })).stdout;
+  await vi.waitFor(() => client('pg_isready'), { timeout: 60_000 });
+  return {
+    env,
+    client,
+    stop: async () => {
+      if (server.kill('SIGQUIT')) await once(server, 'exit');
+    },
+  };
+}

@@ -1,0 +1,104 @@
+/** Loads the option `schema`: plain SQL, migration files, or the output of `pg_dump`. */
+import { readFile } from 'node:fs/promises';
+import { fileURLToPath } from 'node:url';
+import { PolderError } from '@polder/core';
+import type { Engine } from './engine.ts';
+import { identifier } from './messages.ts';
+import { rowsOf, SqlError } from './settings.ts';
+import { type ScriptStatement, splitStatements } from './sql-script.ts';
+
+export type SchemaSource = string | URL;
+
+export interface Script {
+  /** How error messages call the script. */
+  readonly name: string;
+  readonly sql: string;
+  readonly statements: readonly ScriptStatement[];
+}
+
+const COPY_FILE = '/tmp/copy';
+const NAME = String.raw`(?:"(?:[^"]|"")+"|[\w$]+)`;
+const CREATE_EXTENSION = /^create\s+extension\s+(?:if\s+not\s+exists\s+)?"?([\w-]+)/i;
+/** The server has one database and its superuser already, and these meta-commands concern only `psql`. */
+const SKIPPED =
+  /^(?:\\(?:restrict|unrestrict|connect|c|echo)\b|(?:create|drop)\s+database\b|create\s+role\s+postgres$)/i;
+const DATABASE_NAME = new RegExp(
+  String.raw`^((?:alter|(?:comment|grant|revoke|alter)\b[^']*?\s[io]n)\s+database\s+)${NAME}`,
+  'i',
+);
+
+export async function readScripts(schema: SchemaSource | readonly SchemaSource[]): Promise<Script[]> {
+  const scripts: Script[] = [];
+  for (const source of [schema].flat()) {
+    const isFile = source instanceof URL;
+    const name = isFile ? fileURLToPath(source) : 'the string';
+    const sql = (isFile ? await readFile(source, 'utf8') : source).replace(/^\uFEFF/, '');
+    if (sql.startsWith('PGDMP')) {
+      const advice = 'Convert it to SQL with `pg_restore --file schema.sql`.';
+      throw new PolderError('InvalidArgument', `The \`schema\` ${name} is an archive of pg_dump. ${advice}`);
+    }
+    scripts.push({ name, sql, statements: splitStatements(sql) });
+  }
+  return scripts;
+}
+
+/** Returns the extensions that the scripts create. */
+export function extensionsIn(scripts: readonly Script[]): string[] {
+  const statements = scripts.flatMap((script) => script.statements);
+  return statements.flatMap(({ text }) => CREATE_EXTENSION.exec(text)?.[1]?.toLowerCase() ?? []);
+}
+
+/** Runs a script in a session of its own. Throws `InvalidArgument` with the line of a statement that fails. */
+export function runScript(engine: Engine, script: Script): void {
+  if (!tryAsOneTransaction(engine, script)) {
+    for (const statement of script.statements.filter(({ text }) => !SKIPPED.test(text))) {
+      try {
+        runStatement(engine, statement);
+      } catch (cause) {
+        if (!(cause instanceof SqlError)) throw cause;
+        const line = script.sql.slice(0, statement.offset).split('\n').length;
+        const sentence = `PostgreSQL rejects the \`schema\` at line ${line} of ${script.name}: ${cause.message} (${cause.code})`;
+        const advice = 'Correct it; it must be plain SQL or the output of pg_dump.';
+        throw new PolderError('InvalidArgument', `${sentence}. ${advice}`, { cause });
+      }
+    }
+  }
+  rowsOf(engine, 'commit');
+  rowsOf(engine, 'discard all');
+}
+
+/** A migration may rely on one transaction, for deferred constraints or `SET LOCAL`. Others cannot run in one. */
+function tryAsOneTransaction(engine: Engine, { sql, statements }: Script): boolean {
+  if (statements.some(({ text, data }) => data !== undefined || /^(?:\\|commit\b|end\b)/i.test(text))) return false;
+  try {
+    rowsOf(engine, sql);
+    return true;
+  } catch (error) {
+    if (!(error instanceof SqlError)) throw error;
+    rowsOf(engine, 'rollback');
+    return false;
+  }
+}
+
+/** A dump names roles without creating them, so each is created when it is first missed. */
+function runStatement(engine: Engine, statement: ScriptStatement): void {
+  const { text, data } = statement;
+  if (data !== undefined) engine.writeFile(COPY_FILE, data);
+  const sql = data === undefined ? text : text.replace(/\bfrom\s+stdin\b/i, `from '${COPY_FILE}'`);
+  try {
+    rowsOf(engine, sql.replace(DATABASE_NAME, '$1postgres'));
+  } catch (error) {
+    const [, role] = (error instanceof SqlError && /^role "(.*)" does not exist$/.exec(error.message)) || [];
+    if (role === undefined) throw error;
+    // An owner may also create tables and extensions. It is no superuser, which would bypass row-level security.
+    const isOwner = /\bowner\s+to\b|\bauthorization\b/i.test(text);
+    try {
+      const user = rowsOf(engine, 'select session_user')[0]?.[0] as string;
+      const create = `create role ${identifier(role)} login ${isOwner ? 'in role postgres' : ''}`;
+      rowsOf(engine, `set session authorization postgres; ${create}; set session authorization ${identifier(user)}`);
+    } catch {
+      throw error;
+    }
+    runStatement(engine, statement);
+  }
+}

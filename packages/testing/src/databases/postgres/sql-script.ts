@@ -1,0 +1,75 @@
+/** Splits SQL into statements by the rules of `psql`. */
+
+export interface ScriptStatement {
+  /** The statement without its comments and its semicolon. */
+  readonly text: string;
+  /** The offset of its first token in the script. */
+  readonly offset: number;
+  /** The rows that follow `COPY … FROM stdin`. */
+  readonly data?: string;
+}
+
+const TOKEN = new RegExp(
+  [
+    /--.*|\/\*|\\.*/,
+    /[eE]'(?:[^'\\]+|\\[\s\S]|'')*'?|'[^']*'?|"[^"]*"?/,
+    /\$(?<tag>[\p{L}_][\p{L}\d_]*|)\$[\s\S]*?(?:\$\k<tag>\$|$)/u,
+    /[\p{L}_][\p{L}\d_$]*|\s+|[\s\S]/u,
+  ]
+    .map(({ source }) => source)
+    .join('|'),
+  'uy',
+);
+const ROUTINE = /^create\s+(?:or\s+replace\s+)?(?:function|procedure)\b/i;
+const COPY_FROM_STDIN = /^copy\b.*\bfrom\s+stdin\b/is;
+
+/** Returns the statements of a script. A meta-command such as `\restrict` counts as a statement. */
+export function splitStatements(script: string): ScriptStatement[] {
+  const statements: ScriptStatement[] = [];
+  let [text, offset, depth, at] = ['', 0, 0, 0];
+  while (at < script.length) {
+    TOKEN.lastIndex = at;
+    const [token] = TOKEN.exec(script) as RegExpExecArray;
+    if (text === '') offset = at;
+    at = token === '/*' ? endOfComment(script, at) : at + token.length;
+    if (token === '/*' || /^(?:--|\s)/.test(token)) {
+      if (text !== '') text += /^\s/.test(token) ? token : ' ';
+    } else if (token.startsWith('\\') && text === '') {
+      statements.push({ text: token.trimEnd(), offset });
+    } else if (token !== ';' || depth > 0) {
+      depth += nestingOf(token, text);
+      text += token;
+    } else if (text !== '') {
+      const copy = COPY_FROM_STDIN.test(text) ? readCopyData(script, at) : null;
+      statements.push({ text: text.trimEnd(), offset, ...(copy && { data: copy.data }) });
+      [text, depth, at] = ['', 0, copy?.end ?? at];
+    }
+  }
+  return text === '' ? statements : [...statements, { text: text.trimEnd(), offset }];
+}
+
+/** A semicolon ends no statement inside of parentheses or of the `BEGIN ATOMIC … END` of a routine. */
+function nestingOf(token: string, before: string): number {
+  if (token === '(' || token === ')') return token === '(' ? 1 : -1;
+  if (!/^(?:atomic|case|end)$/i.test(token) || !ROUTINE.test(before)) return 0;
+  if (/^atomic$/i.test(token)) return /\bbegin\s+$/i.test(before) ? 1 : 0;
+  return /^end$/i.test(token) ? -1 : 1;
+}
+
+/** Block comments nest. */
+function endOfComment(script: string, start: number): number {
+  let depth = 0;
+  for (const { 0: mark, index } of script.slice(start).matchAll(/\/\*|\*\//g)) {
+    depth += mark === '/*' ? 1 : -1;
+    if (depth === 0) return start + index + mark.length;
+  }
+  return script.length;
+}
+
+function readCopyData(script: string, from: number): { readonly data: string; readonly end: number } {
+  const start = script.indexOf('\n', from) + 1 || script.length;
+  const marker = /(?<=\n)\\\.(?:\r?\n|$)/g;
+  marker.lastIndex = start;
+  const found = marker.exec(script);
+  return { data: script.slice(start, found?.index), end: found === null ? script.length : marker.lastIndex };
+}
