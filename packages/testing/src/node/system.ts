@@ -1,8 +1,7 @@
 /** Node as one life of a member sees it: the global names, and the modules that a program imports. */
 import type { EventEmitter } from 'node:events';
 import { builtinModules, isBuiltin } from 'node:module';
-import { betterSqliteOf } from '../databases/sqlite/better-sqlite3.ts';
-import { openerOf } from '../databases/sqlite/connection.ts';
+import { type Opener, openerOf } from '../databases/sqlite/connection.ts';
 import { nodeSqliteOf } from '../databases/sqlite/node-sqlite.ts';
 import type { Host } from '../host.ts';
 import { Clock } from './clock.ts';
@@ -70,8 +69,10 @@ export interface System {
   readonly load: (name: string) => unknown;
   /** Returns the text of a file that the member has written or changed, or null. */
   readonly written: (path: string) => string | null;
-  /** Returns what stands in for the native addon of better-sqlite3. */
-  readonly betterSqlite: () => object;
+  /** What the stand-ins for native addons work with. */
+  readonly host: Host;
+  readonly pool: ThreadPool;
+  readonly sqlite: Opener;
   readonly process: EventEmitter;
 }
 
@@ -119,7 +120,6 @@ export function systemOf(context: Context, start: Start, ofMachine: OfMachine): 
   const compressionStreams = compressionStreamsOf(pool);
   const timers = clock.globals();
   const sqlite = openerOf(context, files.kernel);
-  let addon: object | undefined;
   const simulated: Record<string, () => unknown> = {
     ...networkModulesOf(context, (name) => load(name)),
     console: () => consoleOf(process),
@@ -177,8 +177,7 @@ export function systemOf(context: Context, start: Start, ofMachine: OfMachine): 
   for (const name of SHARED)
     Object.defineProperty(global, name, { value: undefined, writable: true, configurable: true });
   const values = GLOBALS.map((name) => global[name]);
-  const betterSqlite = (): object => (addon ??= betterSqliteOf(sqlite));
-  return { load, written: (path) => files.written(path), betterSqlite, process, globals: values };
+  return { load, written: (path) => files.written(path), host, pool, sqlite, process, globals: values };
 }
 
 /** Returns a `Math` whose random numbers depend on the seed. */

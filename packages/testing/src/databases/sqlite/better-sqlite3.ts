@@ -4,20 +4,11 @@
  */
 import { NotSimulated } from '../../node/refusal.ts';
 import { Connection, leftOut, OPEN, type Opener, type Statement, storable, type Value } from './connection.ts';
+import { codeNameOf } from './result-codes.ts';
 
-const OWN_FILE = /[\\/]better-sqlite3[\\/]lib[\\/][\w-]+\.js$/;
 const BUSY = 'This database connection is busy executing a query';
 const NO_STATEMENT = /^(?:[\s;]|--.*|\/\*[\s\S]*?(?:\*\/|$))*/;
 const LIMITED_WRITE = /^\s*(?:update|delete)\b/i;
-/** The names of SQLite's result codes, from 0, each followed by those of its extended codes, from 1. */
-const CODES = [
-  ...['OK', 'ERROR MISSING_COLLSEQ RETRY SNAPSHOT', 'INTERNAL', 'PERM', 'ABORT - ROLLBACK', 'BUSY RECOVERY SNAPSHOT'],
-  ...['LOCKED SHAREDCACHE VTAB', 'NOMEM', 'READONLY RECOVERY CANTLOCK ROLLBACK DBMOVED', 'INTERRUPT'],
-  'IOERR READ SHORT_READ WRITE FSYNC DIR_FSYNC TRUNCATE FSTAT UNLOCK RDLOCK DELETE',
-  ...['CORRUPT VTAB SEQUENCE INDEX', 'NOTFOUND', 'FULL', 'CANTOPEN', 'PROTOCOL', 'EMPTY', 'SCHEMA', 'TOOBIG'],
-  'CONSTRAINT CHECK COMMITHOOK FOREIGNKEY FUNCTION NOTNULL PRIMARYKEY TRIGGER UNIQUE VTAB ROWID PINNED DATATYPE',
-  ...['MISMATCH', 'MISUSE', 'NOLFS', 'AUTH', 'FORMAT', 'RANGE', 'NOTADB'],
-].map((names) => names.split(' '));
 
 type Act = (...args: unknown[]) => unknown;
 type ErrorClass = new (message: string, code: string) => Error;
@@ -37,22 +28,10 @@ type Opening = [
   fd?: number | null,
 ];
 
-/** Returns what a file of better-sqlite3 gets instead of the module that loads the addon; else undefined. */
-export function standInFor(from: string, name: string, addon: () => object): unknown {
-  if (!OWN_FILE.test(from)) return undefined;
-  // Before version 13 the package `bindings` finds the addon.
-  if (name === 'bindings') return addon;
-  if (name === './binding') return { getBinding: addon };
-  return name.endsWith('.node') ? addon() : undefined;
-}
-
 export function betterSqliteOf(opener: Opener): object {
   let SqliteError: ErrorClass;
   const initialize = (given: ErrorClass): void => void (SqliteError = given);
-  const errorOf = (code: number, message: string): Error => {
-    const names = CODES[code & 0xff] ?? [];
-    return new SqliteError(message, ['SQLITE', names[0], ...(code > 0xff ? [names[code >> 8]] : [])].join('_'));
-  };
+  const errorOf = (code: number, message: string): Error => new SqliteError(message, codeNameOf(code));
   // The real build reads no URIs.
   const connect = (path: string, flags: number, timeoutMs: number): Connection =>
     new Connection(opener, { errorOf, syncsWalLess: true }, path.replace(/^file:/, './file:'), flags, timeoutMs);

@@ -186,3 +186,34 @@ describe('better-sqlite3 answers as with its addon', () => {
   const prelude = `import Database from ${JSON.stringify(file)}; ${PRELUDE}`;
   compare({ ...COMMON, ...programs }, { prelude, processes: 1 });
 });
+
+describe('libsql', () => {
+  const programs = {
+    'binds and returns values': `
+      const db = filled(), all = (sql, ...args) => () => db.prepare(sql).all(...args);
+      show(all('select typeof(?) a, typeof(?) b, typeof(?) c, ? d, ? e', 1, 1n, null, Buffer.from('a'), 2n ** 60n), all('select :a a, @b b, $c c', { a: 1, b: 2, z: 3 }));
+      show(all('select ? a', 1, 2), all('select ? a, ? b', 1), all('select ? a', [undefined]), all('select 1; select 2'), all('pragma foreign_keys'));
+      show(() => db.prepare("select id, x'61' from t").safeIntegers().raw().all(), () => db.prepare('select id, 1 + 1 x from t').columns());
+      show(() => Object.keys(db.prepare('select * from t').get()), () => db.prepare('select * from t').raw().get(), () => db.prepare('select 1 where 0').get());
+      show(() => db.prepare('with recursive n (i) as (select 1 union all select i + 1 from n where i < 200) select i from n').pluck().all().join());`,
+    'counts changes, and reports errors': `
+      const db = filled();
+      show(...["insert into t (v) values ('d')", 'select 1', "insert into t (v) values ('a')", 'nonsense', ''].map((sql) => () => ({ ...db.prepare(sql).run(), duration: 0 })));
+      show(() => db.prepare('delete from t').raw(), () => db.exec('nonsense'), () => new Database('none/a.db'));
+      show(db.transaction(() => db.exec("delete from t; insert into t values (1, 'a'), (1, 'b')")), () => db.inTransaction);
+      db.close();
+      ask(db, 'select 1');
+      ask(new Database('file:a.db'), 'select * from t');`,
+    'has promises, too': `
+      const db = new Promising('a.db');
+      await db.exec('create table t (a); insert into t values (1)');
+      console.log(await (await db.prepare('select * from t')).all(), await db.exec('nonsense').catch(({ code }) => code));`,
+  };
+  const [file, promising] = ['libsql', 'libsql/promise'].map((name) =>
+    JSON.stringify(createRequire(import.meta.url).resolve(name)),
+  );
+  compare(programs, {
+    prelude: `import Database from ${file}; import Promising from ${promising}; ${PRELUDE}`,
+    processes: 1,
+  });
+});

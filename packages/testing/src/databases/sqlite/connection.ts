@@ -1,4 +1,4 @@
-/** A connection to SQLite and its statements, as far as `node:sqlite` and better-sqlite3 have them in common. */
+/** A connection to SQLite and its statements, as far as the drivers have them in common. */
 import { posix } from 'node:path';
 import type { Did, Host } from '../../host.ts';
 import type { Kernel } from '../../node/files/kernel.ts';
@@ -24,7 +24,7 @@ const ASKS_FOR_ENCODING = /^\s*pragma\s+encoding[\s;]*$/i;
 /** A value of SQL. Integers are `bigint`. */
 export type Value = null | bigint | number | string | Uint8Array;
 
-/** In what the two packages differ. */
+/** What differs between the drivers. */
 export interface Driver {
   /** Returns the package's error for an extended result code. */
   readonly errorOf: (code: number, message: string) => Error;
@@ -80,6 +80,8 @@ export class Connection implements Caller {
   readonly engine: Engine;
   /** The address of SQLite's own object; 0 after `close`. */
   db = 0;
+  /** The busy timeout, as far as `withoutWaiting` needs it. */
+  busyTimeoutMs: number;
   readonly #vfs: Vfs;
   readonly #driver: Driver;
   readonly #name: string;
@@ -92,12 +94,15 @@ export class Connection implements Caller {
   /** Tells the statement in progress, which a crash cuts short before these words. */
   #tellCut: ((next: string) => void) | null = null;
   #steps = 0;
+  #busyHandler = 0;
+  #hasWaited = false;
 
   constructor(opener: Opener, driver: Driver, path: string, flags: number, timeoutMs: number) {
     ({ vfs: this.#vfs, user: this.user } = opener());
     const { engine } = this.#vfs;
     this.engine = engine;
     this.#driver = driver;
+    this.busyTimeoutMs = timeoutMs;
     this.#name = posix.basename(path) || 'a temporary database';
     const code = engine.lend(path, (name) => this.#enter('open_v2', name, engine.out, flags, 0));
     this.db = engine.bytes.readInt32LE(engine.out);
@@ -114,6 +119,26 @@ export class Connection implements Caller {
 
   get inTransaction(): boolean {
     return this.db !== 0 && this.engine.call('get_autocommit', this.db) === 0;
+  }
+
+  get hasStatements(): boolean {
+    return this.#prepared.size > 0;
+  }
+
+  /** Runs `act` such that a lock fails it immediately. `wouldWaitMs` is how long SQLite would have waited for that lock. */
+  withoutWaiting<T>(act: () => T): { readonly result?: T; readonly error: Error | null; readonly wouldWaitMs: number } {
+    // SQLite does not call the handler if waiting would be a deadlock.
+    this.#busyHandler ||= this.engine.pointerTo('iii', () => {
+      this.#hasWaited = true;
+      return 0;
+    });
+    this.engine.call('busy_handler', this.db, this.#busyHandler, 0);
+    this.#hasWaited = false;
+    try {
+      return { result: act(), error: null, wouldWaitMs: 0 };
+    } catch (error) {
+      return { error: error as Error, wouldWaitMs: this.#hasWaited ? this.busyTimeoutMs : 0 };
+    }
   }
 
   /** Returns the file of an attached database, or null. */
@@ -133,16 +158,16 @@ export class Connection implements Caller {
     });
   }
 
-  /** Runs all statements of a text. */
-  exec(sql: string, before?: (statement: Statement) => void): void {
+  /** Runs all statements of a string from the byte `progress.offset` on, and moves that past each one that succeeds. */
+  exec(sql: string, before?: (statement: Statement) => void, progress = { offset: 0 }): void {
     this.engine.lend(sql, (text) => {
-      for (let next = this.#compile(text); next.statement !== null; next = this.#compile(next.rest)) {
+      for (let next = this.#compile(text + progress.offset); next.statement !== null; next = this.#compile(next.rest)) {
         try {
           before?.(next.statement);
           next.statement.rows();
+          progress.offset = next.rest - text;
         } finally {
-          this.#prepared.delete(next.statement.address);
-          this.#enter('finalize', next.statement.address);
+          this.finalize(next.statement);
         }
       }
     });
@@ -195,6 +220,11 @@ export class Connection implements Caller {
 
   reset(statement: Statement): void {
     this.#enter('reset', statement.address);
+  }
+
+  finalize({ address }: Statement): void {
+    this.#prepared.delete(address);
+    this.#enter('finalize', address);
   }
 
   get totalChanges(): number {
@@ -318,6 +348,7 @@ export class Connection implements Caller {
 
   onPragma(name: string, value: string | null): void {
     if (value === null) return;
+    if (name === 'busy_timeout') this.busyTimeoutMs = Number(value) || 0;
     if (name === 'synchronous') this.#syncsLess = null;
     if (name === 'encoding' && /16/.test(value)) throw leftOut('UTF-16');
   }
@@ -378,7 +409,7 @@ export class Connection implements Caller {
   }
 }
 
-/** A compiled statement. It lives until its connection closes. */
+/** A compiled statement. It lives until it is finalized, or its connection closes. */
 export class Statement {
   readonly address: number;
   readonly #connection: Connection;
@@ -446,7 +477,11 @@ export class Statement {
 
   /** Runs the statement up to its next row. Whoever stops before the last one calls `reset`. */
   next(): Value[] | undefined {
-    return this.#connection.run(this, 1, 'stay')[0];
+    return this.nextRows(1)[0];
+  }
+
+  nextRows(limit: number): Value[][] {
+    return this.#connection.run(this, limit, 'stay');
   }
 
   reset(): void {

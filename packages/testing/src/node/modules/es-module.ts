@@ -137,7 +137,9 @@ export class EsModule implements Importable {
     }
     this.#state = 'running';
     const step = this.#steps.next();
-    return step instanceof Promise ? step.then(() => this.#finish()) : void this.#finish();
+    if (step instanceof Promise) return step.then(() => this.#finish());
+    this.#finish();
+    return undefined;
   }
 
   #finish(): void {

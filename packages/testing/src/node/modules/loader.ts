@@ -2,7 +2,7 @@
 import { isBuiltin } from 'node:module';
 import { dirname, extname, join, resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { standInFor } from '../../databases/sqlite/better-sqlite3.ts';
+import { compileFunction } from 'node:vm';
 import { nodeError } from '../errors.ts';
 import { NotSimulated } from '../refusal.ts';
 import type { System } from '../system.ts';
@@ -74,7 +74,6 @@ export class Loader {
       return found ?? this.#resolveWritten(from, specifier, 'require');
     };
     const require = (specifier: string): unknown =>
-      standInFor(from, specifier, this.system.betterSqlite) ??
       this.#options.mimeTable.share(from, specifier, () =>
         this.#require(this.#resolve(from, specifier, 'require'), parent),
       );
@@ -183,7 +182,7 @@ export class Loader {
     const load = (specifier: unknown): Promise<object> => this.import(file, specifier);
     // See `DynamicImports`. It is called with `new`, too.
     load.Function = function (...args: string[]): unknown {
-      return new Function(IMPORT, `return function (${args.slice(0, -1).join()}) {\n${args.at(-1)}\n}`)(load);
+      return compileFunction(`return function (${args.slice(0, -1).join()}) {\n${args.at(-1)}\n}`, [IMPORT])(load);
     };
     const { exports, require, path } = module ?? {};
     return bind(...this.system.globals).call(exports, load, hooks, exports, require, module, file, path);

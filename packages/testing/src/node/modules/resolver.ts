@@ -1,5 +1,6 @@
 /** Decides what a specifier means, after the option `replace` and the simulator's own stand-ins. */
 import { isBuiltin } from 'node:module';
+import { addonStandIn } from '../stand-ins/addons.ts';
 import type { Loader } from './loader.ts';
 import type { ResolveKind, Sources } from './sources.ts';
 
@@ -21,6 +22,8 @@ export class Resolver {
 
   /** Returns null if there is no such module. */
   resolve(from: string, specifier: string, kind: ResolveKind): Target | null {
+    const addon = addonStandIn(from, specifier);
+    if (addon !== null) return addon;
     if (isBuiltin(specifier)) return this.#replacementOf(withNodePrefix(specifier), from) ?? specifier;
     const byName = this.#replacementOf(specifier, from);
     if (byName !== null) return byName;

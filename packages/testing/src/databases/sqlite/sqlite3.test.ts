@@ -1,0 +1,25 @@
+import { readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { seconds } from '@polder/core/simulation';
+import { expect, it } from 'vitest';
+import { linesOf } from '../../node/lines.test-support.ts';
+
+const sqlite3 = JSON.stringify(createRequire(import.meta.url).resolve('sqlite3'));
+
+it.each([1, 2, 3])('answers as the real addon of sqlite3 does, with seed %i', async (seed) => {
+  const recorded = readFileSync(new URL('sqlite3.fixture.txt', import.meta.url), 'utf8');
+  const source = `import ${JSON.stringify(`${import.meta.dirname}/sqlite3.fixture.mjs`)};`;
+  const { lines, report } = await linesOf(source, { seed, troubleUs: seconds(2) });
+  expect(report.violation).toBeNull();
+  expect(lines.map((line) => `${line.slice('1: '.length)}\n`).join('')).toBe(recorded);
+});
+
+it('lets statements overtake each other outside of serialize', async () => {
+  const source = `import sqlite3 from ${sqlite3};
+    const db = new sqlite3.Database(':memory:');
+    db.run('create table t (a)');
+    db.run('insert into t values (1)', (error) => console.log(error?.message ?? 'inserted'));`;
+  const outcomes = new Set<string | undefined>();
+  for (let seed = 1; seed <= 30 && outcomes.size < 2; seed++) outcomes.add((await linesOf(source, { seed })).lines[0]);
+  expect(outcomes).toEqual(new Set(['1: inserted', '1: SQLITE_ERROR: no such table: t']));
+});

@@ -1,0 +1,40 @@
+import { createRequire } from 'node:module';
+import { expect, it } from 'vitest';
+import { compare } from '../comparison/compare.test-support.ts';
+import { linesOf } from '../lines.test-support.ts';
+
+const { resolve } = createRequire(import.meta.url);
+const prelude = `import bcrypt from ${JSON.stringify(resolve('bcrypt'))}; import argon2 from ${JSON.stringify(resolve('argon2'))};
+  const show = async (...acts) => { for (const act of acts) console.log(await (async () => act())().catch(({ message }) => message)); };`;
+
+compare(
+  {
+    'bcrypt accepts the right password only, up to 72 bytes': `
+      const [hash, long] = [await bcrypt.hash('secret', 4), bcrypt.hashSync('a'.repeat(72) + 'b', 4)];
+      console.log(/^\\$2b\\$04\\$[./A-Za-z0-9]{53}$/.test(hash), hash === await bcrypt.hash('secret', 4), bcrypt.getRounds(hash), bcrypt.hashSync('secret', hash) === hash);
+      await show(...['secret', 'Secret', '', Buffer.from('secret')].map((given) => () => bcrypt.compare(given, hash)));
+      console.log(bcrypt.compareSync('a'.repeat(72), long), bcrypt.compareSync('a'.repeat(71), long));
+      bcrypt.genSalt(1, 'a', (error, salt) => console.log(error, salt.slice(0, 7), salt.length));`,
+    'bcrypt rejects what is no salt or hash': `
+      await show(() => bcrypt.hash('a', 'salt'), () => bcrypt.hashSync('a', 'salt'), () => bcrypt.compare('a', 'hash'), () => bcrypt.getRounds('hash'), () => bcrypt.hash());`,
+    'a given salt has the real hash': `
+      const hash = await bcrypt.hash('secret', '$2b$04$abcdefghijklmnopqrstuu');
+      const other = await argon2.hash('secret', { salt: Buffer.alloc(16), memoryCost: 1024, secret: Buffer.from('pepper') });
+      console.log(hash, await bcrypt.compare('secret', hash), await bcrypt.compare('wrong', hash), other, await argon2.verify(other, 'secret'));`,
+    'argon2 accepts the right password and secret only': `
+      const options = { memoryCost: 1024, secret: Buffer.from('pepper'), type: argon2.argon2i };
+      const hash = await argon2.hash('secret', options);
+      console.log(hash.length, hash.slice(0, 29), hash === await argon2.hash('secret', options), argon2.needsRehash(hash));
+      await show(() => argon2.verify(hash, 'secret', options), () => argon2.verify(hash, 'wrong', options), () => argon2.verify(hash, 'secret'));
+      await show(...[{ hashLength: 1 }, { memoryCost: 1 }, { timeCost: 0 }, { parallelism: 0 }, { salt: Buffer.of(1) }].map((bad) => () => argon2.hash('a', bad)));`,
+  },
+  { prelude, processes: 1 },
+);
+
+it('lets other events in during a hash, and computes none of the real cost', async () => {
+  const { lines } = await linesOf(`${prelude}
+    setTimeout(() => console.log('timer'), 0);
+    const hashes = [bcrypt.hash('a', bcrypt.genSaltSync(31)), argon2.hash('a', { timeCost: 2 ** 31 })];
+    await Promise.all(hashes.map((hash) => hash.then(() => console.log('hashed'))));`);
+  expect(lines).toEqual(['1: timer', '1: hashed', '1: hashed']);
+});
