@@ -24,6 +24,10 @@ export interface Strand {
   lines: readonly SourceLine[];
   /** Functions that tell messages which have begun to arrive. They are called before the next deed. */
   readonly arriving: (() => void)[];
+  /** Whether it began with an answer of PostgreSQL. What it sends may be the statement of another that waited in a pool. */
+  isBorrowed?: boolean;
+  /** Set while PostgreSQL runs statements that a borrowed strand has sent. It collects them. */
+  orphans?: Orphan[];
 }
 
 /** A life of a member, as far as the witness needs it. */
@@ -42,6 +46,7 @@ export interface Spot {
 
 /** Where the program was when a promise was created, and when it settled. */
 interface Promised {
+  readonly strand: Strand;
   readonly lines: readonly SourceLine[];
   /** The callers of the function that made this promise follow another. They are on no stack when it goes on. */
   readonly callers: readonly SourceLine[];
@@ -58,6 +63,12 @@ interface Written {
   readonly number: number;
   readonly operation: number;
   readonly lines: readonly SourceLine[];
+  readonly isBorrowed: boolean;
+}
+
+interface Orphan {
+  readonly number: number;
+  readonly statement: string;
 }
 
 export class Witness {
@@ -84,6 +95,10 @@ export class Witness {
   /** Where the program was before the reaction to a promise that runs now; null outside of reactions. */
   #continued: readonly SourceLine[] | null = null;
   #callers: readonly SourceLine[] = [];
+  /** Statements of unknown senders, by the route on which their answers arrive. */
+  readonly #orphans = new Map<string, Orphan[]>();
+  /** The answer that is being read, with those statements, and the last promise that it has settled. */
+  #answer: { readonly strand: Strand; readonly orphans: Orphan[]; waiter?: Promised } | null = null;
 
   constructor(whereOf: (error: Error) => string | null) {
     this.#lines = new Lines(whereOf);
@@ -99,13 +114,26 @@ export class Witness {
       init: (promise, parent) => {
         const spot = this.spot();
         if (spot === null) return;
-        const { lines, isRunning } = spot;
+        const { strand, lines, isRunning } = spot;
         const callers = isRunning ? lines.slice(1) : [];
-        this.#promises.set(promise, { lines, callers, parent: isRunning ? undefined : this.#promises.get(parent) });
+        this.#promises.set(promise, {
+          strand,
+          lines,
+          callers,
+          parent: isRunning ? undefined : this.#promises.get(parent),
+        });
       },
       settled: (promise) => {
         const [spot, promised] = [this.spot(), this.#promises.get(promise)];
         if (promised !== undefined && spot?.isRunning === true) promised.settledAt = spot.lines;
+        const answer = this.#answer;
+        if (
+          promised !== undefined &&
+          answer !== null &&
+          spot?.strand === answer.strand &&
+          promised.strand !== answer.strand
+        )
+          answer.waiter = promised;
       },
       before: (promise) => {
         const promised = this.#promises.get(promise);
@@ -141,8 +169,21 @@ export class Witness {
   }
 
   onEventOver(): void {
+    this.#attributeAnswer();
     this.#life = null;
     this.#tellTimer = null;
+  }
+
+  /** A statement belongs to whoever waits for its answer. A pool first serves the next in its queue, so the last one counts. */
+  #attributeAnswer(): void {
+    const { orphans = [], waiter } = this.#answer ?? {};
+    this.#answer = null;
+    if (waiter === undefined) return;
+    // Earlier ones were pipelined, or had callbacks. They stay with whoever sent them.
+    for (const { number, statement } of orphans.splice(0).slice(-1)) {
+      const lines = this.#lines.ofStatement(statement, waiter.lines);
+      this.#life?.tell({ type: 'attributed', number, operation: waiter.strand.operation, lines });
+    }
   }
 
   /** Returns where the program is now, or null outside of an event. */
@@ -164,8 +205,14 @@ export class Witness {
       if (deed.type === 'timer') this.#onTimer(spot, spot.isDirect, deed);
       else if (deed.type === 'socket') this.#onSocket(spot, deed);
       else if (deed.type !== 'command') this.tell(spot, deed);
-      else this.tell({ ...spot, lines: this.#lines.ofStatement(Buffer.from(deed.data).toString(), spot.lines) }, deed);
+      else this.#onStatement(spot, deed);
     };
+  }
+
+  #onStatement(spot: Spot, deed: Extract<AnyDeed, { type: 'command' }>): void {
+    const statement = Buffer.from(deed.data).toString();
+    const number = this.tell({ ...spot, lines: this.#lines.ofStatement(statement, spot.lines) }, deed);
+    spot.strand.orphans?.push({ number, statement });
   }
 
   /** Tells an error that nobody has caught. */
@@ -217,7 +264,8 @@ export class Witness {
     const key = route ?? data.toString('latin1');
     const all = this.#written.get(key) ?? [];
     if (action === 'send' && route !== undefined && isPostgresStartup(data)) {
-      this.#silent.set(route, 'to server').set(route.split(' ').reverse().join(' '), 'from server');
+      this.#silent.set(route, 'to server').set(reversed(route), 'from server');
+      this.#orphans.set(reversed(route), []);
     }
     const silent = action === 'close' ? undefined : this.#silent.get(key);
     const told = silent === undefined ? this.#redis.told(deed) : null;
@@ -225,7 +273,8 @@ export class Witness {
       const { strand, lines, life } = spot;
       const number = told === null ? (this.#latest.get(life) ?? -1) : this.tell(spot, told);
       if (action !== 'send') return;
-      all.push({ from: offset, to: offset + Math.max(data.length, 1), number, operation: strand.operation, lines });
+      const { operation, isBorrowed = false } = strand;
+      all.push({ from: offset, to: offset + Math.max(data.length, 1), number, operation, lines, isBorrowed });
       this.#written.set(key, all);
       return;
     }
@@ -234,10 +283,20 @@ export class Witness {
     const strand = this.newStrand(written?.operation, spot.strand.byClient);
     this.strands.enterWith(strand);
     if (told !== null) this.tell({ life: spot.life, strand, lines: [] }, told, { sent: written?.number });
-    else if (silent === 'from server') this.#heard.set(spot.life, written?.number ?? -1);
-    else if (silent === 'to server')
+    else if (silent === 'from server') {
+      this.#heard.set(spot.life, written?.number ?? -1);
+      this.#attributeAnswer();
+      this.#answer = { strand, orphans: this.#orphans.get(key) ?? [] };
+      strand.isBorrowed = true;
+    } else if (silent === 'to server') {
       Object.assign(strand, { last: written?.number ?? -1, lines: written?.lines ?? [] });
+      if (written?.isBorrowed === true) strand.orphans = this.#orphans.get(reversed(key)) as Orphan[];
+    }
   }
+}
+
+function reversed(route: string): string {
+  return route.split(' ').reverse().join(' ');
 }
 
 /** Whether these bytes begin a connection to PostgreSQL: their length, and version 3 or a special request. */

@@ -45,7 +45,9 @@ export type Activity =
   /** It starts to write a value, which is not durable yet. */
   | { readonly type: 'storing'; readonly name: string; readonly value: Json }
   /** Its program has done something. */
-  | ({ readonly type: 'did' } & Report);
+  | ({ readonly type: 'did' } & Report)
+  /** An earlier deed turns out to be for this operation and from these lines, as a statement that waited in a pool. */
+  | ({ readonly type: 'attributed' } & Pick<Report, 'number' | 'operation' | 'lines'>);
 
 /** What the world gives to a process. */
 export interface Environment<Outcome> {

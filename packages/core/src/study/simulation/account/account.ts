@@ -17,12 +17,13 @@ import type { Observer } from '../simulation.ts';
 import type { Intent } from '../workloads/index.ts';
 import type { QueuedEvent, WorldEvent } from '../world/event-queue.ts';
 import { Deeds } from './deeds.ts';
-import { neededOperations } from './essence.ts';
+import { neededOperations, operationsWith } from './essence.ts';
 import { type AccountEvent, type AccountMessage, type AccountStep, stateChanges } from './step.ts';
 
 /** What an account reads of a run. A hand-written schedule has no `Run`, and provides these parts itself. */
 interface ObservedRun<Types extends ProtocolTypes>
   extends Pick<Run<Types>, 'simulation' | 'violation' | 'faultTimes' | 'isHealed'> {
+  readonly culprits?: Run<Types>['culprits'];
   readonly spec: Pick<Run<Types>['spec'], 'checks'> & Partial<Pick<Run<Types>['spec'], 'workload'>>;
   readonly clients: Pick<NonNullable<Run<Types>['clients']>, 'history' | 'processOf' | 'memberOf'> | null;
 }
@@ -145,6 +146,7 @@ export class Account<Types extends ProtocolTypes> implements Observer {
     if (activity === null) return this.#compare(member);
     const lane = this.#lane(member);
     if (activity.type === 'did') return this.#onDeed(member, lane, activity);
+    if (activity.type === 'attributed') return this.#reattribute(activity);
     if (activity.type === 'storing') {
       const { name } = activity;
       const value = copy(activity.value);
@@ -168,18 +170,33 @@ export class Account<Types extends ProtocolTypes> implements Observer {
     const { name, lines, byClient, isFollowed } = report;
     const asked = this.#requests.get(report.operation) ?? -1;
     const [after = -1, sent = -1] = [report.after, report.sent].map((number) => this.#deedSteps.get(number));
-    const [begun, sending] = [this.steps[asked]?.event, this.steps[sent]];
+    const sending = this.steps[sent];
     let tookUs = isFollowed ? null : 0;
     if (sending?.event.type === 'did') {
       tookUs = this.#run.simulation.nowUs - sending.atUs;
       this.steps[sent] = { ...sending, event: { ...sending.event, tookUs } };
     }
     const deed = this.#deeds.add(member, report.deed, lines);
-    const forClient = begun?.type === 'asked' ? { forClient: begun.client } : {};
-    const event = { type: 'did', name, deed, lines, ...forClient, byClient, tookUs, sent } as const;
+    const event = { type: 'did', name, deed, lines, ...this.#clientOf(asked), byClient, tookUs, sent } as const;
     const step = this.#add(member, [asked, after, sent], event);
+    // A statement follows whatever its sender did last, which may have been for another operation.
+    if (deed.type === 'command') this.steps[step] = { ...(this.steps[step] as AccountStep), asked };
     this.#deedSteps.set(report.number, step);
     lane.triggers = [step];
+  }
+
+  #clientOf(asked: number): { readonly forClient?: number } {
+    const begun = this.steps[asked]?.event;
+    return begun?.type === 'asked' ? { forClient: begun.client } : {};
+  }
+
+  #reattribute({ number, operation, lines }: Extract<Activity, { type: 'attributed' }>): void {
+    const step = this.steps[this.#deedSteps.get(number) ?? -1];
+    if (step?.event.type !== 'did') return;
+    const asked = this.#requests.get(operation) ?? -1;
+    const { forClient: _, ...event } = step.event;
+    const causes = asked < 0 ? [] : [asked];
+    this.steps[step.id] = { ...step, asked, causes, event: { ...event, lines, ...this.#clientOf(asked) } };
   }
 
   /** Returns the steps that led to the callback. */
@@ -190,7 +207,8 @@ export class Account<Types extends ProtocolTypes> implements Observer {
       case 'onStart':
         return [this.#started(member, lane, copy(first))];
       case 'onOperation': {
-        const asked = take(lane, ({ type }) => type === 'request')?.cause ?? -1;
+        // An earlier callback of this turn may have emptied the inbox.
+        const asked = take(lane, ({ type }) => type === 'request')?.cause ?? this.#requests.get(Number(first)) ?? -1;
         this.#requests.set(Number(first), asked);
         return [asked];
       }
@@ -235,6 +253,7 @@ export class Account<Types extends ProtocolTypes> implements Observer {
       return this.#forget(event.member);
     }
     const cause = this.#causeOf(event, timeUs);
+    if (event.type === 'request') this.#requests.set(event.id, cause);
     const isAccepted = simulation.events > this.#events;
     if (isAccepted && paused) this.#held.set(event, cause);
     else if (isAccepted) lane.inbox.push({ event, cause });
@@ -374,13 +393,18 @@ export class Account<Types extends ProtocolTypes> implements Observer {
     const triggers = timeUs === atUs && event.member > 0 ? this.#lane(event.member).triggers : [];
     const answers = this.#neededAnswers();
     const causes = answers ?? [...triggers, ...this.#lanes.map(({ changed }) => changed)];
-    this.#add(0, causes, { type: 'violation', rule, sentence });
+    const isExact = (this.#run.culprits ?? []).length > 0;
+    this.#add(0, causes, { type: 'violation', rule, sentence, ...(isExact && { isExact }) });
   }
 
   /** Returns the ends of the operations that a check of the history needs, or null if no check has failed. */
   #neededAnswers(): number[] | null {
-    const { spec, clients } = this.#run;
-    const needed = neededOperations(clients?.history ?? [], spec.checks, spec.workload?.model ?? '');
+    const { spec, clients, culprits = [] } = this.#run;
+    const history = clients?.history ?? [];
+    const needed =
+      culprits.length > 0
+        ? operationsWith(history, culprits)
+        : neededOperations(history, spec.checks, spec.workload?.model ?? '');
     if (needed === null) return null;
     return [...this.#operations].flatMap(([position, step]) => (needed.has(position) ? step : []));
   }

@@ -136,6 +136,13 @@ export function neededOperations(
   return new Set(kept.map(([invoked]) => invoked));
 }
 
+/** Returns the positions of the first events of the operations that have one of these events, by `index`. */
+export function operationsWith(history: readonly HistoryEvent[], indexes: readonly number[]): ReadonlySet<number> {
+  const wanted = new Set(indexes);
+  const found = pair(history).filter((positions) => positions.some((at) => wanted.has(history[at]?.index ?? -1)));
+  return new Set(found.map(([invoked]) => invoked));
+}
+
 /** Returns what a check has against a history, without positions of events, or null. */
 function complaint(history: readonly HistoryEvent[], check: Check, model: string): string | null {
   const judge = check.begin(model);

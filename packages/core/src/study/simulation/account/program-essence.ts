@@ -1,4 +1,5 @@
 /** Finds the part of a program's account that its violation depends on. It consists of deeds, not of frames. */
+import { withoutStartUp } from './start-up.ts';
 import type { AccountEvent, AccountStep } from './step.ts';
 
 type Did = Extract<AccountEvent, { type: 'did' }>;
@@ -20,10 +21,11 @@ export function programEssence(
   const operations = new Set([...past].map((id) => steps[id]?.asked ?? -1));
   operations.delete(-1);
   const moments = new Set([...past].map((id) => momentOf(steps[id] as AccountStep)));
+  const bystanders = bystandersOf(steps, violation);
   let partitions = 0;
   const kept = steps.filter((step) => {
     const { id, asked, event } = step;
-    if (FRAMES.includes(event.type) || ignored.has(asked) || isRoutine(event)) return false;
+    if (FRAMES.includes(event.type) || ignored.has(asked) || bystanders.has(asked) || isRoutine(event)) return false;
     if (event.type === 'healed' || event.type === 'lost' || event.type === 'stopped') return true;
     if (event.type === 'did' && event.deed.type === 'exit') return true;
     if (event.type !== 'fault') return past.has(id) || operations.has(asked) || moments.has(momentOf(step));
@@ -31,7 +33,29 @@ export function programEssence(
     // Without a partition, a heal repairs nothing.
     return event.fault.type !== 'heal' || partitions > 0;
   });
-  return withoutIdleEnd(withoutIdleTimers(kept));
+  return withoutIdleEnd(withoutIdleTimers(withoutStartUp(kept)));
+}
+
+/**
+ * Returns the operations that a failed check of the history is not about, and that the story can do without: all of
+ * them if the check has named its own, and otherwise those that failed before they reached a program.
+ */
+function bystandersOf(steps: readonly AccountStep[], violation: AccountStep): ReadonlySet<number> {
+  if (!isAboutAnswers(steps, violation)) return new Set();
+  const isExact = violation.event.type === 'violation' && violation.event.isExact === true;
+  const candidates = steps.filter(({ event }) =>
+    isExact ? event.type === 'asked' : event.type === 'answered' && event.completion === 'fail',
+  );
+  const bystanders = new Set(candidates.map(({ asked }) => asked));
+  for (const id of violation.causes) bystanders.delete(steps[id]?.asked ?? -1);
+  for (const { asked, event } of isExact ? [] : steps)
+    if (event.type === 'did' && !event.byClient) bystanders.delete(asked);
+  bystanders.delete(-1);
+  return bystanders;
+}
+
+function isAboutAnswers(steps: readonly AccountStep[], violation: AccountStep): boolean {
+  return violation.causes.some((id) => steps[id]?.event.type.endsWith('answered'));
 }
 
 /** Packages read their own files, which nobody changes. The beginning of a sync matters only to what a crash loses. */
@@ -48,9 +72,8 @@ function momentOf({ member, atUs }: AccountStep): string {
 
 /** A program may remember anything. So a deed depends on its causes, and on all that its member did before. */
 function pastOf(steps: readonly AccountStep[], violation: AccountStep): ReadonlySet<number> {
-  const isAboutAnswers = violation.causes.some((id) => steps[id]?.event.type.endsWith('answered'));
   const wanted = new Set(violation.causes);
-  const members = new Set(isAboutAnswers ? [] : steps.map(({ member }) => member));
+  const members = new Set(isAboutAnswers(steps, violation) ? [] : steps.map(({ member }) => member));
   const operations = new Set<number>();
   const past = new Set([violation.id]);
   for (let id = violation.id - 1; id >= 0; id--) {

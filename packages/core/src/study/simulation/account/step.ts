@@ -98,7 +98,8 @@ export type AccountEvent =
   | { readonly type: 'fault'; readonly fault: Fault }
   /** All faults ended. The members owe progress from here on. */
   | { readonly type: 'healed' }
-  | { readonly type: 'violation'; readonly rule: string; readonly sentence: string };
+  /** `isExact`: the check itself has named the operations whose ends are the causes. */
+  | { readonly type: 'violation'; readonly rule: string; readonly sentence: string; readonly isExact?: true };
 
 /** Something that happened in a run. */
 export interface AccountStep {

@@ -16,6 +16,8 @@ export interface Judgement {
   readonly result: 'valid' | 'invalid' | 'unknown';
   /** Says what is wrong, or why the result is unknown. Empty if the history is valid. */
   readonly sentence: string;
+  /** An event of each operation that the sentence is about. The story of a program then leaves out all other operations. */
+  readonly operations?: readonly Pick<HistoryEvent, 'index'>[];
 }
 
 /** Checks one history while it grows. */

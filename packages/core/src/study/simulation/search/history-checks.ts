@@ -12,6 +12,8 @@ import { judgementOf, missingOf } from './user-functions.ts';
 export class HistoryChecks {
   /** Why a check could not decide, or null. */
   unknown: string | null = null;
+  /** The indexes of the events at which a failed check has pointed. */
+  culprits: readonly number[] = [];
   readonly #checks: readonly Check[];
   readonly #model: string;
   readonly #nowUs: () => number;
@@ -37,6 +39,7 @@ export class HistoryChecks {
     this.unknown = unknown;
     this.#judges = this.#checks.map((check) => check.begin(this.#model));
     this.#received = 0;
+    this.culprits = [];
     this.#violation = null;
   }
 
@@ -61,9 +64,11 @@ export class HistoryChecks {
   finish(history: readonly HistoryEvent[], states: States<unknown>): void {
     this.update(history);
     for (const judge of this.#judges) {
-      const { result, sentence } = judgementOf(judge, judge.judge(states));
-      if (result === 'invalid') throw new Violation(judge.name, sentence, this.#nowUs());
+      const { result, sentence, operations = [] } = judgementOf(judge, judge.judge(states));
       if (result === 'unknown') this.unknown ??= `${judge.name}: ${sentence}`;
+      if (result !== 'invalid') continue;
+      this.culprits = operations.map(({ index }) => index);
+      throw new Violation(judge.name, sentence, this.#nowUs());
     }
   }
 }

@@ -156,6 +156,11 @@ export class Run<Types extends ProtocolTypes> {
     return this.#notes.healedAtUs !== null;
   }
 
+  /** The indexes of the events of the history at which a failed check has pointed. */
+  get culprits(): readonly number[] {
+    return this.#checks.culprits;
+  }
+
   get violation(): TracedViolation | null {
     return this.#notes.violation;
   }

@@ -13,8 +13,12 @@ const RESULTS: readonly unknown[] = ['valid', 'invalid', 'unknown'] satisfies Ju
 const COMPLETIONS: readonly unknown[] = ['ok', 'fail', 'info'];
 
 export function judgementOf(judge: Judge, returned: unknown): Judgement {
-  const { result, sentence = 'the check does not say what is wrong' } = fieldsOf(returned);
-  if (RESULTS.includes(result) && typeof sentence === 'string') return { result, sentence } as Judgement;
+  const { result, sentence = 'the check does not say what is wrong', operations = [] } = fieldsOf(returned);
+  const isEvent = (each: unknown): boolean => Number.isInteger(fieldsOf(each)['index']);
+  if (result === 'invalid' && !(Array.isArray(operations) && operations.every(isEvent))) {
+    refuseReturned(`The check "${judge.name}"`, returned, '`operations` that are a list of events of the history');
+  }
+  if (RESULTS.includes(result) && typeof sentence === 'string') return { result, sentence, operations } as Judgement;
   const wanted = `{ result: 'valid' | 'invalid' | 'unknown', sentence: '…' }`;
   return refuseReturned(`The check "${judge.name}"`, returned, wanted);
 }

@@ -1,0 +1,46 @@
+/** Leaves out of a story the statements with which drivers, ORMs and migration tools set up a database. */
+import type { AccountStep } from './step.ts';
+
+const SCHEMA_OR_SETTING = /^\s*(?:alter|comment|create|drop|grant|pragma|revoke|set|show)\b/i;
+const CATALOG =
+  /\b(?:information_schema|pg_catalog|sqlite_master|sqlite_schema)\b|\bfrom\s+"?pg_|migrations|SequelizeMeta/i;
+/** A query of the server, such as its version or a lock for migrations. */
+const WITHOUT_TABLE =
+  /^\s*select\s+(?:\*\s+from\s+)?(?:1\b|version\(|current_\w+\(|pg_(?:try_)?advisory_(?:un)?lock\()/i;
+const TRANSACTION = /^\s*(?:begin|start transaction|commit)\b/i;
+
+/**
+ * Returns the steps without the set-up that came before the first ordinary statement of a client's request, or
+ * without requests, of the program. All stays if there is no such statement, or if a statement of the set-up failed.
+ */
+export function withoutStartUp(steps: readonly AccountStep[]): readonly AccountStep[] {
+  const isWork = (step: AccountStep): boolean => statementOf(step) !== null && !isSetUp(step);
+  const hasRequests = steps.some(({ event }) => event.type === 'asked');
+  const first = steps.findIndex((step) => isWork(step) && (step.asked >= 0 || !hasRequests));
+  if (first < 0) return steps;
+  // The transaction of that statement has begun after the last commit.
+  const lastCommit = steps.slice(0, first).findLastIndex((step) => /^\s*commit\b/i.test(statementOf(step) ?? ''));
+  const isLeftOut = (step: AccountStep, at: number): boolean => {
+    if (at >= first || step.asked >= 0 || !isSetUp(step)) return false;
+    const statement = statementOf(step) ?? '';
+    if (TRANSACTION.test(statement)) return at <= lastCommit;
+    // Settings of a transaction, such as its isolation level, matter to a race.
+    return !/^\s*set\s+(?:transaction|local)\b/i.test(statement);
+  };
+  const hasFailed = steps.some(
+    (step, at) =>
+      isLeftOut(step, at) && step.event.type === 'did' && 'error' in step.event.deed && step.event.deed.error,
+  );
+  return hasFailed ? steps : steps.filter((step, at) => !isLeftOut(step, at));
+}
+
+function statementOf({ event }: AccountStep): string | null {
+  return event.type === 'did' && event.deed.type === 'command' ? event.deed.data : null;
+}
+
+function isSetUp(step: AccountStep): boolean {
+  const statement = statementOf(step);
+  return (
+    statement !== null && [SCHEMA_OR_SETTING, CATALOG, WITHOUT_TABLE, TRANSACTION].some((it) => it.test(statement))
+  );
+}
