@@ -101,22 +101,25 @@ async function steps<Types extends ProtocolTypes>(
 ): Promise<void> {
   const shared = sharedOf(run);
   Reflect.set(globalThis, PRESENT, run.simulation);
-  while (shared.stray === null && run.simulation.events < events && run.step()) {
-    for (let life = shared.waiting.shift(); life !== undefined; life = shared.waiting.shift()) {
-      shared.active = life;
-      while (life.next()) {
-        for (let quiet = 0; quiet < life.turns; quiet++) {
-          const { acts } = shared;
-          await settle();
-          if (shared.acts !== acts) quiet = 0;
+  try {
+    while (shared.stray === null && run.simulation.events < events && run.step()) {
+      for (let life = shared.waiting.shift(); life !== undefined; life = shared.waiting.shift()) {
+        shared.active = life;
+        while (life.next()) {
+          for (let quiet = 0; quiet < life.turns; quiet++) {
+            const { acts } = shared;
+            await settle();
+            if (shared.acts !== acts) quiet = 0;
+          }
+          if (!run.complete(() => life?.flush(run as unknown as Run<never>))) break;
         }
-        if (!run.complete(() => life?.flush(run as unknown as Run<never>))) break;
+        shared.active = null;
       }
-      shared.active = null;
     }
+  } finally {
+    for (const life of shared.lives) life?.end();
+    Reflect.deleteProperty(globalThis, PRESENT);
   }
-  for (const life of shared.lives) life?.end();
-  Reflect.deleteProperty(globalThis, PRESENT);
 }
 
 function sharedOf<Types extends ProtocolTypes>({ simulation }: Run<Types>): Shared {
