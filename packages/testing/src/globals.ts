@@ -23,8 +23,7 @@ let installed = false;
  * `fetch` of its own, the code has none.
  */
 export function globalsOf(host: Host, fetch: unknown = refuse('fetch')): (code: () => void) => void {
-  if (!installed) install();
-  installed = true;
+  routeGlobals();
   const run = (code: () => void): void => current.run(simulated, code);
   // The simulator calls back from outside of the member's code.
   const setTimer: Host['setTimer'] = (afterUs, expired) => host.setTimer(afterUs, () => run(expired));
@@ -59,7 +58,9 @@ const RANDOM = ['randomBytes', 'randomFill', 'randomFillSync', 'randomInt', 'ran
 const REAL = ['child_process', 'dns', 'dns/promises', 'fs', 'fs/promises', 'http', 'https', 'net', 'tls'];
 
 /** Replaces functions of Node by ones that look who calls them. It happens once, and stays. */
-function install(): void {
+export function routeGlobals(): void {
+  if (installed) return;
+  installed = true;
   const timers = process.getBuiltinModule('node:timers');
   const promises = process.getBuiltinModule('node:timers/promises');
   const crypto = process.getBuiltinModule('node:crypto');

@@ -86,7 +86,8 @@ function factsOf(clock: Clock) {
   const { allowedNodeEnvironmentFlags, arch, config, features, platform, release, version, versions } = process;
   const none = (): number => 0;
   return {
-    ...{ allowedNodeEnvironmentFlags, arch, config, features, platform, release, version, versions },
+    ...{ allowedNodeEnvironmentFlags, arch, config, platform, version },
+    ...{ features: { ...features }, release: { ...release }, versions: { ...versions } },
     ...{ argv0: 'node', execArgv: [], execPath: EXECUTABLE, title: 'node' },
     ...{ getegid: none, geteuid: none, getgid: none, getuid: none, getgroups: () => [0] },
     ...usageOf(),
@@ -128,8 +129,19 @@ function warningOf([warning, kind, code]: readonly unknown[]): Error {
   return Object.assign(new Error(String(warning)), { name: typeof type === 'string' ? type : 'Warning' }, details);
 }
 
-export function consoleOf({ stdout }: Process): Console {
-  return Object.assign(new Console({ stdout, colorMode: false }), { Console });
+export function consoleOf(clock: Clock, { stdout }: Process): Console {
+  const console = new Console({ stdout, colorMode: false });
+  const started = new Map<string, number>();
+  const timeLog = (label = 'default', ...data: unknown[]): void => {
+    const startMs = started.get(label);
+    if (startMs !== undefined) console.log('%s: %sms', label, Number((clock.now() - startMs).toFixed(3)), ...data);
+  };
+  const time = (label = 'default'): void => void started.set(label, started.get(label) ?? clock.now());
+  const timeEnd = (label = 'default'): void => {
+    timeLog(label);
+    started.delete(label);
+  };
+  return Object.assign(console, { Console, time, timeEnd, timeLog });
 }
 
 /** Returns `node:util`, whose `parseArgs` would read the arguments of the real process. */

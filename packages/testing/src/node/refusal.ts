@@ -1,3 +1,5 @@
+import { watch } from './realm/snapshots.ts';
+
 /** Thrown by everything that only a real process can do. */
 export class NotSimulated extends Error {
   override readonly name = 'NotSimulated';
@@ -14,17 +16,30 @@ export class NotSimulated extends Error {
 
 export type Exports = Readonly<Record<string, unknown>>;
 
-/** Modules whose functions all refuse. Members share them, as they know nothing of their member. */
+/** Loading `domain`, which `repl` does too, would patch all emitters of the real process. These are their functions. */
+const NEVER_LOADED: Readonly<Record<string, readonly string[]>> = {
+  'node:domain': ['Domain', 'create', 'createDomain'],
+  'node:repl': ['REPLServer', 'Recoverable', 'start'],
+};
+
+/** Returns a real module of Node, or just its function names if loading it has side effects. */
+export function realModuleOf(name: string): object {
+  const functions = NEVER_LOADED[name]?.map((each) => [each, refuse(`${name}.${each}`)]);
+  return functions === undefined ? (process.getBuiltinModule(name) ?? {}) : Object.fromEntries(functions);
+}
+
+/** Modules whose functions all refuse. Each process gets a shallow copy. */
 const refusing = new Map<string, Exports>();
 
 /** Returns a module of Node with the simulated exports. Its other functions refuse, and its constants stay. */
 export function withRefusals(name: string, simulated: Exports): Record<string, unknown> {
   let others = refusing.get(name);
   if (others === undefined) {
-    others = refusalsOf(name, process.getBuiltinModule(name) ?? {}, new Set());
+    others = refusalsOf(name, realModuleOf(name), new Set());
     refusing.set(name, others);
+    for (const value of Object.values(others)) if (typeof value === 'object') watch(value);
   }
-  return Object.keys(simulated).length === 0 ? others : { ...others, ...simulated };
+  return { ...others, ...simulated };
 }
 
 function refusalsOf(name: string, real: object, seen: Set<unknown>): Exports {

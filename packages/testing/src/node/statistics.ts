@@ -39,6 +39,11 @@ export function osOf(clock: Clock): Exports {
   };
 }
 
+export function navigatorOf(): object {
+  const { platform, userAgent } = Reflect.get(globalThis, 'navigator') ?? {};
+  return { hardwareConcurrency: 1, language: 'en-US', languages: ['en-US'], platform, userAgent };
+}
+
 /** Returns the functions of `process` that report its use of resources. */
 export function usageOf() {
   const cpuUsage = () => ({ user: 0, system: 0 });

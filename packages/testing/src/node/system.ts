@@ -3,10 +3,10 @@ import type { EventEmitter } from 'node:events';
 import { builtinModules, isBuiltin } from 'node:module';
 import { type Opener, openerOf } from '../databases/sqlite/connection.ts';
 import { nodeSqliteOf } from '../databases/sqlite/node-sqlite.ts';
-import type { Host } from '../host.ts';
+import { routeGlobals } from '../globals.ts';
 import { Clock } from './clock.ts';
 import { compressionStreamsOf, webAssemblyOf, zlibOf } from './computing.ts';
-import { cryptoOf } from './crypto/module.ts';
+import { cryptoOf, webCryptoOf } from './crypto/module.ts';
 import { promisesOf } from './files/file-handle.ts';
 import { Files } from './files/files.ts';
 import { fsOf } from './files/module.ts';
@@ -19,17 +19,21 @@ import { networkModulesOf } from './network/modules.ts';
 import { webSocketOf } from './network/websocket.ts';
 import { perfHooksOf } from './performance.ts';
 import { consoleOf, processOf, type Start, utilOf } from './process.ts';
-import { type Exports, refuse, withRefusals } from './refusal.ts';
-import { osOf, v8Of } from './statistics.ts';
+import { globalObjectOf } from './realm/global-object.ts';
+import { asyncHooksOf, diagnosticsChannelOf } from './realm/hooks.ts';
+import { INTRINSICS, interceptBuiltins, intrinsicsOf, overlayOf } from './realm/intrinsics.ts';
+import { Realm, watchBuiltins } from './realm/realm.ts';
+import { watch, watchMembers } from './realm/snapshots.ts';
+import { type Exports, realModuleOf, refuse, withRefusals } from './refusal.ts';
+import type { Simulator } from './simulator-global.ts';
+import { navigatorOf, osOf, v8Of } from './statistics.ts';
 import { ThreadPool } from './thread-pool.ts';
 
-/** Modules that only compute. Their functions act on what the program gives them. */
+/** Modules that only compute. All processes get the real ones, and their realms keep changes to them apart. */
 const PURE = new Set([
   'assert',
   'assert/strict',
-  'async_hooks',
   'buffer',
-  'diagnostics_channel',
   'events',
   'path/win32',
   'punycode',
@@ -54,16 +58,14 @@ const OF_PERF_HOOKS = [
 const REFUSED_GLOBALS = ['BroadcastChannel', 'EventSource'];
 
 /** Waiting would block the simulator's own thread, or take real time. */
-const ATOMICS = Object.create(Atomics, {
-  wait: { value: refuse('Atomics.wait') },
-  waitAsync: { value: refuse('Atomics.waitAsync') },
-});
+const BLOCKING = { wait: refuse('Atomics.wait'), waitAsync: refuse('Atomics.waitAsync') };
 
-/** Where packages such as undici look for what the whole process shares. The real one has real connections. */
-const SHARED = ['undici.globalDispatcher.1', 'undici.globalDispatcher.2', 'opentelemetry.js.api.1'].map(Symbol.for);
+/** The modules whose classes are watched for changes. */
+const watchedModules = new Set<string>();
+let isPrepared = false;
 
 export interface System {
-  /** The values of the names in `GLOBALS`, in this order. */
+  /** The values of the names in `GLOBALS`, in this order. Read it just before the top level of a module runs. */
   readonly globals: readonly unknown[];
   /** Returns what a program gets when it imports this module of Node. */
   readonly load: (name: string) => unknown;
@@ -74,6 +76,8 @@ export interface System {
   readonly pool: ThreadPool;
   readonly sqlite: Opener;
   readonly process: EventEmitter;
+  /** Must be entered before each event of the process. */
+  readonly realm: Realm;
 }
 
 /** What concerns other processes and threads. */
@@ -90,18 +94,17 @@ export const GLOBALS = [
   'clearTimeout',
   'clearInterval',
   'clearImmediate',
-  'AbortSignal',
+  ...INTRINSICS,
   'Atomics',
   'CompressionStream',
   'DecompressionStream',
   'WebAssembly',
   'console',
   'crypto',
-  'Date',
   'fetch',
-  'Math',
   'MessageChannel',
   'MessagePort',
+  'navigator',
   ...OF_PERF_HOOKS,
   'polder',
   'process',
@@ -114,16 +117,20 @@ export const GLOBALS = [
 export function systemOf(context: Context, start: Start, ofMachine: OfMachine): System {
   const { host } = context;
   const clock = new Clock(host);
+  const realm = createRealm(context, clock);
   const files = new Files(host, start.own ?? new OwnFiles('/app', []), (bytes) => process.stdout.write(bytes));
   const process = processOf(clock, files, start);
   const pool = new ThreadPool(host);
+  const crypto = webCryptoOf(host, pool);
   const compressionStreams = compressionStreamsOf(pool);
   const timers = clock.globals();
   const sqlite = openerOf(context, files.kernel);
   const simulated: Record<string, () => unknown> = {
     ...networkModulesOf(context, (name) => load(name)),
-    console: () => consoleOf(process),
-    crypto: () => cryptoOf(host, pool),
+    async_hooks: () => asyncHooksOf(realm),
+    console: () => consoleOf(clock, process),
+    crypto: () => cryptoOf(host, pool, crypto),
+    diagnostics_channel: () => diagnosticsChannelOf(realm),
     fs: () => fsOf(context, files, load('fs/promises')),
     'fs/promises': () => promisesOf(context, files),
     // The module loader adds `createRequire`.
@@ -146,61 +153,81 @@ export function systemOf(context: Context, start: Start, ofMachine: OfMachine): 
     zlib: () => zlibOf(pool),
     ...ofMachine.modules,
   };
-  const loaded = new Map<string, unknown>();
-  const load = (name: string): unknown => {
-    const short = name.replace(/^node:/, '');
-    if (PURE.has(short)) return globalThis.process.getBuiltinModule(name);
-    if (!loaded.has(short)) loaded.set(short, simulated[short]?.() ?? withRefusals(`node:${short}`, {}));
-    return loaded.get(short);
-  };
+  const load = loaderOf(simulated);
   Object.assign(process, { getBuiltinModule: (name: string) => (isBuiltin(name) ? load(name) : undefined) });
+  // A module gets the values that the globals have when it is loaded, so it sees those that the program has replaced.
+  let scope: { readonly byName: Exports; readonly values: readonly unknown[] } | null = null;
+  const currentScope = () => {
+    if (scope !== null) return scope;
+    const byName = Object.fromEntries(GLOBALS.map((name) => [name, global[name]]));
+    return (scope = { byName, values: Object.values(byName) });
+  };
   const globals: Exports = {
     ...ofMachine.globals,
     ...timers,
     ...compressionStreams,
-    Atomics: ATOMICS,
-    WebAssembly: webAssemblyOf(pool),
-    AbortSignal: abortSignalOf(clock),
-    Date: dateOf(clock),
-    Math: mathOf(host),
-    console: load('console'),
-    crypto: (load('crypto') as Exports)['webcrypto'],
-    fetch: fetchOf(context),
+    ...intrinsicsOf(host, realm, () => currentScope().byName),
     ...Object.fromEntries(OF_PERF_HOOKS.map((name) => [name, (load('perf_hooks') as Exports)[name]])),
-    polder: start.polder,
-    process,
-    WebSocket: webSocketOf(context),
     ...Object.fromEntries(REFUSED_GLOBALS.map((name) => [name, refuse(name)])),
+    Atomics: overlayOf(Atomics, BLOCKING),
+    WebAssembly: webAssemblyOf(pool),
+    WebSocket: webSocketOf(context),
+    console: load('console'),
+    crypto,
+    fetch: fetchOf(context),
+    navigator: navigatorOf(),
+    polder: simulatorIn(realm, start.polder),
+    process,
   };
-  const global = Object.create(globalThis, Object.getOwnPropertyDescriptors(globals));
-  for (const name of ['global', 'globalThis']) Object.defineProperty(global, name, { value: global });
-  for (const name of SHARED)
-    Object.defineProperty(global, name, { value: undefined, writable: true, configurable: true });
-  const values = GLOBALS.map((name) => global[name]);
-  return { load, written: (path) => files.written(path), host, pool, sqlite, process, globals: values };
+  const global = globalObjectOf(realm, globals, () => (scope = null));
+  return {
+    load,
+    process,
+    realm,
+    written: (path) => files.written(path),
+    host,
+    pool,
+    sqlite,
+    get globals() {
+      realm.onLoad();
+      return currentScope().values;
+    },
+  };
 }
 
-/** Returns a `Math` whose random numbers depend on the seed. */
-function mathOf(host: Host): Math {
-  const random = (): number => host.draw(2 ** 32) / 2 ** 32;
-  return Object.defineProperties({} as Math, {
-    ...Object.getOwnPropertyDescriptors(Math),
-    random: { value: random, configurable: true, writable: true },
-  });
+function createRealm({ handles }: Context, clock: Clock): Realm {
+  if (!isPrepared) {
+    isPrepared = true;
+    routeGlobals();
+    interceptBuiltins();
+    watchBuiltins();
+  }
+  const realm = new Realm(clock);
+  handles.add(realm);
+  return realm;
 }
 
-/** A `Date` that knows the member's time. */
-function dateOf(clock: Clock): DateConstructor {
-  return new Proxy(Date, {
-    apply: () => new Date(clock.wallMs()).toString(),
-    construct: (real, args, target) => Reflect.construct(real, args.length === 0 ? [clock.wallMs()] : args, target),
-    get: (real, name, self) => (name === 'now' ? () => clock.wallMs() : Reflect.get(real, name, self)),
-  });
+function loaderOf(simulated: Readonly<Record<string, () => unknown>>): System['load'] {
+  const loaded = new Map<string, unknown>();
+  return (name) => {
+    const short = name.replace(/^node:/, '');
+    if (loaded.has(short)) return loaded.get(short);
+    const real = (): object => realModuleOf(`node:${short}`);
+    const exports = PURE.has(short) ? real() : (simulated[short]?.() ?? withRefusals(`node:${short}`, {}));
+    loaded.set(short, exports);
+    if (!watchedModules.has(short)) {
+      watchedModules.add(short);
+      if (PURE.has(short)) watch(exports);
+      watchMembers(exports as object, real());
+    }
+    return exports;
+  };
 }
 
-function abortSignalOf(clock: Clock): typeof AbortSignal {
-  const timeout = (ms: number): AbortSignal => clock.abortAfter(ms);
-  return new Proxy(AbortSignal, {
-    get: (real, name, self) => (name === 'timeout' ? timeout : Reflect.get(real, name, self)),
-  });
+/** The simulator asks for the exposed state between events, when another realm may be current. */
+function simulatorIn(realm: Realm, polder: Simulator): Simulator {
+  return {
+    ...polder,
+    expose: (state) => polder.expose(typeof state === 'function' ? () => realm.inspect(state) : state),
+  };
 }

@@ -43,6 +43,16 @@ compare(
       monitor.reset();
       await sleep(20);
       console.log(monitor.count, shapeOf(performance.eventLoopUtilization(performance.eventLoopUtilization())));`,
+    'channels trace calls, and bind stores': `
+      const { default: channels } = await import('node:diagnostics_channel');
+      const { AsyncLocalStorage } = await import('node:async_hooks');
+      const [tracing, store] = [channels.tracingChannel('work'), new AsyncLocalStorage()];
+      const handlers = Object.fromEntries(['start', 'end', 'asyncEnd', 'error'].map((event) => [event, (message, name) => console.log(name, message.result, store.getStore())]));
+      console.log(tracing.hasSubscribers, tracing.start instanceof channels.Channel);
+      tracing.subscribe(handlers);
+      tracing.start.bindStore(store, ({ id }) => id);
+      console.log(await tracing.tracePromise(async (n) => n + store.getStore(), { id: 5 }, null, 1));
+      console.log(tracing.unsubscribe(handlers), channels.hasSubscribers('tracing:work:start'), tracing.start.unbindStore(store), tracing.hasSubscribers);`,
     'statistics have the fields of Node': `
       for (const value of [v8.getHeapStatistics(), v8.getHeapSpaceStatistics()[0], v8.getHeapCodeStatistics(), process.resourceUsage(), process.memoryUsage()]) console.log(shapeOf(value));
       console.log([os.uptime(), os.version(), os.machine(), os.getPriority(), process.availableMemory(), process.getActiveResourcesInfo()].map((value) => typeof value));

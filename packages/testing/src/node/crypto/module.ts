@@ -43,22 +43,28 @@ function withCallback(pool: ThreadPool, compute: Compute, kind?: WorkKind): (...
   };
 }
 
-export function cryptoOf(host: Host, pool: ThreadPool): Exports {
+/** Returns the global `crypto`. */
+export function webCryptoOf(host: Host, pool: ThreadPool) {
+  return {
+    getRandomValues: (view: ArrayBufferView) => fillRandom(host, view),
+    randomUUID: () => formatUuid(randomBuffer(host, 16), 4),
+    subtle: subtleOf(host, pool),
+  };
+}
+
+export function cryptoOf(host: Host, pool: ThreadPool, webcrypto = webCryptoOf(host, pool)): Exports {
   const exports = real as unknown as Record<string, Compute>;
   const pure = PURE.filter((name) => name in real).map((name) => [name, exports[name]]);
   const pooled = POOLED.filter(([name]) => name in real).map(([name, sync, kind]) => [
     name,
     withCallback(pool, exports[sync] as Compute, kind),
   ]);
-  const random = randomFunctionsOf(host, pool);
-  const { getRandomValues, randomUUID } = random;
-  const subtle = subtleOf(host, pool);
   return withRefusals('node:crypto', {
     ...Object.fromEntries([...pure, ...pooled]),
-    ...random,
+    ...randomFunctionsOf(host, pool),
     ...keyFunctionsOf(host, pool),
-    subtle,
-    webcrypto: { getRandomValues, randomUUID, subtle, CryptoKey },
+    ...webcrypto,
+    webcrypto: Object.assign(webcrypto, { CryptoKey }),
   });
 }
 
@@ -79,13 +85,11 @@ function randomFunctionsOf(host: Host, pool: ThreadPool): Exports {
   };
   const randomBytes = withCallback(pool, (size: number) => randomBuffer(host, size));
   return {
-    getRandomValues: (view: ArrayBufferView) => fillRandom(host, view),
     randomFill: withCallback(pool, fillPart),
     randomFillSync: fillPart,
     randomBytes,
     pseudoRandomBytes: randomBytes,
     randomInt: withCallback(pool, between),
-    randomUUID: () => formatUuid(randomBuffer(host, 16), 4),
     ...('randomUUIDv7' in real && { randomUUIDv7 }),
   };
 }

@@ -36,6 +36,7 @@ const { RSA_PKCS1_PSS_PADDING } = crypto.constants;
 
 /** Node imports and exports keys without its thread pool. The instance's own methods are routed by globals.ts. */
 const REAL: webcrypto.SubtleCrypto = Object.getPrototypeOf(crypto.subtle);
+const REFUSALS = refusalsOfMethods('crypto.subtle', REAL);
 const exportKey = (...args: unknown[]): Promise<unknown> => Reflect.apply(REAL.exportKey, crypto.subtle, args);
 
 /** The material of imported keys. Node deprecates `KeyObject.from` for keys that are not extractable. */
@@ -81,7 +82,7 @@ export function subtleOf(host: Host, pool: ThreadPool): Exports {
       key?.algorithm?.name === 'PBKDF2' ? 'passwordHash' : 'brief',
     );
   return {
-    ...refusalsOfMethods('crypto.subtle', REAL),
+    ...REFUSALS,
     importKey,
     exportKey,
     digest: (algorithm: unknown, data: unknown) => pool.run(() => copyOf(digest(hashOf(algorithm), bytesOf(data)))),

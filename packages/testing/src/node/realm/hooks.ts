@@ -1,0 +1,108 @@
+/** `node:diagnostics_channel` and `node:async_hooks`, whose subscribers hear only of their own process. */
+import asyncHooks from 'node:async_hooks';
+import channels from 'node:diagnostics_channel';
+import { wrongType } from '../errors.ts';
+import type { Exports } from '../refusal.ts';
+import { currentRealm, type Realm } from './realm.ts';
+
+type Name = string | symbol;
+type Subscriber = (message: unknown, name: Name) => void;
+type Store = asyncHooks.AsyncLocalStorage<unknown>;
+
+const TRACE_EVENTS = ['start', 'end', 'asyncStart', 'asyncEnd', 'error'];
+
+export function diagnosticsChannelOf(realm: Realm): Exports {
+  const known = new Map<Name, ReturnType<typeof createChannel>>();
+  const channel = (name: Name) => {
+    if (typeof name !== 'string' && typeof name !== 'symbol')
+      throw wrongType('channel', 'of type string or symbol', name);
+    const found = known.get(name) ?? createChannel(realm, name);
+    known.set(name, found);
+    return found;
+  };
+  const channelsOf = (name: string) =>
+    Object.fromEntries(TRACE_EVENTS.map((event) => [event, channel(`tracing:${name}:${event}`)]));
+  return {
+    Channel: channels.Channel,
+    channel,
+    hasSubscribers: (name: Name) => known.get(name)?.hasSubscribers ?? false,
+    subscribe: (name: Name, subscriber: Subscriber) => channel(name).subscribe(subscriber),
+    unsubscribe: (name: Name, subscriber: Subscriber) => channel(name).unsubscribe(subscriber),
+    tracingChannel: (given: unknown) =>
+      channels.tracingChannel((typeof given === 'string' ? channelsOf(given) : given) as never),
+  };
+}
+
+function createChannel(realm: Realm, name: Name) {
+  let subscribers: readonly Subscriber[] = [];
+  const stores = new Map<Store, (message: unknown) => unknown>();
+  const publish = (message: unknown): void => {
+    for (const subscriber of subscribers) {
+      try {
+        subscriber(message, name);
+      } catch (error) {
+        process.nextTick(() => {
+          throw error;
+        });
+      }
+    }
+  };
+  // Node's own HTTP publishes on the real channel.
+  const forward = (message: unknown): void => void (currentRealm() === realm && publish(message));
+  const disconnect = (): void => void channels.unsubscribe(name, forward);
+  const own = {
+    name,
+    publish,
+    get hasSubscribers() {
+      return subscribers.length + stores.size > 0;
+    },
+    subscribe: (subscriber: Subscriber): void => {
+      if (typeof subscriber !== 'function') throw wrongType('subscription', 'of type function', subscriber);
+      subscribers = [...subscribers, subscriber];
+      disconnect();
+      channels.subscribe(name, forward);
+      realm.onEnd(disconnect);
+    },
+    unsubscribe: (subscriber: Subscriber): boolean => {
+      const at = subscribers.indexOf(subscriber);
+      if (at >= 0) subscribers = subscribers.toSpliced(at, 1);
+      return at >= 0;
+    },
+    bindStore: (store: Store, transform = (message: unknown) => message) => void stores.set(store, transform),
+    unbindStore: (store: Store) => stores.delete(store),
+    runStores: (message: unknown, act: () => unknown, self?: unknown, ...args: unknown[]): unknown => {
+      const innermost = (): unknown => {
+        publish(message);
+        return Reflect.apply(act, self, args);
+      };
+      return [...stores].reduce(
+        (next, [store, transform]) =>
+          () =>
+            store.run(transform(message), next),
+        innermost,
+      )();
+    },
+  };
+  return Object.setPrototypeOf(own, channels.Channel.prototype) as typeof own;
+}
+
+export function asyncHooksOf(realm: Realm): Exports {
+  const createHook = (callbacks: Readonly<Record<string, unknown>>): asyncHooks.AsyncHook => {
+    const filtered = ['init', 'before', 'after', 'destroy', 'promiseResolve'].map((name) => {
+      const callback = callbacks[name];
+      if (typeof callback !== 'function') return [name, callback];
+      return [name, (...args: unknown[]) => currentRealm() === realm && Reflect.apply(callback, hook, args)];
+    });
+    const hook = asyncHooks.createHook(Object.fromEntries(filtered));
+    realm.onEnd(() => hook.disable());
+    return hook;
+  };
+  // Node 22 keeps each storage in a list until it is disabled.
+  class AsyncLocalStorage extends asyncHooks.AsyncLocalStorage<unknown> {
+    constructor(...args: []) {
+      super(...args);
+      realm.onEnd(() => this.disable());
+    }
+  }
+  return { ...asyncHooks, AsyncLocalStorage, createHook };
+}

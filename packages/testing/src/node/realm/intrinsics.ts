@@ -1,0 +1,186 @@
+/** The parts of the language and of the web platform through which a program could reach real time or randomness. */
+import type { Host } from '../../host.ts';
+import type { Clock } from '../clock.ts';
+import { type Exports, NotSimulated } from '../refusal.ts';
+import { COMPILERS, currentRealm, interceptDefinition, type Realm } from './realm.ts';
+import { isWatched } from './snapshots.ts';
+
+const REFLECT_FUNCTIONS = [
+  ...['apply', 'construct', 'defineProperty', 'deleteProperty', 'get', 'getOwnPropertyDescriptor', 'getPrototypeOf'],
+  ...['has', 'isExtensible', 'ownKeys', 'preventExtensions', 'set', 'setPrototypeOf'],
+];
+
+const MATH = Object.getOwnPropertyDescriptors(Math);
+const TEMPORAL = Reflect.get(globalThis, 'Temporal');
+
+/** The global names that `intrinsicsOf` provides. */
+export const INTRINSICS = [
+  'AbortSignal',
+  'Date',
+  'Function',
+  'Intl',
+  'Math',
+  'Reflect',
+  ...(TEMPORAL ? ['Temporal'] : []),
+];
+
+/** `scope` returns the process's globals by their names, for code that is compiled from strings. */
+export function intrinsicsOf(host: Host, realm: Realm, scope: () => Exports): Exports {
+  const { clock } = realm;
+  const compilers = COMPILERS.map((real) => compilerOf(real, scope));
+  const date = dateOf(clock);
+  for (const own of [date, ...compilers]) realm.setConstructor(own);
+  return {
+    AbortSignal: withStatic(AbortSignal, 'timeout', (ms: number) => clock.abortAfter(ms)),
+    Date: date,
+    Function: compilers[0],
+    Intl: overlayOf(Intl, { DateTimeFormat: dateTimeFormatOf(clock) }),
+    Math: mathOf(host),
+    Reflect: reflectOf(),
+    ...(TEMPORAL && { Temporal: overlayOf(TEMPORAL, { Now: temporalNowOf(clock) }) }),
+  };
+}
+
+/** Returns a namespace such as `Intl` with some members replaced. Assignments to it do not reach the real one. */
+export function overlayOf(namespace: object, replaced: Exports): object {
+  return Object.assign(Object.create(namespace), replaced);
+}
+
+/** Expression evaluators list the members of `Math`, so they are own properties. */
+function mathOf(host: Host): object {
+  return Object.assign(Object.create(Object.prototype, MATH), { random: () => host.draw(2 ** 32) / 2 ** 32 });
+}
+
+/** Leaves out what packages have added in the real process, such as the registry of reflect-metadata. */
+function reflectOf(): object {
+  const own = Object.defineProperty({}, Symbol.toStringTag, { value: 'Reflect', configurable: true });
+  for (const name of REFLECT_FUNCTIONS) {
+    Object.defineProperty(own, name, { value: Reflect.get(Reflect, name), writable: true, configurable: true });
+  }
+  return own;
+}
+
+/** Returns a class with one static function of its own, which the program may replace. */
+function withStatic<T extends object>(real: T, name: string, initial: unknown, traps: ProxyHandler<T> = {}): T {
+  const own = { [name]: initial };
+  const ownerOf = (key: PropertyKey): object => (key === name ? own : real);
+  return new Proxy(real, {
+    ...traps,
+    get: (_, key, self) => Reflect.get(ownerOf(key), key, self),
+    getOwnPropertyDescriptor: (_, key) => Reflect.getOwnPropertyDescriptor(ownerOf(key), key),
+    defineProperty: (_, key, descriptor) => Reflect.defineProperty(ownerOf(key), key, descriptor),
+  });
+}
+
+function dateOf(clock: Clock): DateConstructor {
+  return withStatic(Date, 'now', () => clock.wallMs(), {
+    apply: () => new Date(clock.wallMs()).toString(),
+    construct: (real, args, target) => Reflect.construct(real, args.length === 0 ? [clock.wallMs()] : args, target),
+  });
+}
+
+function dateTimeFormatOf(clock: Clock): unknown {
+  const withClock = (formatter: Intl.DateTimeFormat): object => {
+    const [format, formatToParts] = [formatter.format, formatter.formatToParts.bind(formatter)];
+    const byDefaultNow = (act: (date: number) => unknown): PropertyDescriptor => ({
+      value: (date = clock.wallMs()) => act(date),
+      configurable: true,
+      writable: true,
+    });
+    return Object.defineProperties(formatter, {
+      format: byDefaultNow(format),
+      formatToParts: byDefaultNow(formatToParts),
+    });
+  };
+  return new Proxy(Intl.DateTimeFormat, {
+    apply: (real, _self, args) => withClock(Reflect.construct(real, args)),
+    construct: (real, args, target) => withClock(Reflect.construct(real, args, target)),
+  });
+}
+
+function temporalNowOf(clock: Clock): object {
+  const instant = () => TEMPORAL.Instant.fromEpochMilliseconds(clock.wallMs());
+  const zoned = (zone = TEMPORAL.Now.timeZoneId()) => instant().toZonedDateTimeISO(zone);
+  return overlayOf(TEMPORAL.Now, {
+    instant,
+    zonedDateTimeISO: zoned,
+    plainDateISO: (zone?: string) => zoned(zone).toPlainDate(),
+    plainDateTimeISO: (zone?: string) => zoned(zone).toPlainDateTime(),
+    plainTimeISO: (zone?: string) => zoned(zone).toPlainTime(),
+  });
+}
+
+/** Returns a constructor such as `Function` whose functions see the process's globals. */
+function compilerOf(real: FunctionConstructor, scope: () => Exports): FunctionConstructor {
+  const compile = (args: unknown[], target: Function = real): Function => {
+    const plain: Function = Reflect.construct(real, args, target);
+    const source = Function.prototype.toString.call(plain);
+    const globals = scope();
+    const names = Object.keys(globals).filter((name) => source.includes(name));
+    const bind = (): Function =>
+      Reflect.construct(COMPILERS[0] as FunctionConstructor, [...names, `return ${source}`])(
+        ...names.map((name) => globals[name]),
+      );
+    const bound = names.length === 0 ? plain : Object.setPrototypeOf(bind(), Object.getPrototypeOf(plain));
+    // Only sloppy code gets the global object as `this`.
+    if (!/\bthis\b/.test(source) || /^\s*(['"])use strict\1/.test(String(args.at(-1)))) return bound;
+    return new Proxy(bound, {
+      apply: (target, self, given) => Reflect.apply(target, self ?? globals['globalThis'], given),
+    });
+  };
+  return new Proxy(real, {
+    apply: (_real, _self, args) => compile(args),
+    construct: (_real, args, target) => compile(args, target),
+  });
+}
+
+/** Replaces built-in functions by ones that look which process runs. It happens once, and stays. */
+export function interceptBuiltins(): void {
+  const { defineProperty, defineProperties } = Object;
+  const replace = (
+    object: object,
+    name: string,
+    apply: (real: Function, self: unknown, args: unknown[]) => unknown,
+  ): void => {
+    const descriptor = Object.getOwnPropertyDescriptor(object, name) as PropertyDescriptor;
+    const field = descriptor.get === undefined ? 'value' : 'get';
+    defineProperty(object, name, { ...descriptor, [field]: new Proxy(descriptor[field], { apply }) });
+  };
+  for (const namespace of [Object, Reflect]) {
+    const real = namespace.defineProperty;
+    namespace.defineProperty = function defineProperty(
+      object: object,
+      key: PropertyKey,
+      descriptor: PropertyDescriptor,
+    ) {
+      return real(object, key, interceptDefinition(object, key, descriptor));
+    } as never;
+  }
+  replace(Object, 'defineProperties', (_real, _self, [object, given]) => {
+    if (!isWatched(object)) return defineProperties(object, given as PropertyDescriptorMap);
+    const descriptors: Record<PropertyKey, PropertyDescriptor> = { ...(given as PropertyDescriptorMap) };
+    for (const key of Reflect.ownKeys(descriptors))
+      Object.defineProperty(object, key, descriptors[key] as PropertyDescriptor);
+    return object;
+  });
+  replace(URL, 'createObjectURL', (real, self, args) => {
+    if (currentRealm() === null) return Reflect.apply(real, self, args);
+    throw new NotSimulated('URL.createObjectURL', 'all members would share the registry of blobs');
+  });
+  // Node stamps these objects with the real time in many places, so each gets the member's time when it is first asked.
+  const stamps = new WeakMap<object, number>();
+  const stamp = (self: unknown, time: number): number => {
+    if (!stamps.has(self as object)) stamps.set(self as object, time);
+    return stamps.get(self as object) as number;
+  };
+  replace(Event.prototype, 'timeStamp', (real, self) => {
+    const [time, realm] = [Reflect.apply(real, self, []), currentRealm()];
+    return realm === null ? time : stamp(self, realm.clock.now());
+  });
+  const sinceMs = Math.floor(performance.timeOrigin);
+  replace(File.prototype, 'lastModified', (real, self) => {
+    const [time, realm] = [Reflect.apply(real, self, []), currentRealm()];
+    const isReal = time >= sinceMs && time <= Reflect.apply(real, new File([], ''), []);
+    return realm === null || !isReal ? time : stamp(self, realm.clock.wallMs());
+  });
+}

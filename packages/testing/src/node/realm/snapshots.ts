@@ -1,0 +1,90 @@
+/** Finds what has changed in the built-in objects that all simulated processes share with the real one. */
+import { types } from 'node:util';
+
+interface Snapshot {
+  readonly descriptors: ReadonlyMap<PropertyKey, PropertyDescriptor>;
+  /** The keys that an assignment can change, and their values. */
+  readonly writable: readonly PropertyKey[];
+  readonly values: readonly unknown[];
+  /** These are never called. Only `defineProperty` replaces them, which the realm intercepts. */
+  readonly accessors: readonly PropertyKey[];
+  readonly count: number;
+}
+
+/** Gets a property that differs from the snapshot, and its descriptor at that time. */
+type OnDifference = (object: object, key: PropertyKey, before: PropertyDescriptor | undefined) => void;
+
+// Programs may replace these.
+const { getOwnPropertyDescriptor, getPrototypeOf, ownKeys } = Reflect;
+const { getOwnPropertySymbols, hasOwn, is, isFrozen, keys: enumerableKeys } = Object;
+
+/** The references are weak because some classes of a simulated module belong to the first process that loaded it. */
+const watched = new Set<WeakRef<object>>();
+const snapshots = new WeakMap<object, Snapshot>();
+
+/** Also true for the proxies through which a process sees a shared class. */
+export function isWatched(object: unknown): boolean {
+  if (snapshots.has(object as object)) return true;
+  return typeof object === 'function' && types.isProxy(object) && snapshots.has(object.prototype);
+}
+
+/** Watches an object and its prototype chain. For a class, it also watches the chain of its instances. */
+export function watch(object: unknown): void {
+  if (Object(object) !== object || snapshots.has(object as object) || isFrozen(object)) return;
+  watched.add(new WeakRef(object as object));
+  takeSnapshot(object as object);
+  watch(getPrototypeOf(object as object));
+  if (typeof object === 'function') watch(object.prototype);
+}
+
+/** Watches the classes among the members of a namespace, and the objects that it shares with `real`. */
+export function watchMembers(namespace: object, real: object = namespace): void {
+  for (const key of Object.getOwnPropertyNames(namespace)) {
+    const isClassName = /^[A-Z]/.test(key);
+    const { value } = isClassName
+      ? { value: Reflect.get(namespace, key) }
+      : (getOwnPropertyDescriptor(namespace, key) ?? {});
+    if (typeof value === 'function' ? isClassName : typeof value === 'object' && value === Reflect.get(real, key))
+      watch(value);
+  }
+}
+
+/** Reports the properties that were added, assigned or deleted since the last call. */
+export function findDifferences(onDifference: OnDifference): void {
+  for (const reference of watched) {
+    const object = reference.deref() as Record<PropertyKey, unknown> | undefined;
+    if (object === undefined) watched.delete(reference);
+    else if (mayDiffer(object, snapshots.get(object) as Snapshot)) reportDifferences(object, onDifference);
+  }
+}
+
+/** The fast path, which takes most of the time of a process's start. */
+function mayDiffer(object: Record<PropertyKey, unknown>, { writable, values, accessors, count }: Snapshot): boolean {
+  if (countKeys(object) !== count) return true;
+  for (let at = 0; at < writable.length; at++) if (!is(object[writable[at] as PropertyKey], values[at])) return true;
+  for (const key of accessors) if (!hasOwn(object, key)) return true;
+  return false;
+}
+
+/** Counts the kinds of keys that an assignment can add, in half the time of `ownKeys`. */
+function countKeys(object: object): number {
+  return enumerableKeys(object).length + getOwnPropertySymbols(object).length;
+}
+
+function reportDifferences(object: object, onDifference: OnDifference): void {
+  const { descriptors } = snapshots.get(object) as Snapshot;
+  for (const key of new Set([...descriptors.keys(), ...ownKeys(object)])) {
+    const [before, now] = [descriptors.get(key), getOwnPropertyDescriptor(object, key)];
+    if (!before || !now || (before.writable && !is(before.value, now.value))) onDifference(object, key, before);
+  }
+  takeSnapshot(object);
+}
+
+export function takeSnapshot(object: object): void {
+  const keys = ownKeys(object);
+  const descriptors = new Map(keys.map((key) => [key, getOwnPropertyDescriptor(object, key) as PropertyDescriptor]));
+  const writable = keys.filter((key) => descriptors.get(key)?.writable);
+  const values = writable.map((key) => descriptors.get(key)?.value);
+  const accessors = keys.filter((key) => descriptors.get(key)?.get);
+  snapshots.set(object, { descriptors, writable, values, accessors, count: countKeys(object) });
+}
