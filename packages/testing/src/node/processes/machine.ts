@@ -9,6 +9,7 @@ import { nodeError } from '../errors.ts';
 import type { Context, Handle } from '../network/context.ts';
 import type { Network } from '../network/network.ts';
 import type { Start } from '../process.ts';
+import { Realm } from '../realm/realm.ts';
 import { type Exports, NotSimulated } from '../refusal.ts';
 import { type System, systemOf } from '../system.ts';
 import { clusterOf } from './cluster.ts';
@@ -61,8 +62,7 @@ export class Machine {
   readonly running = new Set<Running>();
   /** What ended processes had open. */
   readonly released: Handle[] = [];
-  /** Whose event is being handled; null: that of a client. */
-  current: Running | null = null;
+  #current: Running | null = null;
   #main: Running;
   #started = 0;
   /** Set from SIGTERM until the new process starts. It cancels the SIGKILL. */
@@ -71,6 +71,16 @@ export class Machine {
   constructor(options: MachineOptions) {
     this.options = options;
     this.#main = this.#startMain();
+  }
+
+  /** Whose event is being handled; null: that of a client. */
+  get current(): Running | null {
+    return this.#current;
+  }
+
+  set current(running: Running | null) {
+    this.#current = running;
+    Realm.enter(running?.system.realm ?? null);
   }
 
   /** Whether the member's program runs, and has not been asked to stop. */
