@@ -20,7 +20,7 @@ class PerformanceEntry {
   }
 
   toJSON(): object {
-    return { ...this };
+    return Object.fromEntries(Object.entries(this));
   }
 }
 

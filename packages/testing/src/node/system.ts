@@ -19,7 +19,7 @@ import { networkModulesOf } from './network/modules.ts';
 import { webSocketOf } from './network/websocket.ts';
 import { perfHooksOf } from './performance.ts';
 import { consoleOf, processOf, type Start, utilOf } from './process.ts';
-import { globalObjectOf } from './realm/global-object.ts';
+import { GlobalScope } from './realm/global-object.ts';
 import { asyncHooksOf, diagnosticsChannelOf } from './realm/hooks.ts';
 import { INTRINSICS, interceptBuiltins, intrinsicsOf, overlayOf } from './realm/intrinsics.ts';
 import { Realm, watchBuiltins } from './realm/realm.ts';
@@ -155,18 +155,11 @@ export function systemOf(context: Context, start: Start, ofMachine: OfMachine): 
   };
   const load = loaderOf(simulated);
   Object.assign(process, { getBuiltinModule: (name: string) => (isBuiltin(name) ? load(name) : undefined) });
-  // A module gets the values that the globals have when it is loaded, so it sees those that the program has replaced.
-  let scope: { readonly byName: Exports; readonly values: readonly unknown[] } | null = null;
-  const currentScope = () => {
-    if (scope !== null) return scope;
-    const byName = Object.fromEntries(GLOBALS.map((name) => [name, global[name]]));
-    return (scope = { byName, values: Object.values(byName) });
-  };
-  const globals: Exports = {
+  const scope: GlobalScope = new GlobalScope(realm, GLOBALS, {
     ...ofMachine.globals,
     ...timers,
     ...compressionStreams,
-    ...intrinsicsOf(host, realm, () => currentScope().byName),
+    ...intrinsicsOf(host, realm, () => scope.bindings().byName),
     ...Object.fromEntries(OF_PERF_HOOKS.map((name) => [name, (load('perf_hooks') as Exports)[name]])),
     ...Object.fromEntries(REFUSED_GLOBALS.map((name) => [name, refuse(name)])),
     Atomics: overlayOf(Atomics, BLOCKING),
@@ -178,8 +171,7 @@ export function systemOf(context: Context, start: Start, ofMachine: OfMachine): 
     navigator: navigatorOf(),
     polder: simulatorIn(realm, start.polder),
     process,
-  };
-  const global = globalObjectOf(realm, globals, () => (scope = null));
+  });
   return {
     load,
     process,
@@ -190,7 +182,7 @@ export function systemOf(context: Context, start: Start, ofMachine: OfMachine): 
     sqlite,
     get globals() {
       realm.onLoad();
-      return currentScope().values;
+      return scope.bindings().values;
     },
   };
 }

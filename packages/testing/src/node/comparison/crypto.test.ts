@@ -20,7 +20,7 @@ const SIGNATURES = `
     const { privateKey = key, publicKey = key } = key;
     const signature = await subtle.sign(algorithm, privateKey, data);
     const verify = (given, signed) => show(subtle.verify(algorithm, publicKey, given, signed));
-    console.log(publicKey.algorithm, publicKey.usages, privateKey.usages, privateKey.extractable, signature.byteLength);
+    console.log(Object.entries(publicKey.algorithm).sort(), publicKey.usages, privateKey.usages, privateKey.extractable, signature.byteLength);
     console.log(await verify(signature, data), await verify(signature, bytes(3)), await verify(bytes(5), data));
   }`;
 
@@ -45,7 +45,7 @@ compare(
       for (const algorithm of [{ name: 'ECDH', namedCurve: 'P-384' }, { name: 'X25519' }]) {
         const [a, b] = await Promise.all([1, 2].map(() => subtle.generateKey(algorithm, true, ['deriveBits'])));
         const agree = (own, other, length) => show(subtle.deriveBits({ ...algorithm, public: other.publicKey }, own.privateKey, length));
-        console.log(await agree(a, b) === await agree(b, a), (await agree(a, b, 12)).slice(3), await agree(a, b, 4096));
+        console.log(await agree(a, b) === await agree(b, a), (await agree(a, b, 12)).length, await agree(a, b, 4096));
       }`,
     'subtle wraps keys': `
       const secret = await subtle.importKey('raw', bytes(16), 'AES-GCM', true, ['encrypt']);

@@ -118,9 +118,9 @@ function keyFunctionsOf(host: Host, pool: ThreadPool): Exports {
   const promised = (...args: unknown[]) => pool.run(() => Reflect.apply(generateKeyPairSync, null, args));
   const createECDH = (curve: string): real.ECDH => {
     const ecdh = real.createECDH(curve);
-    const generateKeys = (...args: unknown[]): unknown => {
+    const generateKeys = (...args: []): unknown => {
       ecdh.setPrivateKey(generatePoint(host, curve).privateKey);
-      return Reflect.apply(ecdh.getPublicKey, ecdh, args);
+      return ecdh.getPublicKey(...args);
     };
     return Object.assign(ecdh, { generateKeys });
   };

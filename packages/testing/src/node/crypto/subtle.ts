@@ -35,7 +35,9 @@ const KEY_WRAP_IV = Buffer.alloc(8, 0xa6);
 const { RSA_PKCS1_PSS_PADDING } = crypto.constants;
 
 /** Node imports and exports keys without its thread pool. The instance's own methods are routed by globals.ts. */
-const REAL: webcrypto.SubtleCrypto = Object.getPrototypeOf(crypto.subtle);
+const REAL: Readonly<Record<'importKey' | 'exportKey', (...args: unknown[]) => Promise<Key>>> = Object.getPrototypeOf(
+  crypto.subtle,
+);
 const REFUSALS = refusalsOfMethods('crypto.subtle', REAL);
 const exportKey = (...args: unknown[]): Promise<unknown> => Reflect.apply(REAL.exportKey, crypto.subtle, args);
 
@@ -111,29 +113,8 @@ export function subtleOf(host: Host, pool: ThreadPool): Exports {
     deriveBits: (algorithm: unknown, key: Key, length = null) => derive('deriveBits', algorithm, key, length),
     deriveKey: async (algorithm: unknown, key: Key, derived: unknown, ...rest: unknown[]) =>
       importKey('raw', await derive('deriveKey', algorithm, key, secretBitsOf(parse(derived))), derived, ...rest),
-    generateKey: async (algorithm: unknown, extractable: boolean, usages: Iterable<Usage>) => {
-      const key = await pool.run(() => generateKey(host, parse(algorithm)));
-      const all = [...usages];
-      if (!(key instanceof KeyObject)) return importKey('raw', key, algorithm, extractable, all);
-      const spki = crypto.createPublicKey(key).export({ format: 'der', type: 'spki' });
-      const pkcs8 = key.export({ format: 'der', type: 'pkcs8' });
-      return {
-        publicKey: await importKey(
-          'spki',
-          spki,
-          algorithm,
-          true,
-          all.filter((usage) => PUBLIC_USAGES.includes(usage)),
-        ),
-        privateKey: await importKey(
-          'pkcs8',
-          pkcs8,
-          algorithm,
-          extractable,
-          all.filter((usage) => !PUBLIC_USAGES.includes(usage)),
-        ),
-      };
-    },
+    generateKey: async (algorithm: unknown, extractable: boolean, usages: Iterable<Usage>) =>
+      importGenerated(await pool.run(() => generateKey(host, parse(algorithm))), algorithm, extractable, [...usages]),
     wrapKey: async (format: string, key: Key, wrappingKey: Key, algorithm: unknown) => {
       const exported = await exportKey(format, key);
       if (format !== 'jwk') return cipher('wrapKey', algorithm, wrappingKey, exported);
@@ -145,6 +126,34 @@ export function subtleOf(host: Host, pool: ThreadPool): Exports {
       const bytes = await cipher('unwrapKey', algorithm, key, wrapped);
       return importKey(format, format === 'jwk' ? JSON.parse(Buffer.from(bytes).toString()) : bytes, ...rest);
     },
+  };
+}
+
+/** Returns a secret key, or a pair between whose keys the usages are divided. */
+async function importGenerated(
+  key: Buffer | KeyObject,
+  algorithm: unknown,
+  extractable: boolean,
+  all: readonly Usage[],
+): Promise<object> {
+  if (!(key instanceof KeyObject)) return importKey('raw', key, algorithm, extractable, all);
+  const spki = crypto.createPublicKey(key).export({ format: 'der', type: 'spki' });
+  const pkcs8 = key.export({ format: 'der', type: 'pkcs8' });
+  return {
+    publicKey: await importKey(
+      'spki',
+      spki,
+      algorithm,
+      true,
+      all.filter((usage) => PUBLIC_USAGES.includes(usage)),
+    ),
+    privateKey: await importKey(
+      'pkcs8',
+      pkcs8,
+      algorithm,
+      extractable,
+      all.filter((usage) => !PUBLIC_USAGES.includes(usage)),
+    ),
   };
 }
 

@@ -81,7 +81,7 @@ function dateOf(clock: Clock): DateConstructor {
 
 function dateTimeFormatOf(clock: Clock): unknown {
   const withClock = (formatter: Intl.DateTimeFormat): object => {
-    const [format, formatToParts] = [formatter.format, formatter.formatToParts.bind(formatter)];
+    const [format, formatToParts] = [formatter.format.bind(formatter), formatter.formatToParts.bind(formatter)];
     const byDefaultNow = (act: (date: number) => unknown): PropertyDescriptor => ({
       value: (date = clock.wallMs()) => act(date),
       configurable: true,
@@ -100,7 +100,7 @@ function dateTimeFormatOf(clock: Clock): unknown {
 
 function temporalNowOf(clock: Clock): object {
   const instant = () => TEMPORAL.Instant.fromEpochMilliseconds(clock.wallMs());
-  const zoned = (zone = TEMPORAL.Now.timeZoneId()) => instant().toZonedDateTimeISO(zone);
+  const zoned = (zone = new Intl.DateTimeFormat().resolvedOptions().timeZone) => instant().toZonedDateTimeISO(zone);
   return overlayOf(TEMPORAL.Now, {
     instant,
     zonedDateTimeISO: zoned,

@@ -57,7 +57,9 @@ async function viewsOf(change: string, look: string, { prelude = '', isLate = fa
     expect(report.violation).toBeNull();
     return Object.fromEntries(lines.map((line) => JSON.parse(line.slice(3))));
   };
-  return { ...(await run('1', seconds(20))), nextRun: (await run('none', seconds(1))).next };
+  const views: Record<string, unknown> = await run('1', seconds(20));
+  views['nextRun'] = (await run('none', seconds(1))).next;
+  return views;
 }
 
 it.each([

@@ -85,6 +85,6 @@ export function takeSnapshot(object: object): void {
   const descriptors = new Map(keys.map((key) => [key, getOwnPropertyDescriptor(object, key) as PropertyDescriptor]));
   const writable = keys.filter((key) => descriptors.get(key)?.writable);
   const values = writable.map((key) => descriptors.get(key)?.value);
-  const accessors = keys.filter((key) => descriptors.get(key)?.get);
+  const accessors = keys.filter((key) => 'get' in Object(descriptors.get(key)));
   snapshots.set(object, { descriptors, writable, values, accessors, count: countKeys(object) });
 }
