@@ -115,6 +115,8 @@ export interface ProgramsOptions<Request, State> {
   readonly stopsGracefully?: boolean;
   /** Members that faults never stop, pause or damage. Default: none. */
   readonly reliable?: readonly number[];
+  /** Sentences on what no search with these programs can find, for its summary. Default: none. */
+  readonly blindSpots?: readonly string[];
   /**
    * Starts a member, at the beginning and after each crash. Until the promise is fulfilled, frames to the member are
    * lost and its clients get `fail`.

@@ -49,6 +49,7 @@ export function programs<Request = Intent, State = unknown>(
     members,
     askedMembers,
     reliable,
+    blindSpots: options.blindSpots ?? [],
     stopsGracefully: options.stopsGracefully ?? false,
     faultRules: 2,
     answersAll: true,

@@ -251,7 +251,7 @@ function demandEvidence(report: CampaignReport, { name }: Test): void {
       `No rule is broken, but the seeds do not show what they should. ${gaps.join(' ')}`,
     );
   }
-  for (const gap of gaps) console.warn(`${name}: ${gap}`);
+  for (const gap of [...gaps, ...(report.evidence?.blindSpots ?? [])]) console.warn(`${name}: ${gap}`);
 }
 
 /** Repeats the saved trace of a seed, or else the seed, whose trace may be on another machine. null: neither fails. */

@@ -45,6 +45,8 @@ export interface HostFile extends HostOptions, LoadOptions {
  * it must take time, random numbers, sockets and files from `host` and `load`.
  */
 export interface HostService extends HostOptions {
+  /** Sentences on what no search with this host can find, for its summary. */
+  readonly blindSpots?: readonly string[];
   /** Called once by `program`, before any run, with the host's number. It may wait for real things. */
   readonly prepare?: (member: number) => Promise<void>;
   /** Called at each start of the host. */
@@ -134,6 +136,7 @@ export async function programWith<State>(
     stopsGracefully: true,
     askedMembers: members,
     reliable: roles.flatMap(({ reliable }, at) => (reliable === true ? [at + 1] : [])),
+    blindSpots: [...new Set(Object.values(hosts).flatMap((host) => (host as HostService).blindSpots ?? []))],
     whereOf: (error) => applications.reduce<string | null>((found, { whereOf }) => found ?? whereOf(error), null),
     hostname: (member) => (member > members ? Object.keys(hosts)[member - members - 1] : options.hostname?.(member)),
     readable: firstLineOf,

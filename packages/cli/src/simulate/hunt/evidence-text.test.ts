@@ -24,6 +24,12 @@ test('names what was judged, and nothing for a report of an earlier version', ()
   expect([evidenceLines(earlier), evidenceJson(earlier)]).toEqual([[], {}]);
 });
 
+test('says what the simulation cannot find', () => {
+  const blind = report({ blindSpots: ['No deadlocks.'] });
+  expect(evidenceLines(blind).at(-1)).toBe('No deadlocks.');
+  expect(evidenceJson(blind)).toMatchObject({ evidence: { blindSpots: ['No deadlocks.'], doubts: [] } });
+});
+
 test('says whether the last seeds still showed something new', () => {
   const of = (seeds: readonly number[]): string | undefined =>
     evidenceLines(report({ orders: seeds.map((seed, hash) => [hash, seed]) }))[1];

@@ -10,6 +10,7 @@ export function evidenceLines(report: CampaignReport): readonly string[] {
     ...responseLines(report),
     ...(report.evidence === undefined ? [] : [row('judged', report.evidence.judged.join('; ') || 'nothing')]),
     ...noveltyLines(report),
+    ...(report.evidence?.blindSpots ?? []),
     ...doubts(report),
     ...flaws.map(({ seed, sentence }) => `The scenario itself is at fault, as seed ${seed} shows: ${sentence}`),
   ];
@@ -18,8 +19,8 @@ export function evidenceLines(report: CampaignReport): readonly string[] {
 /** Summarizes the evidence for `--json`. */
 export function evidenceJson(report: CampaignReport): { readonly evidence?: object } {
   if (report.evidence === undefined) return {};
-  const { judged, alterations } = report.evidence;
-  return { evidence: { judged, alterations, doubts: doubts(report), novelty: noveltyOf(report) } };
+  const { judged, alterations, blindSpots } = report.evidence;
+  return { evidence: { judged, alterations, blindSpots, doubts: doubts(report), novelty: noveltyOf(report) } };
 }
 
 function responseLines({ responses = {} }: CampaignReport): readonly string[] {

@@ -119,6 +119,8 @@ export interface Protocol<Types extends ProtocolTypes> {
   readonly askedMembers?: number;
   /** Members that the drawn faults never stop, pause or damage. Their links still break. Default: none. */
   readonly reliable?: readonly number[];
+  /** Sentences on what no search with this protocol can find, for its summary. Default: none. */
+  readonly blindSpots?: readonly string[];
   /** How many members may have their disks damaged in one run; default: a minority. */
   readonly damagedMembers?: number;
   /** The names of the kinds of frames in traces and pictures. `kindOf` returns an index into this list. At most 63. */

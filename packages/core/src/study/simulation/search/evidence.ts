@@ -2,6 +2,7 @@
 
 import { checkArgument, OBJECT } from '../../../base/argument-checks.ts';
 import { mix } from '../../../base/random.ts';
+import { definedOf } from '../optional-fields.ts';
 import type { Protocol, ProtocolTypes } from '../protocol.ts';
 import { EVENT_KINDS, type QueuedEvent } from '../world/event-queue.ts';
 import type { Alterations } from './history-checks.ts';
@@ -13,6 +14,8 @@ import type { Spec } from './spec.ts';
 export interface Evidence {
   /** Names of the invariants, checks and promises that judged the runs. */
   readonly judged: readonly string[];
+  /** What the simulation cannot find, as sentences. Missing if nothing is known. */
+  readonly blindSpots?: readonly string[];
   /** Alterations of valid histories, by which the checks were tested. */
   readonly alterations: Alterations;
   /** The lowest and the highest seed. */
@@ -38,6 +41,7 @@ export function judgedBy<Types extends ProtocolTypes>(spec: Spec<Types>, protoco
 
 export function mergeEvidence(a: Evidence, b: Evidence): Evidence {
   return {
+    ...definedOf({ blindSpots: a.blindSpots ?? b.blindSpots }),
     judged: [...new Set([...a.judged, ...b.judged])],
     alterations: {
       tried: a.alterations.tried + b.alterations.tried,

@@ -65,6 +65,7 @@ export function* runExamined<Types extends ProtocolTypes>(
     ],
     evidence: {
       judged,
+      ...(protocol.blindSpots?.length ? { blindSpots: protocol.blindSpots } : {}),
       alterations: examined && isValid ? tryAlterations(spec, seed, history, run.finalStates()) : NO_ALTERATIONS,
       seeds: [seed, seed],
       orders: orders.sample(seed),
