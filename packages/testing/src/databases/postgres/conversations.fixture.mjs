@@ -225,6 +225,87 @@ export const compared = {
     await show(c, 'begin');
     say((await once(c, 'error'))[0].code);
   },
+  'an update is lost between two transactions that have both read': async () => {
+    const [a, b] = await two();
+    await each(a, 'create table t as select 0 n', 'begin', 'table t');
+    await each(b, 'start transaction', 'select n from t', 'update t set n = 1', 'commit');
+    await each(a, 'table t', 'update t set n = 1', 'commit');
+  },
+  'a transaction keeps its time, settings and notifications while others run': async () => {
+    const [a, b] = await two();
+    const heard = [];
+    b.on('notification', ({ payload }) => heard.push(payload));
+    await each(
+      b,
+      'listen news',
+      'create table t (id serial, key uuid default gen_random_uuid(), r float default random(), at timestamptz default now())',
+      `create function hidden() returns void language plpgsql as $$ begin set local work_mem = '3MB'; end $$`,
+    );
+    const look = `select current_setting('work_mem') a, nullif(current_setting('app.x', true), '') b, count(*) from t`;
+    await a.query({ text: 'begin', queryMode: 'extended' });
+    const now = async () => (await a.query('select now()::text')).rows[0].now;
+    const began = await now();
+    for (const sql of [
+      `set local work_mem = '2MB'; notify news, 'a'`,
+      `select set_config('app.x', 'y', true), pg_notify('news', 'b')`,
+      `savepoint s; select set_config('app.x', 'z', true)`,
+      'select 1/0',
+      'rollback to s',
+      'select hidden()',
+      'insert into t default values returning id',
+      `insert into t default values returning id; notify news, 'd'`,
+    ]) {
+      await show(a, sql);
+      await each(b, look, 'insert into t default values returning id');
+      await show(a, look);
+    }
+    say(began === (await now()), heard);
+    await each(a, 'select id from t where at = now()', 'commit', look);
+    await each(b, 'select count(distinct key) a, count(distinct r) b from t');
+    say(heard);
+  },
+  'a deadlock fails the transaction that has waited longest': async () => {
+    const [a, b] = await two();
+    await each(a, 'create table t as select generate_series(1, 2) n', 'begin', 'select from t where n = 1 for update');
+    await each(b, 'begin', 'select pg_advisory_xact_lock(1)');
+    const first = show(a, 'select pg_advisory_xact_lock(1)');
+    await sleep(100);
+    const { rowCount } = await b.query('delete from t');
+    await first;
+    say(rowCount);
+    await each(a, 'select 1', 'commit');
+  },
+  'write skew fails under SERIALIZABLE, and not under REPEATABLE READ': async () => {
+    for (const level of ['serializable', 'repeatable read']) {
+      const [a, b] = await two();
+      await each(
+        a,
+        'create table t as select generate_series(1, 2) n',
+        `set default_transaction_isolation = '${level}'`,
+      );
+      await each(a, 'begin', 'table t');
+      await each(
+        b,
+        'begin',
+        `set transaction isolation level ${level}`,
+        'table t',
+        'delete from t where n = 1',
+        'commit',
+      );
+      await each(a, 'table t', 'delete from t where n = 2', 'commit', 'table t', 'drop table t');
+    }
+  },
+  'the package postgres: its pool works inside of a transaction and of a cursor': async () => {
+    const sql = tagged({ max: 3 });
+    await sql`create table t (id serial primary key, n int)`;
+    await sql.begin(async (inner) => {
+      for (const n of [1, 2]) {
+        say(await Promise.all([inner`insert into t (n) values (${n}) returning id`, inner`select count(*) from t`]));
+        say(await sql`insert into t (n) values (${-n}) returning id`, await sql`select count(*) from t`);
+      }
+    });
+    for await (const [row] of sql`select * from t order by id`.cursor(1)) say(row, await sql`select ${row.n}::int n`);
+  },
   'temporary tables and cursors within a transaction': async () => {
     const [a, b] = await two();
     await each(a, 'begin', 'create temp table t on commit drop as select generate_series(1, 3) n');
@@ -261,17 +342,11 @@ const simulated = {
     const clients = await two();
     for (const [at, line] of process.env.SQL.split('\n').entries()) await show(clients[at % 2], line);
   },
-  'a wait after nextval': async () => {
-    const [a, b] = await two();
-    await each(a, 'create sequence s', 'select pg_advisory_lock(1)');
-    await each(b, 'begin', `select nextval('s')`);
-    await Promise.all([show(b, 'select pg_advisory_lock(1)'), sleep(10).then(() => a.end())]);
-  },
-  'a pool within a transaction': async () => {
+  'a pool that waits for its own transaction': async () => {
     const pool = new pg.Pool();
-    await (await pool.connect()).query('begin');
+    await (await pool.connect()).query('begin; select from kept for update');
     setTimeout(() => process.exit(1), 1_000);
-    await pool.query('select $1::int from kept', [1]);
+    await pool.query('update kept set n = $1', [2]);
   },
   encryption: async () => {
     await show(await connect({ ssl: true }), 'select 1 n');
@@ -281,6 +356,7 @@ const simulated = {
     const a = await connect();
     await each(a, 'insert into kept values (2)', 'insert into scratch values (2)', 'select pg_advisory_lock(1)');
     await each(a, 'begin', 'insert into kept values (3)');
+    await show(await connect(), 'table kept');
     await sleep(2_000);
     await show(a, 'commit');
     await each(await connect(), 'table kept', 'table scratch', 'select pg_try_advisory_lock(1)');

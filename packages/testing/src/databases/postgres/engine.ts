@@ -8,6 +8,8 @@ import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { threadId } from 'node:worker_threads';
 import { PolderError } from '@polder/core';
+import { type AwaitedLock, type Globals, LockProbe } from './lock-probe.ts';
+import { bytesOf, type Message, message, messagesIn } from './messages.ts';
 
 /** What the engine takes from the simulator. */
 export interface Surroundings {
@@ -54,7 +56,7 @@ type Imports = Record<string, Record<string, unknown>>;
 /** The part of the global that is used here. Only the types of browsers declare it. */
 declare const WebAssembly: {
   compile(bytes: Uint8Array): Promise<object>;
-  instantiate(module: object, imports: Imports): Promise<object>;
+  instantiate(module: object, imports: Imports): Promise<{ readonly exports: Globals }>;
 };
 
 const PACKAGE = '@electric-sql/pglite';
@@ -69,6 +71,8 @@ const SETTINGS = [
   'shared_buffers=4MB',
   'wal_buffers=256kB',
   'max_connections=10',
+  'max_prepared_transactions=64',
+  'max_pred_locks_per_transaction=16',
   'timezone=UTC',
   'search_path="$user", public',
 ];
@@ -78,6 +82,8 @@ export class Engine {
   #pglite!: Instance;
   #restore: (() => void) | null = null;
   #loadedLate = false;
+  #probe: LockProbe | null = null;
+  #awaited: AwaitedLock | null = null;
 
   /** Starts PGlite with these extensions of its folder `contrib`. */
   static async start(extensions: readonly string[]): Promise<Engine> {
@@ -89,9 +95,10 @@ export class Engine {
     const pgliteWasmModule = await WebAssembly.compile(await readFile(join(folder, 'pglite.wasm')));
     const engine = new Engine();
     const instantiateWasm = (imports: Imports, done: (instance: object, module: object) => void): object => {
-      void WebAssembly.instantiate(pgliteWasmModule, engine.#surround(imports)).then((it) =>
-        done(it, pgliteWasmModule),
-      );
+      void WebAssembly.instantiate(pgliteWasmModule, engine.#surround(imports)).then((instance) => {
+        engine.#probe = new LockProbe(() => memoryOf(imports), instance.exports);
+        done(instance, pgliteWasmModule);
+      });
       return {};
     };
     const setup = (_: unknown, options: { readonly preRun: readonly unknown[] }): object => {
@@ -104,16 +111,24 @@ export class Engine {
       startParams: [...library.PGlite.defaultStartParams, ...SETTINGS.flatMap((setting) => ['-c', setting])],
       extensions: { polder: { name: 'polder', setup }, ...(await extensionsOf(extensions)) },
     });
+    engine.#probe?.calibrate((sql) => engine.exchange([message('Q', sql)]));
     return engine;
   }
 
   /** Hands whole messages of the protocol to PostgreSQL, and returns its answers. */
-  send(messages: Uint8Array): Buffer {
+  exchange(messages: readonly Message[]): Message[] {
+    if (messages.length === 0) return [];
     const parts: Uint8Array[] = [];
     const onRawData = (bytes: Uint8Array): void => void parts.push(bytes.slice());
     // The function has done its work when it returns. If PostgreSQL ends, the caller misses the answer.
-    this.#pglite.execProtocolRawStream(messages, { syncToFs: false, onRawData }).catch(() => {});
-    return Buffer.concat(parts);
+    this.#pglite.execProtocolRawStream(bytesOf(messages), { syncToFs: false, onRawData }).catch(() => {});
+    this.#awaited = this.#probe?.take() ?? null;
+    return messagesIn(Buffer.concat(parts)).messages;
+  }
+
+  /** The lock that the last `exchange` would have waited for. Its statement was cancelled instead. */
+  get awaited(): AwaitedLock | null {
+    return this.#awaited;
   }
 
   writeFile(path: string, data: string): void {
@@ -142,10 +157,14 @@ export class Engine {
 
   #surround(imports: Imports): Imports {
     const { env = {}, wasi_snapshot_preview1: wasi = {} } = imports;
-    const memory = (): ArrayBuffer => (env['memory'] as { readonly buffer: ArrayBuffer }).buffer;
+    const nowMs = (): number => {
+      this.#probe?.check();
+      return this.surroundings.nowUs() / 1_000;
+    };
+    const memory = (): ArrayBuffer => memoryOf(imports);
     const load = env['_dlopen_js'] as (handle: number) => number;
     const own = {
-      emscripten_date_now: () => this.surroundings.nowUs() / 1_000,
+      emscripten_date_now: nowMs,
       emscripten_get_now: () => this.surroundings.nowUs() / 1_000,
       clock_time_get: (_clock: number, _precision: bigint, at: number) => {
         new DataView(memory()).setBigInt64(at, BigInt(this.surroundings.nowUs()) * 1_000n, true);
@@ -156,7 +175,10 @@ export class Engine {
         return 0;
       },
       // Statements take no virtual time, so no limit of PostgreSQL's own expires.
-      _setitimer_js: () => 0,
+      _setitimer_js: () => {
+        this.#probe?.onTimer();
+        return 0;
+      },
       _dlopen_js: (handle: number) => {
         this.#loadedLate = this.#restore !== null;
         return this.#loadedLate ? 0 : load(handle);
@@ -182,6 +204,10 @@ export class Engine {
       return open(ANSWER, ...rest);
     };
   }
+}
+
+function memoryOf({ env = {} }: Imports): ArrayBuffer {
+  return (env['memory'] as { readonly buffer: ArrayBuffer }).buffer;
 }
 
 function fixedSurroundings(): Surroundings {

@@ -18,7 +18,7 @@ function replaced(name: string, parameters: string, result: string, body: string
   return `
     alter function pg_catalog.${name}(${parameters}) rename to polder_${name};
     create function pg_catalog.${name}(${parameters}) returns ${result} language plpgsql
-    ${name === 'set_config' ? '' : 'strict'} as $$ begin ${body}; end $$`;
+    ${['set_config', 'pg_notify'].includes(name) ? '' : 'strict'} as $$ begin ${body}; end $$`;
 }
 
 function asking(name: string, parameters: string, result: string, words: string): string {
@@ -26,9 +26,7 @@ function asking(name: string, parameters: string, result: string, words: string)
   return replaced(name, parameters, result, result === 'void' ? `perform ${ask}` : `return ${ask}::${result}`);
 }
 
-const millisecondsOf = (setting: string): string =>
-  `(1000 * extract(epoch from current_setting('${setting}')::interval))::text`;
-const LIMITS = `${millisecondsOf('statement_timeout')}, ${millisecondsOf('lock_timeout')}`;
+const LIMITS = `current_setting('statement_timeout'), current_setting('lock_timeout')`;
 
 const LOCKS = [
   ['bigint', '$1::text'],
@@ -45,6 +43,64 @@ const LOCKS = [
     ];
   }),
 );
+
+const internal = (head: string, body: string): string =>
+  `create function pg_catalog.polder_${head} language plpgsql security definer set search_path = pg_catalog as $$ ${body} $$`;
+/** The locks of the running transaction on relations of the program. Those of prepared transactions have no `pid`. */
+const OWN_LOCKS = `pg_lock_status() l join pg_class c on c.oid = l.relation where l.pid is not null and l.relation >= 16384`;
+
+/** What `Multiplexer` asks of the engine. */
+const MULTIPLEXING = [
+  internal(
+    'inspect(out isolation text, out is_pinned boolean, out locks json)',
+    `begin
+      isolation := current_setting('transaction_isolation');
+      select bool_or(relkind = 'S' or mode not in ('AccessShareLock', 'RowShareLock', 'RowExclusiveLock')),
+        json_agg(format('lock table only %s in %s mode', c.oid::regclass, regexp_replace(left(mode, -4), '(.)([A-Z])', '\\1 \\2')))
+          filter (where relkind in ('r', 'p'))
+      into is_pinned, locks from ${OWN_LOCKS};
+      is_pinned := is_pinned is true or pg_current_xact_id_if_assigned() is not null;
+    end`,
+  ),
+  // No other transaction has run since this one got its ID, so the rows that are not older than it are its own.
+  internal(
+    'digest() returns text',
+    `declare name text; part text; digest text := '';
+    begin
+      for name in select c.oid::regclass::text from ${OWN_LOCKS} and mode = 'RowExclusiveLock' and relkind = 'r' order by 1 loop
+        execute format('select sum(hashtext((t.*)::text)) from only %s t where age(t.xmin) <= 0', name) into part;
+        digest := digest || coalesce(name || part, '');
+      end loop;
+      return digest;
+    end`,
+  ),
+  internal(
+    'sequences() returns table (id oid, next numeric)',
+    `begin
+      return query select seqrelid, last_value::numeric + is_called::int * seqincrement
+      from (select * from pg_sequence where seqrelid not in (select relation from pg_lock_status()
+        where relation is not null and mode like '%ExclusiveLock' and mode <> 'RowExclusiveLock') offset 0) unlocked,
+        pg_get_sequence_data(seqrelid) where last_value is not null;
+    end`,
+  ),
+  internal(
+    'rewind(ids oid[], nexts numeric[], seed float8) returns void',
+    `begin
+      perform setseed(seed);
+      perform setval(id, next::bigint, false) from unnest(ids, nexts) given (id, next)
+        join pg_sequence on seqrelid = id, pg_get_sequence_data(id)
+        where next between seqmin and seqmax and next <> last_value::numeric + is_called::int * seqincrement;
+    end`,
+  ),
+  internal(
+    'backend(out folder text, out database oid, out backend text, out transaction text)',
+    `begin
+      select current_setting('data_directory'), d.oid, split_part(virtualxid, '/', 1), split_part(virtualxid, '/', 2)
+      into folder, database, backend, transaction from pg_lock_status(), pg_database d
+      where pid is not null and locktype = 'virtualxid' and datname = current_database();
+    end`,
+  ),
+];
 
 /** The statements that install the functions. The original of `name` remains as `polder_name`. */
 export const FUNCTIONS = [
@@ -74,6 +130,13 @@ export const FUNCTIONS = [
     'set_config',
     'text, text, boolean',
     'text',
-    `if $3 is not true then perform polder_ask('set', $1); end if; return polder_set_config($1, $2, $3)`,
+    `$2 := polder_set_config($1, $2, $3); perform polder_ask('set', $1, $2, $3::text); return $2`,
   ),
+  replaced(
+    'pg_notify',
+    'text, text',
+    'void',
+    `if polder_ask('notify', $1, $2) = 't' then perform polder_pg_notify($1, $2); end if`,
+  ),
+  ...MULTIPLEXING,
 ].join(';\n');

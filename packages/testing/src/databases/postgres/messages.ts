@@ -63,7 +63,11 @@ export function fieldsOf({ body }: Message): Readonly<Record<string, string>> {
 
 /** Builds the error with which PostgreSQL closes a connection. */
 export function fatal(code: string, sentence: string): Message {
-  return message('E', 'SFATAL', 'VFATAL', `C${code}`, `M${sentence}`, '');
+  return errorResponse(code, sentence, 'FATAL');
+}
+
+export function errorResponse(code: string, sentence: string, severity = 'ERROR'): Message {
+  return message('E', `S${severity}`, `V${severity}`, `C${code}`, `M${sentence}`, '');
 }
 
 /** Quotes text for a statement, whatever `standard_conforming_strings` says. */

@@ -120,14 +120,28 @@ it.each([
   expect((await talk('statements', { sql })).at(-1)).toContain(`NotSimulated: ${name}`);
 });
 
-it('refuses a wait for a lock if the transaction would answer differently after it', async () => {
-  expect((await talk('a wait after nextval')).at(-1)).toContain('NotSimulated: A wait for an advisory lock');
+it.each([
+  ['begin; insert into kept select max(n) + 1 from kept', 'has other rows'],
+  ['begin; delete from kept', '`begin; delete from kept` has another result'],
+  ['begin; declare c cursor for table kept', 'it has a cursor'],
+])('rejects %j by name if a write of another connection changes its replay', async (first, why) => {
+  const last = (await talk('statements', { sql: `${first}\ninsert into kept values (7)\ntable kept` })).at(-1);
+  expect(last).toContain('NotSimulated: A transaction that stays open while other connections work');
+  expect(last).toContain(why);
 });
 
-it('tells which line waits because transactions run one after another', async () => {
-  const story = (await talk('a pool within a transaction', { isTold: true })).join('\n');
-  const [, line] =
-    /runs `select \$1::int from kept`.*another connection has a transaction open` \(.*?:(\d+)\)/.exec(story) ?? [];
+it.each([0, 1])('lostCommit meets the commit of a suspended transaction (moment %i)', async (drawn) => {
+  const faults = once(db.lostCommit().plan(null as never, () => drawn));
+  const lines = await talk('statements', {
+    sql: 'select pg_sleep(0.5)\nselect 1\nbegin; select keep(2)\ntable kept\ncommit\ntable kept',
+    faults,
+  });
+  expect(lines.slice(-4, -1)).toEqual([rows(1), '["ECONNRESET","read ECONNRESET"]', drawn ? rows(1, 2) : rows(1)]);
+});
+
+it('tells which line waits for a lock', async () => {
+  const story = (await talk('a pool that waits for its own transaction', { isTold: true })).join('\n');
+  const [, line] = /runs `update kept set n = \$1.*the lock is taken` \(.*?:(\d+)\)/.exec(story) ?? [];
   expect(story).toMatch(new RegExp(`:${line} +await pool.query`));
   expect(story).not.toMatch(/bytes|\\0/);
 });

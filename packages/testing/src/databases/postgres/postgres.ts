@@ -10,7 +10,7 @@ import { literal } from './messages.ts';
 import { extensionsIn, readScripts, runScript, type SchemaSource } from './schema.ts';
 import { type CommitMoment, type Database, Server } from './server.ts';
 import { reportedSettings, rowsOf } from './settings.ts';
-import { customNamesIn, hidesSet } from './sql-text.ts';
+import { customNamesIn, hidesSet, Routines } from './sql-text.ts';
 
 /** Options of `postgres`. */
 export interface PostgresOptions {
@@ -40,14 +40,16 @@ export interface Postgres extends HostService {
 const LIBRARIES = ['plpgsql', 'dict_snowball'];
 /** ORMs create these when they connect. */
 const DEFAULT_EXTENSIONS = ['citext', 'pgcrypto', 'uuid-ossp'];
+const BLIND_SPOT =
+  'PostgreSQL: the search cannot rule out deadlocks, error 40001, races after the first write or row lock of a transaction, or races within one statement. Only the reads before that write interleave freely, under READ COMMITTED.';
 const CUTS: Readonly<Record<string, CommitMoment>> = {
   resetTheConnectionBeforeTheNextCommit: 'before',
   resetTheConnectionAfterTheNextCommit: 'after',
 };
 
 /**
- * Returns a PostgreSQL server for the option `hosts` of `program`. Its transactions run one after another. `program`
- * rejects with `MissingPackage` if `@electric-sql/pglite` is not installed.
+ * Returns a PostgreSQL server for the option `hosts` of `program`. `program` rejects
+ * with `MissingPackage` if `@electric-sql/pglite` is not installed.
  */
 export function postgres(options: PostgresOptions = {}): Postgres {
   const { schema = '', extensions = [], port = 5432, reliable = false, ...others } = options;
@@ -63,6 +65,7 @@ export function postgres(options: PostgresOptions = {}): Postgres {
   let present: { readonly disk: object; readonly database: Database } | null = null;
   return {
     reliable,
+    blindSpots: [BLIND_SPOT],
     prepare: async (number) => {
       if (member !== 0 && member !== number) {
         complain(`This PostgreSQL is member ${member}, and cannot be member ${number}, too. Call postgres() for each.`);
@@ -79,7 +82,7 @@ export function postgres(options: PostgresOptions = {}): Postgres {
       const { createServer } = load('node:net') as typeof net;
       const secure = (plain: net.Socket) => new (load('node:tls') as typeof tls).TLSSocket(plain, { isServer: true });
       createServer({ allowHalfOpen: true }, (socket) => server.accept(socket, secure)).listen(port);
-      host.mark('a start of PostgreSQL (its transactions run one after another here)');
+      host.mark('a start of PostgreSQL');
     },
     lostCommit: () => ({
       name: 'lostCommit',
@@ -113,11 +116,20 @@ async function prepared(
   rowsOf(engine, 'discard all');
   const sql = scripts.flatMap(({ statements }) => statements.map(({ text }) => text)).join(';\n');
   const setsInRoutines = scripts.some(({ statements }) => statements.some(({ text }) => hidesSet(text)));
+  const routines = new Routines();
+  routines.learn(sql);
   const reported = reportedSettings(engine);
   engine.keep();
   return () => {
     engine.reset();
-    return { engine, reported, customNames: new Set(customNamesIn(sql)), hidesSet: setsInRoutines, lastPid: 0 };
+    return {
+      engine,
+      reported,
+      routines: routines.copy(),
+      customNames: new Set(customNamesIn(sql)),
+      hidesSet: setsInRoutines,
+      lastPid: 0,
+    };
   };
 }
 

@@ -1,20 +1,38 @@
 /**
- * One life of the simulated PostgreSQL: many connections before an engine with one session. A connection has the engine
- * for a turn, which lasts from its first message until it is idle again. So transactions run one after another.
+ * One incarnation of the simulated PostgreSQL: many connections before an engine with one session. One transaction has the
+ * engine at a time. `Scheduler` decides when another gets it, and `Multiplexer` exchanges them.
  */
 import type { Socket } from 'node:net';
 import type { Host } from '../../host.ts';
 import { NotSimulated } from '../../node/refusal.ts';
 import type { Engine } from './engine.ts';
-import { bytesOf, fatal, fieldsOf, type Message, message, messagesIn, textIn } from './messages.ts';
-import { type Lock, type Received, Session, type Statement, tagsIn, toldOf } from './session.ts';
+import { advisoryHolders, CANCELLED, DEADLOCK, isDeadlocked, waitLimit } from './locks.ts';
+import { bytesOf, errorResponse, fatal, fieldsOf, identifier, type Message, message, textIn } from './messages.ts';
+import { isSerializationFailure, Multiplexer } from './multiplexer.ts';
+import { answerQuestion, type Backends, type Execution } from './questions.ts';
+import { FAILING_MESSAGE, FAILING_QUERY } from './replay.ts';
+import { Scheduler } from './scheduler.ts';
+import { type Received, Session, type Statement, tagsIn, toldOf } from './session.ts';
 import { rowsOf, Settings, SqlError } from './settings.ts';
-import { channelsAfter, commitsIn, customNamesIn, hidesSet, refusedIn } from './sql-text.ts';
+import {
+  beginsTransaction,
+  channelsAfter,
+  commitsIn,
+  customNamesIn,
+  endingOf,
+  hidesSet,
+  mayLockTables,
+  type Routines,
+  refusedIn,
+} from './sql-text.ts';
+import { readStartup } from './startup.ts';
+import { emptyTape, Transaction } from './transaction.ts';
 
 /** What the lives of the server in one run share. */
 export interface Database {
   readonly engine: Engine;
   readonly reported: ReadonlyMap<string, string>;
+  readonly routines: Routines;
   /** The settings with a dot in their name that statements have mentioned. */
   readonly customNames: Set<string>;
   /** Whether any statement may change settings, because a function does. */
@@ -24,73 +42,61 @@ export interface Database {
 
 export type CommitMoment = 'before' | 'after';
 
-/** A transaction, or a statement outside of one. */
-interface Turn {
-  readonly session: Session;
-  readonly messages: Received[];
-  readonly answers: Message[];
-  readonly notifications: Message[];
-  /** The channels of the connection if the transaction commits. */
-  channels: ReadonlySet<string>;
-  /** As in `ReadyForQuery`: idle, in a transaction, or in one that has failed. */
-  status: string;
-  changesSettings: boolean;
-  terminatesItself: boolean;
-  usesLocks: boolean;
-  /** Whether a statement has begun that commits changes. */
-  commits: boolean;
-  /** `#written` at its beginning, if a commit is to be cut: a `SELECT` may write, too. */
-  readonly written: string | null;
-  /** How long the statements since the last answer have slept. */
-  sleptUs: number;
-  /** The lock that the present statement could not get, and the limit of its wait. */
-  blocked: { readonly lock: Lock; readonly limitMs: number; readonly error: string } | null;
-}
-
 /** The time between a commit and its answer. Crashes can fall into it. */
 const COMMIT_US = 500;
-const LONG_WAIT_US = 500_000;
-/** A connection whose peer has lost power would hold up all others for ever. */
-const KEEP_ALIVE_MS = 1_000;
-const STARTUP = { protocol3: 196_608, cancel: 80_877_102, tls: 80_877_103, kerberos: 80_877_104, longestBytes: 10_000 };
-const CANCELLED = '57014canceling statement due to user request';
-const STATEMENT_TIMEOUT = '57014canceling statement due to statement timeout';
-const LOCK_TIMEOUT = '55P03canceling statement due to lock timeout';
+const DEADLOCK_TIMEOUT_US = 1_000_000;
 
 const TERMINATED = fatal('57P01', 'terminating connection due to administrator command');
 const LOST = 'the transaction of a connection that is gone';
 const ONE_SESSION = 'the connections of the simulated PostgreSQL share one session';
-const REFUSED_TAGS = /^(?:PREPARE$|DEALLOCATE|DISCARD ALL|CREATE DATABASE)/;
+const REFUSED_TAGS = /^(?:PREPARE|DEALLOCATE|DISCARD ALL|CREATE DATABASE)/;
 
 export class Server {
   readonly #host: Host;
   readonly #database: Database;
+  readonly #multiplexer: Multiplexer;
+  readonly #scheduler: Scheduler;
+  readonly #backends: Backends;
   readonly #sessions = new Set<Session>();
-  /** The connections that have messages, in the order in which they get the engine. */
-  readonly #queue = new Set<Session>();
-  /** What must wait until no turn is running. */
+  /** The open transactions, running or suspended. */
+  readonly #transactions = new Map<Session, Transaction>();
+  /** What must wait until no transaction has the engine. */
   #chores: (() => void)[] = [];
-  #turn: Turn | null = null;
-  /** The connection that had the engine last, and its settings as `Settings.apply` returned them. */
+  #running: Transaction | null = null;
+  #execution: Execution | null = null;
+  /** The connection that had the engine last. */
   #last: Session | null = null;
-  #applied: string | null = null;
   /** Whether the last connection may have left temporary tables or cursors. */
   #mayHaveLeftovers = false;
   #cut: CommitMoment | null = null;
   #clockUs = 0;
+  #cancelWakeUp: (() => void) | null = null;
 
-  /** Takes over the engine from the life before, whose open transaction is lost. */
+  /** Takes over the engine from the previous incarnation, whose open transactions are lost. */
   constructor(host: Host, database: Database) {
     this.#host = host;
     this.#database = database;
-    database.engine.surroundings = {
-      nowUs: () => this.#nowUs(),
-      randomByte: () => host.draw(256),
-      ask: (question) => this.#ask(JSON.parse(question)),
+    const { engine, routines, customNames } = database;
+    const signal: Backends['signal'] = (target, onlyCancels) =>
+      this.#chores.push(() => (onlyCancels ? this.#cancel(target) : this.#close(target, [TERMINATED])));
+    this.#backends = { sessions: this.#sessions, customNames, signal };
+    engine.surroundings = {
+      nowUs: () => taped(this.#execution?.tape.clockUs, this.#nowUs()),
+      randomByte: () => taped(this.#execution?.tape.randomBytes, host.draw(256)),
+      ask: (question) => {
+        // Deferred triggers also run when the multiplexer prepares a transaction.
+        if (this.#execution === null) return 't';
+        return taped(
+          this.#execution.tape.replies,
+          answerQuestion(JSON.parse(question), this.#execution, this.#backends),
+        );
+      },
     };
-    this.#rollBack();
+    const drawSeed = (): number => host.draw(2 ** 30) / 2 ** 30;
+    this.#multiplexer = new Multiplexer(engine, routines, drawSeed);
+    this.#scheduler = new Scheduler(this.#transactions, this.#multiplexer, routines, () => host.nowUs());
     this.#rows('discard all');
-    this.#rows(`select setseed(${host.draw(2 ** 30) / 2 ** 30})`);
+    this.#rows(`select setseed(${drawSeed()})`);
     const unlogged = this.#rows(`select oid::regclass from pg_class where relpersistence = 'u' and relkind = 'r'`);
     // A crash empties these tables. The first life has the rows of the schema.
     if (database.lastPid > 0 && unlogged.length > 0) this.#rows(`truncate ${unlogged.join(', ')}`);
@@ -105,33 +111,17 @@ export class Server {
 
   /** Serves a connection. Its server must allow half-open ones: what a client has sent before its end still runs. */
   accept(socket: Socket, secure: (plain: Socket) => Socket): void {
-    let unread = Buffer.alloc(0);
-    const onData = (bytes: Buffer): void => {
-      unread = Buffer.concat([unread, bytes]);
-      if (unread.length < 8) return;
-      const [length, code] = [unread.readUInt32BE(0), unread.readUInt32BE(4)];
-      if (length < 8 || length > STARTUP.longestBytes) return void socket.destroy();
-      if (unread.length < length) return;
-      const body = unread.subarray(8, length);
-      unread = unread.subarray(length);
-      if (code === STARTUP.kerberos) return void socket.write('N');
-      socket.off('data', onData).off('end', onEnd);
-      if (code === STARTUP.tls) return void socket.write('S', () => this.accept(secure(socket), secure));
-      if (code >> 16 === STARTUP.protocol3 >> 16) return this.#open(socket, body, unread);
-      if (code === STARTUP.cancel && body.length >= 4) this.#cancel(this.#sessionOf(body.readInt32BE(0)));
-      socket.end();
-      this.#work();
-    };
-    const onEnd = (): void => void socket.end();
-    socket.on('data', onData).on('end', onEnd);
-    socket.on('error', () => {}).setKeepAlive(true, KEEP_ALIVE_MS);
+    readStartup(socket, {
+      secure,
+      onStartup: (...startup) => this.#open(...startup),
+      onCancel: (pid) => {
+        this.#cancel([...this.#sessions].find((session) => session.pid === pid));
+        this.#work();
+      },
+    });
   }
 
-  #open(socket: Socket, startup: Buffer, rest: Buffer): void {
-    const parameters = new Map<string, string>();
-    for (const [, name = '', value = ''] of startup.toString().matchAll(/([^\0]+)\0([^\0]*)\0/g)) {
-      parameters.set(name, value);
-    }
+  #open(socket: Socket, parameters: ReadonlyMap<string, string>, rest: Buffer): void {
     if (parameters.has('replication')) return this.#refuse('A connection for replication', ONE_SESSION);
     const session = new Session(++this.#database.lastPid, socket, new Settings(this.#database.engine, parameters));
     this.#sessions.add(session);
@@ -145,7 +135,6 @@ export class Server {
       session.receive(bytes, this.#host.here());
       this.#enqueue(session);
       this.#work();
-      if (this.#queue.has(session)) this.#watchWait(session);
     };
     socket.on('data', receive).on('end', () => receive(bytesOf([message('X')])));
     socket.on('close', () => {
@@ -155,37 +144,30 @@ export class Server {
     receive(rest);
   }
 
-  /** Tells a long wait for the engine. A real server would not wait, so the user must be able to see the reason. */
-  #watchWait(session: Session): void {
-    const [first] = session.inbox;
-    session.cancelLimit = this.#later(LONG_WAIT_US, () => {
-      if (!this.#queue.has(session) || first === undefined || first !== session.inbox[0]) return;
-      const statement = session.statementOf(first) ?? { text: '', values: [] };
-      first.did?.({ ...toldOf(statement, []), result: 'nothing yet: another connection has a transaction open' });
-      this.#host.mark('a long wait that only the simulated PostgreSQL has, behind an open transaction');
-    });
-  }
-
-  #sessionOf(pid: number): Session | undefined {
-    return [...this.#sessions].find((session) => session.pid === pid);
-  }
-
   #enqueue(session: Session): void {
-    if (session.isClosed || session.pause !== null || session === this.#turn?.session) return;
+    if (session.isClosed || session.pause !== null || session === this.#running?.session) return;
     if (session.inbox[0]?.type === 'X') this.#close(session, []);
-    else if (session.inbox.length > 0) this.#queue.add(session);
+    else if (session.hasRequest) this.#scheduler.add(session);
   }
 
   #close(session: Session, last: readonly Message[] | null): void {
     if (!this.#sessions.delete(session)) return;
-    this.#queue.delete(session);
+    this.#scheduler.remove(session);
     session.close(last);
-    if (this.#turn?.session === session) {
-      if (this.#turn.status !== 'I') this.#host.here()?.({ type: 'command', target: LOST, data: 'ROLLBACK' });
-      this.#abandonTurn();
+    session.releases++;
+    const transaction = this.#transactions.get(session);
+    this.#transactions.delete(session);
+    if (transaction !== undefined) {
+      if (transaction.status !== 'I') this.#host.here()?.({ type: 'command', target: LOST, data: 'ROLLBACK' });
+      this.#chores.push(() => this.#multiplexer.release(transaction));
     }
-    this.#chores.push(() => this.#send(session.unprepare()));
-    this.#wakeWaiters();
+    if (transaction === this.#running) {
+      this.#multiplexer.rollBack();
+      // It may have committed settings before its last transaction began.
+      this.#multiplexer.forgetSettings();
+      this.#running = null;
+    }
+    this.#chores.push(() => this.#database.engine.exchange(session.unprepare()));
   }
 
   #cancel(session: Session | undefined): void {
@@ -194,46 +176,80 @@ export class Server {
     else if (session?.pause === 'lock') this.#endWait(session, CANCELLED);
   }
 
-  // ── Turns ───────────────────────────────────────────────────────────────────────────────────────────────────────
+  // ── Transactions ────────────────────────────────────────────────────────────────────────────────────────────────
 
   /** Lets the engine work until every connection waits for its client, a timer or a lock. */
   #work(): void {
+    this.#cancelWakeUp?.();
     for (;;) {
-      if (this.#turn === null) {
-        for (const chore of this.#chores.splice(0)) chore();
-        const [session] = this.#queue;
-        if (session === undefined) return;
-        this.#queue.delete(session);
-        this.#beginTurn(session);
-      } else if (this.#turn.session.pause === null && this.#turn.session.inbox.length > 0) this.#proceed(this.#turn);
-      else return;
+      const running = this.#running;
+      if (running?.session.pause === null && running.session.hasRequest) {
+        this.#proceed(running);
+        continue;
+      }
+      if (running === null) for (const chore of this.#chores.splice(0)) chore();
+      for (const session of this.#sessions) {
+        if (session.pause === 'lock' && session.wait?.holders().length === 0) this.#endWait(session, null);
+      }
+      const next = this.#scheduler.next(running);
+      if (typeof next === 'number') {
+        this.#cancelWakeUp = Number.isFinite(next) ? this.#later(next, () => {}) : null;
+        return;
+      }
+      if (running === null) this.#activate(next);
+      else this.#suspend(running, false);
     }
   }
 
-  #beginTurn(session: Session): void {
+  /** Gives the engine to a connection, for a new transaction or its suspended one. */
+  #activate(session: Session): void {
+    this.#scheduler.admit(session);
     if (this.#last !== session) this.#displace(this.#last);
     this.#last = session;
+    const suspended = this.#transactions.get(session);
+    const transaction = suspended ?? new Transaction(session);
+    const { texts, isSynced } = session.upcoming();
+    if (texts.some(mayLockTables)) this.#multiplexer.guardTables(transaction);
+    transaction.changesSettings ||= this.#database.hidesSet;
+    transaction.written = this.#cut === 'after' ? this.#written() : null;
+    this.#transactions.set(session, transaction);
+    this.#running = transaction;
+    if (suspended !== undefined) {
+      const runs = isSynced && session.inbox.find(({ type }) => 'QES'.includes(type))?.type !== 'S';
+      return this.#resume(transaction, runs && texts.length === 1 ? endingOf(texts[0] as string) : null);
+    }
     try {
-      this.#applied = session.settings.apply(this.#applied);
+      this.#multiplexer.begin(transaction, !isSynced || texts.some(beginsTransaction));
     } catch (error) {
       if (!(error instanceof SqlError)) throw error;
-      return this.#close(session, [fatal(error.code, error.message)]);
+      this.#close(session, [fatal(error.code, error.message)]);
     }
-    this.#turn = {
-      session,
-      messages: [],
-      answers: [],
-      notifications: [],
-      channels: session.channels,
-      status: 'I',
-      changesSettings: this.#database.hidesSet,
-      terminatesItself: false,
-      usesLocks: false,
-      commits: false,
-      written: this.#cut === 'after' ? this.#written() : null,
-      sleptUs: 0,
-      blocked: null,
-    };
+  }
+
+  #resume(transaction: Transaction, ending: 'commit' | 'rollback' | null): void {
+    const isCut = ending === 'commit' && this.#cut === 'before';
+    const divergence = this.#multiplexer.resume(transaction, isCut ? 'rollback' : ending);
+    if (divergence === null) return;
+    if (isSerializationFailure(divergence.answer)) transaction.doom = divergence.answer;
+    else {
+      this.#refuse('A transaction that stays open while other connections work', divergence.message);
+      this.#close(transaction.session, null);
+    }
+  }
+
+  /** See `Multiplexer.suspend`. */
+  #suspend(transaction: Transaction, isAborted: boolean): string[] {
+    if (transaction.hasCommitted) {
+      this.#refuse(
+        'A transaction that begins in the same query as a `COMMIT`, and then waits,',
+        'it cannot be replayed',
+      );
+      this.#close(transaction.session, null);
+      return [];
+    }
+    const timeouts = this.#multiplexer.suspend(transaction, isAborted);
+    this.#running = null;
+    return timeouts;
   }
 
   /** Removes from the engine what the next connection must not see. */
@@ -252,19 +268,24 @@ export class Server {
   }
 
   /** Handles the messages of the connection up to its next `ReadyForQuery`, and answers. */
-  #proceed(turn: Turn): void {
-    const { session } = turn;
-    let isReady = false;
-    while (!isReady && session.inbox.length > 0) {
-      isReady = this.#handle(turn, session.inbox.shift() as Received);
-      if (this.#turn !== turn) return;
+  #proceed(transaction: Transaction): void {
+    const { session } = transaction;
+    if (this.#multiplexer.hasUnguardedTables(transaction) && session.upcoming().texts.some(mayLockTables)) {
+      this.#suspend(transaction, false);
+      if (!session.isClosed) this.#activate(session);
+      return;
     }
-    const isOver = isReady && turn.status === 'I';
-    const commits =
-      isOver && !hasFailed(turn) && (turn.commits || (turn.written !== null && turn.written !== this.#written()));
-    const { sleptUs } = turn;
-    turn.sleptUs = 0;
-    if (isOver) this.#endTurn(turn);
+    let isReady = false;
+    while (!isReady && session.hasRequest) {
+      isReady = this.#handle(transaction, session.inbox.shift() as Received);
+      if (this.#running !== transaction) return;
+    }
+    const isOver = isReady && transaction.status === 'I';
+    const { sleptUs, written, hasFailed } = transaction;
+    const commits = isOver && !hasFailed && (transaction.commits || (written !== null && written !== this.#written()));
+    transaction.sleptUs = 0;
+    transaction.lastActiveUs = this.#host.nowUs();
+    if (isOver) this.#end(transaction);
     if (commits && this.#cut === 'after') return this.#cutCommit(session, 'after');
     const answer = (): void => {
       session.pause = null;
@@ -278,55 +299,86 @@ export class Server {
   }
 
   /** Returns whether the connection is ready for a new query after this message. */
-  #handle(turn: Turn, given: Received): boolean {
-    const { session } = turn;
+  #handle(transaction: Transaction, given: Received): boolean {
+    const { session } = transaction;
     const statement = session.statementOf(given);
-    const runs = statement !== null && (given.type === 'Q' || given.type === 'E');
+    const text = (given.type === 'Q' || given.type === 'E' ? statement?.text : undefined) ?? '';
     if (given.type === 'X') this.#close(session, []);
     else if (!'QPBDECHS'.includes(given.type)) this.#close(session, [fatal('08P01', 'invalid frontend message type')]);
-    else if (runs) this.#prepareFor(turn, statement, given);
-    if (this.#turn !== turn) return false;
-    const { locks } = session;
-    const { usesLocks } = turn;
-    const all = session.perform(given, (messages) => this.#send(messages));
-    if (turn.terminatesItself) {
-      this.#close(session, [TERMINATED]);
-      return false;
-    }
-    if (turn.blocked !== null) {
-      session.locks = locks;
-      this.#block(turn, given, usesLocks || tagsIn([...turn.answers, ...all]).includes('COMMIT'));
-      return false;
-    }
+    else if (text !== '') this.#prepareFor(transaction, statement as Statement, given);
+    if (this.#running !== transaction) return false;
+    const mayWrite = text !== '' && this.#database.routines.mayWrite(text);
+    if (mayWrite) this.#multiplexer.onWrite(transaction);
+    const execution: Execution = { transaction, tape: emptyTape(), effects: [], blocked: null };
+    const all = this.#execute(execution, given, text);
+    if (all === null) return false;
     const answers = all.filter(({ type }) => type !== 'A');
-    turn.notifications.push(...all.filter(({ type }) => type === 'A'));
-    turn.messages.push(given);
-    const ready = answers.find(({ type }) => type === 'Z');
-    turn.status = ready?.body.toString() ?? turn.status;
-    if ('QS'.includes(given.type) && ready === undefined) this.#refuse('A statement that ends PGlite', statement?.text);
-    if (statement !== null) this.#examine(turn, statement, answers);
-    const isNew = this.#passOn(turn, answers);
-    if (isNew && statement !== null && (runs || answers.some(({ type }) => type === 'E'))) {
+    transaction.notifications.push(...all.filter(({ type }) => type === 'A'));
+    const { tape, effects } = execution;
+    transaction.record({
+      message: given,
+      definition: session.definitionOf(given),
+      text,
+      mayWrite,
+      answers,
+      tape,
+      effects,
+    });
+    const isReady = answers.some(({ type }) => type === 'Z');
+    if ('QS'.includes(given.type) && !isReady) this.#refuse('A statement that ends PGlite', statement?.text);
+    if (statement !== null) this.#examine(transaction, statement, answers);
+    session.clearWait();
+    session.answer(answers);
+    if (statement !== null && (text !== '' || answers.some(({ type }) => type === 'E'))) {
       given.did?.(toldOf(statement, answers));
     }
-    return ready !== undefined;
+    return isReady;
+  }
+
+  /** Returns the engine's answers to a message, or null if the message waits for a lock or has ended its connection. */
+  #execute(execution: Execution, given: Received, text: string): Message[] | null {
+    const { transaction } = execution;
+    const { session, doom } = transaction;
+    const { engine } = this.#database;
+    if (doom !== null && 'QPBE'.includes(given.type)) {
+      transaction.doom = null;
+      // A `COMMIT` that fails ends its transaction.
+      if (endingOf(session.statementOf(given)?.text ?? '') === 'commit') this.#multiplexer.rollBack();
+      return replaceError(engine.exchange([given.type === 'Q' ? FAILING_QUERY : FAILING_MESSAGE]), doom);
+    }
+    const { locks } = session;
+    this.#execution = execution;
+    const answers = session.perform(given, (messages) => engine.exchange(messages));
+    this.#execution = null;
+    if (transaction.terminatesItself) {
+      this.#close(session, [TERMINATED]);
+      return null;
+    }
+    if (execution.blocked === null && engine.awaited === null) return answers;
+    const error = session.wait?.error;
+    if (error != null) return replaceError(answers, errorResponse(error.slice(0, 5), error.slice(5)));
+    session.locks = locks;
+    transaction.sleptUs = 0;
+    transaction.hasCommitted ||= tagsIn(answers).includes('COMMIT') || /\bconcurrently\b/i.test(text);
+    this.#block(execution, given);
+    return null;
   }
 
   /** Looks at a statement before it runs. */
-  #prepareFor(turn: Turn, statement: Statement, { did }: Received): void {
-    const refused = refusedIn(statement.text);
+  #prepareFor(transaction: Transaction, statement: Statement, { did }: Received): void {
+    const refused = refusedIn(statement.text, this.#multiplexer.hasGuards);
     if (refused !== undefined) {
       this.#refuse(refused, ONE_SESSION);
-      return this.#close(turn.session, null);
+      return this.#close(transaction.session, null);
     }
-    turn.commits = commitsIn(statement.text, turn.status !== 'I' || tagsIn(turn.answers).includes('BEGIN'));
-    if (!turn.commits || this.#cut !== 'before') return;
+    transaction.commits = commitsIn(statement.text, transaction.status !== 'I' || transaction.hasBegun);
+    if (!transaction.commits || this.#cut !== 'before') return;
     did?.({ ...toldOf(statement, []), error: 'a lost connection' });
-    this.#cutCommit(turn.session, 'before');
+    this.#cutCommit(transaction.session, 'before');
   }
 
   /** Looks at what a statement has done to the session. */
-  #examine(turn: Turn, { text }: Statement, answers: readonly Message[]): void {
+  #examine(transaction: Transaction, { text }: Statement, answers: readonly Message[]): void {
     const database = this.#database;
     const tags = tagsIn(answers);
     const refused = tags.find((tag) => REFUSED_TAGS.test(tag));
@@ -336,51 +388,42 @@ export class Server {
     }
     const error = answers.find(({ type }) => type === 'E');
     if (
-      turn.session.wasDisplaced &&
+      transaction.session.wasDisplaced &&
       /^(?:currval|lastval).* not yet defined/.test((error && fieldsOf(error)['M']) ?? '')
     ) {
       this.#refuse('`currval` or `lastval` outside of the transaction of `nextval`', ONE_SESSION);
     }
+    transaction.trackLocks(text, tags, error !== undefined);
     if (tags.length === 0) return;
+    database.routines.learn(text);
+    transaction.isPinned ||= database.routines.hasHiddenEffects(text);
     database.hidesSet ||= hidesSet(text);
     const sets = tags.some((tag) => /^(?:RE)?SET$/.test(tag)) && /set\s+(?!local\b|transaction\b)/i.test(text);
     if (sets || database.hidesSet) {
-      turn.changesSettings = true;
+      transaction.changesSettings = true;
       for (const name of customNamesIn(text)) database.customNames.add(name);
     }
     this.#mayHaveLeftovers ||= /\b(?:temp|temporary|pg_temp|hold)\b/i.test(text);
-    if (tags.some((tag) => tag.endsWith('LISTEN'))) turn.channels = channelsAfter(turn.channels, text);
+    if (tags.some((tag) => tag.endsWith('LISTEN'))) transaction.channels = channelsAfter(transaction.channels, text);
   }
 
-  /** Gives answers to the client, unless it has had them before a wait. Returns whether they are new. */
-  #passOn(turn: Turn, answers: readonly Message[]): boolean {
-    const { session } = turn;
-    for (const answer of answers) turn.answers.push(answer);
-    const repeated = session.wait?.answered.splice(0, answers.length) ?? [];
-    if (!bytesOf(repeated).equals(bytesOf(answers.slice(0, repeated.length)))) this.#refuseWait();
-    session.answer(answers.slice(repeated.length));
-    const isNew = repeated.length < answers.length;
-    if (isNew) {
-      session.wait?.cancelTimer();
-      session.wait = null;
-    }
-    return isNew;
-  }
-
-  #endTurn(turn: Turn): void {
-    const { session } = turn;
-    this.#turn = null;
-    if (turn.channels !== session.channels && !hasFailed(turn)) {
-      session.channels = turn.channels;
+  #end(transaction: Transaction): void {
+    const { session } = transaction;
+    this.#running = null;
+    this.#transactions.delete(session);
+    session.releaseTransactionLocks();
+    if (transaction.channels !== session.channels && !transaction.hasFailed) {
+      session.channels = transaction.channels;
       // The engine listens for all.
       const channels = [...this.#sessions].flatMap((each) => [...each.channels]);
-      this.#rows(channels.map((channel) => `listen "${channel.replaceAll('"', '""')}"`).join(';'));
+      this.#rows(channels.map((channel) => `listen ${identifier(channel)}`).join(';'));
     }
-    if (turn.changesSettings) {
+    if (transaction.changesSettings) {
       session.settings.read(this.#database.customNames);
-      this.#applied = null;
+      this.#multiplexer.forgetSettings();
     }
-    for (const { body } of turn.notifications) {
+    this.#multiplexer.release(transaction);
+    for (const { body } of transaction.notifications) {
       const [channel] = textIn(body.subarray(4));
       for (const listener of this.#sessions) {
         if (!listener.channels.has(channel)) continue;
@@ -388,19 +431,6 @@ export class Server {
         if (listener.pause === null && listener !== session) listener.flush();
       }
     }
-    this.#wakeWaiters();
-  }
-
-  #abandonTurn(): void {
-    this.#rollBack();
-    // A turn may have committed settings before its last transaction began.
-    if (this.#turn?.changesSettings === true) this.#applied = null;
-    this.#turn = null;
-  }
-
-  /** `Sync` alone would commit the statements before it, so an error comes first. */
-  #rollBack(): void {
-    for (const each of [message('E', 'no such portal', 0), message('S'), message('Q', 'rollback')]) this.#send([each]);
   }
 
   #cutCommit(session: Session, moment: CommitMoment): void {
@@ -416,107 +446,40 @@ export class Server {
     session.cancelLimit = this.#later(1_000 * limitMs, () => this.#close(session, [error]));
   }
 
-  // ── What the replaced functions ask ─────────────────────────────────────────────────────────────────────────────
+  // ── Waits for locks ─────────────────────────────────────────────────────────────────────────────────────────────
 
-  #ask([question, first = '', ...rest]: readonly string[]): string {
-    const turn = this.#turn as Turn;
-    const { session } = turn;
-    switch (question) {
-      case 'lock':
-      case 'try':
-        return this.#lock(turn, { key: first, mode: rest[0] as string }, question === 'lock', rest.slice(1));
-      case 'unlock': {
-        const at = session.locks.findIndex(({ key, mode }) => key === first && mode === rest[0]);
-        if (at < 0) return `?you don't own a lock of type ${rest[0]}`;
-        session.locks = session.locks.toSpliced(at, 1);
-        break;
-      }
-      case 'unlock all':
-        session.locks = [];
-        break;
-      case 'sleep':
-        return sleep(turn, 1_000_000 * Number(first), 1_000 * Number(rest[0]));
-      case 'set':
-        turn.changesSettings = true;
-        if (first.includes('.')) this.#database.customNames.add(first);
-        return 't';
-      case 'pid':
-        return String(session.pid);
-      case 'channels':
-        return JSON.stringify([...session.channels]);
-      default:
-        return this.#signal(question === 'cancel', Number(first));
-    }
-    turn.usesLocks = true;
-    return 't';
-  }
-
-  #signal(onlyCancels: boolean, pid: number): string {
-    const target = this.#sessionOf(pid);
-    if (target === undefined) return `?PID ${pid} is not a PostgreSQL backend process`;
-    if (target === this.#turn?.session) {
-      this.#turn.terminatesItself = !onlyCancels;
-      return `!${CANCELLED}`;
-    }
-    this.#chores.push(() => (onlyCancels ? this.#cancel(target) : this.#close(target, [TERMINATED])));
-    return 't';
-  }
-
-  /** A lock for a transaction is not kept: no other transaction runs before it ends. */
-  #lock(turn: Turn, lock: Lock, waits: boolean, [scope, ...limits]: readonly string[]): string {
-    const { session } = turn;
-    if (this.#isFree(lock, session)) {
-      turn.usesLocks = true;
-      if (scope === 'session') session.locks = [...session.locks, lock];
-      return 't';
-    }
-    if (!waits) return 'f';
-    if (session.wait?.error != null) return `!${session.wait.error}`;
-    const [statementMs = 0, lockMs = 0] = limits.map((limit) => Number(limit) || Number.POSITIVE_INFINITY);
-    const error = lockMs < statementMs ? LOCK_TIMEOUT : STATEMENT_TIMEOUT;
-    turn.blocked = { lock, limitMs: Math.min(statementMs, lockMs), error };
-    return `!${CANCELLED}`;
-  }
-
-  #isFree({ key, mode }: Lock, asking: Session): boolean {
-    const excludes = (held: Lock): boolean => held.key === key && [held.mode, mode].includes('ExclusiveLock');
-    return ![...this.#sessions].some((session) => session !== asking && session.locks.some(excludes));
-  }
-
-  /** The engine cannot stop within a statement. So the transaction is rolled back, and played again when the lock is free. */
-  #block(turn: Turn, given: Received, cannotRepeat: boolean): void {
-    const { session } = turn;
-    const { lock, limitMs, error } = turn.blocked as NonNullable<Turn['blocked']>;
-    if (cannotRepeat) this.#refuseWait();
-    this.#abandonTurn();
-    this.#send(session.unprepare(turn.messages));
-    session.inbox = [...turn.messages, given, ...session.inbox];
+  /** The engine cannot stop within a statement. So the statement has been cancelled, and is retried after the wait. */
+  #block({ transaction, blocked }: Execution, given: Received): void {
+    const { session } = transaction;
+    const { awaited } = this.#database.engine;
+    const timeouts = this.#suspend(transaction, true);
+    if (session.isClosed) return;
+    session.inbox.unshift(given);
     session.pause = 'lock';
     session.flush();
     if (session.wait === null) {
-      given.did?.({ ...toldOf(session.statementOf(given) as Statement, []), result: 'nothing yet: the lock is taken' });
-      const onLimit = (): void => this.#endWait(session, error);
-      const cancelTimer = Number.isFinite(limitMs) ? this.#later(1_000 * limitMs, onLimit) : () => {};
-      session.wait = { lock, answered: [], error: null, cancelTimer };
+      const statement = session.statementOf(given) ?? { text: 'COMMIT', values: [] };
+      given.did?.({ ...toldOf(statement, []), result: 'nothing yet: the lock is taken' });
+      const limit = waitLimit(blocked?.timeouts ?? timeouts);
+      const cancelTimers =
+        limit === null ? [] : [this.#later(1_000 * limit.ms, () => this.#endWait(session, limit.error))];
+      session.wait = { holders: () => [], error: null, cancelTimers };
     }
-    Object.assign(session.wait, { lock, answered: [...turn.answers, ...session.wait.answered] });
-  }
-
-  #wakeWaiters(): void {
-    for (const session of this.#sessions) {
-      if (session.pause === 'lock' && this.#isFree(session.wait?.lock as Lock, session)) this.#endWait(session, null);
+    if (blocked !== null) session.wait.holders = () => advisoryHolders(this.#sessions, blocked.lock, session);
+    else if (awaited !== null) {
+      const holders = this.#multiplexer.holdersOf(awaited).map((holder) => holder.session);
+      const releases = holders.map((holder) => holder.releases);
+      session.wait.holders = () =>
+        holders.filter((it, at) => it !== session && !it.isClosed && it.releases === releases[at]);
     }
+    const checkDeadlock = (): void => void (isDeadlocked(session) && this.#endWait(session, DEADLOCK));
+    session.wait.cancelTimers.push(this.#later(DEADLOCK_TIMEOUT_US, checkDeadlock));
   }
 
   #endWait(session: Session, error: string | null): void {
     if (session.wait !== null) session.wait.error ??= error;
     if (session.pause === 'lock') session.pause = null;
     this.#enqueue(session);
-  }
-
-  #refuseWait(): void {
-    const why = 'the transaction is played again after the wait, and what it did before cannot be repeated';
-    this.#refuse('A wait for an advisory lock in the middle of this transaction', why);
   }
 
   // ── The engine and the host ─────────────────────────────────────────────────────────────────────────────────────
@@ -526,11 +489,7 @@ export class Server {
     const wallUs = Math.round(1_000 * this.#host.wallMs());
     const wasSetBack = wallUs < this.#clockUs - 100_000;
     this.#clockUs = wasSetBack ? wallUs : Math.max(wallUs, this.#clockUs + 1);
-    return this.#clockUs + (this.#turn?.sleptUs ?? 0);
-  }
-
-  #send(messages: readonly Message[]): Message[] {
-    return messages.length === 0 ? [] : messagesIn(this.#database.engine.send(bytesOf(messages))).messages;
+    return this.#clockUs + (this.#execution?.transaction.sleptUs ?? 0);
   }
 
   #rows(sql: string): (string | null)[][] {
@@ -554,16 +513,11 @@ export class Server {
   }
 }
 
-/** Whether the last statement of a turn has failed or rolled back. */
-function hasFailed({ answers }: Turn): boolean {
-  const last = answers.findLast(({ type }) => type === 'C' || type === 'E');
-  return last === undefined || last.type === 'E' || tagsIn([last])[0] === 'ROLLBACK';
+function taped<Value>(tape: Value[] | undefined, value: Value): Value {
+  tape?.push(value);
+  return value;
 }
 
-/** The statement goes on at once with a later clock, and its answer waits. */
-function sleep(turn: Turn, forUs: number, limitUs: number): string {
-  const untilUs = turn.sleptUs + Math.min(Math.ceil(Math.max(0, forUs || 0)), 2 ** 48);
-  const isTooLong = limitUs > 0 && untilUs > limitUs;
-  turn.sleptUs = isTooLong ? limitUs : untilUs;
-  return isTooLong ? `!${STATEMENT_TIMEOUT}` : 't';
+function replaceError(answers: readonly Message[], error: Message): Message[] {
+  return answers.map((answer) => (answer.type === 'E' ? error : answer));
 }

@@ -19,16 +19,16 @@ export interface Received extends Message {
 export interface Lock {
   readonly key: string;
   readonly mode: string;
+  readonly scope: 'session' | 'transaction';
 }
 
-/** A statement that waits for an advisory lock. Its transaction was rolled back, and is played again. */
+/** A statement that waits for a lock. Its transaction is suspended, and the statement is retried. */
 export interface Wait {
-  lock: Lock;
-  /** The answers that the client has had from the first attempt, and that the next one has yet to repeat. */
-  answered: Message[];
-  /** The error with which the wait ends, if it has taken too long or was cancelled. */
+  /** Returns the connections that it waits for. It is retried when there are none. */
+  holders: () => readonly Session[];
+  /** The error with which the wait ends after a timeout, a cancel request or a deadlock. */
   error: string | null;
-  readonly cancelTimer: () => void;
+  readonly cancelTimers: (() => void)[];
 }
 
 const TOLD_ROWS = 3;
@@ -38,7 +38,7 @@ export class Session {
   readonly settings: Settings;
   /** The messages that the engine has not had yet. */
   inbox: Received[] = [];
-  /** The advisory locks that it holds beyond a transaction, each as often as it was taken. */
+  /** The advisory locks that it holds, each as often as it was taken. */
   locks: readonly Lock[] = [];
   channels: ReadonlySet<string> = new Set();
   wait: Wait | null = null;
@@ -47,13 +47,15 @@ export class Session {
   /** Whether another connection has used the engine since this one began to. */
   wasDisplaced = false;
   isClosed = false;
-  /** Stops the timer for its idleness in a transaction, or for its wait for the engine. */
+  /** Counts the times that it has released row or table locks. */
+  releases = 0;
+  /** Stops the timer for its idleness in a transaction. */
   cancelLimit: (() => void) | null = null;
   readonly #socket: Socket;
   #unread: Buffer = Buffer.alloc(0);
   #outbox: Message[] = [];
-  /** The texts of the prepared statements, by the program's names. */
-  readonly #texts = new Map<string, string>();
+  /** The `Parse` messages of the prepared statements from the text on, by the program's names. */
+  readonly #definitions = new Map<string, Buffer>();
   /** The program's names of statements. The engine knows each by the connection and its place in this list. */
   readonly #names: string[] = [];
   readonly #portals = new Map<string, Statement>();
@@ -82,11 +84,50 @@ export class Session {
   /** Ends the connection after these last messages. With null it is reset, and unsent answers are lost. */
   close(last: readonly Message[] | null): void {
     this.isClosed = true;
-    this.wait?.cancelTimer();
+    this.clearWait();
     this.cancelLimit?.();
     if (this.#socket.destroyed) return;
     if (last === null) this.#socket.resetAndDestroy();
     else this.#socket.end(bytesOf([...this.#outbox, ...last]));
+  }
+
+  /** Whether the client waits for answers. Messages before a `Sync` or `Flush` wait for it, so that they run together. */
+  get hasRequest(): boolean {
+    return this.inbox.some(({ type }) => !'PBDEC'.includes(type));
+  }
+
+  clearWait(): void {
+    for (const cancel of this.wait?.cancelTimers ?? []) cancel();
+    this.wait = null;
+  }
+
+  /** Releases what ends with a transaction, or with its failure. */
+  releaseTransactionLocks(): void {
+    this.locks = this.locks.filter(({ scope }) => scope === 'session');
+    this.releases++;
+  }
+
+  /** Returns the SQL of the messages that it has sent up to the next `ReadyForQuery`, and whether they include that. */
+  upcoming(): { readonly texts: string[]; readonly isSynced: boolean } {
+    const end = this.inbox.findIndex(({ type }) => type === 'Q' || type === 'S');
+    const messages = end < 0 ? this.inbox : this.inbox.slice(0, end + 1);
+    // A `Bind` or `Execute` after a `Parse` refers to what that defines, which `statementOf` does not know yet.
+    const parsed = new Set<string>();
+    const texts = messages.flatMap((each, at) => {
+      const [name, rest] = textIn(each.body);
+      if (each.type === 'P') parsed.add(name);
+      const isKnown =
+        each.type === 'B'
+          ? parsed.has(textIn(rest)[0])
+          : each.type === 'E' && messages.slice(0, at).some(({ type }) => type === 'B');
+      return isKnown ? [] : (this.statementOf(each)?.text ?? []);
+    });
+    return { texts, isSynced: end >= 0 };
+  }
+
+  /** Returns the definition of the statement that a `Bind` message names. */
+  definitionOf({ type, body }: Message): Buffer | undefined {
+    return type === 'B' ? this.#definitions.get(textIn(textIn(body)[1])[0]) : undefined;
   }
 
   /** Returns the statement that a message prepares, binds or runs, or null. */
@@ -96,9 +137,9 @@ export class Session {
     if (type === 'P') return { text: textIn(rest)[0], values: [] };
     if (type === 'E') return this.#portals.get(name) ?? null;
     if (type !== 'B') return null;
-    const [statement, formats] = textIn(rest);
+    const [, formats] = textIn(rest);
     const values = formats.length < 2 ? [] : valuesIn(formats.subarray(2 + 2 * formats.readUInt16BE(0)));
-    return { text: this.#texts.get(statement) ?? '', values };
+    return { text: textIn(this.definitionOf({ type, body }) ?? Buffer.alloc(0))[0], values };
   }
 
   /**
@@ -112,7 +153,7 @@ export class Session {
     if (type === 'P') {
       if (first === '') send([this.#closing('')]);
       answers = send([message(type, this.#nameOf(first), rest)]);
-      if (answers.some((answer) => answer.type === '1')) this.#texts.set(first, textIn(rest)[0]);
+      if (answers.some((answer) => answer.type === '1')) this.#definitions.set(first, rest);
     } else if (type === 'B') {
       const [name, values] = textIn(rest);
       this.#portals.set(first, this.statementOf(given) as Statement);
@@ -123,10 +164,9 @@ export class Session {
     return answers.map((answer) => (answer.type === 'E' ? this.#withOwnNames(answer) : answer));
   }
 
-  /** Returns the messages that remove what these messages have prepared; without them, all statements. */
-  unprepare(messages?: readonly Message[]): Message[] {
-    const names = messages?.filter(({ type }) => type === 'P').map(({ body }) => textIn(body)[0]) ?? this.#names;
-    return names.map((name) => this.#closing(name));
+  /** Returns the messages that remove its prepared statements. */
+  unprepare(): Message[] {
+    return this.#names.map((name) => this.#closing(name));
   }
 
   #closing(name: string): Message {

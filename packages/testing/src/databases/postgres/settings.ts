@@ -1,28 +1,32 @@
 /** Gives each connection its own settings. The engine has one set, which is exchanged between two transactions. */
 import type { Engine } from './engine.ts';
-import { bytesOf, fieldsOf, literal, message, messagesIn, valuesIn } from './messages.ts';
+import { fieldsOf, literal, type Message, message, valuesIn } from './messages.ts';
 
 /** What PostgreSQL tells each new connection. */
 const REPORTED = `application_name client_encoding DateStyle default_transaction_read_only in_hot_standby
   integer_datetimes IntervalStyle is_superuser server_encoding server_version standard_conforming_strings TimeZone`;
 /** They come last, because a role may lack the right to set others. */
 const ROLES = ['session_authorization', 'role'];
+export const AS_SUPERUSER = 'set session authorization postgres;reset role;reset all';
 
 /** An error of a statement that the simulator itself has sent. */
 export class SqlError extends Error {
   readonly code: string;
+  readonly answer: Message;
 
-  constructor({ C: code = '', M: sentence }: Readonly<Record<string, string>>) {
+  constructor(answer: Message) {
+    const { C: code = '', M: sentence } = fieldsOf(answer);
     super(sentence);
     this.code = code;
+    this.answer = answer;
   }
 }
 
 /** Runs statements of the simulator's own, and returns their rows. Throws `SqlError`. */
 export function rowsOf(engine: Engine, sql: string): (string | null)[][] {
-  const { messages } = messagesIn(engine.send(bytesOf([message('Q', sql)])));
+  const messages = engine.exchange([message('Q', sql)]);
   const error = messages.find(({ type }) => type === 'E');
-  if (error !== undefined) throw new SqlError(fieldsOf(error));
+  if (error !== undefined) throw new SqlError(error);
   const rows = messages.filter(({ type }) => type === 'D');
   return rows.map(({ body }) => valuesIn(body).map((value) => value?.toString() ?? null));
 }
@@ -100,6 +104,6 @@ export class Settings {
     const calls = [...values]
       .sort(([a], [b]) => ROLES.indexOf(a) - ROLES.indexOf(b))
       .map(([name, value]) => `select polder_set_config(${literal(name)}, ${literal(value)}, false)`);
-    this.#sql = ['set session authorization postgres', 'reset role', 'reset all', ...calls].join(';');
+    this.#sql = [AS_SUPERUSER, ...calls].join(';');
   }
 }

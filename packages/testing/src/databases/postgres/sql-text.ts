@@ -1,4 +1,5 @@
 /** What the server must read from the text of statements, because no answer of the engine shows it in time. */
+import { splitStatements } from './sql-script.ts';
 
 const COMMENTS = /--.*|\/\*[\s\S]*?\*\//g;
 const LISTEN = /(?:^|;)\s*(un)?listen\s+(?:"((?:[^"]|"")+)"|([^\s;]+))/gi;
@@ -17,8 +18,12 @@ const REFUSED: Readonly<Record<string, RegExp>> = {
 };
 
 /** Returns the name of what the simulator refuses in these statements. */
-export function refusedIn(sql: string): string | undefined {
+export function refusedIn(sql: string, hasGuards: boolean): string | undefined {
   const bare = sql.replace(COMMENTS, ' ');
+  // It would wait for a safe snapshot, which is no wait for a lock.
+  if (hasGuards && /^\s*(?:begin|start|set)\b[^;]*(?<!not\s+)\bdeferrable\b/i.test(bare)) {
+    return 'A `DEFERRABLE` transaction beside one that stays open';
+  }
   return Object.entries(REFUSED).find(([, pattern]) => pattern.test(bare))?.[0];
 }
 
@@ -53,4 +58,78 @@ export function channelsAfter(before: ReadonlySet<string>, sql: string): Readonl
     else channels.delete(channel);
   }
   return channels;
+}
+
+const READ =
+  /^[\s(]*(?:select|with|values|table|show|begin|start|set|reset|savepoint|release|rollback|fetch|close|declare)\b/i;
+const WRITE = /\b(?:insert|update|delete|merge|into|share|nextval|setval)\b/i;
+const DML = /^[\s(]*(?:insert|update|delete|merge|commit|end|notify|listen|unlisten)\b/i;
+const ROUTINE_NAME = /^create\s+(?:or\s+replace\s+)?(?:function|procedure)\s+(?:[^\s(]+\.)?"?([^\s("]+)/i;
+
+/** Whether the statements may take a table lock that conflicts with reads or writes. */
+export function mayLockTables(sql: string): boolean {
+  return splitStatements(sql).some(({ text }) => !READ.test(text) && !DML.test(text));
+}
+
+export function beginsTransaction(sql: string): boolean {
+  return /\b(?:begin|start\s+transaction)\b/i.test(sql);
+}
+
+/** Returns how this statement ends its transaction, if that is all that it does. */
+export function endingOf(sql: string): 'commit' | 'rollback' | null {
+  const [, word] =
+    /^\s*(commit|end|rollback|abort)(?:\s+(?:work|transaction))?[\s;]*$/i.exec(sql.replace(COMMENTS, ' ')) ?? [];
+  if (word === undefined) return null;
+  return /^(?:commit|end)$/i.test(word) ? 'commit' : 'rollback';
+}
+
+/** Returns what a statement does to which savepoint, or null. */
+export function savepointCommandOf(sql: string): { readonly verb: string; readonly name: string } | null {
+  const [, verb, quoted, plain = ''] =
+    /^(savepoint|release|rollback(?=.*\sto\s))\b.*?(?:"([^"]+)"|([^\s"]+))$/is.exec(sql) ?? [];
+  return verb === undefined ? null : { verb: verb.toLowerCase(), name: quoted ?? plain.toLowerCase() };
+}
+
+/** The functions and procedures that the schema and the program have created. A `SELECT` that calls one may write. */
+export class Routines {
+  readonly #definitions = new Map<string, string>();
+
+  learn(sql: string): void {
+    if (!/\b(?:function|procedure)\b/i.test(sql)) return;
+    for (const { text } of splitStatements(sql)) {
+      const name = ROUTINE_NAME.exec(text)?.[1]?.toLowerCase();
+      if (name !== undefined) this.#definitions.set(name, `${this.#definitions.get(name) ?? ''} ${text}`);
+    }
+  }
+
+  copy(): Routines {
+    const copy = new Routines();
+    for (const [name, text] of this.#definitions) copy.#definitions.set(name, text);
+    return copy;
+  }
+
+  isCalledBy(sql: string): boolean {
+    return this.#calledBy(sql).length > 0;
+  }
+
+  /** Whether the statements may write or lock rows. It errs towards true. */
+  mayWrite(sql: string): boolean {
+    const writes = ({ text }: { text: string }): boolean =>
+      endingOf(text) === null && (!READ.test(text) || WRITE.test(text));
+    return splitStatements(sql).some(writes) || this.isCalledBy(sql);
+  }
+
+  /** Whether the statements call a routine that changes its transaction in a way that no lock or write shows. */
+  hasHiddenEffects(sql: string): boolean {
+    const reached = new Set(this.#calledBy(sql));
+    for (const definition of reached) for (const next of this.#calledBy(definition)) reached.add(next);
+    return [...reached].some((text) => /(?:\b(?:begin|then|else|loop)|[;$'])\s*(?:set|notify)\s/i.test(text));
+  }
+
+  #calledBy(sql: string): string[] {
+    if (this.#definitions.size === 0) return [];
+    return [...sql.matchAll(/([\w$]+)"?\s*\(/g)].flatMap(
+      ([, name = '']) => this.#definitions.get(name.toLowerCase()) ?? [],
+    );
+  }
 }

@@ -1,0 +1,159 @@
+/**
+ * Random transactions run concurrently in the simulator. Debian's PostgreSQL then runs their statements in the order in
+ * which the simulated server ran them. Each must have the same result there, without waiting for a lock.
+ * `POSTGRES_SEEDS=1000` runs more seeds.
+ */
+import { scenario, seconds } from '@polder/core/simulation';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import type { Did } from '../../host.ts';
+import { program } from '../../node/program.ts';
+import { play } from '../../run.ts';
+import { postgres } from './postgres.ts';
+import { hasRealServer, type RealServer, startRealServer } from './real-server.test-support.ts';
+
+interface Statement {
+  readonly id: string;
+  readonly text: string;
+  readonly isExtended: boolean;
+  readonly afterMs: number;
+}
+
+interface Client {
+  query(sql: string): Promise<unknown>;
+  end(): Promise<void>;
+}
+
+const FIXTURE = new URL('interleavings.fixture.mjs', import.meta.url);
+const { connect, outcomeOf } = (await import(FIXTURE.href)) as {
+  connect(options: object): Promise<Client>;
+  outcomeOf(client: Client, statement: Statement): Promise<string>;
+};
+const SEEDS = Number(process.env['POSTGRES_SEEDS'] ?? 25);
+const SESSIONS = 3;
+const SCHEMA = `
+  create table accounts (id int primary key, n int check (n < 90));
+  insert into accounts select generate_series(1, 3), 0;
+  create table names (name int unique, account int references accounts);
+  create table events (id serial, tx text, key uuid default gen_random_uuid(), at timestamptz default now());
+  create function add_to(int) returns int language sql as 'update accounts set n = n + 1 where id = $1 returning n'`;
+const BEGINS = [
+  ...['begin', 'begin', 'begin', 'start transaction', 'begin read only', `begin; set local lock_timeout = '150ms'`],
+  ...['begin isolation level repeatable read', 'begin; set transaction isolation level repeatable read'],
+];
+
+function planOf(seed: number): Statement[][] {
+  let state = seed * 7_919;
+  const below = (bound: number): number => (state = (state * 48_271) % 2_147_483_647) % bound;
+  const pick = <Item>(items: readonly Item[]): Item => items[below(items.length)] as Item;
+  const query = (tx: string): string => {
+    const id = 1 + below(3);
+    return pick([
+      ...Array(4).fill('select array_agg(n order by id) from accounts'),
+      `select count(*) from names where name = ${id}`,
+      `select count(*), bool_and(at = now()) from events where tx = '${tx}'`,
+      `select nullif(current_setting('app.x', true), '') x`,
+      `select set_config('app.x', '${id}', true)`,
+      `select n from accounts where id = ${id} for ${pick(['update', 'share', 'update nowait', 'update skip locked'])}`,
+      `select pg_${pick(['', 'try_'])}advisory_xact_lock(${below(2)})`,
+      `update accounts set n = ${below(100)} where id = ${id}`,
+      `update accounts set n = n + 1 where id = ${id} returning n`,
+      `with changed as (update accounts set n = n + 2 where id = ${id} returning n) select n from changed`,
+      `select add_to(${id})`,
+      `insert into names values (${id}, ${1 + below(3)}) ${pick(['', 'on conflict do nothing'])}`,
+      `delete from names where name = ${id}`,
+      `insert into events (tx) values ('${tx}') returning id, key volatile`,
+      pick(['savepoint s', 'savepoint s', 'select 1 / 0', `lock names in ${pick(['share', 'access exclusive'])} mode`]),
+    ]);
+  };
+  const transaction = (tx: string): string[] => {
+    if (below(4) === 0) return [query(`${tx} alone`)];
+    const body = Array.from({ length: 1 + below(4) }, () => query(tx));
+    if (below(3) === 0) body.splice(below(body.length), 0, 'savepoint s', query(tx), 'rollback to s');
+    return [pick(BEGINS), ...body, pick(['commit', 'commit', 'commit', 'rollback'])];
+  };
+  const pausesMs = pick([
+    [0, 1, 2],
+    [0, 0, 1, 30],
+    [0, 2, 30, 200],
+  ]);
+  return Array.from({ length: SESSIONS }, (_, session) =>
+    [1, 2, 3, 4]
+      .flatMap((at) => transaction(`${session}-${at}`))
+      .map((sql, at) => ({
+        id: `${session}.${at}`,
+        text: `/* ${session}.${at} */ ${sql}`,
+        isExtended: !sql.includes(';') && below(2) === 0,
+        afterMs: pick(pausesMs),
+      })),
+  );
+}
+
+/** Returns a function that simulates a plan. It returns the IDs of the statements in their order, and their results. */
+async function simulating() {
+  const db = postgres({ schema: SCHEMA });
+  let run = { plan: '', order: new Set<string>(), lines: [] as string[] };
+  const did: Did = (deed) => {
+    const id = /^\/\* (\S+)/.exec('data' in deed ? String(deed.data) : '')?.[1];
+    if (id !== undefined && !JSON.stringify(deed).includes('the lock is taken')) run.order.add(id);
+  };
+  const replicas = await program(FIXTURE, {
+    members: 1,
+    hosts: { db: { ...db, start: (node) => db.start({ ...node, host: { ...node.host, here: () => did } }) } },
+    operation: () => null,
+    env: () => ({ PGHOST: 'db', PGUSER: 'postgres', PLAN: run.plan }),
+    print: (line) => void run.lines.push(line.replace(/^[\d.]+ ms, member 1: /, '')),
+  });
+  return async (plan: readonly Statement[][], seed: number) => {
+    run = { plan: JSON.stringify(plan), order: new Set(), lines: [] };
+    const { violation } = await play(scenario({ replicas, troubleUs: seconds(20) }), seed);
+    const outcomes = new Map(run.lines.map((line) => [line.replace(/ .*/, ''), line.replace(/^\S* /, '')]));
+    return { order: [...run.order], outcomes, violation };
+  };
+}
+
+describe.skipIf(!hasRealServer)('concurrent transactions (apt-get install postgresql)', () => {
+  let real: RealServer;
+  let clients: Client[] = [];
+
+  beforeAll(async () => {
+    real = await startRealServer();
+    const options = { host: real.env.PGHOST, port: real.env.PGPORT, user: 'postgres', lock_timeout: 5 };
+    clients = await Promise.all(Array.from({ length: SESSIONS }, () => connect(options)));
+  });
+  afterAll(async () => {
+    await Promise.all(clients.map((client) => client.end()));
+    await real?.stop();
+  });
+
+  it('have only outcomes that the real server has for the same interleaving', {
+    timeout: 60_000 + 2_000 * SEEDS,
+  }, async () => {
+    const simulate = await simulating();
+    const seen = new Set<string>();
+    let rejected = 0;
+    for (let seed = 1; seed <= SEEDS; seed++) {
+      const plan = planOf(seed);
+      const { order, outcomes, violation } = await simulate(plan, seed);
+      if (violation === null) expect(outcomes.has('done'), `seed ${seed} ends`).toBe(true);
+      else expect(violation.sentence, `seed ${seed}`).toContain('NotSimulated');
+      if (violation !== null) rejected++;
+      for (const client of clients) await client.query('rollback');
+      await clients[0]?.query(
+        `set local lock_timeout = 0; drop schema public cascade; create schema public; ${SCHEMA}`,
+      );
+      const [simulated, expected]: [string[], string[]] = [[], []];
+      for (const id of order) {
+        const statement = plan.flat().find((each) => each.id === id) as Statement;
+        const outcome = await outcomeOf(clients[Number.parseInt(id, 10)] as Client, statement);
+        if (!outcomes.has(id)) continue;
+        seen.add(outcomes.get(id) as string);
+        // The victim of a deadlock waits for a lock, which is all that this order of statements can show.
+        simulated.push(`${statement.text}: ${outcomes.get(id)?.replace('40P01', '55P03')}`);
+        expected.push(`${statement.text}: ${outcome}`);
+      }
+      expect(simulated, `seed ${seed}`).toEqual(expected);
+    }
+    expect(rejected).toBeLessThan(SEEDS / 10);
+    expect([...seen]).toEqual(expect.arrayContaining(['23505', '25P02', '40001', '55P03']));
+  });
+});

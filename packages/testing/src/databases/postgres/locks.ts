@@ -1,0 +1,36 @@
+/** Advisory locks, which the simulator keeps itself, and the graph of waits for locks of any kind. */
+import type { Lock, Session } from './session.ts';
+
+/** Errors that end a wait: the SQLSTATE, followed by the message. */
+export const CANCELLED = '57014canceling statement due to user request';
+export const STATEMENT_TIMEOUT = '57014canceling statement due to statement timeout';
+export const DEADLOCK = '40P01deadlock detected';
+const LOCK_TIMEOUT = '55P03canceling statement due to lock timeout';
+const UNITS_MS: Readonly<Record<string, number>> = { ms: 1, s: 1_000, min: 60_000, h: 3_600_000, d: 86_400_000 };
+
+/** Returns the other connections whose advisory locks conflict with this one. */
+export function advisoryHolders(sessions: Iterable<Session>, { key, mode }: Lock, asking: Session): Session[] {
+  const conflicts = (held: Lock): boolean => held.key === key && [held.mode, mode].includes('ExclusiveLock');
+  return [...sessions].filter((session) => session !== asking && session.locks.some(conflicts));
+}
+
+/** Whether a connection waits for itself through others. */
+export function isDeadlocked(session: Session): boolean {
+  const holdersFor = ({ pause, wait }: Session): readonly Session[] => (pause === 'lock' && wait?.holders()) || [];
+  const reached = new Set(holdersFor(session));
+  for (const holder of reached) for (const next of holdersFor(holder)) reached.add(next);
+  return reached.has(session);
+}
+
+/** Returns when and how a wait times out, from `statement_timeout` and `lock_timeout` as `SHOW` prints them. */
+export function waitLimit(timeouts: readonly string[]): { readonly ms: number; readonly error: string } | null {
+  const [statementMs = Number.POSITIVE_INFINITY, lockMs = Number.POSITIVE_INFINITY] = timeouts.map(
+    (timeout) => parseTimeoutMs(timeout) || Number.POSITIVE_INFINITY,
+  );
+  const ms = Math.min(statementMs, lockMs);
+  return Number.isFinite(ms) ? { ms, error: lockMs < statementMs ? LOCK_TIMEOUT : STATEMENT_TIMEOUT } : null;
+}
+
+export function parseTimeoutMs(timeout: string): number {
+  return Number.parseInt(timeout, 10) * (UNITS_MS[timeout.replace(/^\d+/, '')] ?? 1);
+}

@@ -1,0 +1,435 @@
+/**
+ * Shares the engine's one session among open transactions. A transaction is suspended by rolling it back, and resumed by
+ * replaying its log.
+ *
+ * - Under READ COMMITTED, queries that have neither written nor locked rows leave nothing behind, so they are pruned.
+ * - Otherwise the transaction is left as a prepared transaction, its guard. The guard holds the real row and table
+ *   locks, and hides the writes, until it is rolled back for the replay.
+ * - Under stricter isolation the replay imports the original snapshot. An empty prepared transaction, the horizon,
+ *   marks that snapshot and keeps its row versions from being removed.
+ */
+import type { Engine } from './engine.ts';
+import type { AwaitedLock } from './lock-probe.ts';
+import { fieldsOf, type Message, message, textIn } from './messages.ts';
+import { Divergence, FAILING_MESSAGE, FAILING_QUERY, replay } from './replay.ts';
+import { type Session, tagsIn } from './session.ts';
+import { AS_SUPERUSER, rowsOf, SqlError } from './settings.ts';
+import type { Routines } from './sql-text.ts';
+import { isQuery, isStep, type LogEntry, pruneQueries, statusAfter, type Transaction } from './transaction.ts';
+
+/** What is kept for a transaction from its first suspension to its end. */
+interface Suspension {
+  /** The IDs of its prepared transactions. `tableGuard` holds `tableLocks` while another transaction runs DDL. */
+  guard: number | null;
+  tableGuard: number | null;
+  horizon: number | null;
+  /** Whether committing the guard has the same effect as a replay and `COMMIT`. */
+  isGuardComplete: boolean;
+  /** `LOCK TABLE` statements for the locks of pruned queries. */
+  readonly tableLocks: Set<string>;
+  isolation: string;
+  /** A digest of the rows that it has written, which a replay must reproduce. */
+  digest: string | null;
+  /** What a replay could not reproduce after a write of another transaction. */
+  fragility: string | null;
+  /** Why it cannot be resumed. */
+  divergence: Divergence | null;
+}
+
+const READ_COMMITTED = 'read committed';
+const SERIALIZATION_FAILURE = '40001';
+const LOCK_MODES =
+  'AccessShare RowShare RowExclusive ShareUpdateExclusive Share ShareRowExclusive Exclusive AccessExclusive'.split(' ');
+/** For each of `LOCK_MODES`, the numbers of the modes that conflict with it. */
+const LOCK_CONFLICTS = ['8', '78', '5678', '45678', '34678', '345678', '2345678', '12345678'];
+
+export class Multiplexer {
+  readonly #engine: Engine;
+  readonly #routines: Routines;
+  readonly #drawSeed: () => number;
+  readonly #suspensions = new Map<Transaction, Suspension>();
+  /** The engine's settings as `Settings.apply` returned them. Null if they have changed since. */
+  #applied: string | null = null;
+  /** The sequences and the seed of `random()` when the running transaction got the engine, and its log's length then. */
+  #checkpoint: { readonly sequences: Map<string, string>; readonly seed: number; readonly at: number } | null = null;
+  #lastGid = 0;
+  readonly #gids = new Map<number, string>();
+
+  /** Discards the transactions of the server's previous incarnation. */
+  constructor(engine: Engine, routines: Routines, drawSeed: () => number) {
+    this.#engine = engine;
+    this.#routines = routines;
+    this.#drawSeed = drawSeed;
+    this.rollBack();
+    this.#becomeSuperuser();
+    for (const [gid] of this.#rows('select gid from pg_prepared_xacts')) this.#rows(`rollback prepared '${gid}'`);
+  }
+
+  /** Whether the engine holds any prepared transaction. */
+  get hasGuards(): boolean {
+    return this.#gids.size > 0;
+  }
+
+  /** Gives the engine the settings of a connection. Throws `SqlError` if its startup message had a wrong one. */
+  applySettings(session: Session): void {
+    const present = this.#applied;
+    this.#applied = null;
+    this.#applied = session.settings.apply(present);
+  }
+
+  forgetSettings(): void {
+    this.#applied = null;
+  }
+
+  /** `Sync` alone would commit the statements before it, so an error comes first. */
+  rollBack(): void {
+    for (const each of [FAILING_MESSAGE, message('S'), message('Q', 'rollback')]) this.#engine.exchange([each]);
+  }
+
+  /** Called before a transaction gets the engine. `mayStayOpen` says whether its first messages may leave it open. */
+  begin(transaction: Transaction, mayStayOpen: boolean): void {
+    this.applySettings(transaction.session);
+    this.#checkpoint = null;
+    if (mayStayOpen) this.#restart(transaction, this.#readSequences());
+  }
+
+  /** Whether the running transaction can be suspended at no risk, because it has only read under READ COMMITTED. */
+  canYield(transaction: Transaction): boolean {
+    const { log, status } = transaction;
+    if (transaction.hasCommitted || transaction.unsyncedFrom < log.length) return false;
+    if (status === 'E') return !transaction.hasSavepoint;
+    if (!transaction.isPinned && log.some(isQuery)) this.#inspect(transaction);
+    return !transaction.isPinned;
+  }
+
+  /** Whether a write of another transaction would make this one impossible to resume. */
+  isFragile(transaction: Transaction): boolean {
+    return (this.#suspensions.get(transaction)?.fragility ?? null) !== null;
+  }
+
+  /** Called before a statement that may write. */
+  onWrite(writer: Transaction): void {
+    for (const [transaction, suspension] of this.#suspensions) {
+      if (transaction === writer || suspension.fragility === null) continue;
+      suspension.divergence ??= new Divergence(`it has ${suspension.fragility}, and another connection has written`);
+    }
+  }
+
+  /**
+   * Takes the engine from the running transaction. `isAborted` says that the engine has failed a message that is not in
+   * the log. Returns the transaction's `statement_timeout` and `lock_timeout` in that case.
+   */
+  suspend(transaction: Transaction, isAborted: boolean): string[] {
+    const suspension = this.#suspensionOf(transaction);
+    const unsynced = transaction.log.splice(transaction.unsyncedFrom);
+    const hasFailed = transaction.status === 'E';
+    let timeouts: string[] = [];
+    let sequences: Map<string, string> | null = null;
+    try {
+      if (hasFailed) this.#dropFailure(transaction);
+      if (isAborted || hasFailed || unsynced.length > 0) {
+        this.rollBack();
+        sequences = this.#closeSegment(transaction);
+        this.#replay(transaction, transaction.log);
+        if (isAborted) timeouts = this.#rows('show statement_timeout; show lock_timeout').flat() as string[];
+      }
+      if (transaction.log.some(isQuery)) this.#inspect(transaction);
+      if (transaction.isPinned && transaction.log.some(isQuery)) this.#guard(transaction, suspension);
+      else {
+        this.#engine.exchange([message('Q', 'rollback')]);
+        transaction.log = pruneQueries(transaction.log);
+      }
+    } catch (error) {
+      this.#noteDivergence(suspension, error);
+    }
+    if (sequences !== null) this.#rewind(sequences);
+    transaction.log.push(...unsynced);
+    if (suspension.horizon === null && hasCursor(transaction.log)) suspension.fragility = 'a cursor';
+    if (transaction.changesSettings) this.#applied = null;
+    return timeouts;
+  }
+
+  /**
+   * Gives the engine back to a suspended transaction. `ending` is the statement that it runs next, if that ends it.
+   * Returns why the transaction cannot go on, or null.
+   */
+  resume(transaction: Transaction, ending: 'commit' | 'rollback' | null): Divergence | null {
+    const suspension = this.#suspensionOf(transaction);
+    const { guard, isGuardComplete, horizon } = suspension;
+    // The snapshots of others take every transaction ID below their horizon for one that never commits later.
+    const isOlderThanHorizon = [...this.#suspensions.values()].some((other) => other !== suspension && other.horizon);
+    const commitsGuard = ending === 'commit' && transaction.status === 'T' && isGuardComplete && !isOlderThanHorizon;
+    suspension.guard = this.#finish(guard, commitsGuard ? 'commit' : 'rollback');
+    suspension.tableGuard = this.#finish(suspension.tableGuard);
+    if (commitsGuard || ending === 'rollback') this.#forgetWork(transaction);
+    const { divergence } = suspension;
+    Object.assign(suspension, { isGuardComplete: false, fragility: null, divergence: null });
+    const sequences = transaction.isPinned ? this.#readSequences() : null;
+    this.begin(transaction, sequences === null);
+    try {
+      if (divergence !== null) throw divergence;
+      const synced = transaction.log.slice(0, transaction.unsyncedFrom);
+      this.#replay(transaction, synced);
+      if (suspension.digest !== null && horizon === null && suspension.digest !== this.#digest()) {
+        throw new Divergence('it has other rows to write when the simulator replays it');
+      }
+      if (sequences !== null) this.#restart(transaction, sequences);
+      if (transaction.status === 'E') this.#engine.exchange([FAILING_QUERY]);
+      replay(this.#engine, transaction.log.slice(synced.length), this.#replayOptions(transaction));
+      return null;
+    } catch (error) {
+      if (!(error instanceof Divergence)) throw error;
+      this.rollBack();
+      if (sequences !== null) this.#rewind(sequences);
+      this.#forgetWork(transaction);
+      this.applySettings(transaction.session);
+      this.#replay(transaction, transaction.log);
+      return error;
+    }
+  }
+
+  /** Removes what a transaction has left in the engine. No transaction may be running. */
+  release(transaction: Transaction): void {
+    const suspension = this.#suspensions.get(transaction);
+    this.#suspensions.delete(transaction);
+    for (const xid of [suspension?.guard, suspension?.tableGuard, suspension?.horizon]) this.#finish(xid ?? null);
+  }
+
+  /** Whether other transactions have table locks that the engine does not know of. */
+  hasUnguardedTables(running: Transaction): boolean {
+    return this.#unguarded(running).length > 0;
+  }
+
+  /** Takes the table locks of the pruned queries of others, which only DDL and `LOCK` can conflict with. */
+  guardTables(next: Transaction): void {
+    for (const suspension of this.#unguarded(next)) {
+      this.#becomeSuperuser();
+      this.#rows('begin');
+      for (const sql of suspension.tableLocks) this.#engine.exchange([message('Q', sql)]);
+      suspension.tableGuard = this.#prepare();
+      if (suspension.tableGuard === null) suspension.tableLocks.clear();
+    }
+  }
+
+  /** Returns the suspended transactions that hold a lock. No transaction may be running. */
+  holdersOf(lock: AwaitedLock): Transaction[] {
+    let xids = lock.type === 'transaction' ? [lock.xid] : [...this.#gids.keys()];
+    if (lock.type === 'relation') {
+      const modes = [...(LOCK_CONFLICTS[lock.mode - 1] ?? '')].map((mode) => `'${LOCK_MODES[Number(mode) - 1]}Lock'`);
+      xids = this.#rows(
+        `select own.transactionid from pg_locks held join pg_locks own using (virtualtransaction)
+         where held.relation = ${lock.oid} and held.mode in (${modes.join()}) and own.locktype = 'transactionid'`,
+      ).map(([xid]) => Number(xid));
+    }
+    return [...this.#suspensions]
+      .filter(([, { guard, tableGuard, horizon }]) => xids.some((xid) => [guard, tableGuard, horizon].includes(xid)))
+      .map(([transaction]) => transaction);
+  }
+
+  #suspensionOf(transaction: Transaction): Suspension {
+    const suspension = this.#suspensions.get(transaction) ?? {
+      guard: null,
+      tableGuard: null,
+      horizon: null,
+      isGuardComplete: false,
+      tableLocks: new Set(),
+      isolation: READ_COMMITTED,
+      digest: null,
+      fragility: null,
+      divergence: null,
+    };
+    this.#suspensions.set(transaction, suspension);
+    return suspension;
+  }
+
+  #unguarded(except: Transaction): Suspension[] {
+    return [...this.#suspensions]
+      .filter(([transaction, it]) => transaction !== except && it.tableLocks.size > 0 && it.tableGuard === null)
+      .map(([, suspension]) => suspension);
+  }
+
+  /** Asks the engine what the running transaction holds. This takes a snapshot, so it must have taken one before. */
+  #inspect(transaction: Transaction): void {
+    const suspension = this.#suspensionOf(transaction);
+    const [isolation, isPinned, locks] = this.#rows('select * from polder_inspect()')[0] as string[];
+    suspension.isolation = isolation === 'read uncommitted' ? READ_COMMITTED : (isolation as string);
+    transaction.isPinned ||= isPinned === 't' || suspension.isolation !== READ_COMMITTED || hasCursor(transaction.log);
+    if (!transaction.isPinned) for (const sql of JSON.parse(locks ?? '[]')) suspension.tableLocks.add(sql);
+  }
+
+  /** Leaves the running transaction as a prepared one. */
+  #guard(transaction: Transaction, suspension: Suspension): void {
+    const isStrict = suspension.isolation !== READ_COMMITTED;
+    suspension.digest = isStrict ? null : this.#digest();
+    suspension.guard = this.#prepare(suspension);
+    suspension.isGuardComplete = suspension.guard !== null && !transaction.changesSettings;
+    const sequences = this.#closeSegment(transaction);
+    if (suspension.guard === null && suspension.divergence === null) {
+      this.#replay(transaction, transaction.log, true);
+      suspension.guard = this.#prepare();
+      this.#rewind(sequences);
+      if (suspension.guard === null) suspension.fragility = 'a temporary table, `NOTIFY` or a deferred constraint';
+    }
+    if (isStrict && suspension.horizon === null) {
+      // A serializable horizon also keeps the predicate locks of the transactions that commit after it.
+      this.#rows(`begin isolation level ${suspension.isolation} read write`);
+      suspension.horizon = this.#prepare();
+      if (suspension.horizon === null) suspension.fragility = 'a snapshot';
+    }
+  }
+
+  /** Prepares the running transaction, and returns its ID. Rolls it back and returns null if PostgreSQL rejects that. */
+  #prepare(suspension?: Suspension): number | null {
+    const gid = `polder ${++this.#lastGid}`;
+    const answers = this.#engine.exchange([message('Q', `select pg_current_xact_id(); prepare transaction '${gid}'`)]);
+    const error = answers.find(({ type }) => type === 'E');
+    if (error !== undefined) {
+      this.rollBack();
+      if (suspension !== undefined && isSerializationFailure(error)) suspension.divergence = Divergence.of('', error);
+      return null;
+    }
+    const xid = Number(answers.find(({ type }) => type === 'D')?.body.toString('latin1', 6));
+    this.#gids.set(xid, gid);
+    return xid;
+  }
+
+  #finish(xid: number | null, how: 'commit' | 'rollback' = 'rollback'): null {
+    if (xid === null) return null;
+    this.#becomeSuperuser();
+    this.#rows(`${how} prepared '${this.#gids.get(xid)}'`);
+    this.#gids.delete(xid);
+    return null;
+  }
+
+  /** Reduces a transaction to its `BEGIN`. */
+  #forgetWork(transaction: Transaction): void {
+    const suspension = this.#suspensionOf(transaction);
+    transaction.log = transaction.hasBegun ? [{ sql: 'begin', kind: 'control' }] : [];
+    transaction.isPinned = false;
+    suspension.tableLocks.clear();
+    Object.assign(suspension, { horizon: this.#finish(suspension.horizon), digest: null, divergence: null });
+    this.#checkpoint = null;
+  }
+
+  /** Removes the steps from the error on, so that the engine can run queries in the replayed transaction. */
+  #dropFailure(transaction: Transaction): void {
+    if (!transaction.hasSavepoint) {
+      this.rollBack();
+      this.#forgetWork(transaction);
+      this.applySettings(transaction.session);
+      return;
+    }
+    const from = 1 + transaction.log.findLastIndex((entry) => !isStep(entry) || statusAfter(entry) === 'T');
+    const failed = transaction.log.splice(from);
+    transaction.log.push(...pruneQueries(failed));
+    const savepoint = failed.findLastIndex((entry) => isStep(entry) && tagsIn(entry.answers).includes('SAVEPOINT'));
+    const lost = failed.slice(0, savepoint + 1).find((entry) => isQuery(entry) && isStep(entry) && entry.mayWrite);
+    if (lost !== undefined && isStep(lost)) throw Divergence.of(lost.text);
+  }
+
+  #noteDivergence(suspension: Suspension, error: unknown): void {
+    if (!(error instanceof Divergence || error instanceof SqlError)) throw error;
+    this.rollBack();
+    suspension.divergence = error instanceof Divergence ? error : Divergence.of('', error.answer);
+  }
+
+  /** Replays entries from the beginning of the transaction on. */
+  #replay(transaction: Transaction, entries: readonly LogEntry[], isMuted = false): void {
+    const { horizon, isolation } = this.#suspensionOf(transaction);
+    const [first] = entries;
+    // A rewind takes a snapshot, after which `SET TRANSACTION` would fail. So the first one precedes `BEGIN`.
+    const rewinds = first !== undefined && !isStep(first) && first.kind === 'rewind' ? 1 : 0;
+    const options = { ...this.#replayOptions(transaction), isMuted };
+    replay(this.#engine, entries.slice(0, rewinds), options);
+    if (horizon !== null) {
+      const sql = `begin isolation level ${isolation}; set transaction snapshot '${this.#writeSnapshot(horizon, isolation === 'serializable')}'`;
+      replay(this.#engine, [{ sql, kind: 'control' }], options);
+    }
+    replay(this.#engine, entries.slice(rewinds), options);
+  }
+
+  #replayOptions(transaction: Transaction) {
+    // Under SERIALIZABLE even a statement without rows takes predicate locks.
+    const isSerializable = this.#suspensionOf(transaction).isolation === 'serializable';
+    return {
+      startUs: transaction.startUs ?? this.#engine.surroundings.nowUs(),
+      isSkippable: (sql: string) => !isSerializable && !/^\s*with\b/i.test(sql) && !this.#routines.isCalledBy(sql),
+    };
+  }
+
+  /**
+   * Writes the file that `pg_export_snapshot` would have written just before the horizon, and returns its name. The
+   * exporter must still be running, so the file names the engine's next transaction, which imports it.
+   */
+  #writeSnapshot(horizon: number, isSerializable: boolean): string {
+    const [folder, database, backend, last] = this.#rows('select * from polder_backend()')[0] as string[];
+    const running = [...this.#gids.keys()].filter((xid) => xid < horizon);
+    const lines = [
+      ...[`vxid:${backend}/${Number(last) + 1}`, 'pid:1', `dbid:${database}`, `iso:${isSerializable ? 3 : 2}`, 'ro:0'],
+      ...[`xmin:${Math.min(horizon, ...running)}`, `xmax:${horizon}`, `xcnt:${running.length}`],
+      ...[...running.map((xid) => `xip:${xid}`), 'sof:1', 'sxcnt:0', 'rec:0', ''],
+    ];
+    this.#engine.writeFile(`${folder}/pg_snapshots/0`, lines.join('\n'));
+    return '0';
+  }
+
+  /** Sets the sequences and `random()` for the steps to come, and notes their state. */
+  #restart(transaction: Transaction, sequences: Map<string, string>): void {
+    const seed = this.#rewind(transaction.isPinned ? sequences : new Map());
+    this.#checkpoint = { sequences, seed, at: transaction.isPinned ? transaction.unsyncedFrom : 0 };
+  }
+
+  /** Sets sequences, and returns the new seed of `random()`. */
+  #rewind(sequences: ReadonlyMap<string, string>): number {
+    const seed = this.#drawSeed();
+    this.#rows(rewindSql(sequences, seed));
+    return seed;
+  }
+
+  /** Logs how to rewind what the transaction has drawn since it got the engine, and returns the present sequences. */
+  #closeSegment(transaction: Transaction): Map<string, string> {
+    const present = this.#readSequences();
+    if (this.#checkpoint === null) return present;
+    const { sequences, seed, at } = this.#checkpoint;
+    const drawn = new Map([...sequences].filter(([oid, next]) => present.get(oid) !== next));
+    transaction.log.splice(at, 0, { sql: rewindSql(drawn, seed), kind: 'rewind' });
+    this.#checkpoint = null;
+    return present;
+  }
+
+  /** Returns the next value of each sequence by its OID. */
+  #readSequences(): Map<string, string> {
+    return new Map(this.#rows('select * from polder_sequences()') as [string, string][]);
+  }
+
+  #digest(): string {
+    return String(this.#rows('select polder_digest()'));
+  }
+
+  #becomeSuperuser(): void {
+    if (this.#applied === AS_SUPERUSER) return;
+    this.#rows(AS_SUPERUSER);
+    this.#applied = AS_SUPERUSER;
+  }
+
+  #rows(sql: string): (string | null)[][] {
+    return rowsOf(this.#engine, sql);
+  }
+}
+
+/** Whether SERIALIZABLE has found a conflict, which it may report at any statement of a transaction. */
+export function isSerializationFailure(answer: Message | undefined): answer is Message {
+  const { C: code, F: file } = answer === undefined ? ({} as Record<string, string>) : fieldsOf(answer);
+  return code === SERIALIZATION_FAILURE && file === 'predicate.c';
+}
+
+function rewindSql(sequences: ReadonlyMap<string, string>, seed: number): string {
+  return `select polder_rewind('{${[...sequences.keys()]}}', '{${[...sequences.values()]}}', ${seed})`;
+}
+
+/** A cursor or a suspended portal keeps the snapshot of its query. */
+function hasCursor(log: readonly LogEntry[]): boolean {
+  const opens = ({ type, body }: Message): boolean =>
+    type === 's' || (type === 'C' && textIn(body)[0] === 'DECLARE CURSOR');
+  return log.some((entry) => isStep(entry) && entry.answers.some(opens));
+}

@@ -1,0 +1,94 @@
+/** Answers the functions that `functions.ts` has replaced, for the statement that is running. */
+import { advisoryHolders, CANCELLED, parseTimeoutMs, STATEMENT_TIMEOUT } from './locks.ts';
+import { literal } from './messages.ts';
+import type { Lock, Session } from './session.ts';
+import type { Tape, Transaction } from './transaction.ts';
+
+/** The handling of one message of a client. */
+export interface Execution {
+  readonly transaction: Transaction;
+  readonly tape: Tape;
+  /** See `Step.effects`. */
+  readonly effects: string[];
+  /** The advisory lock that the statement could not get, with its `statement_timeout` and `lock_timeout`. */
+  blocked: { readonly lock: Lock; readonly timeouts: readonly string[] } | null;
+}
+
+/** What the answers need of the server. */
+export interface Backends {
+  readonly sessions: ReadonlySet<Session>;
+  readonly customNames: Set<string>;
+  /** Cancels the statement of another connection, or terminates it. */
+  signal(target: Session, onlyCancels: boolean): void;
+}
+
+export function answerQuestion(words: readonly (string | null)[], execution: Execution, backends: Backends): string {
+  const [question, first = '', second = '', ...rest] = words as readonly string[];
+  const { transaction, effects } = execution;
+  const { session } = transaction;
+  switch (question) {
+    case 'lock':
+    case 'try': {
+      const lock = { key: first, mode: second, scope: rest[0] as Lock['scope'] };
+      if (advisoryHolders(backends.sessions, lock, session).length === 0) {
+        session.locks = [...session.locks, lock];
+        return 't';
+      }
+      if (question === 'try') return 'f';
+      if (session.wait?.error != null) return `!${session.wait.error}`;
+      execution.blocked = { lock, timeouts: rest.slice(1) };
+      return `!${CANCELLED}`;
+    }
+    case 'unlock': {
+      const at = session.locks.findIndex(
+        ({ key, mode, scope }) => key === first && mode === second && scope === 'session',
+      );
+      if (at < 0) return `?you don't own a lock of type ${second}`;
+      session.locks = session.locks.toSpliced(at, 1);
+      return 't';
+    }
+    case 'unlock all':
+      session.locks = session.locks.filter(({ scope }) => scope !== 'session');
+      return 't';
+    case 'sleep':
+      return sleep(transaction, 1_000_000 * Number(first), 1_000 * parseTimeoutMs(second));
+    case 'set':
+      effects.push(`select polder_set_config(${quote(first)}, ${quote(second)}, ${rest[0] === 'true'})`);
+      if (rest[0] === 'true') return 't';
+      transaction.changesSettings = true;
+      if (first?.includes('.')) backends.customNames.add(first);
+      return 't';
+    case 'notify':
+      effects.push(`select pg_notify(${quote(first)}, ${quote(second)})`);
+      return 't';
+    case 'pid':
+      return String(session.pid);
+    case 'channels':
+      return JSON.stringify([...session.channels]);
+    default:
+      return signal(transaction, question === 'cancel', Number(first), backends);
+  }
+}
+
+function quote(value: string | null): string {
+  return value === null ? 'null' : literal(value);
+}
+
+function signal(transaction: Transaction, onlyCancels: boolean, pid: number, backends: Backends): string {
+  const target = [...backends.sessions].find((session) => session.pid === pid);
+  if (target === undefined) return `?PID ${pid} is not a PostgreSQL backend process`;
+  if (target === transaction.session) {
+    transaction.terminatesItself = !onlyCancels;
+    return `!${CANCELLED}`;
+  }
+  backends.signal(target, onlyCancels);
+  return 't';
+}
+
+/** The statement goes on immediately with a later clock, and its answer waits. */
+function sleep(transaction: Transaction, forUs: number, limitUs: number): string {
+  const untilUs = transaction.sleptUs + Math.min(Math.ceil(Math.max(0, forUs || 0)), 2 ** 48);
+  const isTooLong = limitUs > 0 && untilUs > limitUs;
+  transaction.sleptUs = isTooLong ? limitUs : untilUs;
+  return isTooLong ? `!${STATEMENT_TIMEOUT}` : 't';
+}

@@ -1,0 +1,105 @@
+/** Sends the log of a transaction to the engine again, with the clock and randomness of the first time. */
+import type { Engine } from './engine.ts';
+import { bytesOf, fieldsOf, type Message, message, textIn } from './messages.ts';
+import { tagsIn } from './session.ts';
+import { splitStatements } from './sql-script.ts';
+import { emptyTape, isStep, type LogEntry, type Step, type Tape, undoneEntries } from './transaction.ts';
+
+/** A replayed statement has not done what the client was told. */
+export class Divergence extends Error {
+  /** The error of the replayed statement, if it had one. */
+  readonly answer: Message | undefined;
+
+  constructor(why: string, answer?: Message) {
+    super(why);
+    this.answer = answer;
+  }
+
+  static of(sql: string, answer?: Message): Divergence {
+    const what = sql === '' ? 'a statement' : `\`${sql}\``;
+    const result = answer === undefined ? 'has another result' : `fails (${fieldsOf(answer)['M']})`;
+    return new Divergence(`${what} ${result} when the simulator replays the transaction`, answer);
+  }
+}
+
+/** Fail the open transaction: as a simple query does, and as a message does after which all is skipped until `Sync`. */
+export const FAILING_QUERY = message('Q', 'fail');
+export const FAILING_MESSAGE = message('E', 'no such portal', 0);
+
+const NO_ROWS = /^(?:SELECT|UPDATE|DELETE|INSERT 0) 0$/;
+const errorIn = (answers: readonly Message[]): Message | undefined => answers.find(({ type }) => type === 'E');
+const resultOf = (answers: readonly Message[]): Buffer => bytesOf(answers.filter(({ type }) => 'DC'.includes(type)));
+
+export interface ReplayOptions {
+  /** The value of `now()`. */
+  readonly startUs: number;
+  /** Whether `NOTIFY` and `LISTEN` are left out, because `PREPARE TRANSACTION` rejects them. */
+  readonly isMuted?: boolean;
+  /** Whether a statement may be left out if it has affected no rows. */
+  readonly isSkippable: (sql: string) => boolean;
+}
+
+/**
+ * Throws `Divergence`. A plain read may return other rows, because the client has had its result. What a savepoint has
+ * undone may even fail; it runs only to draw the same sequence values.
+ */
+export function replay(engine: Engine, entries: readonly LogEntry[], options: ReplayOptions): void {
+  const undone = undoneEntries(entries);
+  for (const entry of entries) {
+    try {
+      replayEntry(engine, entry, options);
+    } catch (error) {
+      if (!(error instanceof Divergence && undone.has(entry))) throw error;
+    }
+  }
+}
+
+function replayEntry(engine: Engine, entry: LogEntry, { startUs, isMuted = false, isSkippable }: ReplayOptions): void {
+  const send = (given: Message, tape = emptyTape()): Message[] => sendWithTape(engine, given, tape, startUs, isMuted);
+  const sql = isStep(entry) ? entry.text : entry.sql;
+  const statements = isMuted ? splitStatements(sql).map(({ text }) => text) : [];
+  const unmuted = statements.filter((text) => !/^(?:notify|listen|unlisten)\b/i.test(text));
+  if (unmuted.length < statements.length) {
+    if (unmuted.length > 0) send(message('Q', unmuted.join(';')), isStep(entry) ? entry.tape : undefined);
+  } else if (!isStep(entry)) {
+    const error = errorIn(send(message('Q', sql)));
+    if (error !== undefined && entry.kind === 'control') throw Divergence.of(sql, error);
+  } else if (!(NO_ROWS.test(tagsIn(entry.answers).join()) && isSkippable(sql))) replayStep(entry, send);
+}
+
+function replayStep(step: Step, send: (given: Message, tape?: Tape) => Message[]): void {
+  const { type, body } = step.message;
+  let answers: Message[] = [];
+  if (type === 'B' && step.definition !== undefined) {
+    // The client may have replaced or closed its statement. No connection uses the engine's unnamed one.
+    const [portal, rest] = textIn(body);
+    answers = send(message('P', '', step.definition));
+    answers.push(...send(message('B', portal, '', textIn(rest)[1]), step.tape));
+  } else if ('QES'.includes(type) || (type === 'C' && textIn(body)[0].startsWith('P'))) {
+    answers = send(step.message, step.tape);
+  }
+  const error = errorIn(answers);
+  if (errorIn(step.answers) !== undefined) {
+    if (error === undefined) send(type === 'Q' ? FAILING_QUERY : FAILING_MESSAGE);
+  } else if (error !== undefined || (step.mayWrite && !resultOf(answers).equals(resultOf(step.answers)))) {
+    throw Divergence.of(step.text, error);
+  }
+}
+
+function sendWithTape(engine: Engine, given: Message, tape: Tape, startUs: number, isMuted: boolean): Message[] {
+  const live = engine.surroundings;
+  let [clock, random, reply] = [0, 0, 0];
+  engine.surroundings = {
+    nowUs: () => tape.clockUs[clock++] ?? tape.clockUs.at(-1) ?? startUs,
+    randomByte: () => tape.randomBytes[random++] ?? live.randomByte(),
+    ask: (question) => {
+      const recorded = tape.replies[reply++] ?? 't';
+      return isMuted && question.startsWith('["notify"') ? 'f' : recorded;
+    },
+  };
+  try {
+    return engine.exchange([given]);
+  } finally {
+    engine.surroundings = live;
+  }
+}

@@ -1,0 +1,41 @@
+/** The start of a connection: TLS negotiation, cancel requests and the startup message. */
+import type { Socket } from 'node:net';
+
+export interface StartupHandler {
+  /** Wraps a socket in TLS. */
+  secure(plain: Socket): Socket;
+  /** Takes over the socket. `rest` are the bytes that followed the startup message. */
+  onStartup(socket: Socket, parameters: ReadonlyMap<string, string>, rest: Buffer): void;
+  onCancel(pid: number): void;
+}
+
+/** A connection whose peer has lost power would hold its locks for ever. */
+const KEEP_ALIVE_MS = 1_000;
+const STARTUP = { protocol3: 196_608, cancel: 80_877_102, tls: 80_877_103, kerberos: 80_877_104, maxBytes: 10_000 };
+
+export function readStartup(socket: Socket, handler: StartupHandler): void {
+  let unread = Buffer.alloc(0);
+  const onData = (bytes: Buffer): void => {
+    unread = Buffer.concat([unread, bytes]);
+    if (unread.length < 8) return;
+    const [length, code] = [unread.readUInt32BE(0), unread.readUInt32BE(4)];
+    if (length < 8 || length > STARTUP.maxBytes) return void socket.destroy();
+    if (unread.length < length) return;
+    const body = unread.subarray(8, length);
+    unread = unread.subarray(length);
+    if (code === STARTUP.kerberos) return void socket.write('N');
+    socket.off('data', onData).off('end', onEnd);
+    if (code === STARTUP.tls) return void socket.write('S', () => readStartup(handler.secure(socket), handler));
+    if (code >> 16 === STARTUP.protocol3 >> 16) return handler.onStartup(socket, parseParameters(body), unread);
+    socket.end();
+    if (code === STARTUP.cancel && body.length >= 4) handler.onCancel(body.readInt32BE(0));
+  };
+  const onEnd = (): void => void socket.end();
+  socket.on('data', onData).on('end', onEnd);
+  socket.on('error', () => {}).setKeepAlive(true, KEEP_ALIVE_MS);
+}
+
+function parseParameters(body: Buffer): ReadonlyMap<string, string> {
+  const pairs = [...body.toString().matchAll(/([^\0]+)\0([^\0]*)\0/g)];
+  return new Map(pairs.map(([, name = '', value = '']) => [name, value]));
+}
