@@ -264,6 +264,20 @@ export const compared = {
     await each(b, 'select count(distinct key) a, count(distinct r) b from t');
     say(heard);
   },
+  'a migration stays open while others read and wait': async () => {
+    const [a, b] = await two();
+    await each(a, 'create table t (id serial)', 'create table u (id serial)', 'begin', 'insert into t default values');
+    await each(
+      a,
+      'truncate t restart identity',
+      'create table v (id serial)',
+      'insert into v default values returning id',
+    );
+    await each(b, 'insert into u default values returning id', 'table v', 'set lock_timeout = 200', 'table t');
+    await each(a, 'insert into t default values returning id', 'insert into v default values returning id', 'commit');
+    await each(a, 'begin', 'table u');
+    await each(b, 'table t', 'table v', 'drop table u', 'drop table t');
+  },
   'a deadlock fails the transaction that has waited longest': async () => {
     const [a, b] = await two();
     await each(a, 'create table t as select generate_series(1, 2) n', 'begin', 'select from t where n = 1 for update');

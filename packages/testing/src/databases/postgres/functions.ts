@@ -48,6 +48,8 @@ const internal = (head: string, body: string): string =>
   `create function pg_catalog.polder_${head} language plpgsql security definer set search_path = pg_catalog as $$ ${body} $$`;
 /** The locks of the running transaction on relations of the program. Those of prepared transactions have no `pid`. */
 const OWN_LOCKS = `pg_lock_status() l join pg_class c on c.oid = l.relation where l.pid is not null and l.relation >= 16384`;
+const UNLOCKED_SEQUENCES = `pg_sequence where seqrelid not in (select relation from pg_lock_status()
+  where relation is not null and mode like '%ExclusiveLock' and mode <> 'RowExclusiveLock')`;
 
 /** What `Multiplexer` asks of the engine. */
 const MULTIPLEXING = [
@@ -78,8 +80,7 @@ const MULTIPLEXING = [
     'sequences() returns table (id oid, next numeric)',
     `begin
       return query select seqrelid, last_value::numeric + is_called::int * seqincrement
-      from (select * from pg_sequence where seqrelid not in (select relation from pg_lock_status()
-        where relation is not null and mode like '%ExclusiveLock' and mode <> 'RowExclusiveLock') offset 0) unlocked,
+      from (select * from ${UNLOCKED_SEQUENCES} offset 0) unlocked,
         pg_get_sequence_data(seqrelid) where last_value is not null;
     end`,
   ),
@@ -87,8 +88,10 @@ const MULTIPLEXING = [
     'rewind(ids oid[], nexts numeric[], seed float8) returns void',
     `begin
       perform setseed(seed);
+      if ids = '{}' then return; end if;
       perform setval(id, next::bigint, false) from unnest(ids, nexts) given (id, next)
-        join pg_sequence on seqrelid = id, pg_get_sequence_data(id)
+        join (select * from ${UNLOCKED_SEQUENCES} and seqrelid = any (ids) offset 0) unlocked on seqrelid = id,
+        pg_get_sequence_data(seqrelid)
         where next between seqmin and seqmax and next <> last_value::numeric + is_called::int * seqincrement;
     end`,
   ),

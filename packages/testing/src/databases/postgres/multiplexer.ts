@@ -27,6 +27,8 @@ interface Suspension {
   isGuardComplete: boolean;
   /** `LOCK TABLE` statements for the locks of pruned queries. */
   readonly tableLocks: Set<string>;
+  /** The OIDs of the sequences that it has drawn from, which a replay rewinds. */
+  readonly drawn: Set<string>;
   isolation: string;
   /** A digest of the rows that it has written, which a replay must reproduce. */
   digest: string | null;
@@ -142,7 +144,7 @@ export class Multiplexer {
     } catch (error) {
       this.#noteDivergence(suspension, error);
     }
-    if (sequences !== null) this.#rewind(sequences);
+    if (sequences !== null) this.#restore(transaction, sequences);
     transaction.log.push(...unsynced);
     if (suspension.horizon === null && hasCursor(transaction.log)) suspension.fragility = 'a cursor';
     if (transaction.changesSettings) this.#applied = null;
@@ -180,7 +182,7 @@ export class Multiplexer {
     } catch (error) {
       if (!(error instanceof Divergence)) throw error;
       this.rollBack();
-      if (sequences !== null) this.#rewind(sequences);
+      if (sequences !== null) this.#restore(transaction, sequences);
       this.#forgetWork(transaction);
       this.applySettings(transaction.session);
       this.#replay(transaction, transaction.log);
@@ -215,7 +217,9 @@ export class Multiplexer {
   holdersOf(lock: AwaitedLock): Transaction[] {
     let xids = lock.type === 'transaction' ? [lock.xid] : [...this.#gids.keys()];
     if (lock.type === 'relation') {
-      const modes = [...(LOCK_CONFLICTS[lock.mode - 1] ?? '')].map((mode) => `'${LOCK_MODES[Number(mode) - 1]}Lock'`);
+      const modes = (LOCK_CONFLICTS[lock.mode - 1] ?? '')
+        .split('')
+        .map((mode) => `'${LOCK_MODES[Number(mode) - 1]}Lock'`);
       xids = this.#rows(
         `select own.transactionid from pg_locks held join pg_locks own using (virtualtransaction)
          where held.relation = ${lock.oid} and held.mode in (${modes.join()}) and own.locktype = 'transactionid'`,
@@ -233,6 +237,7 @@ export class Multiplexer {
       horizon: null,
       isGuardComplete: false,
       tableLocks: new Set(),
+      drawn: new Set(),
       isolation: READ_COMMITTED,
       digest: null,
       fragility: null,
@@ -267,7 +272,7 @@ export class Multiplexer {
     if (suspension.guard === null && suspension.divergence === null) {
       this.#replay(transaction, transaction.log, true);
       suspension.guard = this.#prepare();
-      this.#rewind(sequences);
+      this.#restore(transaction, sequences);
       if (suspension.guard === null) suspension.fragility = 'a temporary table, `NOTIFY` or a deferred constraint';
     }
     if (isStrict && suspension.horizon === null) {
@@ -375,14 +380,15 @@ export class Multiplexer {
 
   /** Sets the sequences and `random()` for the steps to come, and notes their state. */
   #restart(transaction: Transaction, sequences: Map<string, string>): void {
-    const seed = this.#rewind(transaction.isPinned ? sequences : new Map());
+    const seed = this.#restore(transaction, sequences);
     this.#checkpoint = { sequences, seed, at: transaction.isPinned ? transaction.unsyncedFrom : 0 };
   }
 
-  /** Sets sequences, and returns the new seed of `random()`. */
-  #rewind(sequences: ReadonlyMap<string, string>): number {
+  /** Undoes the rewinds of a replay, and returns the new seed of `random()`. */
+  #restore(transaction: Transaction, sequences: ReadonlyMap<string, string>): number {
     const seed = this.#drawSeed();
-    this.#rows(rewindSql(sequences, seed));
+    const drawn = this.#suspensions.get(transaction)?.drawn;
+    this.#rows(rewindSql(new Map([...sequences].filter(([oid]) => drawn?.has(oid))), seed));
     return seed;
   }
 
@@ -391,7 +397,8 @@ export class Multiplexer {
     const present = this.#readSequences();
     if (this.#checkpoint === null) return present;
     const { sequences, seed, at } = this.#checkpoint;
-    const drawn = new Map([...sequences].filter(([oid, next]) => present.get(oid) !== next));
+    const drawn = new Map([...sequences].filter(([oid, next]) => present.has(oid) && present.get(oid) !== next));
+    for (const oid of drawn.keys()) this.#suspensionOf(transaction).drawn.add(oid);
     transaction.log.splice(at, 0, { sql: rewindSql(drawn, seed), kind: 'rewind' });
     this.#checkpoint = null;
     return present;

@@ -82,7 +82,6 @@ export function postgres(options: PostgresOptions = {}): Postgres {
       const { createServer } = load('node:net') as typeof net;
       const secure = (plain: net.Socket) => new (load('node:tls') as typeof tls).TLSSocket(plain, { isServer: true });
       createServer({ allowHalfOpen: true }, (socket) => server.accept(socket, secure)).listen(port);
-      host.mark('a start of PostgreSQL');
     },
     lostCommit: () => ({
       name: 'lostCommit',

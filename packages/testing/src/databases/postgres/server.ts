@@ -467,10 +467,16 @@ export class Server {
     }
     if (blocked !== null) session.wait.holders = () => advisoryHolders(this.#sessions, blocked.lock, session);
     else if (awaited !== null) {
-      const holders = this.#multiplexer.holdersOf(awaited).map((holder) => holder.session);
+      const holders = this.#multiplexer
+        .holdersOf(awaited)
+        .map((holder) => holder.session)
+        .filter((holder) => holder !== session);
+      if (holders.length === 0) {
+        this.#refuse('A wait for this kind of lock', ONE_SESSION);
+        return this.#close(session, null);
+      }
       const releases = holders.map((holder) => holder.releases);
-      session.wait.holders = () =>
-        holders.filter((it, at) => it !== session && !it.isClosed && it.releases === releases[at]);
+      session.wait.holders = () => holders.filter((it, at) => !it.isClosed && it.releases === releases[at]);
     }
     const checkDeadlock = (): void => void (isDeadlocked(session) && this.#endWait(session, DEADLOCK));
     session.wait.cancelTimers.push(this.#later(DEADLOCK_TIMEOUT_US, checkDeadlock));
