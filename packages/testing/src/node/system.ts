@@ -4,6 +4,7 @@ import { builtinModules, isBuiltin } from 'node:module';
 import { type Opener, openerOf } from '../databases/sqlite/connection.ts';
 import { nodeSqliteOf } from '../databases/sqlite/node-sqlite.ts';
 import { routeGlobals } from '../globals.ts';
+import type { Host } from '../host.ts';
 import { Clock } from './clock.ts';
 import { compressionStreamsOf, webAssemblyOf, zlibOf } from './computing.ts';
 import { cryptoOf, webCryptoOf } from './crypto/module.ts';
