@@ -52,6 +52,27 @@ async function expectRepaired(scenario: AnyScenario, trace: Trace, seeds: number
   expect(report.operations.ok).toBeGreaterThan(0);
 }
 
+/** Runs a file with `node --test`, and returns what that prints. */
+async function nodeTest(cwd: string, file: string): Promise<string> {
+  const { POLDER_SEED: _, ...env } = process.env;
+  const ran = promisify(execFile)(process.execPath, ['--test', '--test-reporter=tap', file], { cwd, env });
+  return (await ran.catch((error: { stdout: string }) => error)).stdout;
+}
+
+test('the test of ten lines finds the lost update, and passes after the repair', async () => {
+  const [bank = '', bankTest = '', excerpt = ''] = blocksOf('A test of ten lines');
+  const cwd = join(folder, 'bank');
+  await mkdir(cwd, { recursive: true });
+  const files = { 'package.json': '{ "type": "module" }', 'bank.js': bank, 'bank.test.js': bankTest };
+  for (const [file, content] of Object.entries(files)) await writeFile(join(cwd, file), content);
+  const unwrapped = (lines: string): string => lines.replace(/\s+/g, ' ').trim();
+  const printed = unwrapped(await nodeTest(cwd, 'bank.test.js'));
+  for (const part of excerpt.split('…\n')) expect(printed).toContain(unwrapped(part));
+  const [, repaired = ''] = /^Repair it with `(.*?)`/m.exec(guide) ?? [];
+  await writeFile(join(cwd, 'bank.js'), bank.replace('SELECT balance FROM account', repaired));
+  expect(await nodeTest(cwd, 'bank.test.js')).toContain('# pass 1\n# fail 0\n');
+});
+
 describe('the Node service', () => {
   let found: Promise<Trace> | undefined;
   const serving = (name: string, server: string) =>
@@ -66,9 +87,7 @@ describe('the Node service', () => {
     // A busy machine must not decide the result.
     const tests = blocksOf('Keep it as a test')[1]?.replace('timeout: 60_000', 'timeout: Infinity');
     await writeFile(join(cwd, 'server.test.js'), tests ?? '');
-    const { POLDER_SEED: _, ...env } = process.env;
-    const ran = promisify(execFile)(process.execPath, ['--test', '--test-reporter=tap'], { cwd, env });
-    return (await ran.catch((error: { stdout: string }) => error)).stdout;
+    return nodeTest(cwd, 'server.test.js');
   }
 
   test('gives a ticket out twice, with the trace that docs/SCENARIOS.md shows', async () => {

@@ -89,7 +89,7 @@ test.each([
   [`test('it', (t) => simulate(() => {})(t));`, 'no test'],
   [`test('it', simulate(() => {})); test('it', simulate(() => {}));`, 'several tests'],
 ])('`%s` is rejected with a remedy', async (source, problem) => {
-  expect(await outcomeOf(source)).toContain(`declares ${problem} "it". Import`);
+  expect(await outcomeOf(source)).toContain(`declares ${problem} "it". Give`);
 });
 
 test('a host that is a program has started when the body begins', async () => {
@@ -104,4 +104,15 @@ test('a body is rejected with an unknown option, or outside of a test', async ()
   expect(() => simulate(() => {}, { faults: [] } as never)).toThrow('no option "faults"');
   expect(() => simulate(() => {}, { timeoutUs: 0 })).toThrow('`timeoutUs` is 0');
   await expect(simulate(() => {})()).rejects.toMatchObject({ code: 'InvalidOptions' });
+});
+
+test("Vitest's global functions are those of the simulator in a body's file, and the real ones afterwards", async () => {
+  const out = temporaryDirectory();
+  const filepath = join(out, 'globals.test.mjs');
+  const source = `import { simulate } from '@polder/testing'; describe('suite', () => test('it', simulate(() => polder.reached('it'))));`;
+  await writeFile(filepath, source);
+  vi.stubGlobal('describe', describe).stubGlobal('test', test);
+  await simulate(() => {}, { out, seeds: 2 })({ task: { name: 'it', suite: { name: 'suite' }, file: { filepath } } });
+  expect(Reflect.get(globalThis, 'test')).toBe(test);
+  vi.unstubAllGlobals();
 });

@@ -72,6 +72,7 @@ async function harnessOf(
       host.setTimer(delayUs + timeoutUs, () => host.fail(new PolderError('OutOfTime', timedOut), RULE));
       try {
         if (delayUs > 0) await new Promise<void>((done) => void host.setTimer(delayUs, done));
+        if (isVitest && 'describe' in globalThis) declareGlobals(loader, collectorOf(loader).vitestExports(vitest));
         await load();
         await runTest(collectorOf(loader), fullName, host);
       } catch (error) {
@@ -81,12 +82,20 @@ async function harnessOf(
   };
 }
 
+/** Vitest's option `globals` has put the real functions on the global object. */
+function declareGlobals({ system }: Loader, exports: object): void {
+  // From here on, definitions on the real global object are private to the process.
+  system.realm.onLoad();
+  for (const [name, value] of Object.entries(exports)) {
+    if (name in globalThis) Object.defineProperty(globalThis, name, { value, configurable: true, writable: true });
+  }
+}
+
 async function runTest({ tests }: TestCollector, fullName: string, host: Host): Promise<void> {
   const [test, ...others] = tests.filter((each) => each.fullName === fullName);
   if (test === undefined || others.length > 0) {
     const problem = `Loading the test file in the simulator declares ${test === undefined ? 'no test' : 'several tests'} "${fullName}"`;
-    const remedy =
-      'Import `test`, give it a unique title and `simulate(body)` itself, and use a loop instead of `each`';
+    const remedy = 'Give the test a unique title, pass it `simulate(body)` itself, and use a loop instead of `each`';
     throw new PolderError('InvalidOptions', `${problem}. ${remedy}.`);
   }
   for (const step of test.steps()) await step();
