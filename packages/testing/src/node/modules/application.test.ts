@@ -41,6 +41,10 @@ describe('TypeScript', () => {
     expect(output).toBe(`[ 'User' ] default 1 true`);
   });
 
+  it('is an ES module if it says `export {}`', async () => {
+    expect(await outputOf({ 'main.ts': 'console.log(await (1 as number));\nexport {};' })).toBe('1');
+  });
+
   it('is rejected before the search if it does not compile, with file and line', async () => {
     await expect(outputOf({ 'main.ts': '\nlet a: = 1' })).rejects.toThrow(/Unexpected token \(.*main\.ts:2\)/);
   });

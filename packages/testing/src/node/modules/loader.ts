@@ -2,10 +2,9 @@
 import { isBuiltin } from 'node:module';
 import { dirname, extname, join, resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { compileFunction } from 'node:vm';
 import { nodeError } from '../errors.ts';
 import { NotSimulated } from '../refusal.ts';
-import type { System } from '../system.ts';
+import { GLOBALS, type System } from '../system.ts';
 import { EsModule, type EsModuleOptions, type Importable, SyntheticModule } from './es-module.ts';
 import type { ModuleHooks } from './es-transform.ts';
 import type { MimeTable } from './mime-table.ts';
@@ -180,12 +179,17 @@ export class Loader {
 
   #call({ bind }: Compiled, file: string, hooks: ModuleHooks | null, module: Module | null): unknown {
     const load = (specifier: unknown): Promise<object> => this.import(file, specifier);
+    const { globals } = this.system;
     // See `DynamicImports`. It is called with `new`, too.
     load.Function = function (...args: string[]): unknown {
-      return compileFunction(`return function (${args.slice(0, -1).join()}) {\n${args.at(-1)}\n}`, [IMPORT])(load);
+      const compile = globals[GLOBALS.indexOf('Function')] as FunctionConstructor;
+      return Reflect.apply(compile, null, [
+        IMPORT,
+        `return function (${args.slice(0, -1).join()}) {\n${args.at(-1)}\n}`,
+      ])(load);
     };
     const { exports, require, path } = module ?? {};
-    return bind(...this.system.globals).call(exports, load, hooks, exports, require, module, file, path);
+    return bind(...globals).call(exports, load, hooks, exports, require, module, file, path);
   }
 
   #compile(file: string): Compiled {

@@ -16,6 +16,7 @@ const COMMENT_LINES = /^\s*(?:\*|\/\/).*$/gm;
 const TRANSPILED = /\.(?:[cm]?ts|[jt]sx)$/;
 /** TypeScript ends a file with this if all its imports were types. */
 const EMPTY_EXPORT = /^export \{\};\s*$(?![\s\S])/m;
+const WRITTEN_EXPORT = /^\s*export\s*\{\s*\}/m;
 const COMMONJS_NAMES = 'exports, require, module, __filename, __dirname';
 
 export type ResolveKind = 'import' | 'require';
@@ -93,7 +94,8 @@ export class Sources {
       : { code: original, map: undefined };
     if (this.#isDeclaredModule(file)) return this.#compileModule(file, code, map);
     try {
-      return this.#compileCommonJs(file, map === undefined ? code : code.replace(EMPTY_EXPORT, ''), map);
+      const isMarked = map !== undefined && !WRITTEN_EXPORT.test(original);
+      return this.#compileCommonJs(file, isMarked ? code.replace(EMPTY_EXPORT, '') : code, map);
     } catch (error) {
       // Node, too, takes such a file for an ES module.
       if (extname(file) === '.cjs') throw error;
