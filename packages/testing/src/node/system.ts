@@ -175,12 +175,8 @@ export function systemOf(context: Context, start: Start, ofMachine: OfMachine): 
   });
   return {
     load,
-    process,
-    realm,
+    ...{ host, pool, process, realm, sqlite },
     written: (path) => files.written(path),
-    host,
-    pool,
-    sqlite,
     get globals() {
       realm.onLoad();
       return scope.bindings().values;
