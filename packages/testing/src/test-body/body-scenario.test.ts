@@ -81,7 +81,7 @@ test('only the body of the named test runs, between the hooks of its suites', as
     runner.after(() => assert.fail(seen.join()));
     test('it', simulate(note('wrong')));
     runner.describe('other', () => { runner.before(note('wrong')); test('it', simulate(note('wrong'))); });
-    runner.describe('suite', () => { test.only('it', {}, simulate(note('body'))); runner.before(note('inner')); runner.afterEach(note('after')); });`;
+    runner.describe('suite', () => { test.concurrent('it', {}, simulate(note('body'))); runner.before(note('inner')); runner.afterEach(note('after')); });`;
   expect(await outcomeOf(source, {}, 'suite > it')).toContain('AssertionError: outer,inner,body,after (');
 });
 

@@ -7,6 +7,7 @@ import type { DiskResult, World } from '../../world/world.ts';
 import type { ExplorationBounds, ExplorationReport } from '../explore/exploration.ts';
 import type { Report } from './deed.ts';
 import type { Fault } from './faults/fault.ts';
+import type { ResponseCounts } from './search/responses.ts';
 import type { SimulatedDisk } from './world/disk.ts';
 
 /**
@@ -209,7 +210,7 @@ export interface ProtocolRun<Types extends ProtocolTypes> {
   /** Counts what happened in the run. A run in which nothing happened proves nothing (zoo rule D5). */
   counts(): Readonly<Record<string, number>>;
   /** Counts the HTTP responses that clients got, by route and status. */
-  responses?(): Readonly<Record<string, Readonly<Record<string, number>>>> | undefined;
+  responses?(): ResponseCounts | undefined;
   /**
    * Returns null if the running members are idle and agree, else what is missing. Asked after the faults have ended.
    */

@@ -20,7 +20,7 @@ export interface LoadOptions {
   /** The working directory, whose files each member finds on its disk. Default: the folder of the program's package.json. */
   readonly cwd?: string | URL;
   /**
-   * Files that the program gets instead of modules, such as `{ sharp: 'test/sharp.js' }`. A key is the specifier of a
+   * Files that the program gets instead of modules, such as `{ sharp: 'fake-sharp.js' }`. A key is the specifier of a
    * package, a built-in module, or the path of a file, which starts with `.` or `/`.
    */
   readonly replace?: Readonly<Record<string, string | URL>>;
