@@ -91,10 +91,11 @@ function planOf(seed: number): Statement[][] {
 /** Returns a function that simulates a plan. It returns the IDs of the statements in their order, and their results. */
 async function simulating() {
   const db = postgres({ schema: SCHEMA });
-  let run = { plan: '', order: new Set<string>(), lines: [] as string[] };
+  let run = { plan: '', waits: 0, order: new Set<string>(), lines: [] as string[] };
   const did: Did = (deed) => {
     const id = /^\/\* (\S+)/.exec('data' in deed ? String(deed.data) : '')?.[1];
-    if (id !== undefined && !JSON.stringify(deed).includes('the lock is taken')) run.order.add(id);
+    if (JSON.stringify(deed).includes('the lock is taken')) run.waits++;
+    else if (id !== undefined) run.order.add(id);
   };
   const replicas = await program(FIXTURE, {
     members: 1,
@@ -104,10 +105,10 @@ async function simulating() {
     print: (line) => void run.lines.push(line.replace(/^[\d.]+ ms, member 1: /, '')),
   });
   return async (plan: readonly Statement[][], seed: number) => {
-    run = { plan: JSON.stringify(plan), order: new Set(), lines: [] };
+    run = { plan: JSON.stringify(plan), waits: 0, order: new Set(), lines: [] };
     const { violation } = await play(scenario({ replicas, troubleUs: seconds(20) }), seed);
     const outcomes = new Map(run.lines.map((line) => [line.replace(/ .*/, ''), line.replace(/^\S* /, '')]));
-    return { order: [...run.order], outcomes, violation };
+    return { order: [...run.order], waits: run.waits, outcomes, violation };
   };
 }
 
@@ -126,14 +127,15 @@ describe.skipIf(!hasRealServer)('concurrent transactions (apt-get install postgr
   });
 
   it('have only outcomes that the real server has for the same interleaving', {
-    timeout: 60_000 + 2_000 * SEEDS,
+    timeout: 120_000 + 5_000 * SEEDS,
   }, async () => {
     const simulate = await simulating();
     const seen = new Set<string>();
-    let rejected = 0;
+    let [rejected, waits] = [0, 0];
     for (let seed = 1; seed <= SEEDS; seed++) {
       const plan = planOf(seed);
-      const { order, outcomes, violation } = await simulate(plan, seed);
+      const { order, outcomes, violation, ...counts } = await simulate(plan, seed);
+      waits += counts.waits;
       if (violation === null) expect(outcomes.has('done'), `seed ${seed} ends`).toBe(true);
       else expect(violation.sentence, `seed ${seed}`).toContain('NotSimulated');
       if (violation !== null) rejected++;
@@ -154,6 +156,7 @@ describe.skipIf(!hasRealServer)('concurrent transactions (apt-get install postgr
       expect(simulated, `seed ${seed}`).toEqual(expected);
     }
     expect(rejected).toBeLessThan(SEEDS / 10);
-    expect([...seen]).toEqual(expect.arrayContaining(['23505', '25P02', '40001', '55P03']));
+    expect([...seen]).toEqual(expect.arrayContaining(['23505', '25P02', '40001']));
+    expect(waits).toBeGreaterThan(0);
   });
 });

@@ -1,6 +1,7 @@
-import { type FaultSource, seconds } from '@polder/core/simulation';
+import { type FaultSource, scenario, seconds } from '@polder/core/simulation';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { program } from '../../node/program.ts';
+import { run } from '../../run.ts';
 import { CONVERSATIONS, talking } from './conversations.test-support.ts';
 import { type Postgres, postgres } from './postgres.ts';
 
@@ -144,6 +145,12 @@ it('tells which line waits for a lock', async () => {
   const [, line] = /runs `update kept set n = \$1.*the lock is taken` \(.*?:(\d+)\)/.exec(story) ?? [];
   expect(story).toMatch(new RegExp(`:${line} +await pool.query`));
   expect(story).not.toMatch(/bytes|\\0/);
+});
+
+it('has the report of a search name the races that it cannot find', async () => {
+  const replicas = await program(CONVERSATIONS, { members: 1, hosts: { db }, operation: () => null });
+  const { evidence } = await run(scenario({ replicas, troubleUs: seconds(0.1) }), { seeds: 2 });
+  expect(evidence?.blindSpots).toEqual([expect.stringContaining('deadlocks, error 40001')]);
 });
 
 it('says what is wrong with its options', async () => {
