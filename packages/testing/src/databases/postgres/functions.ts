@@ -59,7 +59,7 @@ const MULTIPLEXING = [
       isolation := current_setting('transaction_isolation');
       select bool_or(relkind = 'S' or mode not in ('AccessShareLock', 'RowShareLock', 'RowExclusiveLock')),
         json_agg(format('lock table only %s in %s mode', c.oid::regclass, regexp_replace(left(mode, -4), '(.)([A-Z])', '\\1 \\2')))
-          filter (where relkind in ('r', 'p'))
+          filter (where relkind in ('r', 'p') and mode in ('AccessShareLock', 'RowShareLock', 'RowExclusiveLock'))
       into is_pinned, locks from ${OWN_LOCKS};
       is_pinned := is_pinned is true or pg_current_xact_id_if_assigned() is not null;
     end`,

@@ -259,7 +259,9 @@ export class Multiplexer {
     const [isolation, isPinned, locks] = this.#rows('select * from polder_inspect()')[0] as string[];
     suspension.isolation = isolation === 'read uncommitted' ? READ_COMMITTED : (isolation as string);
     transaction.isPinned ||= isPinned === 't' || suspension.isolation !== READ_COMMITTED || hasCursor(transaction.log);
-    if (!transaction.isPinned) for (const sql of JSON.parse(locks ?? '[]')) suspension.tableLocks.add(sql);
+    // A replay also leaves out statements without rows. After a savepoint their locks may yet be released.
+    if (transaction.isPinned && transaction.hasSavepoint) return;
+    for (const sql of JSON.parse(locks ?? '[]')) suspension.tableLocks.add(sql);
   }
 
   /** Leaves the running transaction as a prepared one. */
@@ -328,7 +330,9 @@ export class Multiplexer {
     const failed = transaction.log.splice(from);
     transaction.log.push(...pruneQueries(failed));
     const savepoint = failed.findLastIndex((entry) => isStep(entry) && tagsIn(entry.answers).includes('SAVEPOINT'));
-    const lost = failed.slice(0, savepoint + 1).find((entry) => isQuery(entry) && isStep(entry) && entry.mayWrite);
+    const lost = failed
+      .slice(0, savepoint + 1)
+      .find((entry) => isStep(entry) && entry.mayWrite && tagsIn(entry.answers).length > 0);
     if (lost !== undefined && isStep(lost)) throw Divergence.of(lost.text);
   }
 

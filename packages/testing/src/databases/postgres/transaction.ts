@@ -131,9 +131,10 @@ export function statusAfter({ answers }: Step): string | undefined {
   return last?.type === 'Z' ? last.body.toString() : undefined;
 }
 
-/** Whether an entry has taken a snapshot or a lock. */
+/** Whether an entry has taken a snapshot or a lock. A statement that failed may have. */
 export function isQuery(entry: LogEntry): boolean {
-  return isStep(entry) && tagsIn(entry.answers).some((tag) => !CONTROL_TAG.test(tag));
+  if (!isStep(entry)) return false;
+  return entry.answers.some(({ type }) => type === 'E') || tagsIn(entry.answers).some((tag) => !CONTROL_TAG.test(tag));
 }
 
 /** Returns what remains of entries without their queries: `BEGIN`, settings, savepoints and notifications. */
