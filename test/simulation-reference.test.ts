@@ -8,13 +8,23 @@ import { expect, test } from 'vitest';
 const STUDY = 'packages/core/src/study';
 const TESTING = 'packages/testing/src';
 
-/** The fields of an interface, each with the figure or name after "Default:" in its comment. */
+/** The files of the interfaces that options extend. */
+const BASES: Readonly<Record<string, string>> = {
+  LoadOptions: `${TESTING}/node/modules/application.ts`,
+  SearchOptions: `${TESTING}/simulate.ts`,
+};
+
+/** The current fields of an interface, each with the figure or name after "Default:" in its comment. */
 function optionsOf(file: string, name: string): [option: string, byDefault: string | undefined][] {
-  const [, body = ''] = new RegExp(`^export interface ${name}\\b.*\n([^]*?)^}`, 'm').exec(text(file)) ?? [];
-  return [...body.matchAll(/([^]*?)^ {2}readonly (\w+)/gm)].map(([, comment = '', option = '']) => [
+  const [, head = '', body = ''] =
+    new RegExp(`^(?:export )?interface ${name}\\b(.*)\n([^]*?)^}`, 'm').exec(text(file)) ?? [];
+  const inherited = Object.entries(BASES).flatMap(([base, path]) => (head.includes(base) ? optionsOf(path, base) : []));
+  const fields = [...body.matchAll(/([^]*?)^ {2}readonly (\w+)/gm)].filter(([field]) => !field.includes('@deprecated'));
+  const own = fields.map(([, comment = '', option = '']): [string, string | undefined] => [
     option,
     /Default: (\d(?:[\d,]*\d)?(?: m?s\b)?|`[\w-]+`|false)/.exec(comment)?.[1]?.replaceAll('`', ''),
   ]);
+  return [...inherited, ...own];
 }
 
 /** The defaults in the first table of options after this heading, by the names in the first column. */
