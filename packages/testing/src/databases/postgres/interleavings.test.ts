@@ -29,6 +29,8 @@ const { connect, outcomeOf } = (await import(FIXTURE.href)) as {
   outcomeOf(client: Client, statement: Statement): Promise<string>;
 };
 const SEEDS = Number(process.env['POSTGRES_SEEDS'] ?? 25);
+/** In these, `LOCK TABLE` meets the lock of a statement without rows, in a transaction with a savepoint. */
+const RARE_SEEDS = [154, 216];
 const SESSIONS = 3;
 const SCHEMA = `
   create table accounts (id int primary key, n int check (n < 90));
@@ -132,7 +134,7 @@ describe.skipIf(!hasRealServer)('concurrent transactions (apt-get install postgr
     const simulate = await simulating();
     const seen = new Set<string>();
     let [rejected, waits] = [0, 0];
-    for (let seed = 1; seed <= SEEDS; seed++) {
+    for (const seed of new Set([...RARE_SEEDS, ...Array.from({ length: SEEDS }, (_, i) => i + 1)])) {
       const plan = planOf(seed);
       const { order, outcomes, violation, ...counts } = await simulate(plan, seed);
       waits += counts.waits;

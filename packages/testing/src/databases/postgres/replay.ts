@@ -27,6 +27,7 @@ export const FAILING_QUERY = message('Q', 'fail');
 export const FAILING_MESSAGE = message('E', 'no such portal', 0);
 
 const NO_ROWS = /^(?:SELECT|UPDATE|DELETE|INSERT 0) 0$/;
+const NO_PARAMETERS = Buffer.alloc(2);
 const errorIn = (answers: readonly Message[]): Message | undefined => answers.find(({ type }) => type === 'E');
 const resultOf = (answers: readonly Message[]): Buffer => bytesOf(answers.filter(({ type }) => 'DC'.includes(type)));
 
@@ -65,6 +66,11 @@ function replayEntry(engine: Engine, entry: LogEntry, { startUs, isMuted = false
     const error = errorIn(send(message('Q', sql)));
     if (error !== undefined && entry.kind === 'control') throw Divergence.of(sql, error);
   } else if (!(NO_ROWS.test(tagsIn(entry.answers).join()) && isSkippable(sql))) replayStep(entry, send);
+  else if (entry.message.type === 'Q') {
+    // Parsing takes the statement's table locks. In the extended protocol its `Bind` has done that.
+    send(message('P', '', sql, NO_PARAMETERS));
+    send(message('S'));
+  }
 }
 
 function replayStep(step: Step, send: (given: Message, tape?: Tape) => Message[]): void {
