@@ -93,3 +93,14 @@ it('counts the responses that clients get by route and status, with one name for
   const { ok } = report.operations;
   expect(report.responses).toEqual({ 'GET /v2/orders/:id': { 200: ok }, 'DELETE /carts': { 404: ok } });
 });
+
+it('names the listening ports if clients ask another one', async () => {
+  const { report } = await linesOf(
+    `import { createServer } from 'node:http';
+     for (const port of [9173, 81, '/tmp/socket']) createServer().listen(port);`,
+    { operation: async (_, { fetch }) => (await fetch('http://localhost:3000/')).text() },
+  );
+  expect(report.violation?.sentence).toContain(
+    'nothing listens on port 3000, but the program listens on port 81 and 9173',
+  );
+});

@@ -12,7 +12,7 @@ import {
 } from './modules/application.ts';
 import type { Handle } from './network/context.ts';
 import { fetchOf } from './network/fetch.ts';
-import { Names } from './network/names.ts';
+import { isLoopback, Names } from './network/names.ts';
 import { Network } from './network/network.ts';
 import { firstLineOf } from './network/segment.ts';
 import { type Code, Machine } from './processes/machine.ts';
@@ -24,6 +24,8 @@ export interface Client {
   /** The member that the client works with. Its own address is `http://localhost`, and that of others `http://member-2`. */
   readonly member: number;
   readonly fetch: typeof fetch;
+  /** Returns the TCP ports on which the member listens now. */
+  ports(): number[];
   /** Ends the operation with the result that it certainly did not happen. */
   fail(reason: Json): never;
 }
@@ -216,7 +218,7 @@ function start<State>(given: Host, role: Role, names: Names, options: ProgramOpt
     onOperation: (id, operation) => {
       enter();
       within(() => {
-        const client = { member, fetch, fail };
+        const client = { member, fetch, fail, ports: () => network.listeningPorts() };
         void perform(operation, client, options).then((answer) => host.answer(id, answer));
       });
     },
@@ -238,10 +240,22 @@ async function perform<State>(operation: Intent, client: Client, options: Progra
   } catch (error) {
     if (error instanceof Failed) return { completion: 'fail', value: error.reason };
     if (error instanceof NotSimulated) throw error;
-    const { message, cause } = error as { readonly message?: string; readonly cause?: { readonly code?: string } };
-    const isRefused = cause?.code === 'ECONNREFUSED';
-    return { completion: isRefused ? 'fail' : 'info', value: isRefused ? 'connection refused' : (message ?? 'failed') };
+    const { message, cause } = error as { readonly message?: string; readonly cause?: ConnectError };
+    if (cause?.code === 'ECONNREFUSED') return { completion: 'fail', value: describeRefusal(cause, client.ports()) };
+    return { completion: 'info', value: message ?? 'failed' };
   }
+}
+
+interface ConnectError {
+  readonly code?: string;
+  readonly address?: string;
+  readonly port?: number;
+}
+
+/** Names the member's ports if the client asked it on another one, which is usually a mistake in the scenario. */
+function describeRefusal({ address = '', port = 0 }: ConnectError, ports: readonly number[]): string {
+  if (!isLoopback(address) || ports.length === 0 || ports.includes(port)) return 'connection refused';
+  return `connection refused: nothing listens on port ${port}, but the program listens on port ${ports.join(' and ')}`;
 }
 
 class Failed extends Error {

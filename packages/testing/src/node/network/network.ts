@@ -73,6 +73,12 @@ export class Network {
     return [...this.#listeners].some((listener) => reaches(target, listener));
   }
 
+  /** Returns the TCP ports on which servers of this member listen, in ascending order. */
+  listeningPorts(): number[] {
+    const ports = new Set([...this.#listeners].map(({ port }) => port));
+    return [...ports].filter((port) => port !== NO_PORT).sort((a, b) => a - b);
+  }
+
   /** Returns the listener with its port, which is a free one if it asks for 0. Throws the error of `listen`. */
   listen(wanted: Listener): Listener {
     return this.#bind('listen', this.#listeners, wanted);
