@@ -104,7 +104,9 @@ function addHunt(program: Command, terminal: Terminal, setExit: (code: ExitCode)
     .addHelpText('after', '\nCtrl-C ends the hunt with a summary.')
     .action(async (flags: HuntFlags | InitFlags) => {
       setExit(
-        await ('init' in flags ? init(flags, terminal) : interruptible((signal) => hunt(flags, terminal, signal))),
+        await interruptible((signal) =>
+          'init' in flags ? init(flags, terminal, signal) : hunt(flags, terminal, signal),
+        ),
       );
     });
   withExitCodes(command, {

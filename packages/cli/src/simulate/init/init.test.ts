@@ -1,101 +1,153 @@
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
-import { temporaryDirectory } from '@polder/test-support/directories';
-import { beforeEach, expect, test } from 'vitest';
+/** `--init` on small services, each with a run of the scenario that it writes. */
+import { existsSync, readFileSync, symlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+import { record } from '@polder/testing';
+import { expect, test } from 'vitest';
 import type { Terminal } from '../../terminal.ts';
+import type { TriedRoute } from './explorer.ts';
 import { type InitFlags, init } from './init.ts';
-import { startOf } from './start.ts';
+import { folderWith } from './project.test-support.ts';
 
-let folder: string;
-beforeEach(() => {
-  folder = temporaryDirectory();
-});
-
-function write(files: Readonly<Record<string, string>>): void {
-  for (const [name, text] of Object.entries(files)) {
-    mkdirSync(dirname(join(folder, name)), { recursive: true });
-    writeFileSync(join(folder, name), text);
-  }
+function serviceWith(files: Parameters<typeof folderWith>[0]): string {
+  const folder = folderWith(files);
+  symlinkSync(fileURLToPath(new URL('../../../../../node_modules', import.meta.url)), join(folder, 'node_modules'));
+  return folder;
 }
 
-async function found(flags: Partial<InitFlags> = {}) {
+async function initIn(folder: string, flags: Partial<InitFlags> = {}, signal = new AbortController().signal) {
   let out = '';
-  const terminal = { data: (text: string) => void (out = text) } as Terminal;
-  await init({ init: true, json: true, ...flags }, terminal, folder);
+  const terminal = { data: (text: string) => void (out = text), progress: () => {} } as unknown as Terminal;
+  await init({ init: true, json: true, ...flags }, terminal, signal, folder);
   const json = JSON.parse(out);
   const routes: string[] = json.routes.map(
-    ({ method, path, body }: Record<string, string>) => `${method} ${path}${body ? ` ${JSON.stringify(body)}` : ''}`,
+    ({ method, path, body, status }: TriedRoute) =>
+      `${status} ${method} ${path}${body ? ` ${JSON.stringify(body)}` : ''}`,
   );
-  return { ...json, routes: routes.sort(), text: readFileSync(join(folder, json.scenario), 'utf8') };
+  return { ...json, routes, text: readFileSync(join(folder, json.scenario), 'utf8') };
 }
 
-test.each([
-  ['node server.js', { file: 'server.js', args: [], env: {} }],
-  ['cross-env A="b c" B=$HOME node -r ./hook.js server --port 81', { args: ['--port', '81'], env: { A: 'b c' } }],
-  ['tsc && node --enable-source-maps dist/main.js | pino-pretty', { file: 'src/main.ts' }],
-  ['tsx watch src/main.ts', { file: 'src/main.ts' }],
-  ['A=1 npm run other', { file: 'src/main.ts', env: { A: '1' } }],
-  ['npm start', { file: 'server.js', origin: 'guessed by its name' }],
-])('finds the program of the script "%s"', (start, expected) => {
-  const scripts = { start, other: 'nodemon src/main.ts' };
-  write({ 'package.json': JSON.stringify({ scripts }), 'server.js': '', 'hook.js': '', 'src/main.ts': '' });
-  expect(startOf(folder)).toMatchObject(expected);
+/** Runs seed 1, and returns the routes that have succeeded. */
+async function successesIn(folder: string, file = 'polder.scenario.mjs'): Promise<string[]> {
+  const { default: scenario } = await import(pathToFileURL(join(folder, file)).href);
+  const { violation, history } = await record(scenario, 1);
+  expect(violation).toBeNull();
+  const successes = history.filter(({ type, value }) => type === 'ok' && Object(value).status < 400);
+  return [...new Set(successes.map(({ f, key }) => `${f} ${String(key).replace(/\d+/g, 'N')}`))].sort();
+}
+
+test('learns the port of a plain server, and keeps only the paths that it serves', async () => {
+  const folder = serviceWith({
+    'settings.json': { http: 9173, database: { port: 5432 } },
+    'server.js': `const { http } = JSON.parse(require('fs').readFileSync('settings.json', 'utf8'));
+      require('http').createServer(async (req, res) => {
+        const unused = '/var/log';
+        if (req.url === '/health') return res.end('ok');
+        if (req.url === '/crash') throw new Error('boom');
+        if (req.url === '/count' && req.method === 'POST') {
+          const { amount } = JSON.parse(await require('stream/consumers').text(req));
+          return res.writeHead(typeof amount === 'number' ? 200 : 400).end();
+        }
+        res.writeHead(404).end('No ' + req.url);
+      }).listen(http);`,
+  });
+  const { port, routes, text } = await initIn(folder);
+  expect(port).toBe(9173);
+  expect(routes).toEqual(expect.arrayContaining(['200 POST /count {"amount":1}', '200 GET /health']));
+  expect(text).not.toContain('/var/log');
+  expect(text).toMatch(/\/\/ \{ method: 'GET', path: '\/crash' \}.*boom/);
+  expect(await successesIn(folder)).toEqual(['GET /health', 'POST /count']);
 });
 
-test('finds the port and the routes of a plain server', async () => {
-  write({
-    'server.js': `const { PORT = 8080 } = process.env;
-      require('http').createServer((req, res) => {
-        // if (req.url === '/old') return;
-        if (req.method === 'DELETE' && req.url.startsWith('/items/')) return;
-        if (req.url === '/count') { if (req.method === 'POST') { const { amount } = JSON.parse(text); } }
-        switch (pathname) { case '/health': return; }
-      }).listen(PORT);`,
+test('migrates PostgreSQL, follows the routers of Express, and logs in', async () => {
+  const folder = serviceWith({
+    'package.json': { scripts: { start: 'node bin/www' }, dependencies: { express: '*', pg: '*' } },
+    '.env.example': 'HTTP_PORT=4100\nDATABASE_URL=postgres://me@localhost/shop',
+    '.env': 'API_KEY=hunter2',
+    'prisma/migrations/1_a/migration.sql': 'create table users (email text primary key, password text not null)',
+    'prisma/migrations/2_b/migration.sql': 'create table notes (id serial, title text not null)',
+    'bin/www': "#!/usr/bin/env node\nrequire('../app').listen(process.env.HTTP_PORT);",
+    'app.js': `const express = require('express');
+      const pool = new (require('pg').Pool)({ connectionString: process.env.DATABASE_URL });
+      const rows = async (...query) => (await pool.query(...query)).rows;
+      const [app, api, notes] = [express(), express(), express.Router()];
+      api.post('/sign' + 'up', async ({ body: { user } }, res) => {
+        if (typeof user?.email !== 'string' | typeof user?.password !== 'string') return res.sendStatus(422);
+        res.json(await rows('insert into users values ($1, $2) on conflict do nothing', [user.email, user.password]));
+      });
+      api.post('/login', async ({ body }, res) => {
+        const [user] = await rows('select * from users where email = $1 and password = $2', [body.email, body.password]);
+        user ? res.json({ data: { token: 't' } }) : res.sendStatus(401);
+      });
+      notes.use((req, res, next) => (req.headers.authorization === 'Token t' ? next() : res.sendStatus(401)));
+      notes.post('/', async (req, res) => res.json(await rows('insert into notes values (1000, $1) returning id', [req.body.title])));
+      notes.get('/:id', (req, res) => res.sendStatus(req.params.id === '1000' ? 200 : 404));
+      api.use('/notes', notes);
+      module.exports = app.use(express.json()).use('/api', api);`,
   });
-  const { port, routes, text } = await found();
-  expect([port, ...routes]).toEqual([8080, 'DELETE /items/:id', 'GET /health', 'POST /count {"amount":1}']);
-  expect(text).toContain("env: () => ({ PORT: '8080' })");
+  const { port, routes, text, todo } = await initIn(folder, { scenario: 'bin/first.mjs' });
+  expect([port, todo, ...routes]).toEqual([
+    4100,
+    [],
+    '200 POST /api/notes {"title":"title{n}"}',
+    '200 GET /api/notes/:id',
+  ]);
+  expect(text).not.toContain('hunter2');
+  expect(await successesIn(folder, 'bin/first.mjs')).toEqual(['GET /api/notes/N', 'POST /api/notes']);
 });
 
-test('follows the routers of Express into other files, and takes no call of a client for a route', async () => {
-  write({
-    'package.json': '{"scripts": {"start": "PORT=4000 node bin/www"}}',
-    'bin/www': "#!/usr/bin/env node\nvar port = normalize(process.env.PORT || '3000'); require('../app').listen(port);",
-    'app.js': `const users = require('./users'); const api = express.Router();
-      api.get('/ping', pong); api.use('/users', users); app.use('/api', api);
-      axios.post('/elsewhere', {}); cache.get('/key'); app.get('*', fallback);`,
-    'users/index.js': `router.post('/', (req, res) => save(req.body.name)); router.route('/:id').get(show).delete(drop);`,
+test('migrates SQLite, reads the schemas of Fastify, and sets the variables that the service lacks', async () => {
+  const folder = serviceWith({
+    'package.json': { type: 'module', dependencies: { fastify: '*', ioredis: '*' } },
+    '.env.sample': 'DATABASE_URL=file:shop.db',
+    'drizzle/0000_a.sql': 'create table orders (seats integer not null);',
+    'src/index.ts': `import { DatabaseSync } from 'node:sqlite';
+      import Fastify from 'fastify';
+      import Redis from 'ioredis';
+      if (!process.env.REDIS_URL) throw new Error('No cache');
+      const [app, db, redis] = [Fastify(), new DatabaseSync('shop.db'), new Redis(process.env.REDIS_URL)];
+      const body = { type: 'object', required: ['seats'], properties: { seats: { type: 'integer', minimum: 2 } } };
+      app.register(async (orders: typeof app) => {
+        orders.post('/orders', { schema: { body } }, async ({ body }) => db.prepare('insert into orders values (?)').run(body.seats));
+        orders.get('/visits', () => redis.incr('visits'));
+      }, { prefix: '/shop' });
+      await app.listen({ port: 4200 });`,
   });
-  expect(await found()).toMatchObject({
-    program: 'bin/www',
-    port: 4000,
-    routes: ['DELETE /api/users/:id', 'GET /api/ping', 'GET /api/users/:id', 'POST /api/users {"name":"a"}'],
-  });
+  expect((await initIn(folder)).routes).toEqual(['200 POST /shop/orders {"seats":2}', '200 GET /shop/visits']);
+  expect(await successesIn(folder)).toEqual(['GET /shop/visits', 'POST /shop/orders']);
+  expect(existsSync(join(folder, 'shop.db'))).toBe(false);
 });
 
-test('reads the plugins and schemas of Fastify in TypeScript', async () => {
-  write({
-    'src/index.ts': `import { config } from './config.js'; import { orders } from './orders.js';
-      app.register(orders, { prefix: '/v1' });
-      app.register(async (admin: App) => { admin.route({ method: ['GET', 'PUT'], url: '/flag' }); }, { prefix: '/admin' });
-      await app.listen({ port: config.port });`,
-    'src/config.ts': 'export const config = { limitMs: 5000, port: Number(process.env.HTTP_PORT ?? 4100) };',
-    'src/orders.ts': `export const orders = async (app: App) =>
-      app.post<Order>('/orders', { schema: { body: { properties: { n: { type: 'integer' } } } } }, order);`,
+test('runs an existing setup module, logs in by cookie, and shows the printed cause of a server error', async () => {
+  const folder = serviceWith({
+    'package.json': { dependencies: { express: '*' } },
+    'polder.setup.mjs': 'globalThis.greeting = "hello";',
+    'server.js': `const app = require('express')();
+      app.post('/register', (req, res) => res.sendStatus(201));
+      app.post('/session', (req, res) => res.cookie('sid', 'a').end());
+      app.get('/me', (req, res) => (req.headers.cookie === 'sid=a' ? res.send(globalThis.greeting.at(0)) : res.sendStatus(401)));
+      app.get('/mail', (req, res) => console.error(new Error('No mail server')) ?? res.sendStatus(500));
+      app.listen(3000);`,
   });
-  const { port, routes, text } = await found();
-  expect([port, ...routes]).toEqual([4100, 'GET /admin/flag', 'POST /v1/orders {"n":1}', 'PUT /admin/flag {}']);
-  expect(text).toContain("HTTP_PORT: '4100'");
+  const { routes, text } = await initIn(folder);
+  expect(routes).toEqual(['200 GET /me', '500 GET /mail']);
+  expect(text).toContain('500 Error: No mail server');
+  expect(await successesIn(folder)).toEqual(['GET /me']);
 });
 
-test('overwrites no file, and writes nothing where there is no service', async () => {
-  await expect(found()).rejects.toThrow('has no service');
-  await expect(found({ init: 'nowhere.js' })).rejects.toThrow('nowhere.js does not exist');
+test('says why a service did not start, and that the port is a guess', async () => {
+  const folder = serviceWith({ '.env.example': 'LICENCE=', 'server.js': "console.log('no licence'); process.exit(1)" });
+  const { started, todo } = await initIn(folder);
+  expect(started).toBe(false);
+  expect(todo.join('\n')).toMatch(/process\.exit\(1\).*no licence.*are empty: LICENCE/s);
+});
+
+test('overwrites no file, and writes nothing where there is no service or after Ctrl-C', async () => {
+  await expect(initIn(folderWith({}))).rejects.toThrow('has no service');
+  const folder = serviceWith({ 'a b.js': 'for (;;);', 'mine.mjs': 'mine' });
+  await expect(initIn(folder, { init: 'nowhere.js' })).rejects.toThrow('nowhere.js does not exist');
+  await expect(initIn(folder, { init: 'a b.js' }, AbortSignal.abort())).rejects.toThrow('Interrupted');
   expect(existsSync(join(folder, 'polder.scenario.mjs'))).toBe(false);
-  write({ 'a b.js': `app.get("/it's", show)`, 'polder.scenario.mjs': 'mine', 'test/keep': '' });
-  await expect(found({ init: 'a b.js' })).rejects.toThrow('exists already');
-  expect(readFileSync(join(folder, 'polder.scenario.mjs'), 'utf8')).toBe('mine');
-  const { text } = await found({ init: 'a b.js', scenario: 'test/first.mjs' });
-  expect(text).toContain("new URL('../a%20b.js'");
-  expect(text).toContain(`path: "/it's"`);
+  await expect(initIn(folder, { init: 'a b.js', scenario: 'mine.mjs' })).rejects.toThrow('exists already');
+  expect(readFileSync(join(folder, 'mine.mjs'), 'utf8')).toBe('mine');
 });

@@ -1,12 +1,18 @@
 /** `polder hunt --init`: writes a first scenario for the service in a folder. */
-import { existsSync, writeFileSync } from 'node:fs';
+import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join, relative, resolve, sep } from 'node:path';
+import { stripVTControlCharacters } from 'node:util';
 import { CommandError, ExitCode, systemReason } from '../../exit-code.ts';
 import { polderCommand, shellWord } from '../../shell-word.ts';
 import type { Terminal } from '../../terminal.ts';
-import { type Parse, type Route, type Service, serviceOf } from './service.ts';
-import { type Start, startOf } from './start.ts';
+import { type Databases, findDatabases } from './databases.ts';
+import { type Discovery, discover } from './discovery.ts';
+import { type Exploration, isSuccess, type TriedRoute } from './explorer.ts';
+import { literal } from './literal.ts';
+import { Project } from './project.ts';
+import { isBroken, scenarioText } from './scenario-text.ts';
+import { findStarts } from './start.ts';
 
 export interface InitFlags {
   /** The service's file, or true if it is to be found. */
@@ -18,58 +24,144 @@ export interface InitFlags {
 
 /** Node runs this file as a module in every kind of project, and `tsc` leaves it alone. */
 const SCENARIO = 'polder.scenario.mjs';
+const SETUP_HEADER = '// Applies the migrations. It runs in the simulator, before each start of the service.\n';
 const USUAL_PORT = 3_000;
+const MAX_LINE_LENGTH = 300;
 
-/** Throws a `CommandError` if there is no service, or if the scenario's file exists. */
-export async function init(flags: InitFlags, terminal: Terminal, folder = process.cwd()): Promise<ExitCode> {
+/**
+ * Throws a `CommandError` if there is no service, or if the scenario's file exists. A service that does not start in the
+ * simulator still gets a scenario, with which the user can go on.
+ */
+export async function init(
+  flags: InitFlags,
+  terminal: Terminal,
+  signal: AbortSignal,
+  folder = process.cwd(),
+): Promise<ExitCode> {
   const { scenario = SCENARIO } = flags;
-  const start = startOf(folder, flags.init === true ? undefined : flags.init);
-  const service = serviceOf(resolve(folder, start.file), await parser());
-  const variable = service.portVariable ?? 'PORT';
-  const port = portIn(start, variable, service) ?? service.port ?? USUAL_PORT;
-  const isGuess = service.port === null && service.portVariable === null;
-  const env = isGuess || service.portVariable !== null ? { ...start.env, [variable]: String(port) } : start.env;
-  const routes = service.routes.length > 0 ? service.routes : [{ method: 'GET', path: '/' }];
+  const project = new Project(folder);
+  const starts = findStarts(project, flags.init === true ? undefined : flags.init);
+  const databases = findDatabases(project);
   const path = resolve(folder, scenario);
-  const file = relative(dirname(path), resolve(folder, start.file)).split(sep).join('/');
-  create(path, scenario, scenarioText({ ...start, file, env }, port, routes));
+  const urlOf = (file: string): string => literal(relativeUrl(dirname(path), resolve(folder, file), file === ''));
+  const setupName = `${scenario.replace(/(?:\.scenario)?\.\w+$/, '')}.setup.mjs`;
+  // The user may have written or extended this module, to get further in a second attempt.
+  const hasSetup = project.has(setupName);
+  const setupFile = hasSetup || databases.setup !== null ? setupName : null;
+  const created: string[] = [];
+  const create = (name: string, text: string): void => {
+    createFile(resolve(folder, name), name, text);
+    created.push(name);
+  };
+  let found: Discovery;
+  try {
+    // The empty file claims the name before the slow part.
+    create(scenario, '');
+    if (!hasSetup && databases.setup !== null) create(setupName, SETUP_HEADER + databases.setup(urlOf));
+    terminal.progress(`Starting ${starts[0].file} in the simulator.`);
+    found = await discover({ project, starts, databases, setupFile, signal });
+  } catch (cause) {
+    for (const name of created) rmSync(resolve(folder, name));
+    throw signal.aborted ? new CommandError(ExitCode.unknown, 'Interrupted. No file was written.', { cause }) : cause;
+  }
+  const exploration = found.exploration ?? guessExploration(found);
+  writeFileSync(path, scenarioText({ ...found, databases, exploration, setupFile }, urlOf));
   const missing = isInstalled('@polder/testing', path) ? [] : ['@polder/testing'];
+  const todo = [
+    ...listTodo(found),
+    ...databases.todo(setupName),
+    ...missing.map((name) => `The scenario imports ${name}: install that first.`),
+  ];
   const lines = [
-    `Wrote ${scenario} for:`,
-    `  program  ${start.file} (${start.origin})`,
-    `  port     ${port}${isGuess ? ' (a guess, because the code names none: correct it if it is wrong)' : ''}`,
-    `  routes   ${service.routes.map(({ method, path: at }) => `${method} ${at}`).join(', ') || 'none found, so clients ask for GET /'}`,
+    `Wrote ${created.join(' and ')} for:`,
+    ...describe(found, exploration, databases),
+    ...(todo.length === 0 ? [] : ['Left to do:', ...todo.map((each) => `  - ${each}`)]),
     'It checks that the service neither crashes nor answers with a server error. Add what your service guarantees.',
-    ...(missing.length === 0 ? [] : ['It imports @polder/testing: install that first.']),
     'Run it with:',
     `  ${polderCommand()} hunt --scenario ${shellWord(scenario)} --seeds 20`,
   ];
-  const json = { scenario, program: start.file, port, routes: service.routes, missing };
+  const started = found.exploration !== null;
+  const json = {
+    scenario,
+    program: found.start.file,
+    port: exploration.port,
+    routes: found.exploration?.routes ?? [],
+    missing,
+    started,
+    todo,
+  };
   terminal.data(flags.json === true ? JSON.stringify(json) : lines.join('\n'));
   return ExitCode.ok;
 }
 
-/** Returns the port that the start script sets, or null. */
-function portIn({ env, args }: Start, variable: string, { port, portVariable }: Service): number | null {
-  const flag = /(?:^| )(?:--port|-p)[= ](\d+)/.exec(args.join(' '))?.[1];
-  const text = flag ?? (portVariable !== null || port === null ? env[variable] : undefined) ?? '';
-  return /^\d{1,5}$/.test(text) ? Number(text) : null;
+function guessExploration({ environment: { inherited, overrides } }: Discovery): Exploration {
+  const { PORT, APP_PORT } = { ...inherited, ...overrides };
+  const routes = [{ method: 'GET', path: '/', status: null, detail: 'the service did not start' }];
+  return { port: Number(PORT ?? APP_PORT) || USUAL_PORT, startupMs: 0, login: null, routes };
 }
 
-async function parser(): Promise<Parse> {
-  try {
-    return (await import('rolldown/parseAst')).parseAst;
-  } catch (cause) {
-    const sentence = 'The simulator reads Node programs with the package rolldown';
-    throw new CommandError(ExitCode.unknown, `${sentence}. Install it: npm install --save-dev rolldown`, { cause });
+function describe(found: Discovery, { port, login, routes }: Exploration, databases: Databases): string[] {
+  const { postgres, sqlite, redis, migrations } = databases;
+  const hasStarted = found.exploration !== null;
+  const rows = {
+    program: `${found.start.file} (${found.start.origin})`,
+    port: `${port}${hasStarted ? '' : ' (a guess)'}`,
+    env: found.environment.files.join(', '),
+    database: [postgres && 'PostgreSQL', sqlite && 'SQLite', redis && 'Redis'].filter(Boolean).join(', '),
+    tables: migrations,
+    login: login && `POST ${login.register.path}, then POST ${login.login.path}`,
+    routes:
+      hasStarted &&
+      `${routes.filter(isSuccess).length} of ${routes.length} succeeded: ${nameRoutes(routes.filter(isSuccess)) || 'none'}`,
+  };
+  return Object.entries(rows).flatMap(([name, value]) => (value ? [`  ${name.padEnd(8)} ${value}`] : []));
+}
+
+function listTodo({ exploration, failure, output, environment }: Discovery): string[] {
+  if (exploration === null) {
+    const variables = Object.entries({ ...environment.inherited, ...environment.overrides });
+    const empty = variables.flatMap(([name, value]) => (value === '' ? [name] : []));
+    const printed = output
+      .map((line) => `\n      ${stripVTControlCharacters(line).slice(0, MAX_LINE_LENGTH)}`)
+      .join('');
+    return [
+      `The service did not start in the simulator: ${failure}${printed && `\n    It printed:${printed}`}`,
+      ...(empty.length === 0
+        ? []
+        : [`These variables are empty: ${empty.join(', ')}. Set those that it needs in .env.`]),
+      'Correct the scenario. Or remove the cause, delete the scenario, and run --init again to learn the routes.',
+    ];
   }
+  const { routes, login } = exploration;
+  const isDenied = ({ status }: TriedRoute): boolean => status === 401 || status === 403;
+  const groups = [
+    [
+      routes.filter(isBroken),
+      'These failed without any fault, by a bug or a missing table, variable or host. Their comments have the errors',
+    ],
+    [routes.filter(isDenied), login === null ? 'Add credentials in `send` for' : 'The account has no access to'],
+    [
+      routes.filter((each) => !isSuccess(each) && !isBroken(each) && !isDenied(each)),
+      'Correct the body or the parameters of',
+    ],
+  ] as const;
+  return groups.flatMap(([group, advice]) => (group.length === 0 ? [] : [`${advice}: ${nameRoutes(group)}.`]));
+}
+
+function nameRoutes(routes: readonly TriedRoute[]): string {
+  return routes.map(({ method, path }) => `${method} ${path}`).join(', ');
+}
+
+function relativeUrl(from: string, to: string, isFolder: boolean): string {
+  const steps = relative(from, to).split(sep).filter(Boolean).map(encodeURIComponent);
+  return [...(steps[0] === '..' ? [] : ['.']), ...steps, ...(isFolder ? [''] : [])].join('/');
 }
 
 function isInstalled(name: string, importer: string): boolean {
   return (createRequire(importer).resolve.paths(name) ?? []).some((modules) => existsSync(join(modules, name)));
 }
 
-function create(path: string, name: string, text: string): void {
+function createFile(path: string, name: string, text: string): void {
   try {
     writeFileSync(path, text, { flag: 'wx' });
   } catch (cause) {
@@ -79,58 +171,4 @@ function create(path: string, name: string, text: string): void {
         : `Cannot write ${name}: ${systemReason(cause)}`;
     throw new CommandError(ExitCode.unknown, message, { cause });
   }
-}
-
-function scenarioText({ file, args, env }: Start, port: number, routes: readonly Route[]): string {
-  const url = `./${file.split('/').map(encodeURIComponent).join('/')}`.replace(/^\.\/\.\.\//, '../');
-  const options = [
-    ...(args.length === 0 ? [] : [`  args: () => ${literal(args)},\n`]),
-    ...(Object.keys(env).length === 0 ? [] : [`  env: () => (${literal(env)}),\n`]),
-  ];
-  return `import { check, crash, direct, disk, pause, program, scenario, seconds, swarm } from '@polder/testing';
-
-// What clients ask. The bodies are guesses. A parameter such as :id becomes 1, 2 or 3, so that clients meet.
-const routes = [
-${routes.map((route) => `  ${literal(route)},`).join('\n')}
-];
-
-const replicas = await program(new URL(${literal(url)}, import.meta.url), {
-  // With more members, the processes reach each other as member-1, member-2 and so on.
-  members: 1,
-${options.join('')}  operation: async ({ f: method, key: path, value: body }, { fetch }) => {
-    const json = body === null ? {} : { headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) };
-    const response = await fetch(\`http://localhost:${port}\${path}\`, { method, redirect: 'manual', ...json });
-    return { status: response.status, body: await response.text() };
-  },
-});
-
-const requests = direct('requests', 'none', ({ draw }) => {
-  const { method, path, body = null } = routes[draw(routes.length)];
-  return { f: method, key: path.replace(/:\\w+/g, () => 1 + draw(3)), value: body };
-});
-
-// Add checks like this one for what your service guarantees, such as "no id is given out twice".
-const noServerError = check('No server error', (history) => {
-  const wrong = history.find(({ type, value }) => type === 'ok' && !(value.status < 500));
-  if (wrong === undefined) return { result: 'valid', sentence: '' };
-  return { result: 'invalid', sentence: \`\${wrong.f} \${wrong.key} was answered with \${wrong.value.status}\` };
-});
-
-// With more members, add the faults partition() and network.any().
-export default scenario({ replicas, troubleUs: seconds(1) })
-  .workload(requests)
-  .faults(swarm(crash(), pause(), disk.slow()))
-  .check(noServerError);
-`;
-}
-
-/** Writes plain JSON as code. Text from the service stays text. */
-function literal(value: unknown): string {
-  if (typeof value === 'string') return /^[ -&(-[\]-~]*$/.test(value) ? `'${value}'` : JSON.stringify(value);
-  if (Array.isArray(value)) return `[${value.map(literal).join(', ')}]`;
-  if (typeof value !== 'object' || value === null) return String(value);
-  const fields = Object.entries(value).map(
-    ([key, each]) => `${/^[a-z_$][\w$]*$/i.test(key) ? key : literal(key)}: ${literal(each)}`,
-  );
-  return fields.length === 0 ? '{}' : `{ ${fields.join(', ')} }`;
 }

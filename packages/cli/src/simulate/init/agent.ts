@@ -1,0 +1,201 @@
+/**
+ * Runs inside the simulated process before the service, during `--init` only. It reports the routes that frameworks have
+ * registered, and the variables and body fields that the service looks for. Reports are printed lines.
+ */
+import { subscribe } from 'node:diagnostics_channel';
+import { type Declared, REPORT_PREFIX, type Report } from './report.ts';
+
+type Method = (this: never, ...args: never[]) => unknown;
+
+interface ExpressLayer {
+  readonly route?: { readonly path: unknown; readonly methods: Readonly<Record<string, boolean>> };
+  readonly handle: object;
+}
+
+interface ExpressRouter {
+  readonly stack?: readonly ExpressLayer[];
+}
+
+interface Express {
+  readonly application: object;
+  readonly Router: { readonly prototype: object };
+}
+
+interface KoaRouter {
+  readonly stack?: readonly { readonly path: unknown; readonly methods: readonly string[] }[];
+}
+
+interface FastifyRoute {
+  readonly method: string | readonly string[];
+  readonly url: string;
+  readonly schema?: { readonly body?: unknown; readonly querystring?: unknown };
+}
+
+/** The frameworks that the service has installed. */
+export interface Frameworks {
+  readonly express?: Express;
+  readonly koa?: { readonly prototype: object };
+  /** Hono's `SmartRouter`, from its ES module and from its CommonJS. */
+  readonly hono?: readonly { readonly prototype: object }[];
+}
+
+const FEATHERS_METHODS = {
+  find: 'GET ',
+  get: 'GET /:id',
+  create: 'POST ',
+  update: 'PUT /:id',
+  patch: 'PATCH /:id',
+  remove: 'DELETE /:id',
+};
+// Loggers and instrumentation may replace this function later.
+const write = process.stdout.write.bind(process.stdout);
+const inspected = new WeakSet<object>();
+
+export function instrument({ express, koa, hono = [] }: Frameworks): void {
+  watchEnvironment();
+  watchBodies();
+  watchFastify();
+  if (express !== undefined) watchExpress(express);
+  if (koa !== undefined) watchKoa(koa.prototype);
+  for (const router of hono) watchHono(router.prototype);
+}
+
+function report(message: Report): void {
+  write(`${REPORT_PREFIX}${JSON.stringify(message)}\n`);
+}
+
+function reportRoutes(routes: readonly Declared[]): void {
+  for (const route of routes) report({ type: 'route', route });
+}
+
+/** Calls `listener` after each call of a method. */
+function after<Self>(owner: object, name: string, listener: (self: Self, args: readonly unknown[]) => void): void {
+  const original: Method = Reflect.get(owner, name);
+  Reflect.set(owner, name, function (this: Self, ...args: unknown[]) {
+    const result = Reflect.apply(original, this, args);
+    listener(this, args);
+    return result;
+  });
+}
+
+function isFirstVisit(app: object): boolean {
+  return !inspected.has(app) && Boolean(inspected.add(app));
+}
+
+function watchEnvironment(): void {
+  const seen = new Set<string>();
+  process.env = new Proxy(process.env, {
+    get: (variables, name) => {
+      if (typeof name === 'string' && !(name in variables) && !seen.has(name)) {
+        seen.add(name);
+        report({ type: 'unset', name });
+      }
+      return Reflect.get(variables, name);
+    },
+    set: (variables, name, value) => Reflect.set(variables, name, value),
+  });
+}
+
+/** The explorer ends its bodies with a tab, so that no other JSON is watched. */
+function watchBodies(): void {
+  const watched = (value: unknown, path: readonly string[]): unknown => {
+    if (typeof value !== 'object' || value === null || Array.isArray(value)) return value;
+    const fields = Object.entries(value).map(([name, each]) => [name, watched(each, [...path, name])]);
+    return new Proxy(Object.fromEntries(fields), {
+      get: (object, name) => {
+        if (typeof name === 'string' && !(name in object)) report({ type: 'field', path: [...path, name] });
+        return Reflect.get(object, name);
+      },
+    });
+  };
+  const { parse } = JSON;
+  JSON.parse = (text, reviver) =>
+    String(text).endsWith('}\t') ? watched(parse(text, reviver), []) : parse(text, reviver);
+}
+
+function watchFastify(): void {
+  subscribe('fastify.initialization', (message) => {
+    const { fastify } = message as { fastify: { addHook(name: string, hook: (route: FastifyRoute) => void): void } };
+    fastify.addHook('onRoute', ({ method, url, schema }) => {
+      // The builders of fluent-json-schema turn into schemas by `valueOf`.
+      const [body, query] = [schema?.body?.valueOf(), schema?.querystring?.valueOf()].map(plainSchema);
+      reportRoutes([method].flat().map((each) => ({ method: each, path: url, body, query })));
+    });
+  });
+}
+
+/** Returns undefined for what is no JSON Schema, such as an object of Zod. */
+function plainSchema(schema: unknown): unknown {
+  try {
+    const plain = Object(schema).toJSONSchema?.({ io: 'input', unrepresentable: 'any' }) ?? schema;
+    return 'properties' in Object(plain) ? JSON.parse(JSON.stringify(plain)) : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+function watchExpress({ application, Router }: Express): void {
+  // A layer keeps its mount path only as a matcher, and a mounted application only in a closure.
+  const mountPaths = new WeakMap<object, string>();
+  const mountedApps = new WeakMap<object, object>();
+  const routerOf = (app: object): ExpressRouter =>
+    'lazyrouter' in app ? (Reflect.get(app, '_router') ?? {}) : Reflect.get(app, 'router');
+  after<ExpressRouter>('use' in Router.prototype ? Router.prototype : Router, 'use', ({ stack = [] }, [first]) => {
+    const [path] = [first].flat();
+    for (const layer of stack) if (!mountPaths.has(layer)) mountPaths.set(layer, typeof path === 'string' ? path : '');
+  });
+  after<object>(application, 'use', (app, args) => {
+    const [last, layer] = [args.at(-1), routerOf(app).stack?.at(-1)];
+    if (typeof last !== 'function' || !('handle' in last && 'set' in last) || layer === undefined) return;
+    mountedApps.set(layer, last);
+    inspected.add(last);
+  });
+  const routesOf = ({ stack = [] }: ExpressRouter, prefix: string): Declared[] =>
+    stack.flatMap((layer) => {
+      const { route, handle } = layer;
+      const app = mountedApps.get(layer) ?? ('handle' in handle && 'set' in handle ? handle : undefined);
+      if (route === undefined)
+        return routesOf(app === undefined ? handle : routerOf(app), prefix + mountPaths.get(layer));
+      return declare(Object.keys(route.methods), route.path, prefix);
+    });
+  after<object>(application, 'handle', (app, [request]) => {
+    if (isFirstVisit(app) && isFirstVisit(Object(request)))
+      reportRoutes([...routesOf(routerOf(app), ''), ...feathersRoutes(app)]);
+  });
+}
+
+function watchKoa(prototype: object): void {
+  after<{ readonly middleware: readonly { readonly router?: KoaRouter }[] }>(prototype, 'handleRequest', (app) => {
+    if (!isFirstVisit(app)) return;
+    const layers = app.middleware.flatMap(({ router }) => router?.stack ?? []);
+    reportRoutes([...layers.flatMap(({ methods, path }) => declare(methods, path, '')), ...feathersRoutes(app)]);
+  });
+}
+
+/** Each application has a router, but only that of the outermost one matches requests. */
+function watchHono(prototype: object): void {
+  const added = new WeakMap<object, Declared[]>();
+  after<object>(prototype, 'add', (router, [method, path]) => {
+    added.set(router, [...(added.get(router) ?? []), ...declare([String(method)], path, '')]);
+  });
+  after<object>(prototype, 'match', (router) => isFirstVisit(router) && reportRoutes(added.get(router) ?? []));
+}
+
+/** Feathers extends an application of Express or Koa, and routes by itself. */
+function feathersRoutes(app: object): Declared[] {
+  return Object.entries(Object(app).services ?? {}).flatMap(([path, service]) =>
+    Object.entries(FEATHERS_METHODS).flatMap(([name, route]) => {
+      const [method = '', suffix] = route.split(' ');
+      return typeof Object(service)[name] === 'function' ? [{ method, path: `/${path}${suffix}` }] : [];
+    }),
+  );
+}
+
+function declare(methods: readonly string[], paths: unknown, prefix: string): Declared[] {
+  const path = [paths].flat().find((each) => typeof each === 'string');
+  if (path === undefined) return [];
+  return methods.map((method) => ({
+    method: method === '_all' ? 'GET' : method.toUpperCase(),
+    path: `${prefix}/${path}`,
+  }));
+}

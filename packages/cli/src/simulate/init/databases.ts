@@ -1,0 +1,219 @@
+/** Finds the databases that package.json names, and how their tables are created. */
+import { documentedVariables, type Servers } from './environment.ts';
+import { literal } from './literal.ts';
+import type { Project } from './project.ts';
+
+/** SQL files that create the tables, in the order of their names. */
+export interface SqlFiles {
+  readonly glob: string;
+  readonly files: readonly string[];
+  /** Whether the files also contain the statements that undo them. */
+  readonly hasDownSections: boolean;
+}
+
+export interface Databases extends Servers {
+  readonly sqlite: boolean;
+  readonly extensions: readonly string[];
+  readonly sql: SqlFiles | null;
+  /** What applies the migrations, for people. Null if there are none. */
+  readonly migrations: string | null;
+  /** Returns a module that migrates before the service starts. `specifierOf` turns a project's path into an import. */
+  readonly setup: ((specifierOf: (path: string) => string) => string) | null;
+  /** Returns advice. `setupFile` is the module that runs before the service. */
+  readonly todo: (setupFile: string) => string[];
+}
+
+type Migrator = Pick<Databases, 'migrations' | 'setup'>;
+
+/** The markers of dbmate, goose and node-pg-migrate. */
+export const DOWN_SECTION = /^-- *(?:migrate:down|\+goose down|down migration)/im;
+const POSTGRES = [
+  'pg',
+  'postgres',
+  'pg-promise',
+  'slonik',
+  'pg-boss',
+  'graphile-worker',
+  '@prisma/adapter-pg',
+  '@fastify/postgres',
+];
+const REDIS = ['redis', 'ioredis', '@redis/client', 'bull', 'bullmq', 'bee-queue', '@fastify/redis'];
+const SQLITE = [
+  'better-sqlite3',
+  'sqlite3',
+  'libsql',
+  '@libsql/client',
+  '@prisma/adapter-better-sqlite3',
+  '@prisma/adapter-libsql',
+];
+const UNSUPPORTED = ['mysql', 'mysql2', 'mariadb', 'mongodb', 'mongoose', 'mssql'];
+const MIGRATION_FOLDER = /^(.*?\b(?:migrations?|drizzle))\//i;
+const SCHEMA_FILE = /(?:^|\/)(?:\w+[-_.])?(?:schema|structure|dump|init|database|db|tables)\.sql$/i;
+const SQLITE_FILE = /^(?:file:|sqlite:(?:\/\/)?)?(.+\.(?:db|sqlite3?))$/;
+
+export function findDatabases(project: Project): Databases {
+  const variables = documentedVariables(project);
+  const sqliteVariable = Object.keys(variables).find((name) => SQLITE_FILE.test(variables[name] ?? ''));
+  const postgres = project.dependsOn(...POSTGRES) && sqliteVariable === undefined;
+  const sqlite = project.dependsOn(...SQLITE) || sqliteVariable !== undefined;
+  const inCode = knex(project) ?? typeorm(project) ?? sequelize(project);
+  const sql = inCode === null && (postgres || sqlite) ? findSqlFiles(project) : null;
+  const fromSql = sql !== null && postgres ? { migrations: sql.glob, setup: null } : sqliteSetup(sql, sqliteVariable);
+  const { migrations, setup } = inCode ?? fromSql ?? { migrations: null, setup: null };
+  const unsupported = postgres || sqlite ? [] : UNSUPPORTED.filter((name) => project.dependsOn(name));
+  const seeds = Object.keys(project.scripts).filter((name) => /(?:^|:)seed(?!.*create)/.test(name));
+  const todo = (setupFile: string): string[] => [
+    ...unsupported.map((name) => `The database of the package ${name} is not simulated.`),
+    ...(migrations === null && (postgres || sqlite) ? [adviceWithoutMigrations(project, postgres, setupFile)] : []),
+    ...(seeds.length > 0
+      ? [`The script "${seeds[0]}" does not run. If the service needs its rows, import its file in ${setupFile}.`]
+      : []),
+  ];
+  const extensions = postgres ? findExtensions(project) : [];
+  return {
+    postgres,
+    redis: project.dependsOn(...REDIS),
+    sqlite,
+    extensions,
+    sql: postgres ? sql : null,
+    migrations,
+    setup,
+    todo,
+  };
+}
+
+/** Returns the statements of the files, as the generated scenario computes them. */
+export function readSchema(project: Project, { files }: SqlFiles): string[] {
+  return files.map((file) => project.read(file).split(DOWN_SECTION)[0] ?? '');
+}
+
+function adviceWithoutMigrations(project: Project, isPostgres: boolean, setupFile: string): string {
+  const remedy = isPostgres
+    ? 'save the output of `pg_dump --schema-only` as schema.sql'
+    : `create them in ${setupFile}`;
+  const what = project.dependsOn('prisma') ? 'Prisma has no migrations here' : 'No migrations were found';
+  return `${what}. Unless the service creates its own tables, ${remedy}, delete the scenario, and run --init again.`;
+}
+
+function findSqlFiles(project: Project): SqlFiles | null {
+  const all = project.files.filter(
+    (file) => file.endsWith('.sql') && !/\b(?:down|undo|seeds?)\.sql$|\bseeds?\//i.test(file),
+  );
+  const first = all.find((file) => MIGRATION_FOLDER.test(file));
+  const single = all.filter((file) => SCHEMA_FILE.test(file)).sort((a, b) => a.length - b.length)[0];
+  if (first === undefined)
+    return single === undefined ? null : { glob: single, files: [single], hasDownSections: false };
+  const [, folder = ''] = MIGRATION_FOLDER.exec(first) ?? [];
+  const name = first.slice(folder.length + 1);
+  // Prisma has a folder for each migration. Other tools have a file, or one for each direction.
+  const ending = /(?:\/[a-z]+|[._-](?:up|do))?\.sql$/.exec(name)?.[0] ?? '.sql';
+  const prefix = `${folder}/${name.slice(0, -ending.length).replace(/[^/]*$/, '')}`;
+  const files = all.filter(
+    (file) =>
+      file.startsWith(prefix) && file.endsWith(ending) && !file.slice(prefix.length, -ending.length).includes('/'),
+  );
+  files.sort((a, b) => a.localeCompare(b, 'en', { numeric: true }));
+  return {
+    glob: `${prefix}*${ending}`,
+    files,
+    hasDownSections: files.some((file) => DOWN_SECTION.test(project.read(file))),
+  };
+}
+
+/** Returns the extensions that migrations in code create. `postgres` finds those of its `schema` by itself. */
+function findExtensions(project: Project): string[] {
+  const files = project.files.filter((file) => MIGRATION_FOLDER.test(file) && /\.[cm]?[jt]s$/.test(file));
+  const named = files.flatMap((file) => [
+    ...project.read(file).matchAll(/create extension (?:if not exists )?\\?"?([\w-]+)/gi),
+  ]);
+  return [...new Set(named.map(([, name = '']) => name.toLowerCase()))].filter((name) => name !== 'plpgsql');
+}
+
+function knex(project: Project): Migrator | null {
+  const file = project.files.find((each) => /(?:^|\/)knexfile\.[cm]?[jt]s$/.test(each));
+  if (file === undefined || !project.dependsOn('knex')) return null;
+  return {
+    migrations: `Knex, with ${file}`,
+    setup: (specifierOf) => `import knex from 'knex';
+import * as knexfile from ${specifierOf(file)};
+
+const exported = knexfile.default ?? knexfile;
+const config = typeof exported === 'function' ? await exported() : exported;
+const database = knex(config[process.env.NODE_ENV ?? 'development'] ?? config);
+// A crash during an earlier start may have left the lock behind.
+await database.migrate.forceFreeMigrationsLock();
+await database.migrate.latest();
+await database.destroy();
+`,
+  };
+}
+
+function typeorm(project: Project): Migrator | null {
+  if (!project.dependsOn('typeorm') || !project.files.some((file) => MIGRATION_FOLDER.test(file))) return null;
+  const named = Object.values(project.scripts).flatMap(
+    (script) => /(?:--dataSource|\s-d)[= ](\S+)/.exec(script)?.[1] ?? [],
+  );
+  const usual = project.files.filter((file) => /(?:data-?source|ormconfig)\.[cm]?[jt]s$/i.test(file));
+  const [file] = [...named, ...usual].flatMap((path) => project.variantsOf(path));
+  if (file === undefined) return null;
+  return {
+    migrations: `TypeORM, with ${file}`,
+    setup: (specifierOf) => `import * as exported from ${specifierOf(file)};
+
+const candidates = await Promise.all([...Object.values(exported), ...Object.values(exported.default ?? {})]);
+const source = candidates.find((each) => each?.runMigrations);
+await source.initialize();
+await source.runMigrations();
+await source.destroy();
+`,
+  };
+}
+
+function sequelize(project: Project): Migrator | null {
+  const models = project.files.find((file) => /(?:^|\/)models\/index\.c?js$/.test(file));
+  const [, folder] = project.files.map((file) => /^(.*\bmigrations)\/[^/]+\.c?js$/.exec(file)).find(Boolean) ?? [];
+  if (!project.dependsOn('sequelize') || models === undefined || folder === undefined) return null;
+  return {
+    migrations: `Sequelize, with ${folder}`,
+    setup: (specifierOf) => `import { readdirSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { resolve } from 'node:path';
+import Sequelize from 'sequelize';
+import models from ${specifierOf(models)};
+
+const { sequelize } = models;
+const applied = sequelize.define('SequelizeMeta', { name: { type: Sequelize.STRING, primaryKey: true } }, { timestamps: false });
+await applied.sync();
+for (const name of readdirSync(${literal(folder)}).filter((each) => /\\.c?js$/.test(each)).sort()) {
+  if (await applied.findByPk(name)) continue;
+  await createRequire(import.meta.url)(resolve(${literal(folder)}, name)).up(sequelize.getQueryInterface(), Sequelize);
+  await applied.create({ name });
+}
+`,
+  };
+}
+
+function sqliteSetup(sql: SqlFiles | null, variable: string | undefined): Migrator | null {
+  if (sql === null || variable === undefined) return null;
+  const statements = `readFileSync(file, 'utf8')${sql.hasDownSections ? `.split(${DOWN_SECTION})[0]` : ''}`;
+  return {
+    migrations: sql.glob,
+    setup: () => `import { mkdirSync, readFileSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
+
+const migrations = [
+${sql.files.map((file) => `  ${literal(file)},`).join('\n')}
+];
+const path = process.env[${literal(variable)}].replace(/^(?:file:|sqlite:(?:\\/\\/)?)/, '');
+mkdirSync(dirname(path), { recursive: true });
+const database = new DatabaseSync(path);
+if (database.prepare('select 1 from sqlite_master').get() === undefined) {
+  database.exec('begin');
+  for (const file of migrations) database.exec(${statements});
+  database.exec('commit');
+}
+database.close();
+`,
+  };
+}

@@ -1,0 +1,130 @@
+/** Probes a service until a way to start it works. */
+import { createRequire } from 'node:module';
+import { resolve } from 'node:path';
+import { type Databases, readSchema } from './databases.ts';
+import { type Environment, fillVariables, findEnvironment, redact } from './environment.ts';
+import { type Hints, isSuccess } from './explorer.ts';
+import { type ProbeResult, probe } from './probe.ts';
+import type { Project } from './project.ts';
+import { parseDocument, type Route, routesOfOpenApi } from './routes.ts';
+import type { Start } from './start.ts';
+
+export interface Discovery extends ProbeResult {
+  readonly start: Start;
+  readonly environment: Environment;
+}
+
+export interface DiscoveryOptions {
+  readonly project: Project;
+  readonly starts: readonly [Start, ...Start[]];
+  readonly databases: Databases;
+  readonly setupFile: string | null;
+  readonly signal: AbortSignal;
+}
+
+/** A service may show the next missing variable only when it has the previous one. */
+const MAX_ROUNDS = 4;
+const MAX_DETAIL_LENGTH = 120;
+/** The simulator's ports for `listen(undefined)` begin here. */
+const FIRST_EPHEMERAL_PORT = 49_152;
+
+/** Returns the first start that serves HTTP, or else the failure of the best one. */
+export async function discover(options: DiscoveryOptions): Promise<Discovery> {
+  const [best, ...others] = options.starts;
+  const first = await discoverWith(best, options);
+  for (const start of first.exploration === null ? others : []) {
+    const found = await discoverWith(start, options);
+    if (found.exploration !== null) return found;
+  }
+  return first;
+}
+
+/** Sets the variables that the service lacks for as long as that does no harm. */
+async function discoverWith(start: Start, options: DiscoveryOptions): Promise<Discovery> {
+  const { project, databases } = options;
+  let found = await probeWith(start, findEnvironment(project, databases, start.env), options);
+  for (let round = 1; round < MAX_ROUNDS; round++) {
+    const { environment, exploration, failure, output, unset } = found;
+    const hasPort = exploration !== null && exploration.port < FIRST_EPHEMERAL_PORT;
+    if (hasPort && exploration.routes.every(({ status }) => status !== null && status < 500)) break;
+    // Validators read a copy of the environment, but name what it lacks.
+    const named = [failure, ...output].join('\n').match(/\b[A-Z][A-Z_]{3,}\b/g) ?? [];
+    const isSet = (name: string): boolean => name in environment.inherited || name in environment.overrides;
+    const names = [...unset, ...named].filter(
+      (name) => !isSet(name) && !(hasPort && /^[A-Z]*(?<!DB|DATABASE|REDIS)_?PORT$/.test(name)),
+    );
+    const filled = fillVariables(names, databases);
+    if (Object.keys(filled).length === 0) break;
+    const next = await probeWith(
+      start,
+      { ...environment, overrides: { ...environment.overrides, ...filled } },
+      options,
+    );
+    if (scoreOf(next) < scoreOf(found)) break;
+    found = next;
+  }
+  return found;
+}
+
+function scoreOf({ exploration }: Discovery): number {
+  return exploration === null ? -1 : exploration.routes.filter(isSuccess).length + (exploration.login === null ? 0 : 2);
+}
+
+async function probeWith(start: Start, environment: Environment, options: DiscoveryOptions): Promise<Discovery> {
+  const { project, databases, setupFile, signal } = options;
+  const { sql, extensions, redis } = databases;
+  const env = { ...environment.inherited, ...environment.overrides };
+  const hints: Hints = {
+    documented: readOpenApiFile(project),
+    paths: pathsIn(project.read(start.file)),
+    ports: Object.entries(env).flatMap(([name, value]) =>
+      /^(?:APP_|API_|HTTP_|SERVER_)?PORT$/.test(name) ? [Number(value)] : [],
+    ),
+  };
+  const request = {
+    file: resolve(project.folder, start.file),
+    cwd: project.folder,
+    args: start.args,
+    env,
+    preload: setupFile === null ? [] : [resolve(project.folder, setupFile)],
+    postgres: databases.postgres ? { schema: sql === null ? [] : readSchema(project, sql), extensions } : null,
+    redis,
+    hints,
+  };
+  const result = await probe(project, request, signal);
+  const routes =
+    result.exploration?.routes.map((route) => ({ ...route, detail: summarize(redact(project, route.detail)) })) ?? [];
+  return { ...result, exploration: result.exploration && { ...result.exploration, routes }, start, environment };
+}
+
+/** Returns the beginning of a response as one line without HTML. */
+function summarize(text: string): string {
+  return text
+    .replace(/(?:<[^<>]*>|&nbsp;|[\p{Cc}\s])+/gu, ' ')
+    .trim()
+    .slice(0, MAX_DETAIL_LENGTH);
+}
+
+/** YAML is read with the service's own parser, if it has one. */
+function readOpenApiFile(project: Project): Route[] {
+  const file = project.files.find((each) => /(?:^|\/)(?:openapi|swagger)[\w.-]*\.(?:json|ya?ml)$/i.test(each));
+  if (file === undefined) return [];
+  if (file.endsWith('json')) return routesOfOpenApi(parseDocument(project.read(file)));
+  const parser = project.resolvePackage('yaml') ?? project.resolvePackage('js-yaml');
+  if (parser === null) return [];
+  try {
+    const { parse, load } = createRequire(import.meta.url)(parser);
+    return routesOfOpenApi((parse ?? load)(project.read(file)));
+  } catch {
+    // The running service may still reveal its routes.
+    return [];
+  }
+}
+
+/** A string that ends with a slash is taken for the prefix of an id. */
+function pathsIn(code: string): string[] {
+  const paths = [...code.matchAll(/['"`](?:[A-Z]+ )?(\/[\w/.-]*)['"`]/g)].map(([, path = '']) =>
+    path.replace(/(.\/)$/, '$1:id'),
+  );
+  return [...new Set(paths)];
+}

@@ -1,0 +1,116 @@
+/** The environment of a service in the simulator. Values of a real `.env` never get into a scenario. */
+import { parseEnv } from 'node:util';
+import type { Project } from './project.ts';
+
+export type Variables = Readonly<Record<string, string>>;
+
+/** The simulated servers that a scenario has. */
+export interface Servers {
+  readonly postgres: boolean;
+  readonly redis: boolean;
+}
+
+export interface Environment {
+  /** The files that the scenario reads each time it is loaded. A later one takes precedence. */
+  readonly files: readonly string[];
+  /** The variables of these files. */
+  readonly inherited: Variables;
+  /** The variables that the scenario spells out. */
+  readonly overrides: Variables;
+}
+
+const EXAMPLE_FILE =
+  /^(?=.*\benv\b)(?=.*\b(?:example|sample|template|dist|defaults)\b)(?!.*\.(?:[cm]?[jt]s|md|json)$)[^/]+$/;
+const POSTGRES_URL = 'postgres://app:app@db:5432/app';
+const REDIS_URL = 'redis://redis:6379';
+const POSTGRES_VARIABLE = /^(?:\w+_)?(?:DB|DATABASE|PG|POSTGRES(?:QL)?|TYPEORM)_?([A-Z_]+)$/;
+const REDIS_VARIABLE = /^(?:\w+_)?REDIS_?([A-Z_]+)$/;
+const URL_SUFFIX = /(?:URL|URI|DSN|CONNECTION_STRING)$/;
+/** Shorter values, such as `true` or a port, also occur by chance. */
+const MIN_SECRET_LENGTH = 6;
+/** Long enough for the libraries that demand 32 characters. */
+const SECRET = 'a-secret-that-is-only-for-the-simulator';
+
+/** Returns the variables of the project's example file, with addresses of databases replaced by the simulated ones. */
+export function findEnvironment(project: Project, servers: Servers, fromScript: Variables): Environment {
+  const example = findExample(project);
+  const isLoadedByNode = Object.values(project.scripts).some((script) => /--env-file\S*[= ]\.env(?:\s|$)/.test(script));
+  const documented = example === undefined ? {} : readVariables(project, example);
+  const real = project.has('.env') ? readVariables(project, '.env') : {};
+  const fillsBlanks = Object.keys(real).some((name) => documented[name] === '' && real[name] !== '' && !isSecret(name));
+  const needsReal = example === undefined ? isLoadedByNode && project.has('.env') : fillsBlanks;
+  const files = [...(example === undefined ? [] : [example]), ...(needsReal ? ['.env'] : [])];
+  const inherited = { ...documented, ...(needsReal && real) };
+  // The service may load `.env` by itself, so the addresses in there need overrides, too.
+  const known = { ...real, ...inherited, ...fromScript };
+  const overrides = { ...fromScript };
+  for (const [name, value] of Object.entries(known)) {
+    const isEmptySecret = value === '' && isSecret(name);
+    const replacement = isEmptySecret ? SECRET : simulatedAddress(name, value, servers);
+    if (replacement !== null && replacement !== inherited[name]) overrides[name] = replacement;
+  }
+  return { files, inherited, overrides };
+}
+
+/** Removes the private values of `.env` from what the service has said, because scenarios are committed. */
+export function redact(project: Project, text: string): string {
+  const example = findExample(project);
+  const published = Object.values(example === undefined ? {} : readVariables(project, example));
+  const values = Object.values(project.has('.env') ? readVariables(project, '.env') : {});
+  const secrets = values.filter((value) => value.length >= MIN_SECRET_LENGTH && !published.includes(value));
+  return secrets.reduce((rest, secret) => rest.replaceAll(secret, '***'), text);
+}
+
+/** Returns the variables of the project's example file, or else of its `.env`. */
+export function documentedVariables(project: Project): Variables {
+  const file = findExample(project) ?? '.env';
+  return project.has(file) ? readVariables(project, file) : {};
+}
+
+/** Returns values for those of these unset variables whose names say what they mean. */
+export function fillVariables(names: readonly string[], servers: Servers): Variables {
+  const hasUrl = names.some((name) => POSTGRES_VARIABLE.test(name) && URL_SUFFIX.test(name));
+  return Object.fromEntries(
+    names.flatMap((name) => {
+      const part = servers.postgres && !/REDIS|MONGO/.test(name) ? (POSTGRES_VARIABLE.exec(name)?.[1] ?? '') : '';
+      // node-postgres reads PGUSER and its relatives for every connection, and needs none of them.
+      if (/^PG[A-Z]/.test(name) && (hasUrl || name !== 'PGHOST')) return [];
+      if (URL_SUFFIX.test(part)) return [[name, POSTGRES_URL]];
+      if (/^(?:USER(?:NAME)?|PASS(?:WORD)?|NAME|DB|DATABASE)$/.test(part)) return [[name, 'app']];
+      if (/^(?:APP_|API_|HTTP_|SERVER_)?PORT$/.test(name)) return [[name, '3000']];
+      const value = isSecret(name) ? SECRET : simulatedAddress(name, null, servers);
+      return value === null ? [] : [[name, value]];
+    }),
+  );
+}
+
+function findExample(project: Project): string | undefined {
+  const examples = project.files.filter((file) => EXAMPLE_FILE.test(file));
+  // A project that supports several databases may have an example for each.
+  return examples.find((file) => !/mongodb|mysql/i.test(project.read(file))) ?? examples[0];
+}
+
+function readVariables(project: Project, file: string): Variables {
+  return parseEnv(project.read(file)) as Variables;
+}
+
+function isSecret(name: string): boolean {
+  return (
+    /^(?:\w*(?:JWT|TOKEN|SESSION|COOKIE|AUTH|APP)_\w*)?SECRET(?:_KEY)?$/.test(name) && !/CLIENT|OAUTH|_APP_/.test(name)
+  );
+}
+
+/** Returns null if the variable is no address of a simulated server. `value` is null for a variable that is unset. */
+function simulatedAddress(name: string, value: string | null, servers: Servers): string | null {
+  if (servers.postgres && /^postgres(?:ql)?:/.test(value ?? '')) return POSTGRES_URL;
+  if (servers.redis && /^rediss?:/.test(value ?? '')) return REDIS_URL;
+  const isRedis = REDIS_VARIABLE.test(name);
+  if (/MONGO|MYSQL|TEST/.test(name) || !(isRedis ? servers.redis : servers.postgres)) return null;
+  const [, part = ''] = (isRedis ? REDIS_VARIABLE : POSTGRES_VARIABLE).exec(name) ?? [];
+  const [host, port, url] = isRedis ? ['redis', '6379', REDIS_URL] : ['db', '5432', POSTGRES_URL];
+  if (/^HOST(?:NAME)?$/.test(part)) return host;
+  if (part === 'PORT') return port;
+  if (!URL_SUFFIX.test(part)) return null;
+  if (/^[\w.-]+:\d+$/.test(value ?? '')) return `${host}:${port}`;
+  return value === null || value === '' ? url : null;
+}

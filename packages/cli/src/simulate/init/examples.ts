@@ -1,0 +1,107 @@
+/** Builds plausible values for requests. In strings, `{n}` stands for a number that differs from request to request. */
+
+/** The parts of JSON Schema that matter here. Documents come from the service, so any of them may be missing. */
+interface Schema {
+  readonly $ref?: string;
+  readonly type?: string | readonly string[];
+  readonly format?: string;
+  readonly properties?: Readonly<Record<string, unknown>>;
+  readonly required?: readonly string[];
+  readonly items?: unknown;
+  readonly allOf?: readonly unknown[];
+  readonly anyOf?: readonly unknown[];
+  readonly oneOf?: readonly unknown[];
+  readonly enum?: readonly unknown[];
+  readonly examples?: readonly unknown[];
+  readonly const?: unknown;
+  readonly example?: unknown;
+  readonly default?: unknown;
+  readonly minimum?: number;
+  readonly exclusiveMinimum?: number | boolean;
+  readonly minLength?: number;
+  readonly maxLength?: number;
+  readonly minItems?: number;
+}
+
+const MAX_DEPTH = 8;
+const MAX_LENGTH = 100;
+const FORMATS: Readonly<Record<string, string>> = {
+  email: 'user{n}@example.com',
+  uuid: '00000000-0000-4000-8000-000000000001',
+  date: '2024-01-02',
+  'date-time': '2024-01-02T00:00:00Z',
+  uri: 'https://example.com/',
+  url: 'https://example.com/',
+};
+/** Accounts must differ between requests, so their fields never take a document's examples. */
+const ACCOUNT_FIELDS: readonly (readonly [RegExp, unknown])[] = [
+  [/e_?mail$/i, FORMATS['email']],
+  [/password/i, 'Password-123'],
+  [/^(?:user_?name|login)$/i, 'user{n}'],
+];
+const OTHER_FIELDS: readonly (readonly [RegExp, unknown])[] = [
+  [/^strategy$/, 'local'],
+  [/(?:url|uri|image|avatar|website)$/i, FORMATS['uri']],
+  [/(?:[a-z]At|_at|^date|Date|_date)$/, FORMATS['date-time']],
+  [/^(?:is|has)[A-Z_]|^(?:done|completed|published|active|enabled)$/, true],
+  [/^id$|[a-z]Id$|_id$|^age$/, 1],
+  [/(?:amount|^count|quantity|qty|price|total|balance|size|number|version|value|delta|score|seats)$/i, 1],
+  [/(?:List|^tags|^items|Ids)$/, []],
+];
+
+/** Returns a value for a field of which only the name is known. */
+export function exampleByName(name: string): unknown {
+  return [...ACCOUNT_FIELDS, ...OTHER_FIELDS].find(([pattern]) => pattern.test(name))?.[1] ?? textFor(name);
+}
+
+/** Returns a value that is likely to satisfy the schema. References are resolved in `document`. */
+export function exampleOf(given: unknown, document: unknown, name = '', depth = 0): unknown {
+  const schema: Schema = Object(given);
+  if (depth > MAX_DEPTH) return null;
+  const inner = (each: unknown, field = name): unknown => exampleOf(each, document, field, depth + 1);
+  if (schema.$ref !== undefined) return inner(resolveReference(schema, document));
+  const [type] = [schema.type ?? []].flat().filter((each) => each !== 'null');
+  const account = type === 'string' ? ACCOUNT_FIELDS.find(([pattern]) => pattern.test(name))?.[1] : undefined;
+  const fixed = schema.const ?? schema.enum?.[0] ?? account;
+  const stated =
+    schema.properties === undefined ? (schema.example ?? schema.examples?.[0] ?? schema.default) : undefined;
+  if ((fixed ?? stated ?? null) !== null) return fixed ?? stated;
+  const alternative = (schema.oneOf ?? schema.anyOf)?.find((each) => Object(each).type !== 'null');
+  if (alternative !== undefined && schema.properties === undefined) return inner(alternative);
+  if (schema.allOf !== undefined) {
+    const parts = schema.allOf.map((each) => inner(each));
+    return typeof parts[0] === 'object' ? Object.assign({}, ...parts) : parts[0];
+  }
+  if (type === 'array')
+    return Array.from({ length: Math.min(schema.minItems || 1, MAX_LENGTH) }, () => inner(schema.items));
+  if (type !== 'object' && schema.properties === undefined) return scalarOf(schema, type, name);
+  const { properties = {}, required } = schema;
+  // Without required fields, as in an update, an empty body would change nothing.
+  const names = Array.isArray(required) && required.length > 0 ? required : Object.keys(properties);
+  const writable = names.filter((field) => Object(properties[field]).readOnly !== true);
+  return Object.fromEntries(writable.map((field) => [field, inner(properties[field], field)]));
+}
+
+/** Follows a `$ref` within the document. Returns other values unchanged. */
+export function resolveReference(value: unknown, document: unknown): unknown {
+  const { $ref } = Object(value);
+  if (typeof $ref !== 'string') return value;
+  const steps = $ref.split('/').slice(1);
+  return steps.reduce((part, step) => Object(part)[step.replaceAll('~1', '/').replaceAll('~0', '~')], document);
+}
+
+function scalarOf(schema: Schema, type: string | undefined, name: string): unknown {
+  const { format = '', minimum = 1, exclusiveMinimum, minLength = 0, maxLength = MAX_LENGTH } = schema;
+  if (type === undefined) return exampleByName(name);
+  if (type === 'boolean') return true;
+  if (type !== 'string') return Math.max(1, minimum, typeof exclusiveMinimum === 'number' ? exclusiveMinimum + 1 : 1);
+  const named = FORMATS[format] ?? exampleByName(name);
+  const text = typeof named === 'string' ? named : textFor(name);
+  // `{n}` may become a single digit.
+  const padded = text.padEnd(Math.min(minLength, MAX_LENGTH) + (text.includes('{n}') ? 2 : 0), 'x');
+  return padded.length > maxLength ? 'x'.repeat(Math.min(maxLength, MAX_LENGTH)) : padded;
+}
+
+function textFor(name: string): string {
+  return `${name.replace(/[^a-z]/gi, '') || 'text'}{n}`;
+}

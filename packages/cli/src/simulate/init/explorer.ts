@@ -1,0 +1,336 @@
+/** A simulated client that finds a service's port, logs in, and tries each route once. */
+import type { Client } from '@polder/testing';
+import { exampleByName } from './examples.ts';
+import type { Report } from './report.ts';
+import { METHODS, mergeRoutes, parseDocument, type Route, routeKey, routesOfOpenApi, toRoute } from './routes.ts';
+
+/** How clients get a session. */
+export interface Login {
+  readonly register: Route;
+  readonly login: Route;
+  /** Where the response of `login` has the token, and the scheme of `Authorization`. Null for a cookie. */
+  readonly token: { readonly path: readonly string[]; readonly scheme: string } | null;
+}
+
+export interface TriedRoute extends Route {
+  /** Null if there was no response. */
+  readonly status: number | null;
+  /** The body of an error, or why there was no response. */
+  readonly detail: string;
+}
+
+export interface Exploration {
+  readonly port: number;
+  /** Virtual time until the service listened. */
+  readonly startupMs: number;
+  readonly login: Login | null;
+  readonly routes: readonly TriedRoute[];
+}
+
+/** What is known before the service runs. */
+export interface Hints {
+  /** The routes of an OpenAPI file. */
+  readonly documented: readonly Route[];
+  /** Strings of the program that look like paths. They count only if the service responds to them in a special way. */
+  readonly paths: readonly string[];
+  /** Ports that the environment names, which are preferred to others, such as one for metrics. */
+  readonly ports: readonly number[];
+}
+
+interface Reply {
+  readonly status: number | null;
+  readonly text: string;
+  readonly cookie: string;
+}
+
+type Fields = Record<string, unknown>;
+
+export const STARTUP_LIMIT_MS = 30_000;
+const REQUEST_LIMIT_MS = 2_000;
+/** Keeps the explorer below the usual rate limits. */
+const PAUSE_MS = 100;
+const MAX_ROUTES = 100;
+const MAX_BODY_ROUNDS = 8;
+const UNKNOWN_PATH = '/no-such-route';
+const DOCUMENTATION = ['/docs', '/doc', '/api', '/api/docs', '/api-docs', '/swagger', '/documentation', '/openapi', ''];
+const DOCUMENT_ENDINGS = ['-json', '.json', '/json', '/openapi.json', '/swagger.json', '/swagger-ui-init.js', ''];
+const IS_DOCUMENTATION =
+  /swagger|openapi|graphi?ql|\/(?:api-)?doc(?:s|umentation)?(?:-json|-yaml)?(?:\/(?:json|yaml|static.*))?$|\/reference$/i;
+const VIEWER_SUFFIX = /^(?:|[-/](?:json|yaml)|\/index\.html|\/LICENSE)$/;
+const REGISTER = /\/(?:register|sign-?up|users?|accounts?)$/i;
+const LOGIN = /\/(?:log-?in|sign-?in|auth|authenticat(?:e|ion)|sessions?|tokens?)$/i;
+/** Requests that would end the session of all clients. */
+const ENDS_SESSION = /log-?out|sign-?out|^DELETE .*\/(?:me|user|account|sessions?|authentication(?:\/:\w+)?)$/i;
+/** Properties that libraries look for on any object. */
+const NO_FIELD =
+  /^(?:then|to[A-Z]\w*|length|constructor|inspect|nodeType|pipe|buffer|_.*|\$.*|\d+|is[A-Z]\w*(?:Ref|Schema|Joi)\w*)$/;
+/** How Ajv, class-validator, Joi, Yup and Zod name a missing field. */
+const MISSING_FIELD =
+  /required property '(\w+)'|"(\w+) (?:must|should) |"(?:\\")?(\w+)(?:\\")? is (?:a )?required|\\?"path\\?":[\s\\n]*\[[\s\\n]*\\?"(\w+)\\?"[\s\\n]*\]/g;
+
+/** One explorer serves all runs of a probe, so that it can skip a route that has crashed the service. */
+export class Explorer {
+  /** Why a route crashed the service, by `routeKey`. */
+  readonly crashes = new Map<string, string>();
+  /** The `routeKey` of the route that was asked last, or null. */
+  current: string | null = null;
+  readonly #hints: Hints;
+  readonly #declared = new Map<string, Route>();
+  #missingFields: (readonly string[])[] = [];
+  #fetch: Client['fetch'] = fetch;
+  #port = 0;
+  #headers: Readonly<Record<string, string>> = {};
+  /** The bodies of successful POST requests, by path. They have the ids for other routes. */
+  readonly #created = new Map<string, string>();
+  #requests = 0;
+  /** The first error that the service has printed during the current request. */
+  #printedError: string | null = null;
+
+  constructor(hints: Hints) {
+    this.#hints = hints;
+  }
+
+  onReport(report: Report): void {
+    if (report.type === 'field') this.#missingFields.push(report.path);
+    const route = report.type === 'route' ? toRoute(report.route) : null;
+    if (route !== null) this.#declared.set(routeKey(route), route);
+  }
+
+  onPrint(text: string): void {
+    this.#printedError ??= /(?:\w*Error|\berror)\b[:\]].*/.exec(text)?.[0] ?? null;
+  }
+
+  /** Returns null if the service serves no HTTP in time. */
+  async explore(client: Client): Promise<Exploration | null> {
+    this.#fetch = client.fetch;
+    this.#headers = {};
+    this.#created.clear();
+    this.current = null;
+    let startupMs = 0;
+    for (; client.ports().length === 0 && startupMs < STARTUP_LIMIT_MS; startupMs += PAUSE_MS) await sleep(PAUSE_MS);
+    await sleep(PAUSE_MS);
+    if (!(await this.#choosePort(client.ports()))) return null;
+    const routes = await this.#findRoutes();
+    const login = await this.#logIn(routes);
+    const tried: TriedRoute[] = [];
+    for (const route of routes) {
+      if (login !== null && [login.register, login.login].some((each) => routeKey(each) === routeKey(route))) continue;
+      tried.push(await this.#try(route));
+    }
+    return { port: this.#port, startupMs, login, routes: tried };
+  }
+
+  async #choosePort(listening: readonly number[]): Promise<boolean> {
+    for (const port of new Set([...this.#hints.ports.filter((each) => listening.includes(each)), ...listening])) {
+      this.#port = port;
+      if ((await this.#send({ method: 'GET', path: UNKNOWN_PATH })).status !== null) return true;
+    }
+    // A plain server may never respond to a path that it does not know.
+    return listening.length > 0;
+  }
+
+  /** Returns the routes in an order in which things are created before they are read, and deleted last. */
+  async #findRoutes(): Promise<Route[]> {
+    const served = await this.#fetchOpenApi();
+    const declared = [...this.#declared.values()].filter(({ path }) => !served?.isViewerPath(path));
+    const known = mergeRoutes(declared, served?.routes ?? this.#hints.documented);
+    const found = known.length > 0 ? known : await this.#confirmPaths();
+    const wanted = found.filter(
+      ({ method, path }) => !IS_DOCUMENTATION.test(path) && !ENDS_SESSION.test(`${method} ${path}`),
+    );
+    if (wanted.length === 0) return [{ method: 'GET', path: '/' }];
+    return METHODS.flatMap((method) => wanted.slice(0, MAX_ROUTES).filter((each) => each.method === method));
+  }
+
+  /** `isViewerPath` recognizes the routes that Swagger UI adds next to the document. */
+  async #fetchOpenApi(): Promise<{ routes: Route[]; isViewerPath: (path: string) => boolean } | null> {
+    const declared = [...this.#declared.values()].filter(
+      ({ method, path }) => method === 'GET' && IS_DOCUMENTATION.test(path),
+    );
+    const usual = DOCUMENTATION.flatMap((base) => DOCUMENT_ENDINGS.map((ending) => base + ending));
+    for (const path of new Set([
+      ...declared.map((each) => each.path),
+      ...usual.filter((each) => each.startsWith('/')),
+    ])) {
+      const routes = routesOfOpenApi(parseDocument((await this.#send({ method: 'GET', path })).text));
+      const base = path.replace(/[-./](?:json|swagger-ui-init\.js)$/, '');
+      const isViewerPath = (each: string): boolean =>
+        each.startsWith(base) && VIEWER_SUFFIX.test(each.slice(base.length));
+      if (routes.length > 0) return { routes, isViewerPath };
+    }
+    return null;
+  }
+
+  /** Finds the routes of a server without a router: those for which it responds otherwise than for an unknown path. */
+  async #confirmPaths(): Promise<Route[]> {
+    const shapeOf = async (method: string, path: string): Promise<string> => {
+      const { status, text } = await this.#send({ method, path, ...(method.startsWith('P') && { body: {} }) });
+      return `${status} ${text.replaceAll(path.replace(':id', '1'), '').replace(/\d+/g, '0')}`;
+    };
+    const routes: Route[] = [];
+    for (const path of this.#hints.paths.slice(0, MAX_ROUTES)) {
+      // A handler that ignores the method is one route, not five.
+      const shapes = new Set<string>();
+      for (const method of new Set(['GET', ...METHODS])) {
+        const shape = await shapeOf(method, path);
+        const isSpecial = !shape.startsWith('405') && shape !== (await shapeOf(method, UNKNOWN_PATH));
+        if (isSpecial && !shapes.has(shape)) routes.push({ method, path });
+        shapes.add(shape);
+      }
+    }
+    return routes;
+  }
+
+  async #logIn(routes: readonly Route[]): Promise<Login | null> {
+    const posts = routes.filter(({ method, path }) => method === 'POST' && !path.includes(':'));
+    // `/register` is more likely to be open to everyone than `/users`.
+    const registers = posts
+      .filter(({ path }) => REGISTER.test(path))
+      .sort((a, b) => Number(a.path.endsWith('s')) - Number(b.path.endsWith('s')));
+    const logins = posts.filter(({ path }) => LOGIN.test(path));
+    for (const candidate of logins.length === 0 ? [] : registers) {
+      const register = withAccount(await this.#try(candidate));
+      // The account may exist despite an error, for example if only the welcome mail has failed.
+      await this.#send(register);
+      for (const each of logins) {
+        const learned = withAccount(await this.#try(each));
+        // A service may read the credentials only after it has accepted the other fields.
+        for (const body of [learned.body, { ...credentialsIn(register.body), ...Object(learned.body) }]) {
+          const login = { ...learned, body };
+          const reply = await this.#send(login);
+          const token = isSuccess(reply) ? await this.#startSession(reply, routes) : undefined;
+          if (token !== undefined) return { register, login, token };
+        }
+      }
+    }
+    return null;
+  }
+
+  /** Returns undefined if the response has neither a token nor a cookie. */
+  async #startSession({ text, cookie }: Reply, routes: readonly Route[]): Promise<Login['token'] | undefined> {
+    const token = findToken(parseDocument(text), []);
+    if (token === null) {
+      this.#headers = cookie === '' ? {} : { cookie };
+      return cookie === '' ? undefined : null;
+    }
+    let best = { scheme: '', rejections: Number.POSITIVE_INFINITY };
+    for (const scheme of ['Bearer', 'Token', 'JWT']) {
+      this.#headers = { authorization: `${scheme} ${token.value}` };
+      let rejections = 0;
+      for (const route of routes.filter(({ method }) => method === 'GET')) {
+        if ((await this.#send(route)).status === 401) rejections++;
+      }
+      if (rejections < best.rejections) best = { scheme, rejections };
+      if (rejections === 0) break;
+    }
+    this.#headers = { authorization: `${best.scheme} ${token.value}` };
+    return { path: token.path, scheme: best.scheme };
+  }
+
+  async #try(given: Route): Promise<TriedRoute> {
+    const isUnknown = given.method.startsWith('P') && Object.keys(Object(given.body)).length === 0;
+    const route = isUnknown ? { ...given, body: await this.#learnBody(given) } : given;
+    const reply = await this.#send(route);
+    if (route.method === 'POST' && isSuccess(reply)) this.#created.set(route.path, reply.text);
+    // The body of a server error rarely names the cause.
+    const cause = (reply.status ?? 0) >= 500 ? this.#printedError : null;
+    return { ...route, status: reply.status, detail: isSuccess(reply) ? '' : (cause ?? reply.text) };
+  }
+
+  /**
+   * Sends an empty body, and adds the fields that the service reads or complains about, until it asks for no more. A new field is
+   * an object at first, so that reads inside of it show.
+   */
+  async #learnBody(route: Route): Promise<unknown> {
+    const body: Fields = {};
+    let pending: (readonly [Fields, string])[] = [];
+    for (let round = 0; round < MAX_BODY_ROUNDS; round++) {
+      this.#missingFields = [];
+      const reply = await this.#send({ ...route, body });
+      // The fields that a successful request lacked are optional, but an empty body tests little.
+      if (isSuccess(reply) && round > 0 && pending.length === 0) break;
+      const named = reply.status === 400 || reply.status === 422 ? [...reply.text.matchAll(MISSING_FIELD)] : [];
+      const missing =
+        this.#missingFields.length > 0 ? this.#missingFields : named.map((match) => [match.slice(1).join('')]);
+      const added = missing.flatMap((path) => addField(body, path));
+      const leaves = pending.filter(([owner, name]) => Object.keys(Object(owner[name])).length === 0);
+      for (const [owner, name] of leaves) owner[name] = exampleByName(name);
+      if (added.length === 0 && leaves.length === 0) break;
+      pending = added;
+    }
+    for (const [owner, name] of pending)
+      if (Object.keys(Object(owner[name])).length === 0) owner[name] = exampleByName(name);
+    return body;
+  }
+
+  /** Fills in parameters and `{n}` as the generated scenario does. */
+  async #send(route: Route): Promise<Reply> {
+    const crash = this.crashes.get(routeKey(route));
+    if (crash !== undefined) return { status: null, text: crash, cookie: '' };
+    this.current = routeKey(route);
+    this.#printedError = null;
+    const path = route.path.replace(/:(\w+)/g, (_, name: string, at: number) => {
+      const created = this.#created.get(route.path.slice(0, at - 1)) ?? '';
+      return new RegExp(`"(?:${name}|id)":"?([\\w-]+)`).exec(created)?.[1] ?? '1';
+    });
+    const hasBody = route.body !== undefined;
+    try {
+      const response = await this.#fetch(`http://localhost:${this.#port}${path}`, {
+        method: route.method,
+        redirect: 'manual',
+        headers: { ...this.#headers, ...(hasBody && { 'content-type': 'application/json' }) },
+        // The agent recognizes the explorer's bodies by the tab.
+        ...(hasBody && { body: `${JSON.stringify(route.body).replaceAll('{n}', String(++this.#requests))}\t` }),
+        signal: AbortSignal.timeout(REQUEST_LIMIT_MS),
+      });
+      const cookies = response.headers.getSetCookie().map((each) => each.split(';')[0]);
+      return { status: response.status, text: await response.text(), cookie: cookies.join('; ') };
+    } catch (error) {
+      return { status: null, text: String(Object(error).message), cookie: '' };
+    } finally {
+      await sleep(PAUSE_MS);
+    }
+  }
+}
+
+export function isSuccess({ status }: { readonly status: number | null }): boolean {
+  return status !== null && status < 400;
+}
+
+/** Returns the owner and name of the new field, or nothing if it cannot be added. */
+function addField(body: Fields, path: readonly string[]): (readonly [Fields, string])[] {
+  const name = path.at(-1) ?? '';
+  const owner = path.slice(0, -1).reduce<unknown>((part, step) => Object(part)[step], body);
+  // The service may call a method of the string or array that it expects in this place.
+  const isMethod = path.length > 1 && [String, Array, Number].some(({ prototype }) => name in prototype);
+  if (typeof owner !== 'object' || owner === null || name in owner || isMethod || NO_FIELD.test(name)) return [];
+  Reflect.set(owner, name, {});
+  return [[owner as Fields, name]];
+}
+
+/** Returns the route with the fixed values of the account that all clients share. */
+function withAccount({ method, path, body = {} }: Route): Route {
+  return {
+    method,
+    path,
+    body: JSON.parse(JSON.stringify(body).replaceAll('{n}', '-one').replaceAll('user-one', 'userone')),
+  };
+}
+
+function credentialsIn(body: unknown): Fields {
+  return Object.fromEntries(
+    Object.entries(Object(body)).filter(([name]) => /^(?:e_?mail|user_?name|password)$/i.test(name)),
+  );
+}
+
+function findToken(value: unknown, path: readonly string[]): { path: readonly string[]; value: string } | null {
+  if (typeof value === 'string')
+    return /^(?:(?:access|auth|id)_?)?token$|^jwt$/i.test(path.at(-1) ?? '') ? { path, value } : null;
+  const inner = Object.entries(typeof value === 'object' ? (value ?? {}) : {});
+  return inner.map(([name, each]) => findToken(each, [...path, name])).find((each) => each !== null) ?? null;
+}
+
+/** Inside of an operation, timers are virtual. */
+function sleep(ms: number): Promise<void> {
+  return new Promise((done) => setTimeout(done, ms));
+}

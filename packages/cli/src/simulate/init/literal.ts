@@ -1,0 +1,15 @@
+/** Writes plain JSON as code. A string from the service stays a string, whatever it contains. */
+export function literal(value: unknown): string {
+  if (typeof value === 'string' && /^[ -&(-[\]-~]*$/.test(value)) return `'${value}'`;
+  // These separators would end a comment around the string.
+  if (typeof value === 'string')
+    return JSON.stringify(value).replaceAll('\u2028', '\\u2028').replaceAll('\u2029', '\\u2029');
+  if (Array.isArray(value)) return `[${value.map(literal).join(', ')}]`;
+  if (typeof value !== 'object' || value === null) return String(value);
+  const fields = Object.entries(value).map(([key, each]) => literalField(key, each));
+  return fields.length === 0 ? '{}' : `{ ${fields.join(', ')} }`;
+}
+
+export function literalField(key: string, value: unknown): string {
+  return `${/^[a-z_$][\w$]*$/i.test(key) ? key : literal(key)}: ${literal(value)}`;
+}

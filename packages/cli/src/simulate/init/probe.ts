@@ -1,0 +1,80 @@
+/** Runs a service in the simulator to learn about it. A thread does that, so that a busy loop can be ended. */
+import { once } from 'node:events';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { Worker } from 'node:worker_threads';
+import { messageOf } from '../../exit-code.ts';
+import type { Variables } from './environment.ts';
+import type { Exploration, Hints } from './explorer.ts';
+import { literal } from './literal.ts';
+import type { Project } from './project.ts';
+
+/** Paths are absolute. */
+export interface ProbeRequest {
+  readonly file: string;
+  readonly cwd: string;
+  readonly args: readonly string[];
+  readonly env: Variables;
+  readonly preload: readonly string[];
+  readonly postgres: { readonly schema: readonly string[]; readonly extensions: readonly string[] } | null;
+  readonly redis: boolean;
+  readonly hints: Hints;
+}
+
+export interface ProbeResult {
+  readonly exploration: Exploration | null;
+  /** Why there is no exploration. */
+  readonly failure: string | null;
+  /** The environment variables that the service read in vain. */
+  readonly unset: readonly string[];
+  /** The last lines that it printed. */
+  readonly output: readonly string[];
+}
+
+const LIMIT_MS = 120_000;
+
+/** Rejects only if `signal` aborts. */
+export async function probe(project: Project, request: ProbeRequest, signal: AbortSignal): Promise<ProbeResult> {
+  const folder = mkdtempSync(join(tmpdir(), 'polder-init-'));
+  const agent = join(folder, 'agent.mjs');
+  writeFileSync(agent, agentEntry(project));
+  const worker = new Worker(sibling('probe-thread'), {
+    workerData: { ...request, preload: [agent, ...request.preload] },
+  });
+  const timeout = AbortSignal.timeout(LIMIT_MS);
+  try {
+    const [result] = await once(worker, 'message', { signal: AbortSignal.any([signal, timeout]) });
+    return { ...result, failure: result.failure?.replace(`${agent}, `, '') ?? null };
+  } catch (error) {
+    signal.throwIfAborted();
+    const failure = timeout.aborted ? `the run took more than ${LIMIT_MS / 1_000} s` : messageOf(error);
+    return { exploration: null, failure, unset: [], output: [] };
+  } finally {
+    await worker.terminate();
+    rmSync(folder, { recursive: true, force: true });
+  }
+}
+
+/** Returns a module that hands the agent the service's own copies of the frameworks. */
+function agentEntry(project: Project): string {
+  const find = (name: string, ...dependents: string[]): string | null =>
+    project.dependsOn(name.replace(/\/.*/, ''), ...dependents) ? project.resolvePackage(name, dependents) : null;
+  const express = find('express', '@nestjs/platform-express', '@feathersjs/express');
+  const koa = find('koa', '@feathersjs/koa');
+  const hono = find('hono/router/smart-router');
+  const honoFiles = hono === null ? [] : [hono, hono.replace(/([\\/]dist)[\\/]cjs/, '$1')];
+  return [
+    `import { instrument } from ${literal(sibling('agent'))};`,
+    express === null ? 'const express = undefined;' : `import express from ${literal(express)};`,
+    koa === null ? 'const koa = undefined;' : `import koa from ${literal(koa)};`,
+    ...honoFiles.map((file, i) => `import { SmartRouter as hono${i} } from ${literal(file)};`),
+    `instrument({ express, koa, hono: [${honoFiles.map((_, i) => `hono${i}`).join(', ')}] });`,
+  ].join('\n');
+}
+
+/** Modules are TypeScript in tests and JavaScript otherwise. */
+function sibling(name: string): string {
+  return fileURLToPath(new URL(`./${name}${import.meta.url.endsWith('.ts') ? '.ts' : '.js'}`, import.meta.url));
+}

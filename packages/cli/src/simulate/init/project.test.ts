@@ -1,0 +1,108 @@
+/** What `--init` reads from a project's files. */
+import { expect, test } from 'vitest';
+import { findDatabases, readSchema } from './databases.ts';
+import { fillVariables, findEnvironment, redact } from './environment.ts';
+import { folderWith } from './project.test-support.ts';
+import { Project } from './project.ts';
+import { parseDocument, routesOfOpenApi } from './routes.ts';
+import { findStarts } from './start.ts';
+
+const projectWith = (files: Parameters<typeof folderWith>[0]): Project => new Project(folderWith(files));
+const BOTH = { postgres: true, redis: true };
+
+test.each([
+  ['node server.js', { file: 'server.js', args: [], env: {} }],
+  ['cross-env A="b c" B=$HOME node -r ./hook.js server --port 81', { args: ['--port', '81'], env: { A: 'b c' } }],
+  ['tsc && node --enable-source-maps dist/main.js | pino-pretty', { file: 'src/main.ts' }],
+  ['tsx watch src/main.ts', { file: 'src/main.ts' }],
+  ['nest start', { file: 'src/main.ts' }],
+  ['node .', { file: 'hook.js', origin: 'the script "start"' }],
+  ['A=1 npm run other', { file: 'src/main.ts', env: { A: '1' } }],
+  ['npm start', { file: 'hook.js', origin: '"main" of package.json' }],
+])('finds the program of the script "%s"', (start, expected) => {
+  const manifest = { main: 'hook.js', scripts: { start, other: 'nodemon src/main.ts' } };
+  const project = projectWith({ 'package.json': manifest, 'server.js': '', 'hook.js': '', 'src/main.ts': '' });
+  expect(findStarts(project)[0]).toMatchObject(expected);
+});
+
+test('prefers the compiled program only if decorators need metadata', () => {
+  const files = { 'package.json': { scripts: { start: 'nest start' } }, 'src/main.ts': '', 'dist/src/main.js': '' };
+  const filesOf = (project: Project): string[] => findStarts(project).map(({ file }) => file);
+  expect(filesOf(projectWith(files))).toEqual(['src/main.ts', 'dist/src/main.js']);
+  const tsconfig = '{ "compilerOptions": {\n "emitDecoratorMetadata": true } }';
+  expect(filesOf(projectWith({ ...files, 'tsconfig.json': tsconfig }))).toEqual(['dist/src/main.js', 'src/main.ts']);
+});
+
+test.each([
+  ['prisma/migrations/*/migration.sql', ['prisma/migrations/1_a/migration.sql', 'prisma/migrations/2_b/migration.sql']],
+  ['drizzle/*.sql', ['drizzle/0000_a.sql', 'drizzle/0001_b.sql']],
+  ['db/migrations/*.up.sql', ['db/migrations/9_a.up.sql', 'db/migrations/10_b.up.sql']],
+  ['db/schema.sql', ['db/schema.sql']],
+])('finds the SQL files %s', (glob, files) => {
+  const project = projectWith({
+    'package.json': { dependencies: { pg: '*' } },
+    'db/migrations/9_a.down.sql': 'drop table a',
+    'db/seeds/init.sql': 'insert',
+    ...Object.fromEntries(files.map((file) => [file, 'create table a ();\n-- migrate:down\ndrop table a'])),
+  });
+  const { sql } = findDatabases(project);
+  expect([sql?.glob, sql?.files]).toEqual([glob, files]);
+  expect(sql && readSchema(project, sql)).toEqual(files.map(() => 'create table a ();\n'));
+});
+
+test('points addresses at the simulated servers, and takes no value from .env', () => {
+  const project = projectWith({
+    '.env.example':
+      'DB_HOST=localhost\nDB_PORT=5432\nREDIS_HOST=cache\nMAIL_HOST=mail\nJWT_SECRET=\nPOSTGRES_URL=127.0.0.1:5433',
+    '.env': 'STORE=postgresql://admin:hunter2@example.com/live\nAPI_KEY=hunter2\nJWT_SECRET=hunter2',
+  });
+  expect(findEnvironment(project, BOTH, {}).overrides).toEqual({
+    DB_HOST: 'db',
+    JWT_SECRET: expect.stringContaining('simulator'),
+    POSTGRES_URL: 'db:5432',
+    REDIS_HOST: 'redis',
+    STORE: 'postgres://app:app@db:5432/app',
+  });
+});
+
+test('reads .env by reference if it fills blanks of the example, and redacts its values', () => {
+  const project = projectWith({ '.env.example': 'KEY=\nMODE=development', '.env': 'KEY=hunter2\nMODE=development' });
+  expect(findEnvironment(project, BOTH, {})).toMatchObject({
+    files: ['.env.example', '.env'],
+    inherited: { KEY: 'hunter2' },
+  });
+  expect(redact(project, 'Bad key hunter2 in development')).toBe('Bad key *** in development');
+});
+
+test('fills in only those unset variables whose meaning is clear', () => {
+  const names = ['DATABASE_URL', 'PGUSER', 'REDIS_URL', 'DEBUG', 'AWS_SECRET_ACCESS_KEY', 'MONGO_DB_URL', 'PORT'];
+  expect(Object.keys(fillVariables(names, BOTH))).toEqual(['DATABASE_URL', 'REDIS_URL', 'PORT']);
+});
+
+test('builds requests from an OpenAPI document, also with a recursive schema', () => {
+  const item = {
+    required: ['email', 'size', 'kind', 'code', 'tags'],
+    properties: {
+      email: { type: 'string', example: 'taken@example.com' },
+      size: { type: 'integer', minimum: 5 },
+      kind: { enum: ['box'] },
+      code: { type: 'string', maxLength: 2 },
+      tags: { type: 'array', items: { type: 'string', format: 'date' } },
+      parent: { $ref: '#/components/schemas/Item' },
+    },
+  };
+  const requestBody = { content: { 'application/json': { schema: { $ref: '#/components/schemas/Item' } } } };
+  const parameters = [{ in: 'query', name: 'page', required: true, schema: { type: 'integer' } }];
+  const document = {
+    openapi: '3.0.0',
+    servers: [{ url: 'https://example.com/v1' }],
+    paths: { '/items/{item-id}': { put: { requestBody }, get: { parameters } } },
+    components: { schemas: { Item: item } },
+  };
+  const script = `var options = ${JSON.stringify({ swaggerDoc: document, customOptions: {} }, null, 2)};`;
+  const body = { email: 'user{n}@example.com', size: 5, kind: 'box', code: 'xx', tags: ['2024-01-02'] };
+  expect(routesOfOpenApi(parseDocument(script))).toEqual([
+    { method: 'GET', path: '/v1/items/:item_id?page=1' },
+    { method: 'PUT', path: '/v1/items/:item_id', body },
+  ]);
+});

@@ -1,0 +1,120 @@
+/** The folder of a service: its package.json and its files. */
+import { existsSync, readdirSync, statSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { join, relative, resolve, sep } from 'node:path';
+import { CommandError, ExitCode, messageOf } from '../../exit-code.ts';
+import { readTextFile } from '../../files/text-file.ts';
+
+const ENDINGS = ['', '.js', '.mjs', '.cjs', '.ts', '.mts', '.cts'];
+const OUTPUT_FOLDERS = ['dist', 'build', 'out', 'lib'];
+/** Folders whose migrations and API descriptions are copies, or belong to something else. */
+const SKIPPED_FOLDERS = /^(?:\..*|node_modules|dist|build|out|coverage|tests?|__tests__|fixtures)$/;
+const MAX_DEPTH = 6;
+
+/** All paths are relative to the folder, with forward slashes. */
+export class Project {
+  readonly folder: string;
+  readonly scripts: Readonly<Record<string, string>>;
+  readonly main: string | null;
+  readonly #dependencies: ReadonlySet<string>;
+  #files: readonly string[] | undefined;
+
+  /** Throws a `CommandError` if package.json is malformed. */
+  constructor(folder: string) {
+    this.folder = folder;
+    const { scripts, main, dependencies, devDependencies, optionalDependencies } = this.#readManifest();
+    this.scripts = Object.fromEntries(Object.entries(Object(scripts)).map(([name, script]) => [name, String(script)]));
+    this.main = typeof main === 'string' ? main : null;
+    this.#dependencies = new Set(
+      [dependencies, devDependencies, optionalDependencies].flatMap((each) => Object.keys(Object(each))),
+    );
+  }
+
+  /** The service's own files, sorted. */
+  get files(): readonly string[] {
+    this.#files ??= this.#list('', 0).sort();
+    return this.#files;
+  }
+
+  dependsOn(...names: readonly string[]): boolean {
+    return names.some((name) => this.#dependencies.has(name));
+  }
+
+  has(path: string): boolean {
+    return statSync(resolve(this.folder, path), { throwIfNoEntry: false })?.isFile() === true;
+  }
+
+  read(path: string): string {
+    return readTextFile(resolve(this.folder, path));
+  }
+
+  /** Returns the absolute file of a package as the service, or one of these dependents, would `require` it. */
+  resolvePackage(name: string, dependents: readonly string[] = []): string | null {
+    const importers = [
+      ...dependents.flatMap((each) => this.resolvePackage(each) ?? []),
+      join(this.folder, 'package.json'),
+    ];
+    for (const importer of importers) {
+      try {
+        return createRequire(importer).resolve(name);
+      } catch {
+        // The next importer may have it.
+      }
+    }
+    return null;
+  }
+
+  /** Returns the file that an import of this path means, or null. */
+  moduleAt(path: string): string | null {
+    const paths = [path, join(path, 'index')].flatMap((stem) => ENDINGS.map((ending) => stem + ending));
+    const found = [...paths, path.replace(/js$/, 'ts')].find((each) => this.has(each));
+    return found === undefined ? null : relative(this.folder, resolve(this.folder, found)).split(sep).join('/');
+  }
+
+  /**
+   * Returns the source and the compiled file of a module, as far as they exist. The source comes first, because a build may be
+   * stale, unless it has decorators, whose metadata only the project's own compiler gets right.
+   */
+  variantsOf(path: string): string[] {
+    const plain = path.replace(/^\.\//, '').replace(/\/$/, '/index');
+    const [, inside] = new RegExp(`^(?:${OUTPUT_FOLDERS.join('|')})/(.*?)(?:\\.[cm]?js)?$`).exec(plain) ?? [];
+    const sources =
+      inside === undefined ? [] : [`src/${inside}.ts`, `${inside}.ts`, `src/${inside}.mts`, `${inside}.mts`];
+    const source = [...sources, plain].map((each) => this.moduleAt(each)).find((each) => each !== null);
+    if (source === undefined) return [];
+    if (!/\.[cm]?ts$/.test(source)) return [source];
+    const stem = source.replace(/ts$/, 'js');
+    const outputs = OUTPUT_FOLDERS.flatMap((folder) => [
+      `${folder}/${stem}`,
+      `${folder}/${stem.replace(/^src\//, '')}`,
+    ]);
+    const compiled = outputs.filter((each) => this.has(each)).slice(0, 1);
+    const hasDecorators =
+      this.has('tsconfig.json') && /^\s*"emitDecoratorMetadata": *true/m.test(this.read('tsconfig.json'));
+    return hasDecorators ? [...compiled, source] : [source, ...compiled];
+  }
+
+  #readManifest(): Readonly<Record<string, unknown>> {
+    try {
+      return this.has('package.json') ? Object(JSON.parse(this.read('package.json'))) : {};
+    } catch (cause) {
+      const path = join(this.folder, 'package.json');
+      throw new CommandError(ExitCode.unknown, `Cannot read ${path}: ${messageOf(cause)}`, { cause });
+    }
+  }
+
+  #list(prefix: string, depth: number): string[] {
+    const path = join(this.folder, prefix);
+    // A folder with its own package.json is another project, such as a front end.
+    if (depth > MAX_DEPTH || (depth > 0 && existsSync(join(path, 'package.json')))) return [];
+    try {
+      return readdirSync(path, { withFileTypes: true }).flatMap((entry) => {
+        if (!entry.isDirectory()) return [prefix + entry.name];
+        return SKIPPED_FOLDERS.test(entry.name) ? [] : this.#list(`${prefix}${entry.name}/`, depth + 1);
+      });
+    } catch {
+      // The volume of a database container may be unreadable.
+      return [];
+    }
+  }
+}

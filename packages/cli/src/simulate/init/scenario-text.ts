@@ -1,0 +1,169 @@
+/** Writes the code of a first scenario. */
+import { type Databases, DOWN_SECTION } from './databases.ts';
+import type { Environment } from './environment.ts';
+import { type Exploration, isSuccess, type Login, type TriedRoute } from './explorer.ts';
+import { literal, literalField } from './literal.ts';
+import type { Route } from './routes.ts';
+import type { Start } from './start.ts';
+
+export interface Plan {
+  readonly start: Start;
+  readonly environment: Environment;
+  readonly databases: Databases;
+  readonly exploration: Exploration;
+  /** The module that migrates, or null. Like all paths of a plan, it is relative to the project. */
+  readonly setupFile: string | null;
+}
+
+/** Whether the scenario leaves a route out, because it would end every search in its first seed. */
+export function isBroken({ status }: TriedRoute): boolean {
+  return status === null || status >= 500;
+}
+
+/** `urlOf` returns the code of a path of the project, as a URL relative to the scenario. */
+export function scenarioText(plan: Plan, urlOf: (path: string) => string): string {
+  const { databases, environment, exploration } = plan;
+  const names = ['check', 'crash', 'direct', 'disk', 'pause', 'program', 'scenario', 'seconds', 'swarm'];
+  const servers = (['postgres', 'redis'] as const).filter((name) => databases[name]);
+  const readsFiles = databases.sql !== null || environment.files.length > 0;
+  const hasGlob = databases.sql?.glob.includes('*') === true;
+  const imports = [
+    readsFiles && `import { ${hasGlob ? 'globSync, ' : ''}readFileSync } from 'node:fs';`,
+    hasGlob && "import { fileURLToPath } from 'node:url';",
+    environment.files.length > 0 && "import { parseEnv } from 'node:util';",
+    `import { ${[...names, ...servers].sort().join(', ')} } from '@polder/testing';`,
+  ];
+  return `${joinLines(imports)}
+
+${routesText(exploration.routes)}
+
+${joinLines([
+  readsFiles && `const root = new URL(${urlOf('')}, import.meta.url);`,
+  readsFiles && "const read = (file) => readFileSync(new URL(file, root), 'utf8');",
+  schemaText(databases),
+  readsFiles && '',
+  programText(plan, urlOf),
+])}
+
+${requestText(exploration)}
+
+const requests = direct('requests', 'none', ({ draw, fresh, known }) => {
+  const { method, path, body = null } = routes[draw(routes.length)];
+  const key = path.replace(/:(\\w+)/g, (_, name, at) => {
+    const latest = known(path.slice(0, at - 1))?.value.body ?? '';
+    return new RegExp(\`"(?:\${name}|id)":"?([\\\\w-]+)\`).exec(latest)?.[1] ?? 1 + draw(3);
+  });
+  return { f: method, key, value: JSON.parse(JSON.stringify(body).replaceAll('{n}', fresh())) };
+});
+
+// Add checks like this one for what your service guarantees, such as "no id is given out twice".
+const noServerError = check('No server error', (history) => {
+  const wrong = history.find(({ type, value }) => type === 'ok' && !(value.status < 500));
+  if (wrong === undefined) return { result: 'valid', sentence: '' };
+  return { result: 'invalid', sentence: \`\${wrong.f} \${wrong.key} was answered with \${wrong.value.status}\` };
+});
+
+// With more members, add the faults partition() and network.any().
+export default scenario({ replicas, troubleUs: seconds(${1 + Math.floor(exploration.startupMs / 500)}) })
+  .workload(requests)
+  .faults(swarm(crash(), pause(), disk.slow()))
+  .check(noServerError);
+`;
+}
+
+function joinLines(lines: readonly (string | false)[]): string {
+  return lines.filter((line) => line !== false).join('\n');
+}
+
+function routeText({ method, path, body }: Route): string {
+  return literal({ method, path, ...(body !== undefined && { body }) });
+}
+
+function routesText(routes: readonly TriedRoute[]): string {
+  const keepsAll = routes.every(isBroken);
+  const lines = routes.map((route) => {
+    const remark = isSuccess(route) ? '' : ` // ${route.status ?? 'No response:'} ${route.detail}`.trimEnd();
+    return `  ${isBroken(route) && !keepsAll ? '// ' : ''}${routeText(route)},${remark}`;
+  });
+  return `// What clients ask. {n} becomes a new number. A parameter such as :id comes from the latest response for the path before it,
+// or else is 1, 2 or 3. A comment shows the response to a trial request that did not succeed.
+const routes = [
+${lines.join('\n')}
+];`;
+}
+
+function schemaText({ sql }: Databases): string | false {
+  if (sql === null) return false;
+  if (!sql.glob.includes('*')) return `const schema = read(${literal(sql.glob)});`;
+  return `const schema = globSync(${literal(sql.glob)}, { cwd: fileURLToPath(root) })
+  .sort((a, b) => a.localeCompare(b, 'en', { numeric: true }))
+  .map((file) => read(file)${sql.hasDownSections ? `.split(${DOWN_SECTION})[0]` : ''});`;
+}
+
+function programText(
+  { start, environment, databases, exploration, setupFile }: Plan,
+  urlOf: (path: string) => string,
+): string {
+  const url = (path: string): string => `new URL(${urlOf(path)}, import.meta.url)`;
+  const postgresOptions = [
+    ...(databases.sql === null ? [] : ['schema']),
+    ...(databases.extensions.length === 0 ? [] : [literalField('extensions', databases.extensions)]),
+    'reliable: true',
+  ];
+  const hosts = [
+    ...(databases.postgres ? [`db: postgres({ ${postgresOptions.join(', ')} })`] : []),
+    ...(databases.redis ? ['redis: redis({ reliable: true })'] : []),
+  ];
+  const variables = [
+    ...environment.files.map((file) => `...parseEnv(read(${literal(file)}))`),
+    ...Object.entries(environment.overrides).map(([name, value]) => literalField(name, value)),
+  ];
+  const session = exploration.login === null ? '' : ', await session(fetch)';
+  return joinLines([
+    `const replicas = await program(${url(start.file)}, {`,
+    '  // With more members, the processes reach each other as member-1, member-2 and so on.',
+    '  members: 1,',
+    start.file.includes('node_modules/') && `  cwd: ${url('')},`,
+    hosts.length > 0 && '  // Without `reliable`, faults hit the database, too.',
+    hosts.length > 0 && `  hosts: { ${hosts.join(', ')} },`,
+    setupFile !== null && `  preload: [${url(setupFile)}],`,
+    start.args.length > 0 && `  args: () => ${literal(start.args)},`,
+    variables.length > 0 && `  env: () => ({\n${variables.map((each) => `    ${each},\n`).join('')}  }),`,
+    '  operation: async ({ f: method, key: path, value: body }, { fetch }) => {',
+    `    const response = await send(fetch, { method, path, body }${session});`,
+    '    return { status: response.status, body: await response.text() };',
+    '  },',
+    '});',
+  ]);
+}
+
+function requestText({ port, login }: Exploration): string {
+  return `function send(fetch, { method, path, body }, headers = {}) {
+  const json = body === null ? {} : { headers: { ...headers, 'content-type': 'application/json' }, body: JSON.stringify(body) };
+  return fetch(\`http://localhost:${port}\${path}\`, { method, headers, redirect: 'manual', ...json });
+}${login === null ? '' : `\n\n${loginText(login)}`}`;
+}
+
+function loginText({ register, login, token }: Login): string {
+  const access = token?.path.map((name) => (/^[a-z_]\w*$/i.test(name) ? `.${name}` : `[${literal(name)}]`)).join('');
+  const headers =
+    token === null
+      ? "{ cookie: response.headers.getSetCookie().map((each) => each.split(';')[0]).join('; ') }"
+      : `{ authorization: \`${token.scheme} \${(await response.json())${access}}\` }`;
+  return `async function logIn(fetch) {
+  await (await send(fetch, ${routeText(register)})).text();
+  const response = await send(fetch, ${routeText(login)});
+  if (response.status >= 400) throw new Error(\`The login was answered with \${response.status}\`);
+  return ${headers};
+}
+
+// Clients share one account. Each start of a member has its own \`fetch\`, so they log in again, and runs share nothing.
+const sessions = new WeakMap();
+function session(fetch) {
+  if (!sessions.has(fetch)) sessions.set(fetch, logIn(fetch));
+  return sessions.get(fetch).catch((error) => {
+    sessions.delete(fetch);
+    throw error;
+  });
+}`;
+}
