@@ -1,5 +1,6 @@
 /** A simulated client that finds a service's port, logs in, and tries each route once. */
 import type { Client } from '@polder/testing';
+import { type BodyReply, type Fields, isCredential, learnBody, repairBody } from './bodies.ts';
 import { exampleByName } from './examples.ts';
 import type { Report } from './report.ts';
 import { METHODS, mergeRoutes, parseDocument, type Route, routeKey, routesOfOpenApi, toRoute } from './routes.ts';
@@ -43,31 +44,23 @@ interface Reply {
   readonly cookie: string;
 }
 
-type Fields = Record<string, unknown>;
-
 export const STARTUP_LIMIT_MS = 30_000;
 const REQUEST_LIMIT_MS = 2_000;
 /** Keeps the explorer below the usual rate limits. */
 const PAUSE_MS = 100;
 const MAX_ROUTES = 100;
-const MAX_BODY_ROUNDS = 8;
 const UNKNOWN_PATH = '/no-such-route';
 const DOCUMENTATION = ['/docs', '/doc', '/api', '/api/docs', '/api-docs', '/swagger', '/documentation', '/openapi', ''];
 const DOCUMENT_ENDINGS = ['-json', '.json', '/json', '/openapi.json', '/swagger.json', '/swagger-ui-init.js', ''];
 const IS_DOCUMENTATION =
   /swagger|openapi|graphi?ql|\/(?:api-)?doc(?:s|umentation)?(?:-json|-yaml)?(?:\/(?:json|yaml|static.*))?$|\/reference$/i;
 const VIEWER_SUFFIX = /^(?:|[-/](?:json|yaml)|\/index\.html|\/LICENSE)$/;
+/** The message of an error, up to its stack, in plain or JSON logs. */
+const PRINTED_ERROR = /\b(?:\w*Error|error): .*?(?=(?:\n|\\n) +at |$)/s;
 const REGISTER = /\/(?:register|sign-?up|users?|accounts?)$/i;
 const LOGIN = /\/(?:log-?in|sign-?in|auth|authenticat(?:e|ion)|sessions?|tokens?)$/i;
 /** Requests that would end the session of all clients. */
 const ENDS_SESSION = /log-?out|sign-?out|^DELETE .*\/(?:me|user|account|sessions?|authentication(?:\/:\w+)?)$/i;
-/** Properties that libraries look for on any object. */
-const NO_FIELD =
-  /^(?:then|to[A-Z]\w*|length|constructor|inspect|nodeType|pipe|buffer|_.*|\$.*|\d+|is[A-Z]\w*(?:Ref|Schema|Joi)\w*)$/;
-/** How Ajv, class-validator, Joi, Yup and Zod name a missing field. */
-const MISSING_FIELD =
-  /required property '(\w+)'|"(\w+) (?:must|should) |"(?:\\")?(\w+)(?:\\")? is (?:a )?required|\\?"path\\?":[\s\\n]*\[[\s\\n]*\\?"(\w+)\\?"[\s\\n]*\]/g;
-
 /** One explorer serves all runs of a probe, so that it can skip a route that has crashed the service. */
 export class Explorer {
   /** Why a route crashed the service, by `routeKey`. */
@@ -97,7 +90,7 @@ export class Explorer {
   }
 
   onPrint(text: string): void {
-    this.#printedError ??= /(?:\w*Error|\berror)\b[:\]].*/.exec(text)?.[0] ?? null;
+    this.#printedError ??= PRINTED_ERROR.exec(text)?.[0] ?? null;
   }
 
   /** Returns null if the service serves no HTTP in time. */
@@ -139,7 +132,9 @@ export class Explorer {
       ({ method, path }) => !IS_DOCUMENTATION.test(path) && !ENDS_SESSION.test(`${method} ${path}`),
     );
     if (wanted.length === 0) return [{ method: 'GET', path: '/' }];
-    return METHODS.flatMap((method) => wanted.slice(0, MAX_ROUTES).filter((each) => each.method === method));
+    const rank = ({ method, path }: Route): number =>
+      100 * METHODS.indexOf(method) + (method === 'DELETE' ? -1 : 1) * path.split('/').length;
+    return wanted.slice(0, MAX_ROUTES).sort((a, b) => rank(a) - rank(b));
   }
 
   /** `isViewerPath` recognizes the routes that Swagger UI adds next to the document. */
@@ -189,7 +184,7 @@ export class Explorer {
       .sort((a, b) => Number(a.path.endsWith('s')) - Number(b.path.endsWith('s')));
     const logins = posts.filter(({ path }) => LOGIN.test(path));
     for (const candidate of logins.length === 0 ? [] : registers) {
-      const register = withAccount(await this.#try(candidate));
+      const register = withPassword(withAccount(await this.#try(candidate)));
       // The account may exist despite an error, for example if only the welcome mail has failed.
       await this.#send(register);
       for (const each of logins) {
@@ -228,39 +223,19 @@ export class Explorer {
   }
 
   async #try(given: Route): Promise<TriedRoute> {
+    const send = async (body: unknown): Promise<BodyReply> => {
+      this.#missingFields = [];
+      const reply = await this.#send({ ...given, body });
+      return { ...reply, isSuccess: isSuccess(reply), missingFields: this.#missingFields };
+    };
     const isUnknown = given.method.startsWith('P') && Object.keys(Object(given.body)).length === 0;
-    const route = isUnknown ? { ...given, body: await this.#learnBody(given) } : given;
+    const body = isUnknown ? await learnBody(send) : given.body;
+    const route = body === undefined ? given : { ...given, body: await repairBody(body, send) };
     const reply = await this.#send(route);
     if (route.method === 'POST' && isSuccess(reply)) this.#created.set(route.path, reply.text);
     // The body of a server error rarely names the cause.
     const cause = (reply.status ?? 0) >= 500 ? this.#printedError : null;
     return { ...route, status: reply.status, detail: isSuccess(reply) ? '' : (cause ?? reply.text) };
-  }
-
-  /**
-   * Sends an empty body, and adds the fields that the service reads or complains about, until it asks for no more. A new field is
-   * an object at first, so that reads inside of it show.
-   */
-  async #learnBody(route: Route): Promise<unknown> {
-    const body: Fields = {};
-    let pending: (readonly [Fields, string])[] = [];
-    for (let round = 0; round < MAX_BODY_ROUNDS; round++) {
-      this.#missingFields = [];
-      const reply = await this.#send({ ...route, body });
-      // The fields that a successful request lacked are optional, but an empty body tests little.
-      if (isSuccess(reply) && round > 0 && pending.length === 0) break;
-      const named = reply.status === 400 || reply.status === 422 ? [...reply.text.matchAll(MISSING_FIELD)] : [];
-      const missing =
-        this.#missingFields.length > 0 ? this.#missingFields : named.map((match) => [match.slice(1).join('')]);
-      const added = missing.flatMap((path) => addField(body, path));
-      const leaves = pending.filter(([owner, name]) => Object.keys(Object(owner[name])).length === 0);
-      for (const [owner, name] of leaves) owner[name] = exampleByName(name);
-      if (added.length === 0 && leaves.length === 0) break;
-      pending = added;
-    }
-    for (const [owner, name] of pending)
-      if (Object.keys(Object(owner[name])).length === 0) owner[name] = exampleByName(name);
-    return body;
   }
 
   /** Fills in parameters and `{n}` as the generated scenario does. */
@@ -297,17 +272,6 @@ export function isSuccess({ status }: { readonly status: number | null }): boole
   return status !== null && status < 400;
 }
 
-/** Returns the owner and name of the new field, or nothing if it cannot be added. */
-function addField(body: Fields, path: readonly string[]): (readonly [Fields, string])[] {
-  const name = path.at(-1) ?? '';
-  const owner = path.slice(0, -1).reduce<unknown>((part, step) => Object(part)[step], body);
-  // The service may call a method of the string or array that it expects in this place.
-  const isMethod = path.length > 1 && [String, Array, Number].some(({ prototype }) => name in prototype);
-  if (typeof owner !== 'object' || owner === null || name in owner || isMethod || NO_FIELD.test(name)) return [];
-  Reflect.set(owner, name, {});
-  return [[owner as Fields, name]];
-}
-
 /** Returns the route with the fixed values of the account that all clients share. */
 function withAccount({ method, path, body = {} }: Route): Route {
   return {
@@ -317,10 +281,14 @@ function withAccount({ method, path, body = {} }: Route): Route {
   };
 }
 
+/** The password is optional where users may also log in through another provider. */
+function withPassword(route: Route): Route {
+  const isLacking = Object.keys(credentialsIn(route.body)).length > 0 && !/password/i.test(JSON.stringify(route.body));
+  return isLacking ? { ...route, body: { ...Object(route.body), password: exampleByName('password') } } : route;
+}
+
 function credentialsIn(body: unknown): Fields {
-  return Object.fromEntries(
-    Object.entries(Object(body)).filter(([name]) => /^(?:e_?mail|user_?name|password)$/i.test(name)),
-  );
+  return Object.fromEntries(Object.entries(Object(body)).filter(([name]) => isCredential(name)));
 }
 
 function findToken(value: unknown, path: readonly string[]): { path: readonly string[]; value: string } | null {

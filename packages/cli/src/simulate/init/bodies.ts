@@ -1,0 +1,85 @@
+/** Finds a body that a route accepts, by trial requests. */
+import { exampleByName } from './examples.ts';
+
+export type Fields = Record<string, unknown>;
+
+export interface BodyReply {
+  readonly isSuccess: boolean;
+  readonly status: number | null;
+  readonly text: string;
+  /** The paths of the absent fields that the service has read. */
+  readonly missingFields: readonly (readonly string[])[];
+}
+
+type Send = (body: unknown) => Promise<BodyReply>;
+
+const MAX_ROUNDS = 8;
+const MAX_REPAIRS = 24;
+/** What a service answers to an invalid body, with validation or without. */
+const REJECTIONS = [400, 422, 500];
+/** Properties that libraries look for on any object. */
+const NO_FIELD =
+  /^(?:then|to[A-Z]\w*|length|constructor|inspect|nodeType|pipe|buffer|_.*|\$.*|\d+|is[A-Z]\w*(?:Ref|Schema|Joi|Instance|Builder)\w*)$/;
+/** How Ajv, class-validator, Joi, Yup and Zod name a missing field. */
+const MISSING_FIELD =
+  /required property '(\w+)'|"(\w+) (?:must|should) |"(?:\\")?(\w+)(?:\\")? is (?:a )?required|\\?"path\\?":[\s\\n]*\[[\s\\n]*\\?"(\w+)\\?"[\s\\n]*\]/g;
+
+/**
+ * Sends an empty body, and adds the fields that the service reads or complains about, until it asks for no more. A new field is
+ * an object at first, so that reads inside of it show.
+ */
+export async function learnBody(send: Send): Promise<Fields> {
+  const body: Fields = {};
+  let pending: (readonly [Fields, string])[] = [];
+  const fillLeaves = (): number => {
+    const leaves = pending.filter(([owner, name]) => Object.keys(Object(owner[name])).length === 0);
+    for (const [owner, name] of leaves) owner[name] = exampleByName(name);
+    return leaves.length;
+  };
+  for (let round = 0; round < MAX_ROUNDS; round++) {
+    const { isSuccess, status, text, missingFields } = await send(body);
+    // The fields that a successful request lacked are optional, but an empty body tests little.
+    if (isSuccess && round > 0 && pending.length === 0) break;
+    const named = status === 400 || status === 422 ? [...text.matchAll(MISSING_FIELD)] : [];
+    const missing = missingFields.length > 0 ? missingFields : named.map((match) => [match.slice(1).join('')]);
+    const added = missing.flatMap((path) => addField(body, path));
+    const filled = fillLeaves();
+    pending = added;
+    if (added.length === 0 && filled === 0) break;
+  }
+  fillLeaves();
+  return body;
+}
+
+/** If the service rejects the body, tries each field with another type, and then without it. Returns the first that succeeds. */
+export async function repairBody(body: unknown, send: Send): Promise<unknown> {
+  if (!REJECTIONS.includes((await send(body)).status ?? 0)) return body;
+  const retyped = variantsOf(body, (value) => (typeof value === 'string' ? 1 : '1'));
+  for (const variant of [...retyped, ...variantsOf(body, () => undefined)].slice(0, MAX_REPAIRS)) {
+    if ((await send(variant)).isSuccess) return JSON.parse(JSON.stringify(variant));
+  }
+  return body;
+}
+
+/** Returns the bodies in which one field is changed. Credentials stay, because a service may accept a user without them. */
+function variantsOf(value: unknown, change: (leaf: unknown) => unknown): unknown[] {
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) return [change(value)];
+  return Object.entries(value)
+    .filter(([name]) => !isCredential(name))
+    .flatMap(([name, each]) => variantsOf(each, change).map((variant) => ({ ...value, [name]: variant })));
+}
+
+export function isCredential(name: string): boolean {
+  return /^(?:e_?mail|user_?name|password)$/i.test(name);
+}
+
+/** Returns the owner and name of the new field, or nothing if it cannot be added. */
+function addField(body: Fields, path: readonly string[]): (readonly [Fields, string])[] {
+  const name = path.at(-1) ?? '';
+  const owner = path.slice(0, -1).reduce<unknown>((part, step) => Object(part)[step], body);
+  // The service may call a method of the string or array that it expects in this place.
+  const isMethod = path.length > 1 && [String, Array, Number].some(({ prototype }) => name in prototype);
+  if (typeof owner !== 'object' || owner === null || name in owner || isMethod || NO_FIELD.test(name)) return [];
+  Reflect.set(owner, name, {});
+  return [[owner as Fields, name]];
+}
