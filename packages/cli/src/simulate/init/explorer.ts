@@ -49,6 +49,8 @@ const REQUEST_LIMIT_MS = 2_000;
 /** Keeps the explorer below the usual rate limits. */
 const PAUSE_MS = 100;
 const MAX_ROUTES = 100;
+/** As long as the numbers that a scenario takes from the clock. */
+const ACCOUNT_NUMBER = '67200000';
 const UNKNOWN_PATH = '/no-such-route';
 const DOCUMENTATION = ['/docs', '/doc', '/api', '/api/docs', '/api-docs', '/swagger', '/documentation', '/openapi', ''];
 const DOCUMENT_ENDINGS = ['-json', '.json', '/json', '/openapi.json', '/swagger.json', '/swagger-ui-init.js', ''];
@@ -184,15 +186,15 @@ export class Explorer {
       .sort((a, b) => Number(a.path.endsWith('s')) - Number(b.path.endsWith('s')));
     const logins = posts.filter(({ path }) => LOGIN.test(path));
     for (const candidate of logins.length === 0 ? [] : registers) {
-      const register = withPassword(withAccount(await this.#try(candidate)));
+      const register = withPassword(await this.#try(candidate));
       // The account may exist despite an error, for example if only the welcome mail has failed.
-      await this.#send(register);
+      await this.#send(withAccount(register));
       for (const each of logins) {
-        const learned = withAccount(await this.#try(each));
+        const learned = await this.#try(each);
         // A service may read the credentials only after it has accepted the other fields.
         for (const body of [learned.body, { ...credentialsIn(register.body), ...Object(learned.body) }]) {
           const login = { ...learned, body };
-          const reply = await this.#send(login);
+          const reply = await this.#send(withAccount(login));
           const token = isSuccess(reply) ? await this.#startSession(reply, routes) : undefined;
           if (token !== undefined) return { register, login, token };
         }
@@ -272,13 +274,9 @@ export function isSuccess({ status }: { readonly status: number | null }): boole
   return status !== null && status < 400;
 }
 
-/** Returns the route with the fixed values of the account that all clients share. */
+/** Returns the request for the one account that the explorer uses. */
 function withAccount({ method, path, body = {} }: Route): Route {
-  return {
-    method,
-    path,
-    body: JSON.parse(JSON.stringify(body).replaceAll('{n}', '-one').replaceAll('user-one', 'userone')),
-  };
+  return { method, path, body: JSON.parse(JSON.stringify(body).replaceAll('{n}', ACCOUNT_NUMBER)) };
 }
 
 /** The password is optional where users may also log in through another provider. */

@@ -53,7 +53,7 @@ const requests = direct('requests', 'none', ({ draw, fresh, known }) => {
     const latest = known(path.slice(0, at - 1))?.value.body ?? '';
     return new RegExp(\`"(?:\${name}|id)":"?([\\\\w-]+)\`).exec(latest)?.[1] ?? 1 + draw(3);
   });
-  return { f: method, key, value: JSON.parse(JSON.stringify(body).replaceAll('{n}', fresh())) };
+  return { f: method, key, value: withNumber(body, fresh()) };
 });
 
 // Add checks like this one for what your service guarantees, such as "no id is given out twice".
@@ -138,7 +138,9 @@ function programText(
 }
 
 function requestText({ port, login }: Exploration): string {
-  return `function send(fetch, { method, path, body }, headers = {}) {
+  return `const withNumber = (body, n) => JSON.parse(JSON.stringify(body).replaceAll('{n}', n));
+
+function send(fetch, { method, path, body }, headers = {}) {
   const json = body === null ? {} : { headers: { ...headers, 'content-type': 'application/json' }, body: JSON.stringify(body) };
   return fetch(\`http://localhost:${port}\${path}\`, { method, headers, redirect: 'manual', ...json });
 }${login === null ? '' : `\n\n${loginText(login)}`}`;
@@ -151,8 +153,11 @@ function loginText({ register, login, token }: Login): string {
       ? "{ cookie: response.headers.getSetCookie().map((each) => each.split(';')[0]).join('; ') }"
       : `{ authorization: \`${token.scheme} \${(await response.json())${access}}\` }`;
   return `async function logIn(fetch) {
-  await (await send(fetch, ${routeText(register)})).text();
-  const response = await send(fetch, ${routeText(login)});
+  // The account is new each time, because clients may have changed or deleted the previous one.
+  const n = Date.now() % 1e8;
+  const post = (path, body) => send(fetch, { method: 'POST', path, body: withNumber(body, n) });
+  await (await post(${literal(register.path)}, ${literal(register.body ?? {})})).text();
+  const response = await post(${literal(login.path)}, ${literal(login.body ?? {})});
   if (response.status >= 400) throw new Error(\`The login was answered with \${response.status}\`);
   return ${headers};
 }
