@@ -15,8 +15,6 @@ type Send = (body: unknown) => Promise<BodyReply>;
 
 const MAX_ROUNDS = 8;
 const MAX_REPAIRS = 24;
-/** What a service answers to an invalid body, with validation or without. */
-const REJECTIONS = [400, 422, 500];
 /** Properties that libraries look for on any object. */
 const NO_FIELD =
   /^(?:then|to[A-Z]\w*|length|constructor|inspect|nodeType|pipe|buffer|_.*|\$.*|\d+|is[A-Z]\w*(?:Ref|Schema|Joi|Instance|Builder)\w*)$/;
@@ -51,14 +49,13 @@ export async function learnBody(send: Send): Promise<Fields> {
   return body;
 }
 
-/** If the service rejects the body, tries each field with another type, and then without it. Returns the first that succeeds. */
+/** Tries each field with another type, and then without it. Returns the first body that succeeds, or undefined. */
 export async function repairBody(body: unknown, send: Send): Promise<unknown> {
-  if (!REJECTIONS.includes((await send(body)).status ?? 0)) return body;
   const retyped = variantsOf(body, (value) => (typeof value === 'string' ? 1 : '1'));
   for (const variant of [...retyped, ...variantsOf(body, () => undefined)].slice(0, MAX_REPAIRS)) {
     if ((await send(variant)).isSuccess) return JSON.parse(JSON.stringify(variant));
   }
-  return body;
+  return undefined;
 }
 
 /** Returns the bodies in which one field is changed. Credentials stay, because a service may accept a user without them. */

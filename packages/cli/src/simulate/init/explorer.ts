@@ -51,6 +51,8 @@ const PAUSE_MS = 100;
 const MAX_ROUTES = 100;
 /** As long as the numbers that a scenario takes from the clock. */
 const ACCOUNT_NUMBER = '67200000';
+/** What a service answers to an invalid body, with validation or without. */
+const REJECTIONS = [400, 422, 500];
 const UNKNOWN_PATH = '/no-such-route';
 const DOCUMENTATION = ['/docs', '/doc', '/api', '/api/docs', '/api-docs', '/swagger', '/documentation', '/openapi', ''];
 const DOCUMENT_ENDINGS = ['-json', '.json', '/json', '/openapi.json', '/swagger.json', '/swagger-ui-init.js', ''];
@@ -77,6 +79,8 @@ export class Explorer {
   #headers: Readonly<Record<string, string>> = {};
   /** The bodies of successful POST requests, by path. They have the ids for other routes. */
   readonly #created = new Map<string, string>();
+  /** Requests that got a server error before their bodies were repaired. */
+  #replaced: TriedRoute[] = [];
   #requests = 0;
   /** The first error that the service has printed during the current request. */
   #printedError: string | null = null;
@@ -108,11 +112,12 @@ export class Explorer {
     const routes = await this.#findRoutes();
     const login = await this.#logIn(routes);
     const tried: TriedRoute[] = [];
+    this.#replaced = [];
     for (const route of routes) {
       if (login !== null && [login.register, login.login].some((each) => routeKey(each) === routeKey(route))) continue;
       tried.push(await this.#try(route));
     }
-    return { port: this.#port, startupMs, login, routes: tried };
+    return { port: this.#port, startupMs, login, routes: [...tried, ...this.#replaced] };
   }
 
   async #choosePort(listening: readonly number[]): Promise<boolean> {
@@ -232,7 +237,17 @@ export class Explorer {
     };
     const isUnknown = given.method.startsWith('P') && Object.keys(Object(given.body)).length === 0;
     const body = isUnknown ? await learnBody(send) : given.body;
-    const route = body === undefined ? given : { ...given, body: await repairBody(body, send) };
+    const first = await this.#trial(body === undefined ? given : { ...given, body });
+    const repaired =
+      body !== undefined && REJECTIONS.includes(first.status ?? 0) ? await repairBody(body, send) : undefined;
+    if (repaired === undefined) return first;
+    const second = await this.#trial({ ...given, body: repaired });
+    // The repair must not hide a bug.
+    if (first.status === 500) this.#replaced.push(first);
+    return second;
+  }
+
+  async #trial(route: Route): Promise<TriedRoute> {
     const reply = await this.#send(route);
     if (route.method === 'POST' && isSuccess(reply)) this.#created.set(route.path, reply.text);
     // The body of a server error rarely names the cause.

@@ -126,12 +126,17 @@ test('runs an existing setup module, logs in by cookie, and shows the printed ca
       app.post('/register', (req, res) => res.sendStatus(201));
       app.post('/session', (req, res) => res.cookie('sid', 'a').end());
       app.get('/me', (req, res) => (req.headers.cookie === 'sid=a' ? res.send(globalThis.greeting.at(0)) : res.sendStatus(401)));
-      app.post('/votes', require('express').json(), (req, res) => res.sendStatus(typeof req.body.stars === 'number' ? 201 : 400));
+      app.post('/votes', require('express').json(), (req, res) => res.sendStatus(typeof req.body.stars === 'number' ? 201 : 500));
       app.get('/mail', (req, res) => console.error(new Error('No mail server')) ?? res.sendStatus(500));
       app.listen(3000);`,
   });
   const { routes, text } = await initIn(folder);
-  expect(routes).toEqual(['201 POST /votes {"stars":1}', '200 GET /me', '500 GET /mail']);
+  expect(routes).toEqual([
+    '201 POST /votes {"stars":1}',
+    '200 GET /me',
+    '500 GET /mail',
+    '500 POST /votes {"stars":"stars{n}"}',
+  ]);
   expect(text).toContain('500 Error: No mail server');
   expect(await successesIn(folder)).toEqual(['GET /me', 'POST /votes']);
 });
