@@ -114,8 +114,7 @@ export class Explorer {
     const tried: TriedRoute[] = [];
     this.#replaced = [];
     for (const route of routes) {
-      if (login !== null && [login.register, login.login].some((each) => routeKey(each) === routeKey(route))) continue;
-      tried.push(await this.#try(route));
+      if (login === null || !concernsAccount(route, login)) tried.push(await this.#try(route));
     }
     return { port: this.#port, startupMs, login, routes: [...tried, ...this.#replaced] };
   }
@@ -287,6 +286,12 @@ export class Explorer {
 
 export function isSuccess({ status }: { readonly status: number | null }): boolean {
   return status !== null && status < 400;
+}
+
+/** Whether the route is part of the login, or could delete the account that all clients depend on. */
+function concernsAccount(route: Route, { register, login }: Login): boolean {
+  const key = routeKey(route);
+  return key === routeKey(register) || key === routeKey(login) || /^DELETE .*\/(?:user|account)s?\/:$/.test(key);
 }
 
 /** Returns the request for the one account that the explorer uses. */

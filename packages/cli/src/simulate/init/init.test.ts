@@ -127,6 +127,7 @@ test('runs an existing setup module, logs in by cookie, and shows the printed ca
       app.post('/session', (req, res) => res.cookie('sid', 'a').end());
       app.get('/me', (req, res) => (req.headers.cookie === 'sid=a' ? res.send(globalThis.greeting.at(0)) : res.sendStatus(401)));
       app.post('/votes', require('express').json(), (req, res) => res.sendStatus(typeof req.body.stars === 'number' ? 201 : 500));
+      app.delete('/users/:id', (req, res) => res.end()).post('/logout', (req, res) => res.end());
       app.get('/mail', (req, res) => console.error(new Error('No mail server')) ?? res.sendStatus(500));
       app.listen(3000);`,
   });
