@@ -23,6 +23,11 @@ const FINDINGS: readonly (readonly [name: string, says: RegExp, shows: RegExp])[
   ['locks/cross-process-lock', /hold the lock at once/, /to shared\.lock|has the lock/],
   ['stores/tinybase', /the members have k\d+ = .*nothing/, /cut off|faults end|receives GET \/k/],
   ['queues/graphile-worker', /Error: read ECONNRESET/, /begins|changes done|runs `delete from|throws/],
+  [
+    'stores/knex',
+    /lock table has [23] rows.*already locked/,
+    /into "knex_migrations_lock"|1 changes (?:error|lockRows)/,
+  ],
   ['stores/antietcd', /BUG: revision \d+ not locked/, /cut off|link|For p.*(?:followers:|following|renames)|throws/],
   ['elections/liferaft', /lead in term/, /cut off|killed|power|starts again|granted":true}}` to|becomes the leader/],
   ['elections/node-discover', /members .* and .* lead/, /becomes the leader/],

@@ -17,6 +17,12 @@ export interface Messages {
   readonly received: readonly string[];
 }
 
+export interface Migration {
+  readonly isMigrated: boolean;
+  readonly lockRows: number;
+  readonly error: string | null;
+}
+
 export type Values = Readonly<Record<string, number>>;
 
 export function exclusive([state]: States<Turns>): true | string {
@@ -57,4 +63,9 @@ export function agreed(states: States<Values>): string | null {
   const key = [...keys].find((each) => states.some((state) => state?.[each] !== states[0]?.[each]));
   if (key === undefined) return null;
   return `the members have ${key} = ${states.map((state) => state?.[key] ?? 'nothing').join(', ')}`;
+}
+
+export function migrated(states: States<Migration>): string | null {
+  const stuck = states.find((state) => state?.isMigrated === false);
+  return stuck ? `the lock table has ${stuck.lockRows} rows, and migrating fails with "${stuck.error}"` : null;
 }

@@ -11,6 +11,8 @@ import {
   eachOnce,
   leadersOf,
   type Messages,
+  type Migration,
+  migrated,
   oneLeader,
   oneLeaderPerTerm,
   type Role,
@@ -209,6 +211,25 @@ async function graphileWorker(): Promise<string> {
   return `the worker exits with ${code}, and no listener was told: ${error[0]}`;
 }
 
+/** Three processes migrate an empty database at an agreed time, until none of them succeeds within 10 s. */
+async function knex(): Promise<string> {
+  const server = await startPostgres(folder);
+  running.add(server);
+  const verdict = await until(async () => {
+    await sql('drop schema public cascade; create schema public');
+    const env = { DATABASE_URL, BEGIN_AT: String(Date.now() + 1_500) };
+    const members = [1, 2, 3].map((member) => start('stores/knex.mjs', member, env));
+    const isStuck = async () => (await statesOf<Migration>(members)).some((state) => (state?.lockRows ?? 0) > 1);
+    await until(async () => (await statesOf<Migration>(members)).some((state) => state?.isMigrated) || isStuck());
+    if (await isStuck()) await sleep(10_000);
+    const found = (await isStuck()) && migrated(await statesOf<Migration>(members));
+    await Promise.all(members.map(kill));
+    return found;
+  });
+  if (server.kill('SIGQUIT')) await once(server, 'exit');
+  return `after 10 s, ${verdict}`;
+}
+
 const FINDINGS: Readonly<Record<string, () => Promise<string>>> = {
   antietcd,
   liferaft,
@@ -219,6 +240,7 @@ const FINDINGS: Readonly<Record<string, () => Promise<string>>> = {
   redlock,
   tinybase,
   'graphile-worker': graphileWorker,
+  knex,
 };
 
 const repeat = FINDINGS[process.argv[2] ?? ''];
