@@ -1,0 +1,63 @@
+/** Checks the score of docs/GALLERY.md: each find violates its rule before the fix, and passes the same seeds after it. */
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { run } from '@polder/testing';
+import { describe, expect, test } from 'vitest';
+import { BUGS, scenarioOf } from './fixed-bugs/bugs.ts';
+
+const MAX_SEEDS = 200;
+const MIN_SEEDS_AFTER = 5;
+const isInstalled = existsSync(join(import.meta.dirname, 'node_modules'));
+const read = (path: string) => readFileSync(join(import.meta.dirname, path), 'utf8');
+
+/** The violation by which each reported bug shows. */
+const SYMPTOMS: Readonly<Record<string, RegExp>> = {
+  'write-file-atomic-sync': /the file is damaged/,
+  'write-file-atomic-order': /has replaced the later write/,
+  streamroller: /ENOENT.*logs\/app\.log/,
+  'sonic-boom': /the wait for drain is still pending/,
+  'lru-cache': /but no value/,
+  'rate-limiter-flexible': /after its window has ended/,
+  'node-fetch': /response\.text\(\) is still pending/,
+  ws: /the callback of send is still pending/,
+  pg: /client\.end\(\) is still pending/,
+  'pg-pool': /Error: (?:Connection terminated unexpectedly|read ECONNRESET)/,
+  'postgres-migrations': /duplicate key|already exists/,
+  'ioredis-scripts': /NOSCRIPT/,
+  'ioredis-resend': /INCR is still pending/,
+  'node-redis': /TypeError.*reading 'buffers'/,
+  'redis-semaphore': /Lost mutex/,
+};
+
+const page = read('../../docs/GALLERY.md');
+const ROW = /^\| \[`([\w-]+)`\]\(\S+\) \| `(\S+)` (\S+), \[(\S+)\]\(.* \| (found|\[missed\]\(#misses\)) \|$/gm;
+const rows = [...page.matchAll(ROW)].map(([, name = '', subject, before, after, result]) => ({
+  name,
+  versions: [`npm:${subject}@${before}`, `npm:${subject}@${after}`],
+  isFound: result === 'found',
+}));
+
+test('the page lists every bug with the versions that are installed', () => {
+  const { dependencies } = JSON.parse(read('package.json'));
+  const installed = Object.keys(BUGS).map((name) => ({
+    name,
+    versions: [dependencies[`${name}-before`], dependencies[`${name}-after`]],
+  }));
+  expect(rows).toMatchObject(installed);
+});
+
+test('the score on the page counts the finds that are checked here', () => {
+  const found = rows.filter(({ isFound }) => isFound).map(({ name }) => name);
+  expect(found).toEqual(Object.keys(SYMPTOMS));
+  expect(page).toContain(`**${found.length} of ${rows.length}**`);
+});
+
+describe.skipIf(!isInstalled)('a fixed bug (needs `npm ci --ignore-scripts` in examples/gallery)', () => {
+  test.each(Object.entries(SYMPTOMS))('%s shows before its fix, and not after it', async (name, symptom) => {
+    const search = { seeds: MAX_SEEDS, onSeed: ({ violation }: { violation: unknown }) => violation === null };
+    const [found] = (await run(await scenarioOf(name, 'before'), search)).violations;
+    expect(found?.sentence, `seed ${found?.seed}`).toMatch(symptom);
+    const seeds = Math.max(found?.seed ?? 0, MIN_SEEDS_AFTER);
+    expect((await run(await scenarioOf(name, 'after'), { seeds })).violations).toEqual([]);
+  });
+});

@@ -1,0 +1,3 @@
+import { scenarioOf } from './bugs.ts';
+
+export default await scenarioOf(process.env['BUG'] ?? '', 'before');

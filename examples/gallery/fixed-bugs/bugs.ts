@@ -1,0 +1,105 @@
+/** The scenarios of the fixed bugs in docs/GALLERY.md. Both versions of a package get the same one. */
+import {
+  crash,
+  direct,
+  disk,
+  network,
+  type ProgramOptions,
+  partition,
+  pause,
+  postgres,
+  program,
+  redis,
+  scenario,
+  seconds,
+  swarm,
+} from '@polder/testing';
+
+export type Version = 'before' | 'after';
+
+interface State {
+  readonly violation: string | null;
+  readonly unmet: string | null;
+}
+
+interface Bug {
+  /** The routes of the program, among which clients choose at random. */
+  readonly routes: readonly string[];
+  readonly faults: readonly ReturnType<typeof crash>[];
+  readonly hosts?: () => NonNullable<ProgramOptions['hosts']>;
+  readonly members?: number;
+  readonly options?: Omit<Parameters<typeof scenario>[0], 'replicas'>;
+}
+
+const fileOf = (name: string) => new URL(`${name}.mjs`, import.meta.url);
+const withRedis = () => ({ redis: redis() });
+const withPostgres = () => ({ db: postgres() });
+
+const DISK = [crash(), disk.slow(), pause()];
+/** Faults that only delay, for guarantees that assume that no process dies. */
+const DELAYS = [network.any(), partition(), pause()];
+/** Without losses of power, after which a peer that only reads waits forever in every version. */
+const KILL = crash({ loseUnsynced: false });
+const KILLS = [KILL, ...DELAYS];
+/** A server in another zone, so that a round trip is long enough for other events to fall into it. */
+const REMOTE = { latency: { type: 'uniform', minUs: 2_000, maxUs: 8_000 } } as const;
+const OVERSEAS = { latency: { type: 'uniform', minUs: 30_000, maxUs: 50_000 } } as const;
+
+export const BUGS: Readonly<Record<string, Bug>> = {
+  'write-file-atomic-sync': { routes: ['save'], faults: DISK },
+  'write-file-atomic-order': { routes: ['save'], faults: DISK },
+  streamroller: { routes: ['log', 'clean'], faults: DISK },
+  'sonic-boom': { routes: ['log', 'reopen'], faults: DISK },
+  tarn: { routes: ['query'], faults: KILLS, hosts: withRedis },
+  'generic-pool': { routes: ['query'], faults: [pause()], hosts: withRedis, options: { clients: 6 } },
+  'lru-cache': { routes: ['read'], faults: [pause()] },
+  'rate-limiter-flexible': { routes: ['visit'], faults: [pause()], members: 2, options: { troubleUs: seconds(3) } },
+  'node-fetch': { routes: ['download'], faults: KILLS, hosts: () => ({ upstream: fileOf('node-fetch-upstream') }) },
+  ws: { routes: ['broadcast'], faults: KILLS, hosts: () => ({ subscriber: fileOf('ws-subscriber') }) },
+  pg: { routes: ['report'], faults: KILLS, hosts: withPostgres },
+  'pg-pool': { routes: ['query'], faults: KILLS, hosts: withPostgres },
+  'postgres-auth': { routes: ['query'], faults: DELAYS, hosts: withPostgres },
+  'postgres-chunk': { routes: ['query'], faults: DELAYS, hosts: withPostgres },
+  'postgres-migrations': { routes: ['ping'], faults: DELAYS, hosts: withPostgres, members: 3 },
+  'ioredis-scripts': { routes: ['count'], faults: KILLS, hosts: withRedis },
+  'ioredis-resend': { routes: ['count'], faults: [KILL], hosts: withRedis, options: OVERSEAS },
+  'node-redis': { routes: ['publish', 'listen'], faults: DELAYS, hosts: withRedis, options: REMOTE },
+  'redis-semaphore': { routes: ['work'], faults: DELAYS, hosts: withRedis, options: REMOTE },
+  bull: {
+    routes: ['add'],
+    faults: DELAYS,
+    hosts: withRedis,
+    members: 2,
+    options: { ...REMOTE, troubleUs: seconds(6) },
+  },
+};
+
+const request: ProgramOptions['operation'] = async ({ f, key, value }, { fetch }) => {
+  const response = await fetch(`http://${key}:8080/${f}/${Number(value)}`);
+  const text = await response.text();
+  if (!response.ok) throw new Error(text);
+  return null;
+};
+
+export async function scenarioOf(name: string, version: Version) {
+  const bug = BUGS[name];
+  if (bug === undefined) throw new Error(`Unknown bug "${name}". Set BUG to one of: ${Object.keys(BUGS).join(', ')}.`);
+  const { routes, faults, hosts, members = 1, options } = bug;
+  const replicas = await program<State>(fileOf(name), {
+    members,
+    hosts: hosts?.() ?? {},
+    env: () => ({ PACKAGE: `${name}-${version}` }),
+    operation: request,
+    always: [{ name: 'Guarantee', holds: (states) => states.find((state) => state?.violation)?.violation ?? true }],
+    settled: (states) => states.find((state) => state?.unmet)?.unmet ?? null,
+  });
+  const workload = direct('requests', 'none', ({ draw, fresh }) => ({
+    f: routes[draw(routes.length)] as string,
+    key: `member-${1 + draw(members)}`,
+    value: fresh(),
+  }));
+  return scenario({ replicas, troubleUs: seconds(1), thinkUs: 50_000, ...options })
+    .workload(workload)
+    .faults(swarm(...faults))
+    .eventually('the service is idle', { withinUs: seconds(30) });
+}

@@ -1,0 +1,13 @@
+/** A read-through cache. A key that it has must have a value. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { guarantee, randomBelow, serve, subject } from './service.mjs';
+
+const cache = new subject({ max: 3, fetchMethod: (key) => sleep(randomBelow(20), `page ${key}`) });
+
+serve({
+  async read() {
+    const key = randomBelow(5);
+    const page = cache.has(key) ? cache.get(key) : await cache.fetch(key);
+    guarantee(page !== undefined, `the cache has key ${key}, but no value for it`);
+  },
+});

@@ -1,0 +1,8 @@
+/** Queries through a pool, with the error listener that its README asks for. The process must not crash. */
+import pg from 'pg';
+import { subject as Pool, serve } from './service.mjs';
+
+const pool = new Pool({ connectionString: 'postgres://postgres@db/postgres', Client: pg.Client });
+pool.on('error', (error) => console.error(error.message));
+
+serve({ query: () => pool.query('select 1') });

@@ -1,0 +1,12 @@
+/** A pool that validates its connections, and limits the wait for one. No connection may leak. */
+import { factory, servePool } from './pooling.mjs';
+import { subject } from './service.mjs';
+
+const pool = new subject.Pool({ ...factory, min: 0, max: 5, acquireTimeoutMillis: 200 });
+
+servePool({
+  acquire: () => pool.acquire().promise,
+  use: (redis) => redis.incr('visits'),
+  release: (redis) => pool.release(redis),
+  countBorrowed: () => pool.numUsed(),
+});
