@@ -6,7 +6,7 @@ export async function locking(name: string) {
   const file = new URL(`${name}.mjs`, import.meta.url);
   const replicas = await program<Turns>(file, {
     members: 1,
-    starts: [file],
+
     operation: () => null,
     always: [{ name: 'Exclusive', holds: exclusive }],
     settled: ([state]) => ((state?.turns ?? 0) >= 10 ? null : `the lock was held only ${state?.turns} times`),

@@ -11,7 +11,8 @@ const TRANSACTION = /^\s*(?:begin|start transaction|commit)\b/i;
 
 /**
  * Returns the steps without the set-up that came before the first ordinary statement of a client's request, or
- * without requests, of the program. All stays if there is no such statement, or if a statement of the set-up failed.
+ * without requests, of the program. All stays if there is no such statement, or if the set-up may be the cause: one
+ * of its statements has failed, or the same row was inserted twice.
  */
 export function withoutStartUp(steps: readonly AccountStep[]): readonly AccountStep[] {
   const isWork = (step: AccountStep): boolean => statementOf(step) !== null && !isSetUp(step);
@@ -31,7 +32,8 @@ export function withoutStartUp(steps: readonly AccountStep[]): readonly AccountS
     (step, at) =>
       isLeftOut(step, at) && step.event.type === 'did' && 'error' in step.event.deed && step.event.deed.error,
   );
-  return hasFailed ? steps : steps.filter((step, at) => !isLeftOut(step, at));
+  const inserts = steps.filter(isLeftOut).flatMap((step) => statementOf(step)?.match(/^\s*insert\b.*/is) ?? []);
+  return hasFailed || new Set(inserts).size < inserts.length ? steps : steps.filter((step, at) => !isLeftOut(step, at));
 }
 
 function statementOf({ event }: AccountStep): string | null {
