@@ -70,6 +70,10 @@ export interface System {
   readonly globals: readonly unknown[];
   /** Returns what a program gets when it imports this module of Node. */
   readonly load: (name: string) => unknown;
+  /** Sets a module of Node, before anything has loaded it. */
+  readonly provide: (name: string, exports: unknown) => void;
+  /** Calls a function with the new `globals` whenever the program replaces one on its `globalThis`. */
+  readonly onGlobalsChange: (listener: (globals: readonly unknown[]) => void) => void;
   /** Returns the text of a file that the member has written or changed, or null. */
   readonly written: (path: string) => string | null;
   /** What the stand-ins for native addons work with. */
@@ -134,7 +138,7 @@ export function systemOf(context: Context, start: Start, ofMachine: OfMachine): 
     diagnostics_channel: () => diagnosticsChannelOf(realm),
     fs: () => fsOf(context, files, load('fs/promises')),
     'fs/promises': () => promisesOf(context, files),
-    // The module loader adds `createRequire`.
+    // The module loader provides a whole one.
     module: () => withRefusals('node:module', { builtinModules, isBuiltin }),
     inspector: () => withRefusals('node:inspector', { url: () => undefined }),
     os: () => withRefusals('node:os', { ...osOf(clock), ...interfacesOf(context) }),
@@ -176,6 +180,8 @@ export function systemOf(context: Context, start: Start, ofMachine: OfMachine): 
   return {
     load,
     ...{ host, pool, process, realm, sqlite },
+    provide: (name, exports) => void (simulated[name] = () => exports),
+    onGlobalsChange: (listener) => scope.onChange(listener),
     written: (path) => files.written(path),
     get globals() {
       realm.onLoad();

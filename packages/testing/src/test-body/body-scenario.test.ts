@@ -32,6 +32,10 @@ describe('a body under Vitest', () => {
     'has virtual time, a new disk, its own copy of the file, and the matchers and mock functions of Vitest',
     simulate(
       async () => {
+        expect.assertions(6);
+        vi.spyOn(globalThis, 'fetch').mockResolvedValue(new Response('mocked'));
+        expect(await (await fetch('http://localhost')).text()).toBe('mocked');
+        expect(() => expect.poll(() => 1)).toThrow('expect.poll is not simulated');
         const woken = vi.fn();
         await new Promise((done) => setTimeout(done, 3_600_000)).then(woken);
         await expect(readFile('left-over')).rejects.toThrow('ENOENT');
@@ -69,6 +73,7 @@ test.each([
     'await new Promise(() => setInterval(() => {}, 1000))',
     /has not ended after 60000 ms/,
   ],
+  ['work that ends after it', `readFile(import.meta.filename).then(() => assert.fail('late'))`, /late/],
   ['an exit without an error', 'process.exit(0)', /^RuleBroken/],
   ['a rejection that nobody awaits', `Promise.reject(new Error('floating'))`, /floating/],
 ])('%s does not let a body pass', async (_, body, expected) => {
@@ -89,7 +94,7 @@ test.each([
   [`test('it', (t) => simulate(() => {})(t));`, 'no test'],
   [`test('it', simulate(() => {})); test('it', simulate(() => {}));`, 'several tests'],
 ])('`%s` is rejected with a remedy', async (source, problem) => {
-  expect(await outcomeOf(source)).toContain(`declares ${problem} "it". Give`);
+  expect(await outcomeOf(source)).toMatch(new RegExp(`^InvalidOptions: .* declares ${problem} "it". Give`));
 });
 
 test('a host that is a program has started when the body begins', async () => {
@@ -114,5 +119,17 @@ test("Vitest's global functions are those of the simulator in a body's file, and
   vi.stubGlobal('describe', describe).stubGlobal('test', test);
   await simulate(() => {}, { out, seeds: 2 })({ task: { name: 'it', suite: { name: 'suite' }, file: { filepath } } });
   expect(Reflect.get(globalThis, 'test')).toBe(test);
+  vi.unstubAllGlobals();
+});
+
+test('a body sees no singleton that real code has put on the global object', async () => {
+  const [real, registered] = [new Map([['real', true]]), Symbol.for('polder.singleton')];
+  vi.stubGlobal('cache', real).stubGlobal(registered, real);
+  const source = `globalThis.cache ??= new Map();
+    test('it', simulate(() => {
+      assert.deepEqual([cache.size, globalThis.cache.size, Symbol.for('polder.singleton') in globalThis], [0, 0, false]);
+      cache.set('simulated', true);
+    }));`;
+  expect([await outcomeOf(source), Reflect.get(globalThis, 'cache'), real.size]).toEqual(['passed', real, 1]);
   vi.unstubAllGlobals();
 });

@@ -5,12 +5,13 @@
 import { pathToFileURL } from 'node:url';
 import { PolderError } from '@polder/core';
 import { counted, type ProtocolTypes, type Scenario, scenario, seconds } from '@polder/core/simulation';
-import type { Host } from '../host.ts';
 import type { Harness, LoadOptions } from '../node/modules/application.ts';
 import type { Loader } from '../node/modules/loader.ts';
 import { loadToolchain } from '../node/modules/toolchain.ts';
 import { type ProgramOptions, programWith } from '../node/program.ts';
-import { TestCollector } from './runner-stand-ins.ts';
+import type { Exports } from '../node/refusal.ts';
+import { play } from '../run.ts';
+import { type TestBody, TestCollector } from './runner-stand-ins.ts';
 
 /** What a test body runs with. */
 export interface BodyOptions extends Omit<LoadOptions, 'starts'>, Pick<ProgramOptions, 'hosts' | 'print'> {
@@ -33,12 +34,20 @@ const RULE = 'The test';
 const ENDED = 'the end of the test';
 /** The time that hosts with programs of their own have to start before the body does. */
 const HEAD_START_US = seconds(1);
+/** How long work that a body has not awaited may go on, so that its errors count. */
+const GRACE_US = seconds(1);
 
+/** Rejects with `InvalidOptions` if the simulator cannot find the body. */
 export async function bodyScenario(test: TestLocation, options: BodyOptions): Promise<Scenario<ProtocolTypes>> {
   const { env = {}, timeoutUs = seconds(60), ...others } = options;
   const hasPrograms = Object.values(options.hosts ?? {}).some((host) => !('start' in Object(host)));
   const delayUs = hasPrograms ? HEAD_START_US : 0;
-  const harness = await harnessOf(test, delayUs, timeoutUs);
+  const harness = new BodyHarness(
+    test.fullName,
+    test.isVitest ? await importVitest(test.path) : null,
+    delayUs,
+    timeoutUs,
+  );
   const replicas = await programWith(harness, test.path, {
     ...others,
     members: 1,
@@ -46,40 +55,90 @@ export async function bodyScenario(test: TestLocation, options: BodyOptions): Pr
     operation: () => null,
   });
   // The harness reports a body that takes too long before this limit does.
-  const ends = { withinUs: timeoutUs + seconds(1), holds: counted(ENDED) };
-  return scenario({ replicas, troubleUs: delayUs }).eventually('the test ends', ends) as never;
+  const ends = { withinUs: timeoutUs + 2 * GRACE_US, holds: counted(ENDED) };
+  const built = scenario({ replicas, troubleUs: delayUs }).eventually('the test ends', ends);
+  await harness.verify(() => play(built, 1));
+  return built as never;
 }
 
-async function harnessOf(
-  { path, fullName, isVitest }: TestLocation,
-  delayUs: number,
-  timeoutUs: number,
-): Promise<Harness> {
-  const vitest = isVitest ? await importVitest(path) : {};
-  const collectors = new WeakMap<object, TestCollector>();
-  const collectorOf = ({ system }: Pick<Loader, 'system'>): TestCollector => {
-    if (!collectors.has(system)) collectors.set(system, new TestCollector());
-    return collectors.get(system) as TestCollector;
+class BodyHarness implements Harness {
+  readonly standIns: Harness['standIns'] = {
+    '@polder/testing': (loader) => this.#collectorOf(loader).polderExports(),
+    'node:test': (loader) => this.#collectorOf(loader).nodeTestExports(),
+    vitest: (loader) => this.#collectorOf(loader).vitestExports(this.#vitest ?? {}),
   };
-  return {
-    standIns: {
-      '@polder/testing': (loader) => collectorOf(loader).polderExports(),
-      'node:test': (loader) => collectorOf(loader).nodeTestExports(),
-      vitest: (loader) => collectorOf(loader).vitestExports(vitest),
-    },
-    around: async (load, loader, host) => {
-      const timedOut = `The test has not ended after ${timeoutUs / 1_000} ms of virtual time. If it is only slow, raise timeoutUs.`;
-      host.setTimer(delayUs + timeoutUs, () => host.fail(new PolderError('OutOfTime', timedOut), RULE));
-      try {
-        if (delayUs > 0) await new Promise<void>((done) => void host.setTimer(delayUs, done));
-        if (isVitest && 'describe' in globalThis) declareGlobals(loader, collectorOf(loader).vitestExports(vitest));
-        await load();
-        await runTest(collectorOf(loader), fullName, host);
-      } catch (error) {
-        host.fail(error, RULE);
+  readonly #fullName: string;
+  readonly #vitest: Exports | null;
+  readonly #delayUs: number;
+  readonly #timeoutUs: number;
+  readonly #collectors = new WeakMap<object, TestCollector>();
+  /** Set during `verify`, which runs no body. It gets the number of tests with the wanted name. */
+  #onCollected: ((count: number) => void) | null = null;
+
+  constructor(fullName: string, vitest: Exports | null, delayUs: number, timeoutUs: number) {
+    this.#fullName = fullName;
+    this.#vitest = vitest;
+    this.#delayUs = delayUs;
+    this.#timeoutUs = timeoutUs;
+  }
+
+  /** Plays a run that only loads the file. If that throws, the search will say so with a story. */
+  async verify(playOnce: () => Promise<unknown>): Promise<void> {
+    let count = 1;
+    this.#onCollected = (found) => void (count = found);
+    await playOnce().finally(() => (this.#onCollected = null));
+    if (count === 1) return;
+    const problem = `Loading the test file in the simulator declares ${count === 0 ? 'no test' : 'several tests'} "${this.#fullName}"`;
+    const remedy =
+      'Give the test a unique and constant title, pass it `simulate(body)` itself, and use no subtest or `each`';
+    throw new PolderError('InvalidOptions', `${problem}. ${remedy}.`);
+  }
+
+  readonly around: Harness['around'] = async (load, loader, host) => {
+    const sleep = (us: number): Promise<void> => new Promise((done) => void host.setTimer(us, done));
+    const timedOut = `The test has not ended after ${this.#timeoutUs / 1_000} ms of virtual time. If it is only slow, raise timeoutUs.`;
+    const fail = (error: unknown): void => host.fail(error, RULE);
+    const cancelTimeout = host.setTimer(this.#delayUs + this.#timeoutUs, () =>
+      fail(new PolderError('OutOfTime', timedOut)),
+    );
+    try {
+      if (this.#delayUs > 0) await sleep(this.#delayUs);
+      const collector = this.#collectorOf(loader);
+      if (this.#vitest !== null && 'describe' in globalThis)
+        declareGlobals(loader, collector.vitestExports(this.#vitest));
+      await load();
+      const tests = collector.tests.filter(({ fullName }) => fullName === this.#fullName);
+      this.#onCollected?.(tests.length);
+      if (this.#onCollected === null) {
+        await countingAssertions(this.#vitest, tests[0]?.steps() ?? []);
+        cancelTimeout();
+        await sleep(GRACE_US);
       }
-    },
+      host.mark(ENDED);
+    } catch (error) {
+      fail(error);
+    }
   };
+
+  #collectorOf({ system }: Pick<Loader, 'system'>): TestCollector {
+    if (!this.#collectors.has(system)) this.#collectors.set(system, new TestCollector());
+    return this.#collectors.get(system) as TestCollector;
+  }
+}
+
+/** Runs the steps, and checks `expect.assertions` for this run alone. Vitest would add up all runs. */
+async function countingAssertions(vitest: Exports | null, steps: readonly TestBody[]): Promise<void> {
+  const expect = Object(vitest?.['expect']);
+  const unconstrained = { expectedAssertionsNumber: null, isExpectingAssertions: false };
+  expect.setState?.({ ...unconstrained, assertionCalls: 0 });
+  try {
+    for (const step of steps) await step();
+    const { assertionCalls, expectedAssertionsNumber: expected = null, ...state } = expect.getState?.() ?? {};
+    if (expected !== null && expected !== assertionCalls) throw state.expectedAssertionsNumberErrorGen();
+    if (state.isExpectingAssertions && assertionCalls === 0) throw state.isExpectingAssertionsError;
+  } finally {
+    expect.setState?.(unconstrained);
+  }
 }
 
 /** Vitest's option `globals` has put the real functions on the global object. */
@@ -91,19 +150,8 @@ function declareGlobals({ system }: Loader, exports: object): void {
   }
 }
 
-async function runTest({ tests }: TestCollector, fullName: string, host: Host): Promise<void> {
-  const [test, ...others] = tests.filter((each) => each.fullName === fullName);
-  if (test === undefined || others.length > 0) {
-    const problem = `Loading the test file in the simulator declares ${test === undefined ? 'no test' : 'several tests'} "${fullName}"`;
-    const remedy = 'Give the test a unique title, pass it `simulate(body)` itself, and use a loop instead of `each`';
-    throw new PolderError('InvalidOptions', `${problem}. ${remedy}.`);
-  }
-  for (const step of test.steps()) await step();
-  host.mark(ENDED);
-}
-
 /** Imports the copy of Vitest that the test file uses, whose `expect` knows the running test. */
-async function importVitest(path: string): Promise<Readonly<Record<string, unknown>>> {
+async function importVitest(path: string): Promise<Exports> {
   const file = (await loadToolchain()).resolve(path, 'vitest', 'import');
   return file === null ? {} : import(/* @vite-ignore */ pathToFileURL(file).href);
 }

@@ -50,7 +50,7 @@ export class TestCollector {
   vitestExports(real: Readonly<Record<string, unknown>>): object {
     const [beforeAll, afterAll] = [this.#hook('before'), this.#hook('after')];
     const vi = rejecting('vi', Object(real['vi']), MOCK_FUNCTIONS);
-    return { ...real, ...this.#declarations(), beforeAll, afterAll, vi, vitest: vi };
+    return { ...real, ...this.#declarations(), beforeAll, afterAll, vi, vitest: vi, expect: expectOf(real['expect']) };
   }
 
   #declarations(): object {
@@ -113,6 +113,13 @@ function declarer(add: (title: string, body: TestBody) => void): object {
     },
   });
   return self;
+}
+
+/** Vitest would report a soft assertion without seed and story, and would poll in real time. */
+function expectOf(real: unknown): unknown {
+  if (typeof real !== 'function') return real;
+  const own: Record<PropertyKey, unknown> = { soft: real, poll: Reflect.get(rejecting('expect', {}, []), 'poll') };
+  return new Proxy(real, { get: (_, name) => (Object.hasOwn(own, name) ? own[name] : Reflect.get(real, name)) });
 }
 
 /** Returns an object that has the allowed members of `real`. Its other methods throw. */

@@ -156,6 +156,27 @@ compare({
     'b.mjs': `const all = 2; export { all as 'module.exports' };`,
     'c.mjs': 'await 0;',
   },
+  'each query has an instance of its own': {
+    'main.mjs': `for (const query of ['', '?a', '?b', '?a', '#c']) await import('./a.mjs' + query);`,
+    'a.mjs': `console.log(import.meta.url.replace(/.*\\//, ''));`,
+  },
+  'require goes through the hooks of Module': {
+    'main.cjs': `const Module = require('module'), { _load, _resolveFilename, prototype: { require: original } } = Module;
+      Module._resolveFilename = (name, ...rest) => _resolveFilename(name.replace('@lib', __dirname + '/lib'), ...rest);
+      Module._load = (name, ...rest) => (name === 'virtual' ? 'loaded' : _load(name, ...rest));
+      Module.prototype.require = function (name) { return [original.call(this, name), this === module]; };
+      console.log(require('@lib/a'), require('virtual'), require.resolve('@lib/a').slice(-9), module.constructor === Module, Module.Module === Module);
+      Object.assign(Module, { _load, _resolveFilename }).prototype.require = original;`,
+    'lib/a.js': 'module.exports = 1;',
+  },
+  'a replaced global has its new value in modules that have loaded': {
+    'main.mjs': `import { call } from './a.mjs'; const real = fetch;
+      globalThis.fetch = () => 'replaced';
+      console.log(call(), fetch());
+      globalThis.fetch = real;
+      console.log(fetch === real);`,
+    'a.mjs': 'export const call = () => fetch();',
+  },
   'an ES module knows where it is': {
     'main.mjs': `const { url, dirname, filename, resolve } = import.meta;
       console.log(url.endsWith(filename), filename.slice(dirname.length), resolve('./a.mjs').slice(-6), resolve('fs'), /main.mjs:\\d+:\\d+/.exec(new Error().stack)[0]);`,

@@ -68,8 +68,6 @@ export async function loadApplication(
     own,
     run: (system, host) => {
       const loader = new Loader(options, system, entry);
-      const createRequire = (from: string | URL): unknown => loader.requireOf(baseOf(from) ?? entry);
-      Object.assign(system.load('module') as object, { createRequire });
       const load = async (): Promise<void> => {
         for (const each of [...before, entry]) await loader.run(each);
       };
@@ -143,13 +141,6 @@ function preloadedPath(given: string | URL, program: string, sources: Sources): 
 function keyOf(specifier: string): string {
   if (isBuiltin(specifier)) return withNodePrefix(specifier);
   return /^(?:[./]|file:)/.test(specifier) ? existingPath(specifier, 'The replaced file') : specifier;
-}
-
-/** Returns null for what is no path. */
-function baseOf(given: string | URL): string | null {
-  const text = String(given);
-  if (text.startsWith('file:')) return fileURLToPath(text);
-  return isAbsolute(text) ? text : null;
 }
 
 /** A program sees its working directory, the packages of its modules, and all that it could import. */

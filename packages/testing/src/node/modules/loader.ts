@@ -1,6 +1,6 @@
 /** The module loader of one process: `require`, `import` and their caches, as in Node. */
 import { isBuiltin } from 'node:module';
-import { dirname, extname, join, resolve } from 'node:path';
+import { dirname, extname, isAbsolute, join, resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { nodeError } from '../errors.ts';
 import { NotSimulated } from '../refusal.ts';
@@ -8,6 +8,7 @@ import { GLOBALS, type System } from '../system.ts';
 import { EsModule, type EsModuleOptions, type Importable, SyntheticModule } from './es-module.ts';
 import type { ModuleHooks } from './es-transform.ts';
 import type { MimeTable } from './mime-table.ts';
+import { type Module, type ModuleClass, moduleClassOf, type ResolveOptions } from './module-class.ts';
 import type { Resolver, StandIn, Target } from './resolver.ts';
 import { type Compiled, compileJson, isTranspiled, type ResolveKind, type Sources } from './sources.ts';
 import { IMPORT } from './syntax.ts';
@@ -19,25 +20,12 @@ export interface LoaderOptions {
   readonly mimeTable: MimeTable;
 }
 
-/** The `module` of CommonJS. */
-interface Module {
-  readonly id: string;
-  readonly filename: string;
-  readonly path: string;
-  readonly parent: Module | null;
-  readonly children: Module[];
-  readonly paths: string[];
-  exports: unknown;
-  loaded: boolean;
-  require?: unknown;
-}
-
 export class Loader {
   readonly system: System;
   /** The main script of the process. */
   readonly entry: string;
   readonly #options: LoaderOptions;
-  readonly #cache: Record<string, Module | undefined> = Object.create(null);
+  readonly #Module: ModuleClass;
   readonly #esModules = new Map<string, EsModule>();
   readonly #standIns = new Map<StandIn, unknown>();
   #main: Module | undefined;
@@ -46,6 +34,12 @@ export class Loader {
     this.system = system;
     this.#options = options;
     this.entry = entry;
+    this.#Module = moduleClassOf({
+      _load: (specifier, parent) => this.#load(specifier, parent),
+      _resolveFilename: this.#resolveFilename,
+      createRequire: (from) => this.#requireOf(new this.#Module(baseOf(from) ?? entry, null)),
+    });
+    system.provide('module', this.#Module);
   }
 
   /** Runs a file as Node runs its main script. The promise is fulfilled when the top level has run. */
@@ -64,19 +58,31 @@ export class Loader {
     });
   }
 
-  /** Returns the `require` of a file. */
-  requireOf(from: string, parent: Module | null = null): (specifier: string) => unknown {
-    const find = (specifier: string, options?: { readonly paths?: readonly string[] }): string => {
-      if (isBuiltin(specifier)) return specifier;
-      const bases = options?.paths?.map((path) => join(path, '_')) ?? [from];
-      const found = bases.map((base) => this.#options.sources.resolve(base, specifier, 'require')).find(Boolean);
-      return found ?? this.#resolveWritten(from, specifier, 'require');
-    };
-    const require = (specifier: string): unknown =>
-      this.#options.mimeTable.share(from, specifier, () =>
-        this.#require(this.#resolve(from, specifier, 'require'), parent),
-      );
-    return Object.assign(require, { resolve: find, cache: this.#cache, main: this.#main, extensions: {} });
+  /** Returns the `require` of a module. */
+  #requireOf(module: Module): unknown {
+    const { _cache: cache, _extensions: extensions } = this.#Module;
+    const find = (specifier: string, options?: ResolveOptions): string =>
+      this.#Module._resolveFilename(specifier, module, false, options);
+    const require = (specifier: string): unknown => module.require(specifier);
+    return Object.assign(require, { resolve: find, cache, main: this.#main, extensions });
+  }
+
+  /** The default of `Module._resolveFilename`. */
+  readonly #resolveFilename: ModuleClass['_resolveFilename'] = (specifier, parent, _isMain, options) => {
+    if (isBuiltin(specifier)) return specifier;
+    const from = parent?.filename ?? this.entry;
+    const bases = options?.paths?.map((path) => join(path, '_')) ?? [from];
+    const found = bases.map((base) => this.#options.sources.resolve(base, specifier, 'require')).find(Boolean);
+    return found ?? this.#resolveWritten(from, specifier, 'require');
+  };
+
+  /** The default of `Module._load`. Replacements come before the program's own aliases. */
+  #load(specifier: string, parent: Module | null): unknown {
+    const { resolver, mimeTable } = this.#options;
+    const from = parent?.filename ?? this.entry;
+    const isAliased = this.#Module._resolveFilename !== this.#resolveFilename && !resolver.replaces(from, specifier);
+    const name = isAliased ? this.#Module._resolveFilename(specifier, parent, false) : specifier;
+    return mimeTable.share(from, specifier, () => this.#require(this.#resolve(from, name, 'require'), parent));
   }
 
   /** Does what `import(specifier)` does in a file. */
@@ -104,18 +110,22 @@ export class Loader {
   }
 
   #importableOf(from: string, specifier: string): Importable {
-    const target = this.#resolve(from, specifier, 'import');
+    if (specifier.startsWith('data:'))
+      throw new NotSimulated('Importing a `data:` URL', 'the simulator loads only files');
+    const [, bare = specifier, suffix = ''] = /^((?:[./]|file:).*?)([?#].*)$/.exec(specifier) ?? [];
+    const target = this.#resolve(from, bare, 'import');
     const compiled = typeof target === 'string' && !isBuiltin(target) ? this.#compile(target) : null;
-    if (compiled?.record) return this.#esModuleOf(String(target), compiled);
+    if (compiled?.record) return this.#esModuleOf(String(target), compiled, suffix);
     return new SyntheticModule(() => this.#require(target, null), this.#options.sources.compilesToCommonJs(from));
   }
 
-  #esModuleOf(file: string, compiled: Compiled): EsModule {
-    const known = this.#esModules.get(file);
+  /** Each `suffix`, a query or fragment of the URL, has an instance of its own. */
+  #esModuleOf(file: string, compiled: Compiled, suffix = ''): EsModule {
+    const known = this.#esModules.get(file + suffix);
     if (known !== undefined) return known;
     const module = new EsModule({
       record: compiled.record as EsModuleOptions['record'],
-      meta: this.#metaOf(file),
+      meta: this.#metaOf(file, suffix),
       start: (hooks) => {
         const generator = this.#call(compiled, file, hooks, isTranspiled(file) ? this.#newModule(file, null) : null);
         return (generator as () => ReturnType<EsModuleOptions['start']>)();
@@ -123,11 +133,11 @@ export class Loader {
       resolve: (specifier) => this.#importableOf(file, specifier),
       mayImportTypes: isTranspiled(file),
     });
-    this.#esModules.set(file, module);
+    this.#esModules.set(file + suffix, module);
     return module;
   }
 
-  #metaOf(file: string): object {
+  #metaOf(file: string, suffix: string): object {
     const resolveUrl = (specifier: string): string => {
       if (isBuiltin(specifier)) return specifier.replace(/^(?:node:)?/, 'node:');
       if (/^(?:\.{0,2}\/|file:)/.test(specifier)) return new URL(specifier, pathToFileURL(file)).href;
@@ -141,7 +151,7 @@ export class Loader {
       resolve: resolveUrl,
       // Most modules never ask, and the conversion is slow.
       get url(): string {
-        return pathToFileURL(file).href;
+        return pathToFileURL(file).href + suffix;
       },
     };
   }
@@ -152,28 +162,26 @@ export class Loader {
       return this.#standIns.get(target);
     }
     if (isBuiltin(target)) return this.system.load(target);
-    const cached = this.#cache[target];
+    const cached = this.#Module._cache[target];
     if (cached !== undefined) return cached.exports;
     const compiled = this.#compile(target);
     const module = this.#newModule(target, parent, compiled.record === null);
     parent?.children.push(module);
-    this.#cache[target] = module;
+    this.#Module._cache[target] = module;
     try {
       if (compiled.record === null) this.#call(compiled, target, null, module);
       else module.exports = requireEsModule(this.#esModuleOf(target, compiled), target);
       module.loaded = true;
     } finally {
-      if (!module.loaded) delete this.#cache[target];
+      if (!module.loaded) delete this.#Module._cache[target];
     }
     return module.exports;
   }
 
   #newModule(file: string, parent: Module | null, mayBeMain = true): Module {
     const isMain = mayBeMain && file === this.entry && this.#main === undefined;
-    const [id, path] = [isMain ? '.' : file, dirname(file)];
-    const module: Module = { id, filename: file, path, parent, children: [], paths: [], exports: {}, loaded: false };
-    if (isMain) this.#main = module;
-    module.require = this.requireOf(file, module);
+    const module = new this.#Module(file, parent);
+    if (isMain) this.#main = Object.assign(module, { id: '.' });
     return module;
   }
 
@@ -188,8 +196,18 @@ export class Loader {
         `return function (${args.slice(0, -1).join()}) {\n${args.at(-1)}\n}`,
       ])(load);
     };
-    const { exports, require, path } = module ?? {};
-    return bind(...globals).call(exports, load, hooks, exports, require, module, file, path);
+    const { exports, path } = module ?? {};
+    const require = module && this.#requireOf(module);
+    return bind(this.system.onGlobalsChange, ...globals).call(
+      exports,
+      load,
+      hooks,
+      exports,
+      require,
+      module,
+      file,
+      path,
+    );
   }
 
   #compile(file: string): Compiled {
@@ -217,4 +235,12 @@ function requireEsModule(module: EsModule, file: string): unknown {
 function remedyFor(addon: string): string {
   const [, name = 'package'] = /.*node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(addon) ?? [];
   return `Give \`program\` a module in JavaScript for the package that loads it, as in replace: { '${name}': 'stand-in.js' }`;
+}
+
+/** Returns null for what is no path. */
+function baseOf(given: string | URL): string | null {
+  const text = String(given);
+  const path = text.startsWith('file:') ? fileURLToPath(text) : text;
+  if (!isAbsolute(path)) return null;
+  return path.endsWith('/') ? `${path}_` : path;
 }

@@ -5,7 +5,7 @@ import type { Loader } from './loader.ts';
 import type { ResolveKind, Sources } from './sources.ts';
 
 /** Creates the exports that one process gets instead of a package. */
-export type StandIn = (loader: Pick<Loader, 'system' | 'entry' | 'import' | 'requireOf'>) => unknown;
+export type StandIn = (loader: Pick<Loader, 'system' | 'entry' | 'import'>) => unknown;
 
 /** A file, the name of a built-in module, or a stand-in. */
 export type Target = string | StandIn;
@@ -29,6 +29,11 @@ export class Resolver {
     if (byName !== null) return byName;
     const file = this.#sources.resolve(from, specifier, kind);
     return file === null ? null : (this.#replacementOf(file, from) ?? file);
+  }
+
+  /** Whether the specifier means something else than a file, whether that exists or not. */
+  replaces(from: string, specifier: string): boolean {
+    return addonStandIn(from, specifier) !== null || this.#replacementOf(specifier, from) !== null;
   }
 
   /** A replacement that imports what it replaces gets the original, so that it can wrap it. */

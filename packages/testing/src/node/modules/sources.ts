@@ -6,7 +6,7 @@ import { extname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { Script } from 'node:vm';
 import { packageOf } from '../files/own-files.ts';
-import { GLOBALS } from '../system.ts';
+import { GLOBALS, type System } from '../system.ts';
 import { type ModuleRecord, transformModule } from './es-transform.ts';
 import { applyEdits, DynamicImports, IMPORT, walk } from './syntax.ts';
 import type { Toolchain } from './toolchain.ts';
@@ -26,7 +26,10 @@ export interface Compiled {
    * Returns the file's code for a process with these globals. It takes the function for `import()`, the hooks of an ES
    * module, and the arguments of Node's module wrapper. That of an ES module returns its generator function.
    */
-  readonly bind: (...globals: readonly unknown[]) => (...args: unknown[]) => unknown;
+  readonly bind: (
+    onChange: System['onGlobalsChange'],
+    ...globals: readonly unknown[]
+  ) => (...args: unknown[]) => unknown;
   /** null for CommonJS and JSON. */
   readonly record: ModuleRecord | null;
   /** The literal specifiers of `require` and `import()`, which the file may never call. */
@@ -73,8 +76,11 @@ export class Sources {
   #resolve(from: string, specifier: string, kind: ResolveKind): string | null {
     if (this.#toolchain.helpers.has(specifier)) return specifier;
     if (kind === 'import') {
-      const path = specifier.startsWith('file:') ? fileURLToPath(specifier) : specifier;
-      return this.#toolchain.resolve(from, path, kind)?.replace(/\?[^/]*$/, '') ?? null;
+      return (
+        this.#toolchain
+          .resolve(from, specifier.startsWith('file:') ? fileURLToPath(specifier) : specifier, kind)
+          ?.replace(/[?#][^/]*$/, '') ?? null
+      );
     }
     try {
       return createRequire(from).resolve(specifier);
@@ -143,7 +149,8 @@ export function compileJson(source: string): Compiled {
 
 /** `head` must have no line break. */
 function compileFunction(filename: string, head: string, body: string, map?: object): Compiled['bind'] {
-  const code = `(function (${GLOBALS.join(', ')}) { return ${head}\n${body} })`;
+  const names = GLOBALS.join(', ');
+  const code = `(function (__on, ${names}) { __on((__all) => { [${names}] = __all; }); return ${head}\n${body} })`;
   if (map === undefined || debuggerUrl() === undefined) {
     return new Script(code, { filename, lineOffset: -1 }).runInThisContext();
   }

@@ -1,8 +1,25 @@
 import type { Exports } from '../refusal.ts';
 import type { Realm } from './realm.ts';
 
-/** Where packages such as undici look for what the whole process shares. The real one has real connections. */
-const SHARED = ['undici.globalDispatcher.1', 'undici.globalDispatcher.2', 'opentelemetry.js.api.1'].map(Symbol.for);
+/** The enumerable globals of Node itself. All others were assigned by code of the real process. */
+const NODE_GLOBALS = new Set([
+  ...[
+    'atob',
+    'btoa',
+    'clearImmediate',
+    'clearInterval',
+    'clearTimeout',
+    'crypto',
+    'fetch',
+    'gc',
+    'global',
+    'localStorage',
+  ],
+  ...['navigator', 'performance', 'queueMicrotask', 'sessionStorage', 'setImmediate', 'setInterval', 'setTimeout'],
+  'structuredClone',
+]);
+
+type Listener = (values: readonly unknown[]) => void;
 
 interface Bindings {
   readonly byName: Exports;
@@ -13,14 +30,25 @@ interface Bindings {
 export class GlobalScope {
   readonly #global: Exports;
   readonly #names: readonly string[];
+  readonly #listeners: Listener[] = [];
   #bindings: Bindings | null = null;
 
   constructor(realm: Realm, names: readonly string[], globals: Exports) {
-    this.#global = globalObjectOf(realm, globals, () => (this.#bindings = null));
+    this.#global = globalObjectOf(realm, globals, (key) => this.#onAssignment(key));
     this.#names = names;
   }
 
-  /** Returns the present values, so a module sees those that the program has replaced before it was loaded. */
+  onChange(listener: Listener): void {
+    this.#listeners.push(listener);
+  }
+
+  #onAssignment(key: PropertyKey): void {
+    if (!this.#names.includes(key as string)) return;
+    this.#bindings = null;
+    for (const listener of this.#listeners) listener(this.bindings().values);
+  }
+
+  /** Returns the present values. */
   bindings(): Bindings {
     if (this.#bindings === null) {
       const byName = Object.fromEntries(this.#names.map((name) => [name, this.#global[name]]));
@@ -30,12 +58,22 @@ export class GlobalScope {
   }
 }
 
-/** Returns the `globalThis` of a process. It inherits from the real one, and no write passes through. */
-function globalObjectOf(realm: Realm, globals: Exports, onChange: () => void): Record<string, unknown> {
-  const own = Object.create(globalThis, Object.getOwnPropertyDescriptors(globals));
+/**
+ * Returns the `globalThis` of a process. It inherits from the real one, and no write passes through. What code
+ * of the real process has put there is hidden, because singletons such as pools have real connections.
+ */
+function globalObjectOf(realm: Realm, globals: Exports, onChange: (key: PropertyKey) => void): Record<string, unknown> {
+  const foreign = new Set(realm.inspect(() => Object.keys(globalThis)).filter((name) => !NODE_GLOBALS.has(name)));
+  const isHidden = (key: string | symbol): boolean =>
+    typeof key === 'symbol' ? key !== Symbol.toStringTag : foreign.has(key);
+  const inherited = new Proxy(Object.create(Object.prototype), {
+    get: (_, key) => (isHidden(key) ? undefined : Reflect.get(globalThis, key)),
+    has: (_, key) => !isHidden(key) && key in globalThis,
+  });
+  const own = Object.create(inherited, Object.getOwnPropertyDescriptors(globals));
   const announce = (key: PropertyKey, isDone: boolean): boolean => {
-    if (typeof key === 'string') realm.declareGlobal(own, key);
-    onChange();
+    if (typeof key === 'string') realm.declareGlobal(own, key, foreign.has(key));
+    onChange(key);
     return isDone;
   };
   const global: Record<string, unknown> = new Proxy(own, {
@@ -45,6 +83,5 @@ function globalObjectOf(realm: Realm, globals: Exports, onChange: () => void): R
     set: (_, key, value, self) => Reflect.set(Object.hasOwn(own, key) ? own : {}, key, value, self),
   });
   for (const name of ['global', 'globalThis']) Object.defineProperty(own, name, { value: global, writable: true });
-  for (const name of SHARED) Object.defineProperty(own, name, { value: undefined, writable: true, configurable: true });
   return global;
 }

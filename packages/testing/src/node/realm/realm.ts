@@ -84,9 +84,10 @@ export class Realm implements Handle {
     this.#values.set(properties.get(own.prototype)?.get('constructor') as Slot, own);
   }
 
-  /** Makes a new property of the process's `globalThis` visible as a bare name. */
-  declareGlobal(own: Record<string, unknown>, name: string): void {
-    if (current !== this || (name in globalThis && !properties.get(globalThis)?.has(name))) return;
+  /** Makes a new property of the process's `globalThis` visible as a bare name. `isForeign`: real code has assigned it, too. */
+  declareGlobal(own: Record<string, unknown>, name: string, isForeign: boolean): void {
+    const isBuiltIn = !isForeign && name in globalThis && !properties.get(globalThis)?.has(name);
+    if (current !== this || isBuiltIn) return;
     const slot = discover(globalThis, name, getOwnPropertyDescriptor(globalThis, name));
     const accessor = {
       get: () => own[name],

@@ -1,0 +1,71 @@
+/**
+ * The class `Module` of one process. `require` goes through its undocumented methods as in Node, because path aliases
+ * and instrumentation replace them.
+ */
+import { builtinModules, isBuiltin } from 'node:module';
+import { dirname, join } from 'node:path';
+import { refuse, withRefusals } from '../refusal.ts';
+
+/** The `module` of CommonJS. */
+export interface Module {
+  id: string;
+  filename: string;
+  path: string;
+  parent: Module | null;
+  children: Module[];
+  paths: string[];
+  exports: unknown;
+  loaded: boolean;
+  require(specifier: string): unknown;
+}
+
+export interface ResolveOptions {
+  readonly paths?: readonly string[];
+}
+
+/** What the loader does unless the program replaces it. */
+interface Defaults {
+  _load(specifier: string, parent: Module | null): unknown;
+  _resolveFilename(specifier: string, parent: Module | null, isMain?: boolean, options?: ResolveOptions): string;
+  readonly createRequire: (from: string | URL) => unknown;
+}
+
+export interface ModuleClass extends Defaults {
+  new (id: string, parent: Module | null): Module;
+  readonly _cache: Record<string, Module | undefined>;
+  readonly _extensions: object;
+}
+
+export function moduleClassOf(defaults: Defaults): ModuleClass {
+  function Module(this: Module, id = '', parent: Module | null = null): void {
+    Object.assign(this, {
+      id,
+      path: dirname(id),
+      exports: {},
+      filename: id,
+      loaded: false,
+      children: [],
+      paths: [],
+      parent,
+    });
+  }
+  Object.assign(Module.prototype, {
+    require(this: Module, specifier: string): unknown {
+      return self._load(specifier, this);
+    },
+    load: refuse('module.load'),
+    _compile: refuse('module._compile'),
+  });
+  const self = Object.assign(Module, withRefusals('node:module', { builtinModules, isBuiltin, ...defaults }), {
+    Module,
+    _cache: Object.create(null),
+    _extensions: {},
+    _nodeModulePaths: nodeModulePaths,
+  }) as unknown as ModuleClass;
+  return self;
+}
+
+function nodeModulePaths(from: string): string[] {
+  const own = from.endsWith('/node_modules') ? [] : [join(from, 'node_modules')];
+  return from === dirname(from) ? own : [...own, ...nodeModulePaths(dirname(from))];
+}
