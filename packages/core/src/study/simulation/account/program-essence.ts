@@ -58,12 +58,15 @@ function isAboutAnswers(steps: readonly AccountStep[], violation: AccountStep): 
   return violation.causes.some((id) => steps[id]?.event.type.endsWith('answered'));
 }
 
-/** Packages read their own files, which nobody changes. The beginning of a sync matters only to what a crash loses. */
+/** Packages read their own files and package.json, which nobody changes. The beginning of a sync matters only to what a crash loses. */
 function isRoutine(event: AccountEvent): boolean {
   // The crash itself is told when it comes.
   if (event.type === 'fault') return event.fault.type === 'crashInCall';
   if (event.type !== 'did' || event.deed.type !== 'file') return false;
-  return event.deed.action === 'begin to sync' || event.deed.path.includes('node_modules/');
+  const { action, path } = event.deed;
+  return (
+    action === 'begin to sync' || path.includes('node_modules/') || (action === 'read' && path.endsWith('package.json'))
+  );
 }
 
 function momentOf({ member, atUs }: AccountStep): string {
