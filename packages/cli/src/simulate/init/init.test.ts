@@ -68,7 +68,7 @@ test('migrates PostgreSQL, follows the routers of Express, and logs in', async (
     'prisma/migrations/2_b/migration.sql': 'create table notes (id serial, title text not null)',
     'bin/www': "#!/usr/bin/env node\nrequire('../app').listen(process.env.HTTP_PORT);",
     'app.js': `const express = require('express');
-      const pool = new (require('pg').Pool)({ connectionString: process.env.DATABASE_URL });
+      const pool = new (require('pg').Pool)({ connectionString: process.env.DATABASE_URL, ssl: { rejectUnauthorized: false } });
       const rows = async (...query) => (await pool.query(...query)).rows;
       const [app, api, notes] = [express(), express(), express.Router()];
       api.post('/sign' + 'up', async ({ body: { user } }, res) => {

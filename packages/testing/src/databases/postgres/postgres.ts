@@ -80,7 +80,10 @@ export function postgres(options: PostgresOptions = {}): Postgres {
       const server = new Server(host, present.database);
       onControl(({ type }) => CUTS[type] && server.cutNextCommit(CUTS[type]));
       const { createServer } = load('node:net') as typeof net;
-      const secure = (plain: net.Socket) => new (load('node:tls') as typeof tls).TLSSocket(plain, { isServer: true });
+      const secure = (plain: net.Socket): tls.TLSSocket => {
+        const { TLSSocket } = load('node:tls') as typeof tls;
+        return new TLSSocket(plain, { isServer: true });
+      };
       createServer({ allowHalfOpen: true }, (socket) => server.accept(socket, secure)).listen(port);
     },
     lostCommit: () => ({
