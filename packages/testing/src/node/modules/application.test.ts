@@ -142,6 +142,11 @@ it('starts a process or thread whose file has a computed name', async () => {
   expect(output).toBe('child true\nthread');
 });
 
+it('rejects nock by name, whose interceptors would be passed silently', async () => {
+  const output = await outputOf({ 'main.cjs': `const nock = require('nock'); nock.cleanAll(); nock('http://api');` });
+  expect(output).toMatch(/nock is not simulated: .* `hosts`/);
+});
+
 describe('a transport of pino', () => {
   const pino = JSON.stringify(createRequire(import.meta.url).resolve('pino'));
 

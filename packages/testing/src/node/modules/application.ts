@@ -88,6 +88,7 @@ export async function loadApplication(
  */
 function compileAhead(entries: readonly string[], { sources, resolver, mimeTable }: LoaderOptions): Set<string> {
   const [certain, possible, missing] = [new Set(entries), new Set<string>(), new Set<string>()];
+  const importers = new Set<string>();
   for (const files of [certain, possible]) {
     // The loop also visits what it adds.
     for (const file of files) {
@@ -95,7 +96,10 @@ function compileAhead(entries: readonly string[], { sources, resolver, mimeTable
       const requests = (record?.requests ?? []).map((specifier) => [specifier, 'import', files] as const);
       for (const [specifier, kind, into = possible] of [...requests, ...(optional ?? [])]) {
         const target = resolver.resolve(file, specifier, kind);
-        if (target === null && into === certain) missing.add(specifier);
+        if (target === null && into === certain) {
+          missing.add(specifier);
+          importers.add(file);
+        }
         if (typeof target !== 'string' || isBuiltin(target) || target.endsWith('.node')) continue;
         mimeTable.onImport(file, target);
         if (!certain.has(target)) into.add(target);
@@ -103,7 +107,7 @@ function compileAhead(entries: readonly string[], { sources, resolver, mimeTable
     }
   }
   if (missing.size === 0) return new Set([...certain, ...possible].filter((file) => isAbsolute(file)));
-  const sentence = `${entries.join(', ')} needs packages or files that are not installed`;
+  const sentence = `${[...importers].join(', ')} needs packages or files that are not installed`;
   throw new PolderError('MissingPackage', `${sentence}: ${[...missing].join(', ')}.`);
 }
 
