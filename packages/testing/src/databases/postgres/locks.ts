@@ -6,6 +6,8 @@ export const CANCELLED = '57014canceling statement due to user request';
 export const STATEMENT_TIMEOUT = '57014canceling statement due to statement timeout';
 export const DEADLOCK = '40P01deadlock detected';
 const LOCK_TIMEOUT = '55P03canceling statement due to lock timeout';
+const SHORT_TIMEOUT_MS = 1_000;
+const SET_TIMEOUT = /\b(?:lock|statement)_timeout\W+(?:to\W+|E')?(\d+ ?[a-z]*)/gi;
 const UNITS_MS: Readonly<Record<string, number>> = { ms: 1, s: 1_000, min: 60_000, h: 3_600_000, d: 86_400_000 };
 
 /** Returns the other connections whose advisory locks conflict with this one. */
@@ -29,6 +31,14 @@ export function waitLimit(timeouts: readonly string[]): { readonly ms: number; r
   );
   const ms = Math.min(statementMs, lockMs);
   return Number.isFinite(ms) ? { ms, error: lockMs < statementMs ? LOCK_TIMEOUT : STATEMENT_TIMEOUT } : null;
+}
+
+/** Whether a connection waits at most `SHORT_TIMEOUT_MS` for locks, by its settings or by one of these statements. */
+export function hasShortTimeout({ settings }: Session, statements: readonly string[]): boolean {
+  const local = statements.flatMap((sql) => [...sql.matchAll(SET_TIMEOUT)].map(([, value]) => value));
+  return [settings.get('lock_timeout'), settings.get('statement_timeout'), ...local]
+    .map((value = '0') => parseTimeoutMs(value.replace(' ', '')))
+    .some((ms) => ms > 0 && ms <= SHORT_TIMEOUT_MS);
 }
 
 export function parseTimeoutMs(timeout: string): number {

@@ -121,9 +121,19 @@ export class Routines {
 
   /** Whether the statements call a routine that changes its transaction in a way that no lock or write shows. */
   hasHiddenEffects(sql: string): boolean {
+    return this.#reachedBy(sql).some((text) => /(?:\b(?:begin|then|else|loop)|[;$'])\s*(?:set|notify)\s/i.test(text));
+  }
+
+  /** Whether the statements ask for a lock in a way that does not wait for it. */
+  probesLocks(sql: string): boolean {
+    return [sql, ...this.#reachedBy(sql)].some((text) => /\b(?:nowait\b|skip\s+locked\b|pg_try_advisory_)/i.test(text));
+  }
+
+  /** Returns the definitions of the routines that the statements call, directly or not. */
+  #reachedBy(sql: string): string[] {
     const reached = new Set(this.#calledBy(sql));
     for (const definition of reached) for (const next of this.#calledBy(definition)) reached.add(next);
-    return [...reached].some((text) => /(?:\b(?:begin|then|else|loop)|[;$'])\s*(?:set|notify)\s/i.test(text));
+    return [...reached];
   }
 
   #calledBy(sql: string): string[] {

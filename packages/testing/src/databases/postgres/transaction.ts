@@ -68,8 +68,8 @@ export class Transaction {
   hasCommitted = false;
   /** Whether its reads cannot be pruned from the log, because it has written, locked rows or keeps a snapshot. */
   isPinned = false;
-  /** What has already got past it. Further statements of this kind do not wait for it. */
-  overtakenBy: 'nothing' | 'reads' | 'writes' = 'nothing';
+  /** Which requests have already got past it. Further ones of this kind do not wait for it. */
+  overtakenBy: 'nothing' | 'urgent' | 'all' = 'nothing';
   /** The serialization failure of its replay, which its next statement gets. */
   doom: Message | null = null;
   /** The open savepoints, each with the advisory locks that the connection held at it. */
