@@ -7,6 +7,9 @@
  *   locks, and hides the writes, until it is rolled back for the replay.
  * - Under stricter isolation the replay imports the original snapshot. An empty prepared transaction, the horizon,
  *   marks that snapshot and keeps its row versions from being removed.
+ * - The guard of a SERIALIZABLE transaction runs under REPEATABLE READ. PostgreSQL never aborts a prepared transaction,
+ *   so its rivals would fail, and fail again on each retry, before anyone has committed. The replay finds the conflicts
+ *   with those that have committed, so the first committer wins.
  */
 import type { Engine } from './engine.ts';
 import type { AwaitedLock } from './lock-probe.ts';
@@ -267,32 +270,31 @@ export class Multiplexer {
   /** Leaves the running transaction as a prepared one. */
   #guard(transaction: Transaction, suspension: Suspension): void {
     const isStrict = suspension.isolation !== READ_COMMITTED;
+    const isSerializable = suspension.isolation === 'serializable';
     suspension.digest = isStrict ? null : this.#digest();
-    suspension.guard = this.#prepare(suspension);
+    if (isSerializable) this.rollBack();
+    else suspension.guard = this.#prepare();
     suspension.isGuardComplete = suspension.guard !== null && !transaction.changesSettings;
     const sequences = this.#closeSegment(transaction);
-    if (suspension.guard === null && suspension.divergence === null) {
-      this.#replay(transaction, transaction.log, true);
-      suspension.guard = this.#prepare();
-      this.#restore(transaction, sequences);
-      if (suspension.guard === null) suspension.fragility = 'a temporary table, `NOTIFY` or a deferred constraint';
-    }
     if (isStrict && suspension.horizon === null) {
       // A serializable horizon also keeps the predicate locks of the transactions that commit after it.
       this.#rows(`begin isolation level ${suspension.isolation} read write`);
       suspension.horizon = this.#prepare();
       if (suspension.horizon === null) suspension.fragility = 'a snapshot';
     }
+    if (suspension.guard !== null) return;
+    this.#replay(transaction, transaction.log, true);
+    suspension.guard = this.#prepare();
+    this.#restore(transaction, sequences);
+    if (suspension.guard === null) suspension.fragility = 'a temporary table, `NOTIFY` or a deferred constraint';
   }
 
   /** Prepares the running transaction, and returns its ID. Rolls it back and returns null if PostgreSQL rejects that. */
-  #prepare(suspension?: Suspension): number | null {
+  #prepare(): number | null {
     const gid = `polder ${++this.#lastGid}`;
     const answers = this.#engine.exchange([message('Q', `select pg_current_xact_id(); prepare transaction '${gid}'`)]);
-    const error = answers.find(({ type }) => type === 'E');
-    if (error !== undefined) {
+    if (answers.some(({ type }) => type === 'E')) {
       this.rollBack();
-      if (suspension !== undefined && isSerializationFailure(error)) suspension.divergence = Divergence.of('', error);
       return null;
     }
     const xid = Number(answers.find(({ type }) => type === 'D')?.body.toString('latin1', 6));
@@ -344,7 +346,8 @@ export class Multiplexer {
 
   /** Replays entries from the beginning of the transaction on. */
   #replay(transaction: Transaction, entries: readonly LogEntry[], isMuted = false): void {
-    const { horizon, isolation } = this.#suspensionOf(transaction);
+    const { horizon, isolation: asked } = this.#suspensionOf(transaction);
+    const isolation = isMuted ? 'repeatable read' : asked;
     const [first] = entries;
     // A rewind takes a snapshot, after which `SET TRANSACTION` would fail. So the first one precedes `BEGIN`.
     const rewinds = first !== undefined && !isStep(first) && first.kind === 'rewind' ? 1 : 0;

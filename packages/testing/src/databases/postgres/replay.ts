@@ -34,7 +34,10 @@ const resultOf = (answers: readonly Message[]): Buffer => bytesOf(answers.filter
 export interface ReplayOptions {
   /** The value of `now()`. */
   readonly startUs: number;
-  /** Whether `NOTIFY` and `LISTEN` are left out, because `PREPARE TRANSACTION` rejects them. */
+  /**
+   * Whether the replay only has to take the locks. It leaves out `NOTIFY` and `LISTEN`, which `PREPARE TRANSACTION`
+   * rejects, and asks for REPEATABLE READ instead of SERIALIZABLE.
+   */
   readonly isMuted?: boolean;
   /** Whether a statement may be left out if it has affected no rows. */
   readonly isSkippable: (sql: string) => boolean;
@@ -59,8 +62,10 @@ function replayEntry(engine: Engine, entry: LogEntry, { startUs, isMuted = false
   const send = (given: Message, tape = emptyTape()): Message[] => sendWithTape(engine, given, tape, startUs, isMuted);
   const sql = isStep(entry) ? entry.text : entry.sql;
   const statements = isMuted ? splitStatements(sql).map(({ text }) => text) : [];
-  const unmuted = statements.filter((text) => !/^(?:notify|listen|unlisten)\b/i.test(text));
-  if (unmuted.length < statements.length) {
+  const unmuted = statements
+    .filter((text) => !/^(?:notify|listen|unlisten)\b/i.test(text))
+    .map((text) => text.replace(/^((?:begin|start|set)\b.*)\bserializable\b/is, '$1repeatable read'));
+  if (unmuted.some((text, at) => text !== statements[at]) || unmuted.length < statements.length) {
     if (unmuted.length > 0) send(message('Q', unmuted.join(';')), isStep(entry) ? entry.tape : undefined);
   } else if (!isStep(entry)) {
     const error = errorIn(send(message('Q', sql)));
