@@ -96,8 +96,10 @@ async function simulating() {
   let run = { plan: '', waits: 0, order: new Set<string>(), lines: [] as string[] };
   const did: Did = (deed) => {
     const id = /^\/\* (\S+)/.exec('data' in deed ? String(deed.data) : '')?.[1];
-    if (JSON.stringify(deed).includes('the lock is taken')) run.waits++;
-    else if (id !== undefined) run.order.add(id);
+    if (JSON.stringify(deed).includes('the lock is taken')) {
+      run.waits++;
+      if (id !== undefined) run.order.add(`${id} waits`);
+    } else if (id !== undefined) run.order.add(id);
   };
   const replicas = await program(FIXTURE, {
     members: 1,
@@ -147,8 +149,14 @@ describe.skipIf(!hasRealServer)('concurrent transactions (apt-get install postgr
       );
       const [simulated, expected]: [string[], string[]] = [[], []];
       for (const id of order) {
-        const statement = plan.flat().find((each) => each.id === id) as Statement;
-        const outcome = await outcomeOf(clients[Number.parseInt(id, 10)] as Client, statement);
+        const statement = plan.flat().find((each) => each.id === id.replace(' waits', '')) as Statement;
+        const client = clients[Number.parseInt(id, 10)] as Client;
+        if (id.endsWith('waits')) {
+          // A query takes its snapshot before it waits.
+          if (!statement.text.includes('lock names')) await client.query('select');
+          continue;
+        }
+        const outcome = await outcomeOf(client, statement);
         if (!outcomes.has(id)) continue;
         seen.add(outcomes.get(id) as string);
         // The victim of a deadlock waits for a lock, which is all that this order of statements can show.

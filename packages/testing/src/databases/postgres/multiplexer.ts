@@ -17,8 +17,16 @@ import { fieldsOf, type Message, message, textIn } from './messages.ts';
 import { Divergence, FAILING_MESSAGE, FAILING_QUERY, replay } from './replay.ts';
 import { type Session, tagsIn } from './session.ts';
 import { AS_SUPERUSER, rowsOf, SqlError } from './settings.ts';
-import type { Routines } from './sql-text.ts';
-import { isQuery, isStep, type LogEntry, pruneQueries, statusAfter, type Transaction } from './transaction.ts';
+import { type Routines, takesSnapshot } from './sql-text.ts';
+import {
+  emptyTape,
+  isQuery,
+  isStep,
+  type LogEntry,
+  pruneQueries,
+  statusAfter,
+  type Transaction,
+} from './transaction.ts';
 
 /** What is kept for a transaction from its first suspension to its end. */
 interface Suspension {
@@ -121,10 +129,11 @@ export class Multiplexer {
   }
 
   /**
-   * Takes the engine from the running transaction. `isAborted` says that the engine has failed a message that is not in
-   * the log. Returns the transaction's `statement_timeout` and `lock_timeout` in that case.
+   * Takes the engine from the running transaction. `aborted` is the SQL of a message that the engine has failed and that
+   * is not in the log. Returns the transaction's `statement_timeout` and `lock_timeout` in that case.
    */
-  suspend(transaction: Transaction, isAborted: boolean): string[] {
+  suspend(transaction: Transaction, aborted: string | null): string[] {
+    const isAborted = aborted !== null;
     const suspension = this.#suspensionOf(transaction);
     const unsynced = transaction.log.splice(transaction.unsyncedFrom);
     const hasFailed = transaction.status === 'E';
@@ -137,6 +146,7 @@ export class Multiplexer {
         sequences = this.#closeSegment(transaction);
         this.#replay(transaction, transaction.log);
         if (isAborted) timeouts = this.#rows('show statement_timeout; show lock_timeout').flat() as string[];
+        if (isAborted && takesSnapshot(aborted)) this.#keepSnapshot(transaction);
       }
       if (transaction.log.some(isQuery)) this.#inspect(transaction);
       if (transaction.isPinned && transaction.log.some(isQuery)) this.#guard(transaction, suspension);
@@ -265,6 +275,16 @@ export class Multiplexer {
     // A replay also leaves out statements without rows. After a savepoint their locks may yet be released.
     if (transaction.isPinned && transaction.hasSavepoint) return;
     for (const sql of JSON.parse(locks ?? '[]')) suspension.tableLocks.add(sql);
+  }
+
+  /** Under stricter isolation, a first query that waits for a lock keeps the snapshot from before its wait. */
+  #keepSnapshot(transaction: Transaction): void {
+    if (transaction.status !== 'T' || transaction.log.some(isQuery)) return;
+    if (String(this.#rows('show transaction_isolation')).startsWith('read ')) return;
+    const query = message('Q', 'select');
+    const answers = this.#engine.exchange([query]);
+    const step = { message: query, definition: undefined, text: '', mayWrite: false, answers };
+    transaction.log.push({ ...step, tape: emptyTape(), effects: [] });
   }
 
   /** Leaves the running transaction as a prepared one. */

@@ -197,7 +197,7 @@ export class Server {
         return;
       }
       if (running === null) this.#activate(next);
-      else this.#suspend(running, false);
+      else this.#suspend(running, null);
     }
   }
 
@@ -238,7 +238,7 @@ export class Server {
   }
 
   /** See `Multiplexer.suspend`. */
-  #suspend(transaction: Transaction, isAborted: boolean): string[] {
+  #suspend(transaction: Transaction, aborted: string | null): string[] {
     if (transaction.hasCommitted) {
       this.#refuse(
         'A transaction that begins in the same query as a `COMMIT`, and then waits,',
@@ -247,7 +247,7 @@ export class Server {
       this.#close(transaction.session, null);
       return [];
     }
-    const timeouts = this.#multiplexer.suspend(transaction, isAborted);
+    const timeouts = this.#multiplexer.suspend(transaction, aborted);
     this.#running = null;
     return timeouts;
   }
@@ -271,7 +271,7 @@ export class Server {
   #proceed(transaction: Transaction): void {
     const { session } = transaction;
     if (this.#multiplexer.hasUnguardedTables(transaction) && session.upcoming().texts.some(mayLockTables)) {
-      this.#suspend(transaction, false);
+      this.#suspend(transaction, null);
       if (!session.isClosed) this.#activate(session);
       return;
     }
@@ -452,13 +452,13 @@ export class Server {
   #block({ transaction, blocked }: Execution, given: Received): void {
     const { session } = transaction;
     const { awaited } = this.#database.engine;
-    const timeouts = this.#suspend(transaction, true);
+    const statement = session.statementOf(given) ?? { text: 'COMMIT', values: [] };
+    const timeouts = this.#suspend(transaction, statement.text);
     if (session.isClosed) return;
     session.inbox.unshift(given);
     session.pause = 'lock';
     session.flush();
     if (session.wait === null) {
-      const statement = session.statementOf(given) ?? { text: 'COMMIT', values: [] };
       given.did?.({ ...toldOf(statement, []), result: 'nothing yet: the lock is taken' });
       const limit = waitLimit(blocked?.timeouts ?? timeouts);
       const cancelTimers =

@@ -71,6 +71,11 @@ export function mayLockTables(sql: string): boolean {
   return splitStatements(sql).some(({ text }) => !READ.test(text) && !DML.test(text));
 }
 
+/** Whether the first of these statements takes a snapshot, which `LOCK` does not. */
+export function takesSnapshot(sql: string): boolean {
+  return !/^\s*lock\b/i.test(sql.replace(COMMENTS, ' '));
+}
+
 export function beginsTransaction(sql: string): boolean {
   return /\b(?:begin|start\s+transaction)\b/i.test(sql);
 }
