@@ -289,6 +289,43 @@ export const compared = {
     say(rowCount);
     await each(a, 'select 1', 'commit');
   },
+  'a transaction that keeps talking starves nobody': async () => {
+    const [a, b] = await two();
+    await each(a, 'create table t (n int)');
+    for (const sql of ['select 1 n', 'insert into t values (2)']) {
+      await each(a, 'begin', 'insert into t values (1)');
+      let isAnswered = false;
+      const other = show(b, sql).then(() => (isAnswered = true));
+      for (let round = 0; round < 500 && !isAnswered; round++) await sleep(3, await a.query('select'));
+      await each(a, 'commit');
+      await other;
+    }
+  },
+  'the first SERIALIZABLE transaction to commit wins, and the retry of the other succeeds': async () => {
+    const [a, b] = await two();
+    const work = ['begin isolation level serializable', 'insert into t select count(*) from t'];
+    await each(a, 'create table t (n int)');
+    for (const [winner, loser] of [
+      [a, b],
+      [b, a],
+    ]) {
+      await each(a, ...work);
+      await each(b, ...work);
+      await each(winner, 'commit');
+      await loser.query('commit').catch(({ code }) => say(code));
+      await each(loser, ...work, 'commit', 'table t order by n');
+    }
+  },
+  'a first query that waits for a lock keeps its snapshot': async () => {
+    const [a, b] = await two();
+    await each(a, 'create table t as select 1 n', 'begin', 'select from t for update', 'insert into t values (2)');
+    await each(b, 'begin isolation level repeatable read');
+    const waiting = show(b, 'select from t for update');
+    await sleep(500);
+    await a.query('commit');
+    await waiting;
+    await each(b, 'table t', 'commit');
+  },
   'write skew fails under SERIALIZABLE, and not under REPEATABLE READ': async () => {
     for (const level of ['serializable', 'repeatable read']) {
       const [a, b] = await two();
@@ -361,6 +398,28 @@ const simulated = {
     await (await pool.connect()).query('begin; select from kept for update');
     setTimeout(() => process.exit(1), 1_000);
     await pool.query('update kept set n = $1', [2]);
+  },
+  /** Runs the last line of `SQL` while another connection locks `kept` for 50 ms. Earlier lines prepare for it. */
+  'a short lock': async () => {
+    const [a, b] = await two();
+    const lines = process.env.SQL.split('\n');
+    await each(b, ...lines.slice(0, -1));
+    await a.query('begin; select pg_advisory_xact_lock(1) from kept for update');
+    const probe = show(b, lines.at(-1));
+    for (const end = Date.now() + 50; Date.now() < end; ) await sleep(3, await a.query('select'));
+    await a.query('commit');
+    await probe;
+  },
+  /** Two transactions begin with the lines of `SQL`, and book a seat if none is booked. Prints the number of bookings. */
+  booking: async () => {
+    const clients = await two();
+    const book = async (client) => {
+      for (const line of process.env.SQL.split('\n')) await client.query(line);
+      if ((await client.query('table bookings')).rowCount === 0) await client.query('insert into bookings values (1)');
+      await client.query('commit');
+    };
+    await Promise.all(clients.map(book));
+    say((await clients[0].query('table bookings')).rowCount);
   },
   encryption: async () => {
     await show(await connect({ ssl: true }), 'select 1 n');

@@ -64,6 +64,23 @@ const MULTIPLEXING = [
       is_pinned := is_pinned is true or pg_current_xact_id_if_assigned() is not null;
     end`,
   ),
+  // The unique columns of the locked tables. No row if one of them runs code that a replay may not reproduce.
+  internal(
+    'keys() returns setof json',
+    `declare used oid[] := array(select c.oid from ${OWN_LOCKS} and mode <> 'AccessShareLock');
+    begin
+      if exists (select from pg_class where oid = any (used) and (relkind not in ('r', 'i', 'S', 't')
+          or relhasrules or relrowsecurity or relhassubclass or relpersistence = 't'))
+        or exists (select from pg_trigger where tgrelid = any (used) and (tgdeferrable or not tgisinternal))
+        or exists (select from pg_sequence where seqrelid = any (used) and seqcache > 1)
+        or exists (select from pg_attrdef where adrelid = any (used)
+          and pg_get_expr(adbin, adrelid) ~ '\\m(?!(nextval|now|gen_random_uuid)\\()\\w+\\(')
+      then return; end if;
+      return query select coalesce(json_agg(lower(relname || '.' || attname)), '[]')
+      from pg_index join pg_class c on c.oid = indrelid join pg_attribute on attrelid = indrelid and attnum = indkey[0]
+      where indrelid = any (used) and indisunique and indisvalid and indnkeyatts = 1 and indpred is null;
+    end`,
+  ),
   // No other transaction has run since this one got its ID, so the rows that are not older than it are its own.
   internal(
     'digest() returns text',

@@ -14,6 +14,7 @@
 import type { Engine } from './engine.ts';
 import type { AwaitedLock } from './lock-probe.ts';
 import { fieldsOf, type Message, message, textIn } from './messages.ts';
+import { requiredKeys } from './plain-statements.ts';
 import { Divergence, FAILING_MESSAGE, FAILING_QUERY, replay } from './replay.ts';
 import { type Session, tagsIn } from './session.ts';
 import { AS_SUPERUSER, rowsOf, SqlError } from './settings.ts';
@@ -113,6 +114,24 @@ export class Multiplexer {
     if (status === 'E') return !transaction.hasSavepoint;
     if (!transaction.isPinned && log.some(isQuery)) this.#inspect(transaction);
     return !transaction.isPinned;
+  }
+
+  /**
+   * Whether the running transaction has run only plain statements on plain tables, so that no write of another can change
+   * its replay. Under SERIALIZABLE a replay may meet conflicts that the original would not have met.
+   */
+  isPlain(transaction: Transaction): boolean {
+    const { log, status, hasCommitted, unsyncedFrom } = transaction;
+    if (status !== 'T' || hasCommitted || unsyncedFrom < log.length || hasCursor(log) || !log.some(isQuery))
+      return false;
+    const required = log
+      .filter(isStep)
+      .map(({ text, answers }) =>
+        answers.some(({ type }) => type === 'E') ? null : requiredKeys(text, this.#routines),
+      );
+    if (required.includes(null) || String(this.#rows('show transaction_isolation')) === 'serializable') return false;
+    const keys = this.#rows('select * from polder_keys()')[0]?.[0];
+    return keys != null && required.flat().every((key) => JSON.parse(keys).includes(key));
   }
 
   /** Whether a write of another transaction would make this one impossible to resume. */

@@ -9,6 +9,12 @@ const schema = `
   create extension pgcrypto;
   create table kept as select 1 n;
   create function keep(int) returns void language sql as 'insert into kept values ($1)';
+  create function grab() returns int language sql as 'select n from kept for update nowait';
+  create table shows (id int primary key, hall int);
+  insert into shows values (1, 1);
+  create table bookings (show int references shows);
+  create table audit (id serial, note text, at timestamptz default now());
+  create table stamped (id uuid default uuidv7());
   create unlogged table scratch as select 1 n`;
 
 const extensions = ['intarray'];
@@ -140,6 +146,47 @@ it.each([0, 1])('lostCommit meets the commit of a suspended transaction (moment 
   expect(lines.slice(-4, -1)).toEqual([rows(1), '["ECONNRESET","read ECONNRESET"]', drawn ? rows(1, 2) : rows(1)]);
 });
 
+it.each([
+  ['select n from kept for update nowait', '55P03'],
+  ['select grab()', '55P03'],
+  ['select n from kept for update skip locked', rows()],
+  ['select pg_try_advisory_xact_lock(1)::int n', rows(0)],
+  ['set lock_timeout = 20\ndelete from kept', '55P03'],
+  [`begin; set local statement_timeout to '20ms'\ndelete from kept`, '57014'],
+  [`begin; select set_config('lock_timeout', '20', true)\ndelete from kept`, '55P03'],
+])('lets %j meet a lock that is held for 50 ms', async (sql, outcome) => {
+  expect((await talk('a short lock', { sql })).at(-2)).toContain(outcome);
+});
+
+describe('two transactions that book the last seat', () => {
+  const REPEATABLE_READ = 'begin isolation level repeatable read';
+
+  async function outcomesOf(sql: string): Promise<string[]> {
+    const outcomes = new Set<string>();
+    for (let seed = 1; seed <= 8; seed++) outcomes.add((await talk('booking', { sql, seed })).join());
+    return [...outcomes];
+  }
+
+  it.each([
+    REPEATABLE_READ,
+    `${REPEATABLE_READ}\nselect from shows where id = 1 for update`,
+    'begin\nselect * from "shows" where "shows"."id" = 1 limit 1 for share',
+    `begin\ninsert into audit (note) values ('select (1)') returning id`,
+  ])('both succeed with one of the seeds 1 to 8 after %j', async (sql) => {
+    expect(await outcomesOf(sql)).toContain('[2],["done"]');
+  });
+
+  it.each([
+    'begin\nselect from shows where id = 1 for update',
+    `begin\ninsert into audit (note) values ('')\nupdate shows set hall = hall + 1 where id = 1`,
+    'begin\ninsert into audit (note) select count(*) from bookings',
+    'begin\ninsert into stamped default values returning id',
+    'begin\nselect from shows where hall = 1 for share',
+  ])('are neither interleaved nor rejected with the seeds 1 to 8 after %j', async (sql) => {
+    expect(await outcomesOf(sql)).toEqual(['[1],["done"]']);
+  });
+});
+
 it('tells which line waits for a lock', async () => {
   const story = (await talk('a pool that waits for its own transaction', { isTold: true })).join('\n');
   const [, line] = /runs `update kept set n = \$1.*the lock is taken` \(.*?:(\d+)\)/.exec(story) ?? [];
@@ -150,7 +197,7 @@ it('tells which line waits for a lock', async () => {
 it('has the report of a search name the races that it cannot find', async () => {
   const replicas = await program(CONVERSATIONS, { members: 1, hosts: { db }, operation: () => null });
   const { evidence } = await run(scenario({ replicas, troubleUs: seconds(0.1) }), { seeds: 2 });
-  expect(evidence?.blindSpots).toEqual([expect.stringContaining('deadlocks, error 40001')]);
+  expect(evidence?.blindSpots).toEqual([expect.stringContaining('races under SERIALIZABLE')]);
 });
 
 it('says what is wrong with its options', async () => {

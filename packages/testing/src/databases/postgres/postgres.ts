@@ -41,7 +41,7 @@ const LIBRARIES = ['plpgsql', 'dict_snowball'];
 /** ORMs create these when they connect. */
 const DEFAULT_EXTENSIONS = ['citext', 'pgcrypto', 'uuid-ossp'];
 const BLIND_SPOT =
-  'PostgreSQL: the search cannot rule out deadlocks, error 40001, races after the first write or row lock of a transaction, or races within one statement. Only the reads before that write interleave freely, under READ COMMITTED.';
+  'PostgreSQL: the search cannot rule out races within one statement, races under SERIALIZABLE, or races and deadlocks after a transaction has written or locked rows, except by INSERT … VALUES or by UPDATE or SELECT … FOR with a unique key, on tables without triggers. docs/DATABASES.md has the exact rule.';
 const CUTS: Readonly<Record<string, CommitMoment>> = {
   resetTheConnectionBeforeTheNextCommit: 'before',
   resetTheConnectionAfterTheNextCommit: 'after',

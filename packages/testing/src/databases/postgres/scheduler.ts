@@ -2,13 +2,15 @@
  * Decides which connection gets the engine. A transaction that has only read under READ COMMITTED yields between any two
  * statements. Any other keeps the engine while its client keeps talking, because a replay after the writes of others may
  * have another result. Its client may be waiting for one of those others, though, and clients have timeouts, so
- * every wait for the engine is bounded.
+ * every wait for the engine is bounded. In half of the runs, a short transaction of plain statements yields, too.
  */
+import type { Host } from '../../host.ts';
 import { hasShortTimeout } from './locks.ts';
 import type { Multiplexer } from './multiplexer.ts';
+import { requiredKeys } from './plain-statements.ts';
 import type { Session } from './session.ts';
-import type { Routines } from './sql-text.ts';
-import { isStep, pruneQueries, type Transaction } from './transaction.ts';
+import { beginsTransaction, type Routines } from './sql-text.ts';
+import { isStep, type LogEntry, pruneQueries, type Transaction } from './transaction.ts';
 
 /** How long a transaction must be idle to count as stalled, and the longest wait of an urgent request. */
 const STALL_US = 10_000;
@@ -28,13 +30,15 @@ interface Request {
   readonly mayWrite: boolean;
   /** Whether it only reads, or would rather fail than wait for a lock. A delay would hide the lock from it. */
   readonly isUrgent: boolean;
+  /** Whether it adds nothing to a log that a replay might not reproduce. */
+  readonly isPlain: boolean;
 }
 
 export class Scheduler {
   readonly #transactions: ReadonlyMap<Session, Transaction>;
   readonly #multiplexer: Multiplexer;
   readonly #routines: Routines;
-  readonly #nowUs: () => number;
+  readonly #host: Host;
   /** The connections that have messages, in the order of their arrival. */
   readonly #queue = new Map<Session, Request>();
   /**
@@ -43,24 +47,28 @@ export class Scheduler {
    */
   readonly #stallPoints = new Set<string>();
   #lastAdmissionUs = 0;
+  /** Whether each transaction was plain when it last had the engine, and its last log entry then. */
+  readonly #verdicts = new WeakMap<Transaction, { readonly entry: LogEntry | undefined; readonly isPlain: boolean }>();
+  /** Whether plain transactions yield in this run. It is drawn when it first matters. */
+  #isEager: boolean | null = null;
 
   constructor(
     transactions: ReadonlyMap<Session, Transaction>,
     multiplexer: Multiplexer,
     routines: Routines,
-    nowUs: () => number,
+    host: Host,
   ) {
     this.#transactions = transactions;
     this.#multiplexer = multiplexer;
     this.#routines = routines;
-    this.#nowUs = nowUs;
+    this.#host = host;
   }
 
   add(session: Session): void {
     const transaction = this.#transactions.get(session);
     if (transaction?.isPinned === true && session.wait === null && !this.#queue.has(session)) {
       const hasStalled = this.#lastAdmissionUs >= transaction.lastActiveUs + STALL_US;
-      if (hasStalled && this.#nowUs() < this.#lastAdmissionUs + REACTION_US)
+      if (hasStalled && this.#host.nowUs() < this.#lastAdmissionUs + REACTION_US)
         this.#stallPoints.add(stallPointOf(transaction));
     }
     const { texts } = session.upcoming();
@@ -69,7 +77,10 @@ export class Scheduler {
       !mayWrite ||
       texts.some((text) => this.#routines.probesLocks(text)) ||
       hasShortTimeout(session, [...pruneQueries(transaction?.log ?? []).map(({ sql }) => sql), ...texts]);
-    this.#queue.set(session, { sinceUs: this.#queue.get(session)?.sinceUs ?? this.#nowUs(), mayWrite, isUrgent });
+    const isAlone = transaction === undefined && !texts.some(beginsTransaction);
+    const isPlain = isAlone || texts.every((text) => requiredKeys(text, this.#routines) !== null);
+    const sinceUs = this.#queue.get(session)?.sinceUs ?? this.#host.nowUs();
+    this.#queue.set(session, { sinceUs, mayWrite, isUrgent, isPlain });
   }
 
   remove(session: Session): void {
@@ -80,28 +91,51 @@ export class Scheduler {
   next(running: Transaction | null): Session | number {
     if (this.#queue.size === 0) return Number.POSITIVE_INFINITY;
     const holding = running === null || this.#multiplexer.canYield(running) ? null : running;
+    if (holding !== null) this.#judge(holding);
     const obstacles = [...this.#transactions.values()].filter(
       (it) => it === holding || (it !== running && this.#isObstacle(it)),
     );
     let delayUs = Number.POSITIVE_INFINITY;
     for (const [session, request] of this.#queue) {
-      const others = obstacles.filter((it) => it.session !== session && (request.mayWrite || it === holding));
+      const others = obstacles.filter(
+        (it) => it.session !== session && (request.mayWrite || it === holding) && !this.#yieldsTo(it, request),
+      );
       const dueUs = Math.max(0, ...others.map((it) => this.#overtakableAtUs(it, request, it === running)));
-      if (dueUs <= this.#nowUs()) return session;
-      delayUs = Math.min(delayUs, dueUs - this.#nowUs());
+      if (dueUs <= this.#host.nowUs()) return session;
+      delayUs = Math.min(delayUs, dueUs - this.#host.nowUs());
     }
     return delayUs;
   }
 
   /** Called when a connection gets the engine. */
   admit(session: Session): void {
-    const isUrgent = this.#queue.get(session)?.isUrgent ?? true;
+    const request = this.#queue.get(session);
     this.#queue.delete(session);
-    this.#lastAdmissionUs = this.#nowUs();
+    this.#lastAdmissionUs = this.#host.nowUs();
     for (const transaction of this.#transactions.values()) {
       if (transaction.session === session || !transaction.isPinned || transaction.overtakenBy === 'all') continue;
-      transaction.overtakenBy = isUrgent ? 'urgent' : 'all';
+      if (request === undefined || this.#yieldsTo(transaction, request)) continue;
+      transaction.overtakenBy = request.isUrgent ? 'urgent' : 'all';
     }
+  }
+
+  #judge(running: Transaction): void {
+    const entry = running.log.at(-1);
+    if (this.#isEager === false || this.#verdicts.get(running)?.entry === entry) return;
+    const isPlain = running.log.length <= LONG_LOG && this.#multiplexer.isPlain(running);
+    if (isPlain) this.#isEager ??= this.#host.draw(2) === 0;
+    this.#verdicts.set(running, { entry, isPlain });
+  }
+
+  /**
+   * A request that is not plain lets the transaction finish first if it can. Otherwise its own transaction might come to
+   * wait for a lock of that one, and be suspended with a log that cannot be replayed.
+   */
+  #yieldsTo(transaction: Transaction, request: Request): boolean {
+    const verdict = this.#verdicts.get(transaction);
+    if (!this.#isEager || !verdict?.isPlain || verdict.entry !== transaction.log.at(-1)) return false;
+    if (this.#multiplexer.isFragile(transaction)) return false;
+    return request.isPlain || this.#queue.get(transaction.session)?.isPlain === false;
   }
 
   /** Whether a suspended transaction delays writes. One that waits for a lock depends on the progress of others. */

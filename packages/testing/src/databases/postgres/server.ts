@@ -94,7 +94,7 @@ export class Server {
     };
     const drawSeed = (): number => host.draw(2 ** 30) / 2 ** 30;
     this.#multiplexer = new Multiplexer(engine, routines, drawSeed);
-    this.#scheduler = new Scheduler(this.#transactions, this.#multiplexer, routines, () => host.nowUs());
+    this.#scheduler = new Scheduler(this.#transactions, this.#multiplexer, routines, host);
     this.#rows('discard all');
     this.#rows(`select setseed(${drawSeed()})`);
     const unlogged = this.#rows(`select oid::regclass from pg_class where relpersistence = 'u' and relkind = 'r'`);

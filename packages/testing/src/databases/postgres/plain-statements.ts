@@ -1,0 +1,45 @@
+/**
+ * Recognizes the statements whose replay has the same effect whatever other transactions have committed meanwhile:
+ * reads, `INSERT … VALUES`, and `UPDATE` or `SELECT … FOR` of one row by a unique key. It errs towards false.
+ */
+import { splitStatements } from './sql-script.ts';
+import type { Routines } from './sql-text.ts';
+
+const TABLE = String.raw`(?:\w+\.)?(\w+)(?: (?:as )?\w+)?`;
+const VALUE = String.raw`(?:\$?\d+|'')`;
+const BY_KEY = String.raw`where \(?(?:\w+\.){0,2}(\w+) ?= ?${VALUE}\)?`;
+const LOCKING = '(?:update|no key update|share|key share)';
+const INSERT = /^insert into [\w.]+(?: as \w+)? ?(?:\([^()]*\) ?)?(?:default )?values\b(.*)$/;
+const UPDATE = new RegExp(`^update ${TABLE} set (.*) ${BY_KEY}( returning .*)?$`);
+const SELECT = new RegExp(`^select (.*?) ?from ${TABLE} ${BY_KEY}(?: limit ${VALUE})? for ${LOCKING}$`);
+/** What reads other rows, or calls a function that a replay may not reproduce. */
+const IMPURE = /\b(?:select|from|table|conflict)\b|\b(?!(?:now|gen_random_uuid|coalesce|lower|upper)\()\w+ ?\(/;
+/** What shows that a replay is another transaction. */
+const IDENTITY = /\b(?:txid_\w+|pg_current_\w+|xmin|xmax|ctid)\b/i;
+
+/**
+ * Returns the columns, as `table.column`, that must be unique keys for these statements to be plain. Returns null if
+ * they are not plain in any case.
+ */
+export function requiredKeys(sql: string, routines: Routines): string[] | null {
+  if (IDENTITY.test(sql) || routines.isCalledBy(sql)) return null;
+  const keys = splitStatements(sql)
+    .filter(({ text }) => routines.mayWrite(text))
+    .map(({ text }) => keysOfWrite(normalize(text)));
+  return keys.every((each) => each !== null) ? keys.flat() : null;
+}
+
+function keysOfWrite(sql: string): string[] | null {
+  const [, values] = INSERT.exec(sql) ?? [];
+  if (values !== undefined) return IMPURE.test(values) ? null : [];
+  const [, updated, assignments, updatedBy, returning = ''] = UPDATE.exec(sql) ?? [];
+  if (updated !== undefined) return IMPURE.test(assignments + returning) ? null : [`${updated}.${updatedBy}`];
+  const [, columns = '', locked, lockedBy] = SELECT.exec(sql) ?? [];
+  return locked === undefined || IMPURE.test(columns) ? null : [`${locked}.${lockedBy}`];
+}
+
+/** Empties strings, and removes quotes around names, case and layout. */
+function normalize(sql: string): string {
+  const bare = sql.replace(/'(?:[^']|'')*'|"/g, (token) => (token === '"' ? '' : `''`));
+  return bare.replace(/\s+/g, ' ').trim().toLowerCase();
+}
