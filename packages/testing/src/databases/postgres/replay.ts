@@ -27,6 +27,8 @@ export const FAILING_QUERY = message('Q', 'fail');
 export const FAILING_MESSAGE = message('E', 'no such portal', 0);
 
 const NO_ROWS = /^(?:SELECT|UPDATE|DELETE|INSERT 0) 0$/;
+/** A replay has a new transaction ID, so the one that the client was told is wrong. */
+const OWN_ID = /\b(?:txid_current|pg_current_xact_id)\b/i;
 const NO_PARAMETERS = Buffer.alloc(2);
 const errorIn = (answers: readonly Message[]): Message | undefined => answers.find(({ type }) => type === 'E');
 const resultOf = (answers: readonly Message[]): Buffer => bytesOf(answers.filter(({ type }) => 'DC'.includes(type)));
@@ -92,7 +94,10 @@ function replayStep(step: Step, send: (given: Message, tape?: Tape) => Message[]
   const error = errorIn(answers);
   if (errorIn(step.answers) !== undefined) {
     if (error === undefined) send(type === 'Q' ? FAILING_QUERY : FAILING_MESSAGE);
-  } else if (error !== undefined || (step.mayWrite && !resultOf(answers).equals(resultOf(step.answers)))) {
+  } else if (
+    error !== undefined ||
+    ((step.mayWrite || OWN_ID.test(step.text)) && !resultOf(answers).equals(resultOf(step.answers)))
+  ) {
     throw Divergence.of(step.text, error);
   }
 }
