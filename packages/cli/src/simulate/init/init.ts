@@ -25,6 +25,9 @@ export interface InitFlags {
 /** Node runs this file as a module in every kind of project, and `tsc` leaves it alone. */
 const SCENARIO = 'polder.scenario.mjs';
 const SETUP_HEADER = '// Applies the migrations. It runs in the simulator, before each start of the service.\n';
+const STAGGER = `// Members take turns, so that they do not race to create the tables.
+await new Promise((done) => setTimeout(done, 250 * (process.env.MEMBER - 1)));
+`;
 const USUAL_PORT = 3_000;
 const MAX_LINE_LENGTH = 300;
 
@@ -57,7 +60,7 @@ export async function init(
   try {
     // The empty file claims the name before the slow part.
     create(scenario, '');
-    if (!hasSetup && databases.setup !== null) create(setupName, SETUP_HEADER + databases.setup(urlOf));
+    if (!hasSetup && databases.setup !== null) create(setupName, setupText(databases.setup(urlOf), databases.postgres));
     terminal.progress(`Starting ${starts[0].file} in the simulator.`);
     found = await discover({ project, starts, databases, setupFile, signal });
   } catch (cause) {
@@ -92,6 +95,11 @@ export async function init(
   };
   terminal.data(flags.json === true ? JSON.stringify(json) : lines.join('\n'));
   return ExitCode.ok;
+}
+
+/** Members share a PostgreSQL, and migration tools are not safe against each other on an empty database. */
+function setupText(code: string, isShared: boolean): string {
+  return SETUP_HEADER + (isShared ? code.replace('\n\n', `\n\n${STAGGER}\n`) : code);
 }
 
 function guessExploration({ environment: { inherited, overrides } }: Discovery): Exploration {
