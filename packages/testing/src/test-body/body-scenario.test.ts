@@ -73,6 +73,11 @@ test.each([
     'await new Promise(() => setInterval(() => {}, 1000))',
     /has not ended after 60000 ms/,
   ],
+  [
+    'a listener that hides the error of a timer',
+    `process.on('uncaughtException', () => {}); setTimeout(() => assert.fail('hidden'))`,
+    /hidden/,
+  ],
   ['work that ends after it', `readFile(import.meta.filename).then(() => assert.fail('late'))`, /late/],
   ['an exit without an error', 'process.exit(0)', /^RuleBroken/],
   ['a rejection that nobody awaits', `Promise.reject(new Error('floating'))`, /floating/],
@@ -82,12 +87,12 @@ test.each([
 
 test('only the body of the named test runs, between the hooks of its suites', async () => {
   const source = `const seen = []; const note = (name) => () => void seen.push(name); const db = postgres().lostCommit();
-    runner.beforeEach(note('outer'));
+    runner.beforeEach(({ name }, done) => setTimeout(() => done(void seen.push(name)), 5));
     runner.after(() => assert.fail(seen.join()));
     test('it', simulate(note('wrong')));
     runner.describe('other', () => { runner.before(note('wrong')); test('it', simulate(note('wrong'))); });
-    runner.describe('suite', () => { test.concurrent('it', {}, simulate(note('body'))); runner.before(note('inner')); runner.afterEach(note('after')); });`;
-  expect(await outcomeOf(source, {}, 'suite > it')).toContain('AssertionError: outer,inner,body,after (');
+    runner.describe('suite', async () => { await 0; test.concurrent('it', {}, simulate(note('body'))); runner.before(note('inner')); runner.afterEach(note('after')); });`;
+  expect(await outcomeOf(source, {}, 'suite > it')).toContain('AssertionError: it,inner,body,after (');
 });
 
 test.each([

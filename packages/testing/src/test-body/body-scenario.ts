@@ -106,7 +106,10 @@ class BodyHarness implements Harness {
       const collector = this.#collectorOf(loader);
       if (this.#vitest !== null && 'describe' in globalThis)
         declareGlobals(loader, collector.vitestExports(this.#vitest));
+      // As under a test runner, a listener of the tested code does not hide an uncaught error.
+      loader.system.process.on('uncaughtException', fail).on('unhandledRejection', fail);
       await load();
+      await collector.collect();
       const tests = collector.tests.filter(({ fullName }) => fullName === this.#fullName);
       this.#onCollected?.(tests.length);
       if (this.#onCollected === null) {

@@ -6,12 +6,15 @@ import { milliseconds, seconds } from '@polder/core/simulation';
 import { NotSimulated } from '../node/refusal.ts';
 
 export type TestBody = () => unknown;
+type Hook = (context: object, done: (error?: unknown) => void) => unknown;
 
 interface Suite {
   readonly parent: Suite | null;
   readonly title: string;
-  readonly before: TestBody[];
-  readonly after: TestBody[];
+  readonly before: Hook[];
+  readonly after: Hook[];
+  /** The suites in it whose functions have not run yet. */
+  readonly pending: (readonly [title: string, declare: TestBody])[];
 }
 
 export interface CollectedTest {
@@ -28,7 +31,18 @@ const MOCK_FUNCTIONS = ['fn', 'spyOn', 'mocked', 'isMockFunction', 'clearAllMock
 export class TestCollector {
   readonly tests: CollectedTest[] = [];
   readonly #bodies = new WeakSet<object>();
-  #suite: Suite = { parent: null, title: '', before: [], after: [] };
+  #suite: Suite = { parent: null, title: '', before: [], after: [], pending: [] };
+
+  /** Runs the functions of the suites that the file has declared. They may be asynchronous. */
+  async collect(): Promise<void> {
+    const parent = this.#suite;
+    for (const [title, declare] of parent.pending) {
+      this.#suite = { parent, title, before: [], after: [], pending: [] };
+      await declare();
+      await this.collect();
+    }
+    this.#suite = parent;
+  }
 
   /** Returns the exports of `@polder/testing`. Scenarios and hosts exist only outside, so most do nothing. */
   polderExports(): object {
@@ -55,7 +69,7 @@ export class TestCollector {
 
   #declarations(): object {
     const test = declarer((title, body) => this.#addTest(title, body));
-    const describe = declarer((title, body) => this.#addSuite(title, body));
+    const describe = declarer((title, body) => void this.#suite.pending.push([title, body]));
     return {
       test,
       it: test,
@@ -66,30 +80,36 @@ export class TestCollector {
     };
   }
 
-  #hook(kind: 'before' | 'after'): (hook: TestBody) => void {
+  #hook(kind: 'before' | 'after'): (hook: Hook) => void {
     return (hook) => void this.#suite[kind].push(hook);
-  }
-
-  #addSuite(title: string, declare: TestBody): void {
-    const parent = this.#suite;
-    this.#suite = { parent, title, before: [], after: [] };
-    declare();
-    this.#suite = parent;
   }
 
   #addTest(title: string, body: TestBody): void {
     if (!this.#bodies.has(body)) return;
     const suites: Suite[] = [];
     for (let suite: Suite | null = this.#suite; suite !== null; suite = suite.parent) suites.unshift(suite);
+    const fullName = [...suites.slice(1).map((suite) => suite.title), title].join(' > ');
+    const context = rejecting('context', { name: title, fullName, task: { name: title } }, [
+      'name',
+      'fullName',
+      'task',
+    ]);
+    const stepsOf = (hooks: readonly Hook[]): TestBody[] => hooks.map((hook) => () => callHook(hook, context));
     this.tests.push({
-      fullName: [...suites.slice(1).map((suite) => suite.title), title].join(' > '),
+      fullName,
       steps: () => [
-        ...suites.flatMap(({ before }) => before),
+        ...suites.flatMap(({ before }) => stepsOf(before)),
         body,
-        ...suites.toReversed().flatMap(({ after }) => after),
+        ...suites.toReversed().flatMap(({ after }) => stepsOf(after)),
       ],
     });
   }
+}
+
+/** A hook of `node:test` with a second parameter ends when it calls that. */
+function callHook(hook: Hook, context: object): unknown {
+  if (hook.length < 2) return hook(context, () => {});
+  return new Promise<void>((done, fail) => void hook(context, (error) => (error ? fail(error) : done())));
 }
 
 /** Can be called and has every property, and each gives itself again. It is no promise. */
