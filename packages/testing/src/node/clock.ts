@@ -291,3 +291,6 @@ function delayUs(ms: number | undefined): number {
   const whole = Math.trunc(Number(ms));
   return 1_000 * (whole >= 1 && whole < 2 ** 31 ? whole : 1);
 }
+
+/** All processes share these classes, so their changes to them must be watched. */
+export const TIMER_CLASSES = [Immediate, Timeout];

@@ -37,7 +37,6 @@ export function withRefusals(name: string, simulated: Exports): Record<string, u
   if (others === undefined) {
     others = refusalsOf(name, realModuleOf(name), new Set());
     refusing.set(name, others);
-    for (const value of Object.values(others)) if (typeof value === 'object') watch(value);
   }
   return { ...others, ...simulated };
 }
@@ -50,6 +49,8 @@ function refusalsOf(name: string, real: object, seen: Set<unknown>): Exports {
     if (typeof value === 'function') exports[key] = refuse(what);
     else if (typeof value !== 'object' || value === null || Array.isArray(value)) exports[key] = value;
     else if (!seen.has(value)) exports[key] = refusalsOf(what, value, seen);
+    // All processes share what lies below the module itself.
+    if (typeof exports[key] === 'object') watch(exports[key]);
   }
   return exports;
 }

@@ -5,7 +5,7 @@ import { type Opener, openerOf } from '../databases/sqlite/connection.ts';
 import { nodeSqliteOf } from '../databases/sqlite/node-sqlite.ts';
 import { routeGlobals } from '../globals.ts';
 import type { Host } from '../host.ts';
-import { Clock } from './clock.ts';
+import { Clock, TIMER_CLASSES } from './clock.ts';
 import { compressionStreamsOf, webAssemblyOf, zlibOf } from './computing.ts';
 import { cryptoOf, webCryptoOf } from './crypto/module.ts';
 import { promisesOf } from './files/file-handle.ts';
@@ -196,6 +196,7 @@ function createRealm({ handles }: Context, clock: Clock): Realm {
     routeGlobals();
     interceptBuiltins();
     watchBuiltins();
+    for (const shared of TIMER_CLASSES) watch(shared);
   }
   const realm = new Realm(clock);
   handles.add(realm);

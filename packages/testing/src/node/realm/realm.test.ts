@@ -201,3 +201,11 @@ describe('the real time and real randomness', () => {
     expect(await run()).toEqual(first);
   });
 });
+
+it("undoes changes to the simulator's timers and to the constants of node:os", async () => {
+  const source = `import os from 'node:os';
+    const shared = [Object.getPrototypeOf(setTimeout(() => {})), os.constants.errno];
+    console.log(shared.map((each) => each.own).join());
+    for (const each of shared) each.own = 1;`;
+  for (const seed of [1, 2]) expect((await linesOf(source, { seed })).lines).toEqual(['1: ,']);
+});

@@ -13,7 +13,7 @@ compare(
       const [hash, long] = [await bcrypt.hash('secret', 4), bcrypt.hashSync('a'.repeat(72) + 'b', 4)];
       console.log(/^\\$2b\\$04\\$[./A-Za-z0-9]{53}$/.test(hash), hash === await bcrypt.hash('secret', 4), bcrypt.getRounds(hash), bcrypt.hashSync('secret', hash) === hash);
       await show(...['secret', 'Secret', '', Buffer.from('secret')].map((given) => () => bcrypt.compare(given, hash)));
-      console.log(bcrypt.compareSync('a'.repeat(72), long), bcrypt.compareSync('a'.repeat(71), long));
+      console.log(bcrypt.compareSync('secret', hash.replace('2b', '2a')), bcrypt.compareSync('a'.repeat(72), long), bcrypt.compareSync('a'.repeat(71), long));
       bcrypt.genSalt(1, 'a', (error, salt) => console.log(error, salt.slice(0, 7), salt.length));`,
     'bcrypt rejects what is no salt or hash': `
       await show(() => bcrypt.hash('a', 'salt'), () => bcrypt.hashSync('a', 'salt'), () => bcrypt.compare('a', 'hash'), () => bcrypt.getRounds('hash'), () => bcrypt.hash());`,

@@ -28,9 +28,12 @@ export function bcryptOf(pool: ThreadPool, file: string): object {
     const [salt] = BCRYPT_SALT.exec(setting) ?? [];
     if (salt === undefined)
       throw new Error('Invalid salt. Salt must be in the form of: $Vers$log2(NumRounds)$saltvalue');
-    const digest = digestOf([salt, Buffer.from(data).subarray(0, BCRYPT_MAX_PASSWORD_BYTES)], 24);
+    const digest = digestOf(
+      [salt.slice(salt.indexOf('$', 1)), Buffer.from(data).subarray(0, BCRYPT_MAX_PASSWORD_BYTES)],
+      24,
+    );
     if (salt.includes(`$${MARKER}`)) return salt + bcryptBase64(digest).slice(0, 31);
-    return cached(digest, () => realBcrypt(file).hashSync(data, salt));
+    return cached(Buffer.concat([digest, Buffer.from(salt)]), () => realBcrypt(file).hashSync(data, salt));
   };
   const compare = (data: Data, hash: string): boolean => BCRYPT_SALT.test(hash) && encrypt(data, hash) === hash;
   const later = <T>(compute: () => T, done: Callback<T>, kind?: 'passwordHash'): void =>
