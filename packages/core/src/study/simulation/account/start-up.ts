@@ -32,8 +32,18 @@ export function withoutStartUp(steps: readonly AccountStep[]): readonly AccountS
     (step, at) =>
       isLeftOut(step, at) && step.event.type === 'did' && 'error' in step.event.deed && step.event.deed.error,
   );
-  const inserts = steps.filter(isLeftOut).flatMap((step) => statementOf(step)?.match(/^\s*insert\b.*/is) ?? []);
-  return hasFailed || new Set(inserts).size < inserts.length ? steps : steps.filter((step, at) => !isLeftOut(step, at));
+  return hasFailed || insertsTwice(steps.filter(isLeftOut)) ? steps : steps.filter((step, at) => !isLeftOut(step, at));
+}
+
+/** Whether an `INSERT` is repeated without a `DELETE` in between. */
+function insertsTwice(steps: readonly AccountStep[]): boolean {
+  const inserts = new Set<string>();
+  for (const statement of steps.flatMap((step) => statementOf(step) ?? [])) {
+    if (inserts.has(statement)) return true;
+    if (/^\s*delete\b/i.test(statement)) inserts.clear();
+    if (/^\s*insert\b/i.test(statement)) inserts.add(statement);
+  }
+  return false;
 }
 
 function statementOf({ event }: AccountStep): string | null {
