@@ -145,7 +145,7 @@ function expectOf(real: unknown): unknown {
 /** Returns an object that has the allowed members of `real`. Its other methods throw. */
 function rejecting(owner: string, real: object, allowed: readonly string[]): object {
   const rejected = (name: string) => (): never => {
-    const remedy = 'Replace modules with the option `replace`, and wait with ordinary timers, which take no real time';
+    const remedy = 'Use the options `replace` and `env`, and wait with ordinary timers, which take no real time';
     throw new NotSimulated(`${owner}.${name}`, 'it would act on the test runner', remedy);
   };
   const get = (_: object, name: string | symbol): unknown =>

@@ -138,6 +138,12 @@ it.each([
   expect(last).toContain(why);
 });
 
+it('rejects a block that commits and then waits for a lock, instead of running it twice', async () => {
+  const block = 'do $$ begin insert into kept values (7); commit; update shows set id = id; end $$';
+  const lines = await talk('statements', { sql: `begin; update shows set id = id\n${block}` });
+  expect(lines.at(-1)).toContain('NotSimulated: A procedure or a transaction that may have committed');
+});
+
 it.each([0, 1])('lostCommit meets the commit of a suspended transaction (moment %i)', async (drawn) => {
   const faults = once(db.lostCommit().plan(null as never, () => drawn));
   const lines = await talk('statements', {

@@ -241,7 +241,7 @@ export class Server {
   #suspend(transaction: Transaction, aborted: string | null): string[] {
     if (transaction.hasCommitted) {
       this.#refuse(
-        'A transaction that begins in the same query as a `COMMIT`, and then waits,',
+        'A procedure or a transaction that may have committed in the same query, and then waits,',
         'it cannot be replayed',
       );
       this.#close(transaction.session, null);
@@ -360,6 +360,8 @@ export class Server {
     session.locks = locks;
     transaction.sleptUs = 0;
     transaction.hasCommitted ||= tagsIn(answers).includes('COMMIT') || /\bconcurrently\b/i.test(text);
+    // Outside of a transaction block, a procedure may have committed a part of its work.
+    transaction.hasCommitted ||= !transaction.hasBegun && /^\s*(?:call\b|do\b.*\bcommit\b)/is.test(text);
     this.#block(execution, given);
     return null;
   }
