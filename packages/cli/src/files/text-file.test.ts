@@ -51,7 +51,7 @@ test('no other module of the command decodes files', () => {
   const others = files
     .filter((name) => name.endsWith('.ts') && !name.endsWith('.test.ts'))
     .filter((name) => readFileSync(new URL(name, source), 'utf8').includes('readFileSync('));
-  // These read files of Polder itself or of /proc, or serve files as they are.
+  // These read files of Polder itself or of /proc, serve files as they are, or generate code that reads files.
   expect(others.toSorted()).toEqual([
     'chaos/damage.ts',
     'chaos/member/unsynced-data.ts',
@@ -61,5 +61,7 @@ test('no other module of the command decodes files', () => {
     'lock/guarded-process.ts',
     'run-command.ts',
     'simulate/hunt/report-page.ts',
+    'simulate/init/databases.ts',
+    'simulate/init/scenario-text.ts',
   ]);
 });
