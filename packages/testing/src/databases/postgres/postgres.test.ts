@@ -131,6 +131,8 @@ it.each([
   ['begin; insert into kept select max(n) + 1 from kept', 'has other rows'],
   ['begin; delete from kept', '`begin; delete from kept` has another result'],
   ['begin; select txid_current()', '`begin; select txid_current()` has another result'],
+  [`begin; update shows set id = id; select pg_notify('c', count(*)::text) from kept`, 'another notification'],
+  [`begin; update shows set id = id; select set_config('app.n', count(*)::text, true) from kept`, 'has another result'],
   ['begin; declare c cursor for table kept', 'it has a cursor'],
 ])('rejects %j by name if a write of another connection changes its replay', async (first, why) => {
   const last = (await talk('statements', { sql: `${first}\ninsert into kept values (7)\ntable kept` })).at(-1);

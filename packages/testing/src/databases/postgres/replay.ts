@@ -27,8 +27,8 @@ export const FAILING_QUERY = message('Q', 'fail');
 export const FAILING_MESSAGE = message('E', 'no such portal', 0);
 
 const NO_ROWS = /^(?:SELECT|UPDATE|DELETE|INSERT 0) 0$/;
-/** A replay has a new transaction ID, so the one that the client was told is wrong. */
-const OWN_ID = /\b(?:txid_current|pg_current_xact_id)\b/i;
+/** Reads whose results outlast them: a replay has a new transaction ID, and `set_config` returns what it has set. */
+const LASTING = /\b(?:txid_current|pg_current_xact_id|xmin|set_config)\b/i;
 const NO_PARAMETERS = Buffer.alloc(2);
 const errorIn = (answers: readonly Message[]): Message | undefined => answers.find(({ type }) => type === 'E');
 const resultOf = (answers: readonly Message[]): Buffer => bytesOf(answers.filter(({ type }) => 'DC'.includes(type)));
@@ -96,25 +96,33 @@ function replayStep(step: Step, send: (given: Message, tape?: Tape) => Message[]
     if (error === undefined) send(type === 'Q' ? FAILING_QUERY : FAILING_MESSAGE);
   } else if (
     error !== undefined ||
-    ((step.mayWrite || OWN_ID.test(step.text)) && !resultOf(answers).equals(resultOf(step.answers)))
+    ((step.mayWrite || LASTING.test(step.text)) && !resultOf(answers).equals(resultOf(step.answers)))
   ) {
     throw Divergence.of(step.text, error);
   }
 }
 
+export function isNotification(question: string): boolean {
+  return question.startsWith('["notify"');
+}
+
 function sendWithTape(engine: Engine, given: Message, tape: Tape, startUs: number, isMuted: boolean): Message[] {
   const live = engine.surroundings;
   let [clock, random, reply] = [0, 0, 0];
+  const notifications: string[] = [];
   engine.surroundings = {
     nowUs: () => tape.clockUs[clock++] ?? tape.clockUs.at(-1) ?? startUs,
     randomByte: () => tape.randomBytes[random++] ?? live.randomByte(),
     ask: (question) => {
       const recorded = tape.replies[reply++] ?? 't';
-      return isMuted && question.startsWith('["notify"') ? 'f' : recorded;
+      if (isNotification(question)) notifications.push(question);
+      return isMuted && isNotification(question) ? 'f' : recorded;
     },
   };
   try {
-    return engine.exchange([given]);
+    const answers = engine.exchange([given]);
+    if (tape.notifications.length === 0 || notifications.join() === tape.notifications.join()) return answers;
+    throw new Divergence('it has another notification to send when the simulator replays it');
   } finally {
     engine.surroundings = live;
   }

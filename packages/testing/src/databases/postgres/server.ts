@@ -10,7 +10,7 @@ import { advisoryHolders, CANCELLED, DEADLOCK, isDeadlocked, waitLimit } from '.
 import { bytesOf, errorResponse, fatal, fieldsOf, identifier, type Message, message, textIn } from './messages.ts';
 import { isSerializationFailure, Multiplexer } from './multiplexer.ts';
 import { answerQuestion, type Backends, type Execution } from './questions.ts';
-import { FAILING_MESSAGE, FAILING_QUERY } from './replay.ts';
+import { FAILING_MESSAGE, FAILING_QUERY, isNotification } from './replay.ts';
 import { Scheduler } from './scheduler.ts';
 import { type Received, Session, type Statement, tagsIn, toldOf } from './session.ts';
 import { rowsOf, Settings, SqlError } from './settings.ts';
@@ -86,6 +86,7 @@ export class Server {
       ask: (question) => {
         // Deferred triggers also run when the multiplexer prepares a transaction.
         if (this.#execution === null) return 't';
+        if (isNotification(question)) this.#execution.tape.notifications.push(question);
         return taped(
           this.#execution.tape.replies,
           answerQuestion(JSON.parse(question), this.#execution, this.#backends),

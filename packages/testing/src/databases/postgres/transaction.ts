@@ -9,6 +9,8 @@ export interface Tape {
   readonly clockUs: number[];
   readonly randomBytes: number[];
   readonly replies: string[];
+  /** Its calls of `pg_notify`, with their payloads. */
+  readonly notifications: string[];
 }
 
 /** A message of the client, and what came of it. */
@@ -39,7 +41,7 @@ const CONTROL_TAG = /^(?:BEGIN|START TRANSACTION|SET|RESET|SAVEPOINT|RELEASE|ROL
 const QUERY_TAG = /^(?:SELECT|INSERT|UPDATE|DELETE|MERGE|COPY|SHOW|EXPLAIN)\b/;
 
 export const isStep = (entry: LogEntry): entry is Step => 'message' in entry;
-export const emptyTape = (): Tape => ({ clockUs: [], randomBytes: [], replies: [] });
+export const emptyTape = (): Tape => ({ clockUs: [], randomBytes: [], replies: [], notifications: [] });
 
 export class Transaction {
   readonly session: Session;
