@@ -201,6 +201,10 @@ compare(
           log(await (await fetch(url, init)).text());
         }
       });`,
+    'fetch rejects the headers of a connection': `
+      await serving(hello, async (url) => {
+        for (const name of ['Transfer-Encoding', 'keep-alive', 'upgrade', 'expect']) await fetch(url, { headers: { [name]: 'a' } }).catch(failed);
+      });`,
     'fetch describes the answer': `
       await serving((_, response) => response.writeHead(404, 'Gone', { 'set-cookie': ['a=1', 'b=2'] }).end('{"a":1}'), async (url) => {
         const response = await fetch(url + '/x#y');

@@ -41,6 +41,7 @@ export function fetchOf(context: Context): typeof fetch {
     if (scheme === 'data' || scheme === 'blob')
       throw new NotSimulated(`\`fetch\` of a ${scheme}: URL`, 'it only speaks HTTP');
     if (scheme !== 'http' && scheme !== 'https') throw new Error('unknown scheme');
+    checkHeaders(call);
     agents[scheme] ??= new (agentClassOf(context, scheme))(AGENT);
     return exchange(call, agents[scheme], context);
   };
@@ -162,6 +163,24 @@ function exchange(call: Call, agent: http.Agent, { host }: Context): Promise<htt
     const source = Readable.fromWeb(body).on('error', fail);
     source.pipe(sent.once('close', () => source.destroy()));
   });
+}
+
+/** Throws as undici does for the headers that only it may set. Proxies meet this when they forward a request's own. */
+function checkHeaders({ headers }: Call): void {
+  for (const name of Object.keys(headers).map((each) => each.toLowerCase())) {
+    if (name === 'expect') {
+      throw Object.assign(new Error('expect header not supported'), {
+        name: 'NotSupportedError',
+        code: 'UND_ERR_NOT_SUPPORTED',
+      });
+    }
+    if (['transfer-encoding', 'keep-alive', 'upgrade'].includes(name)) {
+      throw Object.assign(new Error(`invalid ${name} header`), {
+        name: 'InvalidArgumentError',
+        code: 'UND_ERR_INVALID_ARG',
+      });
+    }
+  }
 }
 
 function undiciError(stage: 'Connect' | 'Headers' | 'Body'): Error {
