@@ -62,6 +62,8 @@ export interface Host {
   here(): Did | null;
   /** Counts that the code has reached this situation. `sometimes(name, counted(name))` makes a search demand it. */
   mark(name: string): void;
+  /** Counts a call that the simulator has rejected, for the summary of a search. */
+  countRejection(what: string): void;
   /** Counts an HTTP response that a client got, for the summary of a search. */
   countResponse(route: string, status: number): void;
   /**

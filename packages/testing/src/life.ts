@@ -6,6 +6,7 @@ import {
   type Environment,
   type Json,
   type Process,
+  REJECTED_CALL,
   type ResponseCounts,
   type Run,
   Violation,
@@ -354,6 +355,11 @@ export class Life<Request, State> implements Process<ProgramStatus> {
       here: () => this.#shared.witness?.here() ?? null,
       mark: (name) => {
         if (!this.#ended && this.#interruption === null) this.#mark(name);
+      },
+      countRejection: (what) => {
+        const [{ marks }, name] = [this.#shared, REJECTED_CALL + what];
+        // Half of the marks stay for the program.
+        if (marks.has(name) || marks.size < MAX_MARKS / 2) marks.set(name, (marks.get(name) ?? 0) + 1);
       },
       countResponse: (route, status) => {
         this.#shared.responses = addResponses(this.#shared.responses ?? {}, { [route]: { [status]: 1 } });

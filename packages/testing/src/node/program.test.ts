@@ -1,7 +1,7 @@
 import { createRequire } from 'node:module';
 /** Members with host names and programs of their own. */
 import type * as net from 'node:net';
-import { crash, restartAll, seconds } from '@polder/core/simulation';
+import { crash, doubts, restartAll, seconds } from '@polder/core/simulation';
 import { expect, it } from 'vitest';
 import { linesOf } from './lines.test-support.ts';
 import type { HostService } from './program.ts';
@@ -103,4 +103,12 @@ it('names the listening ports if clients ask another one', async () => {
   expect(report.violation?.sentence).toContain(
     'nothing listens on port 3000, but the program listens on port 81 and 9173',
   );
+});
+
+it('warns of a rejected call whose error the program has caught', async () => {
+  const { report } = await linesOf(`try { require('fs').symlinkSync('a', 'b'); } catch {}`);
+  expect(report.violation).toBeNull();
+  expect(doubts({ counts: report.counts } as never)).toEqual([
+    expect.stringMatching(/caught NotSimulated.*symlinkSync/),
+  ]);
 });

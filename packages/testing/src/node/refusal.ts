@@ -1,3 +1,4 @@
+import { currentRealm } from './realm/realm.ts';
 import { watch } from './realm/snapshots.ts';
 
 /** Thrown by everything that only a real process can do. */
@@ -11,6 +12,7 @@ export class NotSimulated extends Error {
     remedy = 'Replace it, or leave it out in the simulator',
   ) {
     super(`${what} is not simulated: ${why}. ${remedy}.`);
+    currentRealm()?.onRejected(what);
   }
 }
 

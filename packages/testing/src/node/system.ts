@@ -190,7 +190,7 @@ export function systemOf(context: Context, start: Start, ofMachine: OfMachine): 
   };
 }
 
-function createRealm({ handles }: Context, clock: Clock): Realm {
+function createRealm({ handles, host }: Context, clock: Clock): Realm {
   if (!isPrepared) {
     isPrepared = true;
     routeGlobals();
@@ -198,7 +198,7 @@ function createRealm({ handles }: Context, clock: Clock): Realm {
     watchBuiltins();
     for (const shared of TIMER_CLASSES) watch(shared);
   }
-  const realm = new Realm(clock);
+  const realm = new Realm(clock, (what) => host.countRejection(what));
   handles.add(realm);
   return realm;
 }

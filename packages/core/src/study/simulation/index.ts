@@ -68,7 +68,7 @@ export {
   linearizable,
   strictlySerializable,
 } from './search/check.ts';
-export { doubts, type Evidence, type Novelty, noveltyOf } from './search/evidence.ts';
+export { doubts, type Evidence, type Novelty, noveltyOf, REJECTED_CALL } from './search/evidence.ts';
 export { addResponses, type ResponseCounts } from './search/responses.ts';
 export { HASH_EVERY, Run, type RunOptions, runOnce } from './search/run.ts';
 export type { RunReport } from './search/run-state.ts';

@@ -43,11 +43,14 @@ export function currentRealm(): Realm | null {
 
 export class Realm implements Handle {
   readonly clock: Clock;
+  /** Called with the name of each call that the simulator rejects, because the program may catch the error. */
+  readonly onRejected: (what: string) => void;
   readonly #values = new Map<Slot, unknown>();
   readonly #cleanups = new Set<() => void>();
   #state: 'unused' | 'living' | 'ended' = 'unused';
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, onRejected: Realm['onRejected']) {
+    this.onRejected = onRejected;
     this.clock = clock;
   }
 

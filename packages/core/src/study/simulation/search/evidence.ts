@@ -68,6 +68,20 @@ export function noveltyOf({ evidence }: CampaignReport): Novelty | null {
   return { orders: countOrders(orders), newInLastHalf: late.length / orders.length };
 }
 
+/** What the name of a count begins with if it counts a call that the simulator has rejected. */
+export const REJECTED_CALL = 'not simulated: ';
+
+function rejectionDoubts(counts: CampaignReport['counts']): string[] {
+  const calls = Object.keys(counts).flatMap((name) =>
+    name.startsWith(REJECTED_CALL) ? name.slice(REJECTED_CALL.length) : [],
+  );
+  return calls.length === 0
+    ? []
+    : [
+        `The program has caught NotSimulated, so it may behave otherwise than in Node. It used: ${calls.sort().join('; ')}.`,
+      ];
+}
+
 /** Fewer altered answers than that may go unnoticed by chance. */
 const ALTERATIONS_MIN = 4;
 
@@ -75,7 +89,7 @@ const ALTERATIONS_MIN = 4;
 export function doubts(report: CampaignReport): readonly string[] {
   checkArgument(OBJECT, report, 'report', 'doubts(scenario.run({ seeds: 100 }))');
   const { tried, noticed } = report.evidence?.alterations ?? { tried: 0, noticed: 0 };
-  const ofResponses = responseDoubts(report.responses ?? {});
+  const ofResponses = [...responseDoubts(report.responses ?? {}), ...rejectionDoubts(report.counts ?? {})];
   if (tried < ALTERATIONS_MIN || noticed > 0) return ofResponses;
   return [
     ...ofResponses,
