@@ -89,6 +89,12 @@ const WIDTH_COLUMNS = 120;
 const OVERTIME_MS = 120_000;
 
 /**
+ * Returns the function of a test that runs `body` under many seeds: `test('…', simulate(async () => { … }))`. Each seed
+ * loads the test's file again in the simulator, with new copies of all that it imports. An error of the body, such as a
+ * failed assertion, is the violation.
+ */
+export function simulate(body: () => unknown, options?: SimulateBodyOptions): TestFunction;
+/**
  * Returns the function of a test: `test('no seat is sold twice', simulate({ scenario }))`. It fails with a `PolderError`
  * whose code is `RuleBroken` (with story, seed and the command that repeats it), `NothingShown` or `OutOfTime`.
  *
@@ -96,12 +102,6 @@ const OVERTIME_MS = 120_000;
  * story, or before the step at the millisecond in `POLDER_STOP`.
  */
 export function simulate<Types extends ProtocolTypes>(options: SimulateOptions<Types>): TestFunction;
-/**
- * Returns the function of a test that runs `body` under many seeds: `test('…', simulate(async () => { … }))`. Each seed
- * loads the test's file again in the simulator, with new copies of all that it imports. An error of the body, such as a
- * failed assertion, is the violation.
- */
-export function simulate(body: () => unknown, options?: SimulateBodyOptions): TestFunction;
 export function simulate(first: object, second: SimulateBodyOptions = {}): TestFunction {
   const start = typeof first === 'function' ? bodyStarter(second) : scenarioStarter(first);
   // Vitest reads the names of fixtures from this pattern, and runners take a parameter without a default for a callback.
