@@ -49,6 +49,8 @@ function refusalsOf(name: string, real: object, seen: Set<unknown>): Exports {
   for (const [key, value] of Object.entries(real)) {
     const what = `${name}.${key}`;
     if (typeof value === 'function') exports[key] = refuse(what);
+    // `Module._cache` holds all that the real process has loaded, whose getters must not run.
+    else if (/^_\w*[cC]ache$/.test(key)) exports[key] = {};
     else if (typeof value !== 'object' || value === null || Array.isArray(value)) exports[key] = value;
     else if (!seen.has(value)) exports[key] = refusalsOf(what, value, seen);
     // All processes share what lies below the module itself.

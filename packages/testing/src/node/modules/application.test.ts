@@ -1,6 +1,8 @@
+import { execFile } from 'node:child_process';
 import { mkdirSync, realpathSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
+import { promisify } from 'node:util';
 import { scenario, seconds } from '@polder/core/simulation';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { describe, expect, it } from 'vitest';
@@ -169,4 +171,14 @@ describe('a transport of pino', () => {
     });
     expect(output).toMatch(/no token .*own\.cjs:1/);
   });
+});
+
+it('leaves alone the modules that the real process has loaded', async () => {
+  const main = `require.cache.trap = { exports: { get value() { throw new Error('read'); } } };
+    const { program, play, scenario } = require(${JSON.stringify(createRequire(import.meta.url).resolve('@polder/testing'))});
+    program('empty.cjs', { members: 1, operation: () => null }).then((replicas) => play(scenario({ replicas }), 1)).then(({ violation }) => console.log(violation));`;
+  const cwd = temporaryDirectory();
+  writeFileSync(join(cwd, 'empty.cjs'), '');
+  const { stdout } = await promisify(execFile)(process.execPath, ['--eval', main], { cwd });
+  expect(stdout).toBe('null\n');
 });
