@@ -93,6 +93,26 @@ const MULTIPLEXING = [
       return digest;
     end`,
   ),
+  // The tables in which the running transaction may have deleted rows, and which others can still read.
+  internal(
+    'written() returns oid[]',
+    `begin
+      return array(select c.oid from ${OWN_LOCKS} and relkind = 'r' and relpersistence <> 't' group by c.oid
+        having bool_or(mode = 'RowExclusiveLock') and not bool_or(mode = 'AccessExclusiveLock'));
+    end`,
+  ),
+  // A checksum of the positions of the visible rows, without those that the running transaction has written.
+  internal(
+    'positions(tables oid[]) returns numeric',
+    `declare id oid; part numeric; total numeric := 0;
+    begin
+      foreach id in array tables loop
+        execute format('select sum(hashtext(t.ctid::text)) from only %s t where age(t.xmin) > 0', id::regclass) into part;
+        total := total + coalesce(part, 0);
+      end loop;
+      return total;
+    end`,
+  ),
   internal(
     'sequences() returns table (id oid, next numeric)',
     `begin

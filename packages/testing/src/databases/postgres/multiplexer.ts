@@ -44,6 +44,8 @@ interface Suspension {
   isolation: string;
   /** A digest of the rows that it has written, which a replay must reproduce. */
   digest: string | null;
+  /** A checksum of the rows that it has deleted, which a function or trigger may do without a result that shows it. */
+  deleted: { readonly tables: string; readonly checksum: bigint } | null;
   /** What a replay could not reproduce after a write of another transaction. */
   fragility: string | null;
   /** Why it cannot be resumed. */
@@ -198,6 +200,8 @@ export class Multiplexer {
     if (commitsGuard || ending === 'rollback') this.#forgetWork(transaction);
     const { divergence } = suspension;
     Object.assign(suspension, { isGuardComplete: false, fragility: null, divergence: null });
+    const deleted = suspension.digest === null ? null : suspension.deleted;
+    const remaining = deleted && this.#positions(deleted.tables) - deleted.checksum;
     const sequences = transaction.isPinned ? this.#readSequences() : null;
     this.begin(transaction, sequences === null);
     try {
@@ -206,6 +210,9 @@ export class Multiplexer {
       this.#replay(transaction, synced);
       if (suspension.digest !== null && horizon === null && suspension.digest !== this.#digest()) {
         throw new Divergence('it has other rows to write when the simulator replays it');
+      }
+      if (deleted !== null && this.#positions(deleted.tables) !== remaining) {
+        throw new Divergence('it has other rows to delete when the simulator replays it');
       }
       if (sequences !== null) this.#restart(transaction, sequences);
       if (transaction.status === 'E') this.#engine.exchange([FAILING_QUERY]);
@@ -272,6 +279,7 @@ export class Multiplexer {
       drawn: new Set(),
       isolation: READ_COMMITTED,
       digest: null,
+      deleted: null,
       fragility: null,
       divergence: null,
     };
@@ -311,8 +319,11 @@ export class Multiplexer {
     const isStrict = suspension.isolation !== READ_COMMITTED;
     const isSerializable = suspension.isolation === 'serializable';
     suspension.digest = isStrict ? null : this.#digest();
+    const tables = isStrict ? null : String(this.#rows('select polder_written()'));
+    const remaining = tables === null ? 0n : this.#positions(tables);
     if (isSerializable) this.rollBack();
     else suspension.guard = this.#prepare();
+    suspension.deleted = tables === null ? null : { tables, checksum: this.#positions(tables) - remaining };
     suspension.isGuardComplete = suspension.guard !== null && !transaction.changesSettings;
     const sequences = this.#closeSegment(transaction);
     if (isStrict && suspension.horizon === null) {
@@ -453,6 +464,10 @@ export class Multiplexer {
   /** Returns the next value of each sequence by its OID. */
   #readSequences(): Map<string, string> {
     return new Map(this.#rows('select * from polder_sequences()') as [string, string][]);
+  }
+
+  #positions(tables: string): bigint {
+    return BigInt(String(this.#rows(`select polder_positions('${tables}')`)));
   }
 
   #digest(): string {

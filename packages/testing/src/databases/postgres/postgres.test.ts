@@ -133,6 +133,7 @@ it.each([
   ['begin; select txid_current()', '`begin; select txid_current()` has another result'],
   [`begin; update shows set id = id; select pg_notify('c', count(*)::text) from kept`, 'another notification'],
   [`begin; update shows set id = id; select set_config('app.n', count(*)::text, true) from kept`, 'has another result'],
+  ['begin; do $$ begin delete from kept; end $$', 'other rows to delete'],
   ['begin; declare c cursor for table kept', 'it has a cursor'],
 ])('rejects %j by name if a write of another connection changes its replay', async (first, why) => {
   const last = (await talk('statements', { sql: `${first}\ninsert into kept values (7)\ntable kept` })).at(-1);
