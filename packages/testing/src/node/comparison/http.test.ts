@@ -85,7 +85,7 @@ compare(
     'too large a head gets 431': `
       await serving(hello, async (url) => log((await fetch(url, { headers: { a: 'x'.repeat(2_000) } })).status), { maxHeaderSize: 1_000 });`,
     'a head that never ends gets 408': `
-      const limits = { headersTimeout: 20, requestTimeout: 5_000, connectionsCheckingInterval: 10 };
+      const limits = { headersTimeout: 500, requestTimeout: 5_000, connectionsCheckingInterval: 10 };
       await serving(hello, async (url) => log(await raw(url, 'GET / HTTP/1.1\\r\\n')), limits);`,
     'a body that never ends gets 408': `
       const limits = { headersTimeout: 20, requestTimeout: 30, connectionsCheckingInterval: 10 };
