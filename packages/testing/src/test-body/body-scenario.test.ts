@@ -32,7 +32,8 @@ describe('a body under Vitest', () => {
     'has virtual time, a new disk, its own copy of the file, and the matchers and mock functions of Vitest',
     simulate(
       async () => {
-        expect.assertions(6);
+        expect.assertions(8);
+        expect(() => expect(1).toMatchSnapshot()).toThrow('toMatchSnapshot is not simulated');
         vi.spyOn(globalThis, 'fetch').mockResolvedValue(new Response('mocked'));
         expect(await (await fetch('http://localhost')).text()).toBe('mocked');
         expect(() => expect.poll(() => 1)).toThrow('expect.poll is not simulated');
@@ -114,6 +115,14 @@ test('a body is rejected with an unknown option, or outside of a test', async ()
   expect(() => simulate(() => {}, { faults: [] } as never)).toThrow('no option "faults"');
   expect(() => simulate(() => {}, { timeoutUs: 0 })).toThrow('`timeoutUs` is 0');
   await expect(simulate(() => {})()).rejects.toMatchObject({ code: 'InvalidOptions' });
+});
+
+test.each([
+  `vitest.beforeEach(() => () => { throw new Error('teardown'); }); vitest.test('it', simulate(() => {}));`,
+  `vitest.test('it', simulate(() => vitest.onTestFinished(() => { throw new Error('teardown'); })));`,
+])('an error of the teardown in `%s` is a violation', async (source) => {
+  const outcome = await outcomeOf(`import * as vitest from 'vitest'; ${source}`);
+  expect(outcome).toMatch(/^RuleBroken: The test is broken, by seed 1: member 1: Error: teardown/);
 });
 
 test("Vitest's global functions are those of the simulator in a body's file, and the real ones afterwards", async () => {

@@ -113,7 +113,7 @@ class BodyHarness implements Harness {
       const tests = collector.tests.filter(({ fullName }) => fullName === this.#fullName);
       this.#onCollected?.(tests.length);
       if (this.#onCollected === null) {
-        await countingAssertions(this.#vitest, tests[0]?.steps() ?? []);
+        await countingAssertions(this.#vitest, () => tests[0]?.run());
         cancelTimeout();
         await sleep(GRACE_US);
       }
@@ -129,13 +129,13 @@ class BodyHarness implements Harness {
   }
 }
 
-/** Runs the steps, and checks `expect.assertions` for this run alone. Vitest would add up all runs. */
-async function countingAssertions(vitest: Exports | null, steps: readonly TestBody[]): Promise<void> {
+/** Runs a test, and checks `expect.assertions` for this run alone. Vitest would add up all runs. */
+async function countingAssertions(vitest: Exports | null, run: TestBody): Promise<void> {
   const expect = Object(vitest?.['expect']);
   const unconstrained = { expectedAssertionsNumber: null, isExpectingAssertions: false };
   expect.setState?.({ ...unconstrained, assertionCalls: 0 });
   try {
-    for (const step of steps) await step();
+    await run();
     const { assertionCalls, expectedAssertionsNumber: expected = null, ...state } = expect.getState?.() ?? {};
     if (expected !== null && expected !== assertionCalls) throw state.expectedAssertionsNumberErrorGen();
     if (state.isExpectingAssertions && assertionCalls === 0) throw state.isExpectingAssertionsError;

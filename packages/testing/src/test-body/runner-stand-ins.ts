@@ -20,8 +20,8 @@ interface Suite {
 export interface CollectedTest {
   /** The titles of its suites and its own, joined as in `fullName` of `node:test`. */
   readonly fullName: string;
-  /** The hooks and the body, in the order in which they run. */
-  readonly steps: () => readonly TestBody[];
+  /** Runs the body between its hooks. */
+  readonly run: () => Promise<void>;
 }
 
 /** The functions of `vi` that use no timer and no module loader. */
@@ -31,6 +31,9 @@ const MOCK_FUNCTIONS = ['fn', 'spyOn', 'mocked', 'isMockFunction', 'clearAllMock
 export class TestCollector {
   readonly tests: CollectedTest[] = [];
   readonly #bodies = new WeakSet<object>();
+  /** What the body has passed to `onTestFinished`. */
+  readonly #finishers: TestBody[] = [];
+  #isVitest = false;
   #suite: Suite = { parent: null, title: '', before: [], after: [], pending: [] };
 
   /** Runs the functions of the suites that the file has declared. They may be asynchronous. */
@@ -63,8 +66,19 @@ export class TestCollector {
   /** `real` is the module of the running Vitest. */
   vitestExports(real: Readonly<Record<string, unknown>>): object {
     const [beforeAll, afterAll] = [this.#hook('before'), this.#hook('after')];
+    this.#isVitest = true;
+    const onTestFinished = (finisher: TestBody): void => void this.#finishers.push(finisher);
     const vi = rejecting('vi', Object(real['vi']), MOCK_FUNCTIONS);
-    return { ...real, ...this.#declarations(), beforeAll, afterAll, vi, vitest: vi, expect: expectOf(real['expect']) };
+    return {
+      ...real,
+      ...this.#declarations(),
+      beforeAll,
+      afterAll,
+      onTestFinished,
+      vi,
+      vitest: vi,
+      expect: expectOf(real['expect']),
+    };
   }
 
   #declarations(): object {
@@ -94,15 +108,17 @@ export class TestCollector {
       'fullName',
       'task',
     ]);
-    const stepsOf = (hooks: readonly Hook[]): TestBody[] => hooks.map((hook) => () => callHook(hook, context));
-    this.tests.push({
-      fullName,
-      steps: () => [
-        ...suites.flatMap(({ before }) => stepsOf(before)),
-        body,
-        ...suites.toReversed().flatMap(({ after }) => stepsOf(after)),
-      ],
-    });
+    const run = async (): Promise<void> => {
+      const teardowns: unknown[] = [];
+      for (const hook of suites.flatMap(({ before }) => before)) teardowns.unshift(await callHook(hook, context));
+      await body();
+      for (const hook of suites.toReversed().flatMap(({ after }) => after)) await callHook(hook, context);
+      // A hook of Vitest may return its own teardown.
+      for (const teardown of [...(this.#isVitest ? teardowns : []), ...this.#finishers.toReversed()]) {
+        if (typeof teardown === 'function') await teardown();
+      }
+    };
+    this.tests.push({ fullName, run });
   }
 }
 
@@ -135,11 +151,26 @@ function declarer(add: (title: string, body: TestBody) => void): object {
   return self;
 }
 
-/** Vitest would report a soft assertion without seed and story, and would poll in real time. */
+/** Vitest would report a soft assertion without seed and story, would poll in real time, and would store a snapshot for each run. */
 function expectOf(real: unknown): unknown {
   if (typeof real !== 'function') return real;
-  const own: Record<PropertyKey, unknown> = { soft: real, poll: Reflect.get(rejecting('expect', {}, []), 'poll') };
-  return new Proxy(real, { get: (_, name) => (Object.hasOwn(own, name) ? own[name] : Reflect.get(real, name)) });
+  const own: Record<PropertyKey, unknown> = { poll: Reflect.get(rejecting('expect', {}, []), 'poll') };
+  const guarded = new Proxy(real, {
+    apply: (_, self, args) => withoutSnapshots(Reflect.apply(real, self, args)),
+    get: (_, name): unknown => (name === 'soft' ? guarded : Reflect.get(Object.hasOwn(own, name) ? own : real, name)),
+  });
+  return guarded;
+}
+
+function withoutSnapshots(assertion: object): object {
+  const get = (_: object, name: string | symbol): unknown => {
+    if (name === 'toMatchSnapshot' || name === 'toThrowErrorMatchingSnapshot') {
+      throw new NotSimulated(name, 'each run would store its own', 'Use `toEqual`');
+    }
+    const value = Reflect.get(assertion, name);
+    return name === 'resolves' || name === 'rejects' ? withoutSnapshots(value) : value;
+  };
+  return new Proxy(assertion, { get });
 }
 
 /** Returns an object that has the allowed members of `real`. Its other methods throw. */
