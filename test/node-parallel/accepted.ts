@@ -6,6 +6,7 @@ export const ACCEPTED: Readonly<Record<string, readonly string[]>> = {
     ...['net-server-listen-options', 'net-server-listen-options-signal', 'net-socket-connect-invalid-autoselectfamily'],
     ...['net-socket-connect-invalid-autoselectfamilyattempttimeout', 'process-cpuUsage'],
     ...['process-env-ignore-getter-setter', 'process-setsourcemapsenabled', 'zlib-const'],
+    'fs-promises-watch',
   ],
   'The test reads or replaces a private or undocumented part of Node, such as `_handle`.': [
     ...['dgram-sendto', 'http-nodelay', 'http-socket-encoding-error', 'net-after-close', 'net-connect-keepalive'],
@@ -29,6 +30,13 @@ export const ACCEPTED: Readonly<Record<string, readonly string[]>> = {
     'net-better-error-messages-listen-path',
     'net-pipe-connect-errors',
     'net-server-listen-path',
+  ],
+  '`watchFile` gives a missing file the device and block size of the disk, not zeros.': ['fs-watchfile'],
+  'The lists of active handles, requests and resources are empty. They exist so that metrics libraries start.': [
+    ...['process-getactivehandles', 'process-getactiverequests', 'process-getactiveresources'],
+    ...['process-getactiveresources-track-active-handles', 'process-getactiveresources-track-active-requests'],
+    ...['process-getactiveresources-track-interval-lifetime', 'process-getactiveresources-track-multiple-timers'],
+    'process-getactiveresources-track-timer-lifetime',
   ],
   "Node's executable is not on the disk.": ['fs-filehandle-use-after-close'],
   'Small writes are not joined, so the test gets other chunks than it expects.': ['http-1.0-keep-alive'],
