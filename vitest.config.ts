@@ -11,13 +11,13 @@ const setupFile = (name: string): string => fileURLToPath(new URL(`test/support/
  * `npm run test:long` runs these and `npm test` all others, among them a small sample of each kind. CI runs both.
  */
 const long = [
-  'packages/core/src/study/{raft,paxos,pbft,registers}/general.test.ts',
-  'packages/core/src/study/store/membership.test.ts',
-  'packages/core/src/study/simulation/workloads/workloads.test.ts',
-  'packages/core/src/study/{zoo,*/mistakes}/**/*.test.ts',
-  'packages/core/src/study/checkers/every-model.test.ts',
-  'packages/core/src/study/explore/raft-system.test.ts',
-  'packages/core/src/study/simulation/timeline.test.ts',
+  'packages/core/src/verification/protocols/{raft,paxos,pbft,registers}/general.test.ts',
+  'packages/core/src/verification/protocols/store/membership.test.ts',
+  'packages/core/src/verification/protocols/store/workloads/workloads.test.ts',
+  'packages/core/src/verification/protocols/{zoo,*/mistakes}/**/*.test.ts',
+  'packages/core/src/verification/checkers/every-model.test.ts',
+  'packages/core/src/verification/explore/raft-system.test.ts',
+  'packages/core/src/verification/simulation/timeline.test.ts',
   'packages/cli/src/cluster.process.test.ts',
   'packages/cli/src/chaos/chaos.process.test.ts',
   'packages/cli/src/cluster/corrupt.process.test.ts',

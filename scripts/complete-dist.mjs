@@ -47,8 +47,8 @@ for (const name of ['core', 'resilience', 'client', 'server', 'testing']) {
 }
 
 // Settings of bundlers and tests may name the files that the first release had for these entry points.
-for (const name of ['checkers', 'explore', 'simulation']) {
+for (const [name, source] of Object.entries({ checkers: 'checkers/', explore: 'explore/', simulation: '' })) {
   const folder = join(packages, 'core', 'dist', name);
   mkdirSync(folder, { recursive: true });
-  writeFileSync(join(folder, 'index.js'), `export * from '../study/${name}/index.js';\n`);
+  writeFileSync(join(folder, 'index.js'), `export * from '../verification/${source}index.js';\n`);
 }

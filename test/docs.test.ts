@@ -11,7 +11,7 @@ const GENERATED = [
   'docs/COMMANDS.md',
   'docs/CONFIGURATION.md',
   'docs/ETCD.md',
-  'packages/core/src/study/zoo/README.md',
+  'packages/core/src/verification/protocols/zoo/README.md',
 ];
 
 describe.each(pages)('%s', (path) => {

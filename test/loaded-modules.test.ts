@@ -13,7 +13,7 @@ import { expect, onTestFinished, test } from 'vitest';
 
 const POLDER = join(root, 'packages/cli/bin/polder.js');
 const HOOK = new URL('loaded-modules.fixture.ts', import.meta.url).href;
-const VERIFICATION_ONLY = /^packages\/(core\/src\/study|cli\/src\/(chaos|simulate)|testing)\//;
+const VERIFICATION_ONLY = /^packages\/(core\/src\/verification|cli\/src\/(chaos|simulate)|testing)\//;
 
 /** Records the modules of one Node process. */
 class ModuleLog {

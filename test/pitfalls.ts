@@ -12,7 +12,7 @@ interface Family {
 export const PITFALLS: readonly Family[] = [
   {
     title: 'Simple replicated systems',
-    testedIn: ['packages/core/src/study/zoo', 'packages/core/src/clocks', 'packages/resilience'],
+    testedIn: ['packages/core/src/verification/protocols/zoo', 'packages/core/src/clocks', 'packages/resilience'],
     rules: {
       S1: 'A majority is counted over the configured members. Counting only those that can be reached lets both halves of a split accept a write.',
       S2: 'A partition cuts messages between both sides, and healing it must make the two sides equal again by moving data.',
@@ -32,7 +32,11 @@ export const PITFALLS: readonly Family[] = [
   },
   {
     title: 'Raft',
-    testedIn: ['packages/core/src/consensus/raft', 'packages/core/src/study/raft', 'packages/core/src/study/store'],
+    testedIn: [
+      'packages/core/src/consensus/raft',
+      'packages/core/src/verification/protocols/raft',
+      'packages/core/src/verification/protocols/store',
+    ],
     rules: {
       R1: 'A leader commits by counting copies only entries of its own term; earlier ones commit with them (Figure 8).',
       R2: 'No vote and no acknowledgement leaves before term, vote and entries are durable; a restart cannot vote twice in a term.',
@@ -82,7 +86,7 @@ export const PITFALLS: readonly Family[] = [
   },
   {
     title: 'PBFT',
-    testedIn: ['packages/core/src/study/pbft'],
+    testedIn: ['packages/core/src/verification/protocols/pbft'],
     rules: {
       B1: 'A primary that says different things to different members gets nothing prepared.',
       B2: 'A new view carries over every prepared request and invents none.',
@@ -99,7 +103,7 @@ export const PITFALLS: readonly Family[] = [
   },
   {
     title: 'Leaderless registers',
-    testedIn: ['packages/core/src/registers', 'packages/core/src/study/registers'],
+    testedIn: ['packages/core/src/registers', 'packages/core/src/verification/protocols/registers'],
     rules: {
       G1: 'A quorum is of configured members; hints and stand-ins do not count.',
       G2: 'A strong read writes back what it returns before it returns.',
@@ -160,7 +164,7 @@ export const PITFALLS: readonly Family[] = [
   },
   {
     title: 'Determinism and the simulator',
-    testedIn: ['packages/core/src/study', 'packages/core/src/base', 'packages/testing'],
+    testedIn: ['packages/core/src/verification', 'packages/core/src/base', 'packages/testing'],
     rules: {
       D1: 'One more random draw in one place moves nothing elsewhere: each draw is keyed, not taken from one stream.',
       D2: 'No state at module level leaks from one seed into the next.',

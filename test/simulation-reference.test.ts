@@ -5,7 +5,7 @@ import { text } from '@polder/test-support/tree';
 import * as testing from '@polder/testing';
 import { expect, test } from 'vitest';
 
-const STUDY = 'packages/core/src/study';
+const VERIFICATION = 'packages/core/src/verification';
 const TESTING = 'packages/testing/src';
 
 /** The files of the interfaces that options extend. */
@@ -40,9 +40,9 @@ function tableOf(page: string, heading: string): Map<string, string> {
 }
 
 test.each([
-  ['ScenarioOptions', `${STUDY}/simulation/search/spec.ts`, 'SCENARIOS', 'Options of a scenario'],
+  ['ScenarioOptions', `${VERIFICATION}/simulation/search/spec.ts`, 'SCENARIOS', 'Options of a scenario'],
   ['SimulateOptions', `${TESTING}/simulate.ts`, 'SCENARIOS', 'Run a scenario'],
-  ['ExplorationBounds', `${STUDY}/explore/exploration.ts`, 'SCENARIOS', 'Every order of a small scope'],
+  ['ExplorationBounds', `${VERIFICATION}/explore/exploration.ts`, 'SCENARIOS', 'Every order of a small scope'],
   ['ProgramOptions', `${TESTING}/node/program.ts`, 'NODE-PROGRAMS', 'Options'],
   ['PostgresOptions', `${TESTING}/databases/postgres/postgres.ts`, 'DATABASES', 'PostgreSQL'],
   ['RedisOptions', `${TESTING}/databases/redis/redis.ts`, 'DATABASES', 'Redis'],
@@ -56,7 +56,7 @@ test.each([
 });
 
 test("the simulator's README has every value of --protocol", () => {
-  const [, table = ''] = text(`${STUDY}/simulation/README.md`).split('| `--protocol` |');
+  const [, table = ''] = text(`${VERIFICATION}/simulation/README.md`).split('| `--protocol` |');
   const listed = [...(table.split('\n\n')[0] ?? '').matchAll(/`([\w-]+)`/g)].map(([, name = '']) => name);
   expect(listed.toSorted()).toEqual(Object.keys(SEARCHES).toSorted());
 });

@@ -44,7 +44,7 @@ describe('the tree', () => {
 
 /** Folders, highest row first. A folder imports only from rows below its own; docs/ARCHITECTURE.md says what is in each. */
 const ROWS = {
-  core: [['study'], ['driver', 'registers'], ['log', 'kv'], ['clocks', 'consensus'], ['world'], ['base']],
+  core: [['verification'], ['driver', 'registers'], ['log', 'kv'], ['clocks', 'consensus'], ['world'], ['base']],
   server: [
     ['sqlite'],
     ['embed'],

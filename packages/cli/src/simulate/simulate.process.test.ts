@@ -221,7 +221,7 @@ test('a callback that never returns ends the hunt, which names the seed, the cal
 test('so does asynchronous code that awaits forever without letting time go on', async () => {
   const url = (path: string): string => JSON.stringify(new URL(`../../../${path}/index.ts`, import.meta.url).href);
   const scenario = `
-    import { direct, scenario } from ${url('core/src/study/simulation')};
+    import { direct, scenario } from ${url('core/src/verification')};
     import { nodes } from ${url('testing/src')};
     const program = (node) => node.on('spin', async () => { for (;;) await null; });
     const spin = direct('spin', 'none', () => ({ f: 'spin', key: '', value: null }));

@@ -3,7 +3,7 @@ import { EMPTY_BYTES, utf8 } from '../base/bytes.ts';
 import { firstConfiguration } from '../consensus/configuration.ts';
 import type { Effect, Entry, Replica, ReplicaEvent, ReplicaStatus } from '../consensus/replica.ts';
 import { encodeKvRequest, KvStateMachine } from '../kv/index.ts';
-import { SimulatedDisk } from '../study/simulation/world/disk.ts';
+import { SimulatedDisk } from '../verification/simulation/world/disk.ts';
 import type { DiskOperation } from '../world/world.ts';
 import { Driver } from './driver.ts';
 import { SNAPSHOT_RULES } from './snapshot-install.ts';

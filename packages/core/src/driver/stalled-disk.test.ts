@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../base/bytes.ts';
-import { PaxosCluster } from '../study/paxos/study.ts';
-import { SimulatedCluster } from '../study/raft/study.ts';
+import { PaxosCluster } from '../verification/protocols/paxos/study.ts';
+import { SimulatedCluster } from '../verification/protocols/raft/study.ts';
 import { StallDetector } from './stall-detector.ts';
 
 const SECOND_US = 1_000_000;

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { EMPTY_BYTES } from '../base/bytes.ts';
 import { Log } from '../log/index.ts';
-import { SimulatedDisk } from '../study/simulation/world/disk.ts';
+import { SimulatedDisk } from '../verification/simulation/world/disk.ts';
 import { Machine } from './machine.test-support.ts';
 
 function started(disk = new SimulatedDisk()): Machine {

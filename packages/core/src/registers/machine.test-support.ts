@@ -1,5 +1,5 @@
 import { text, utf8 } from '../base/bytes.ts';
-import type { SimulatedDisk } from '../study/simulation/world/disk.ts';
+import type { SimulatedDisk } from '../verification/simulation/world/disk.ts';
 import type { DiskOperation, World } from '../world/world.ts';
 import { type RegisterOutcome, RegistersHost } from './index.ts';
 

@@ -29,7 +29,7 @@ interface Frame {
 /** Files of Polder and of Node. Any other file on the stack belongs to the user. */
 const OWN_FILES = /^$|^node:|\/(?:@polder|packages)\/(?:core|testing|cli)\/(?:dist|src)\//;
 /** Polder's checkers may compute for long, but they end by themselves. */
-const CHECKERS = /\/core\/(?:dist|src)\/study\/checkers\//;
+const CHECKERS = /\/core\/(?:dist|src)\/verification\/checkers\//;
 /** The simulation does not call asynchronous code, so `@polder/testing` leaves it at this global place. */
 const DRIVEN = "globalThis[Symbol.for('polder.simulation')]";
 

@@ -17,7 +17,10 @@ test('the same seed gives the same run, and another seed another one', async () 
 });
 
 describe('the README of the zoo', () => {
-  const zoo = readFileSync(new URL('../../../../core/src/study/zoo/README.md', import.meta.url), 'utf8');
+  const zoo = readFileSync(
+    new URL('../../../../core/src/verification/protocols/zoo/README.md', import.meta.url),
+    'utf8',
+  );
 
   test.each(MISTAKES)('$id is caught by the seed that the page names', async ({ id, breaks, sabotage }) => {
     const [, seed, promise] = zoo.split(`| \`${id}\` | ${breaks} | general | `)[1]?.match(/^(\d+) \| ([^|]+) \|/) ?? [];

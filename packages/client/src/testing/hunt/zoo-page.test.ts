@@ -18,7 +18,7 @@ import { PITFALLS } from '../../../../../test/pitfalls.ts';
 import { MISTAKES } from './mistakes.ts';
 import { QUEUE_MISTAKES } from './queue/mistakes.ts';
 
-const PAGE = 'packages/core/src/study/zoo/README.md';
+const PAGE = 'packages/core/src/verification/protocols/zoo/README.md';
 const MEASURED = '2026-12-22';
 /** What the page calls the ways to catch a mistake. */
 const NAMES = { general: 'general', directed: 'directed', seed: 'own system' };

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { QUICK, SimulatedCluster } from '../../study/simulation/index.ts';
+import { QUICK, SimulatedCluster } from '../../verification/index.ts';
 import { directoryOf, ELECTION_US, HEARTBEAT_US, of, persists, sends } from '../bench.test-support.ts';
 import { RaftBench } from './raft-bench.test-support.ts';
 

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { text, utf8 } from '../../base/bytes.ts';
-import { SimulatedCluster } from '../../study/simulation/index.ts';
+import { SimulatedCluster } from '../../verification/index.ts';
 
 it('a proposal that is forwarded three times is in the log three times and happens once (R27, RI14)', () => {
   const cluster = new SimulatedCluster({ seed: 27, members: 3 });

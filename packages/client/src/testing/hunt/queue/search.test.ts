@@ -21,7 +21,10 @@ test('the same seed gives the same run and trace, and another seed another run',
 });
 
 describe('the search catches each injected bug', { timeout: TIMEOUT_MS }, () => {
-  const zoo = readFileSync(new URL('../../../../../core/src/study/zoo/README.md', import.meta.url), 'utf8');
+  const zoo = readFileSync(
+    new URL('../../../../../core/src/verification/protocols/zoo/README.md', import.meta.url),
+    'utf8',
+  );
 
   function testMistakesOf(invariant: Invariant): void {
     const mistakes = QUEUE_MISTAKES.filter((mistake) => mistake.invariant === invariant);

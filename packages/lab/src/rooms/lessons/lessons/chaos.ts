@@ -50,7 +50,7 @@ export const chaos: PictureLesson<'seeds'> = {
   source: {
     paper: 'Zhou and others, “FoundationDB: A Distributed Unbundled Transactional Key Value Store” (2021)',
     section: '§4',
-    file: 'packages/core/src/study/simulation/search/run.ts',
+    file: 'packages/core/src/verification/simulation/search/run.ts',
   },
   picture: 'seeds',
   room: { link: '#zoo', text: 'Find a bug yourself' },

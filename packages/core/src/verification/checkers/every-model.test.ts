@@ -1,0 +1,335 @@
+import fc from 'fast-check';
+import { describe, expect, test } from 'vitest';
+import {
+  explained,
+  historyOf,
+  KINDS,
+  type Kind,
+  NAIVE,
+  type Naive,
+  shapes,
+  spansOf,
+} from './brute-force.test-support.ts';
+import { clientsOf, type Pick, picker } from './clients.test-support.ts';
+import {
+  checkLinearizable,
+  formatHistory,
+  type HistoryEvent,
+  LinearizabilityChecker,
+  type Model,
+  modelNamed,
+  type Violation,
+} from './index.ts';
+import { columnsOf } from './linearizable/columns.ts';
+import { type Found, KeySearch, type SearchOptions } from './linearizable/key-search.ts';
+
+/**
+ * POLDER_CAMPAIGN=100000 npx vitest run --project long --testTimeout 3600000 packages/core/src/verification/checkers/every-model.test.ts
+ * runs so many random histories of each kind for each model.
+ */
+const CAMPAIGN = Number(process.env['POLDER_CAMPAIGN'] ?? 0);
+const RANDOM_RUNS = CAMPAIGN || 1000;
+const CLIENT_RUNS = CAMPAIGN === 0 ? 40 : Math.ceil(CAMPAIGN / 20);
+
+interface Seen {
+  valid: number;
+  invalid: number;
+  unknown: number;
+}
+
+const MODELS = Object.keys(KINDS);
+
+/** A first value for each model, as a read returns it. */
+const FIRST: Readonly<Record<string, unknown>> = {
+  register: 1,
+  'cas-register': 1,
+  'append-log': [1],
+  queue: [1, 2],
+  set: [1],
+  lock: 'a',
+  text: 'a',
+  counter: 2,
+};
+
+function naiveOf(model: string): Naive {
+  return NAIVE[model] as Naive;
+}
+
+function agree(model: string, events: readonly HistoryEvent[], seen: Seen): void {
+  const naive = naiveOf(model);
+  const verdict = checkLinearizable(events, { model });
+  seen[verdict.result]++;
+  if (verdict.result === 'unknown') {
+    expect(Object.values(verdict.operations).every(({ ok }) => ok === 0)).toBe(true);
+    return;
+  }
+  const right = (verdict.result === 'valid') === explained(events, naive);
+  if (!right) expect.fail(`${model}: ${verdict.result}, brute force says otherwise\n${formatHistory(events)}`);
+  if (verdict.violation === undefined) return;
+  const { prefixLength } = verdict.violation;
+  const shortest = !explained(events, naive, prefixLength) && explained(events, naive, prefixLength - 1);
+  if (!shortest) expect.fail(`${model}: ${prefixLength} is not the shortest prefix\n${formatHistory(events)}`);
+  const complaint = complaintOfOrder(verdict.violation, events, naive);
+  if (complaint !== null) expect.fail(`${model}: ${complaint}\n${formatHistory(events)}`);
+}
+
+/** null when it is legal, keeps real time, and holds everything that had returned before the violation. */
+function complaintOfOrder(
+  { order, prefixLength }: Violation,
+  events: readonly HistoryEvent[],
+  naive: Naive,
+): string | null {
+  const processes = order.map((operation) => operation.process);
+  const told = `the order of processes ${processes}`;
+  if (new Set(processes).size !== processes.length) return `${told} has one twice`;
+  const spans = spansOf(events, prefixLength - 1);
+  const spanOf = new Map(spans.map((span) => [events[span.from]?.process as number, span]));
+  let state = naive.initial;
+  for (const [i, { process, invokedAt }] of order.entries()) {
+    const span = spanOf.get(process);
+    if (span === undefined) return `${told} has one that was not invoked: ${process}`;
+    const next = naive.apply(state, span);
+    if (next === null) return `${told} is not legal at ${process}`;
+    state = next.state;
+    if (order.slice(i + 1).some((other) => other.completedAt < invokedAt)) return `${told} is not that of real time`;
+  }
+  for (const [process, span] of spanOf) {
+    if (span.must && !processes.includes(process)) return `${told} lacks ${process}`;
+  }
+  return null;
+}
+
+/** The streaming checker says at each event what brute force says of the history up to there. */
+function agreeStreaming(model: string, events: readonly HistoryEvent[], reads: number): void {
+  const checker = new LinearizabilityChecker(model);
+  for (let i = 0; i < reads; i++) {
+    const begun = { index: i, process: 1000 + i, type: 'invoke', f: 'read', key: '', value: null, time: 0 } as const;
+    expect(checker.add(begun)).toBeNull();
+  }
+  let open = true;
+  for (const [i, event] of events.entries()) {
+    const violation = checker.add({ ...event, index: event.index + reads });
+    const prefix = events.slice(0, i + 1);
+    if (open) open = explained(prefix, naiveOf(model));
+    if ((violation === null) !== open) expect.fail(`${model}: wrong at event ${i}\n${formatHistory(events)}`);
+    if (violation === null) continue;
+    expect(violation.prefixLength).toBe(reads + i + 1);
+    expect(checker.verdict().violation).toBe(violation);
+    return;
+  }
+  expect(checker.verdict().result).not.toBe('invalid');
+}
+
+function picked(model: string, codes: readonly number[]): Kind[] {
+  const kinds = KINDS[model] as readonly Kind[];
+  return codes.map((code) => kinds[code % kinds.length] as Kind);
+}
+
+/** A shape from a list of numbers: each opens the next operation or ends one that is open. */
+function shapeOf(count: number, choices: readonly number[]): number[] {
+  const shape: number[] = [];
+  const open: number[] = [];
+  let begun = 0;
+  for (let i = 0; shape.length < 2 * count; i++) {
+    const choice = choices[i % choices.length] as number;
+    if (begun < count && (open.length === 0 || choice % 5 < 3)) {
+      open.push(begun);
+      shape.push(begun++);
+    } else {
+      shape.push(...open.splice(Math.floor(choice / 5) % open.length, 1));
+    }
+  }
+  return shape;
+}
+
+/** The same history with one answer changed to another one. A lock answers nothing: there, no refusal is one. */
+function withOtherAnswer(events: readonly HistoryEvent[], pick: Pick): HistoryEvent[] {
+  const answers = events.filter((event) => event.type === 'ok' && (event.f === 'read' || event.f === 'dequeue'));
+  const [victim, other] = [answers[pick(answers.length)], answers[pick(answers.length)]];
+  return events.map((event): HistoryEvent => {
+    if (answers.length > 0) return event === victim ? { ...event, value: other?.value } : event;
+    return event.type === 'fail' ? { ...event, type: 'ok' } : event;
+  });
+}
+
+const randomHistory = (model: string, most: number): fc.Arbitrary<HistoryEvent[]> =>
+  fc
+    .integer({ min: 3, max: most })
+    .chain((count) =>
+      fc.tuple(
+        fc.array(fc.nat(1000), { minLength: count, maxLength: count }),
+        fc.array(fc.nat(1000), { minLength: 2 * count, maxLength: 2 * count }),
+      ),
+    )
+    .map(([codes, choices]) => historyOf(shapeOf(codes.length, choices), picked(model, codes)));
+
+describe.each(MODELS)('%s (L1)', (model) => {
+  test('the verdict, its prefix and its order are right on every history of up to three operations (D6)', () => {
+    const seen = { valid: 0, invalid: 0, unknown: 0 };
+    const kinds = (KINDS[model] as readonly Kind[]).length;
+    for (const count of [1, 2, 3]) {
+      for (const shape of shapes(count)) {
+        for (let code = 0; code < kinds ** count; code++) {
+          const codes = Array.from({ length: count }, (_, i) => Math.floor(code / kinds ** i) % kinds);
+          agree(model, historyOf(shape, picked(model, codes)), seen);
+        }
+      }
+    }
+    expect(seen.valid).toBeGreaterThan(500);
+    expect(seen.invalid).toBeGreaterThan(500);
+  });
+
+  test('the verdict is that of brute force on random histories of up to seven operations', () => {
+    const seen = { valid: 0, invalid: 0, unknown: 0 };
+    fc.assert(
+      fc.property(randomHistory(model, 7), (events) => agree(model, events, seen)),
+      { seed: 7, numRuns: RANDOM_RUNS },
+    );
+    expect(seen.invalid).toBeGreaterThan(RANDOM_RUNS / 20);
+    expect(seen.valid).toBeGreaterThan(RANDOM_RUNS / 20);
+  });
+
+  test('an object that was not empty at first has the verdict of brute force', () => {
+    const first = FIRST[model];
+    const naive = { ...naiveOf(model), initial: first };
+    const seen = { valid: 0, invalid: 0, unknown: 0 };
+    fc.assert(
+      fc.property(randomHistory(model, 6), (events) => {
+        for (const values of [{ firstValue: first }, { firstValues: new Map([['', first]]) }]) {
+          const verdict = checkLinearizable(events, { model, ...values });
+          seen[verdict.result]++;
+          if (verdict.result === 'unknown') return;
+          if ((verdict.result === 'valid') !== explained(events, naive))
+            expect.fail(`${model}: ${verdict.result}, brute force says otherwise\n${formatHistory(events)}`);
+          expect(verdict.assumed).toBeUndefined();
+          const checker = new LinearizabilityChecker(model, values);
+          for (const event of events) checker.add(event);
+          expect(checker.verdict().result).toBe(verdict.result);
+        }
+      }),
+      { seed: 17, numRuns: RANDOM_RUNS },
+    );
+    expect(Math.min(seen.valid, seen.invalid)).toBeGreaterThan(RANDOM_RUNS / 20);
+  });
+
+  test('the best-first search gives the verdict of brute force and names the same operation', () => {
+    const hinted = modelNamed(model);
+    const { name, functions, partitioned, initial, identity, step, complaint } = hinted;
+    const plain: Model = { name, functions, partitioned, initial, identity, step, complaint };
+    const seen = { valid: 0, invalid: 0, unknown: 0 };
+    fc.assert(
+      fc.property(randomHistory(model, 7), fc.constantFrom(hinted, plain), (events, either) => {
+        const columns = columnsOf(events, either, String);
+        const search = new KeySearch(events, columns, columns.events[0] as Int32Array, either, { widest: 0 });
+        // One configuration at a time: an interrupted search continues where it stopped.
+        let found = search.run(1);
+        for (let last = 2; found === null; last++) found = search.run(last);
+        seen[found.type]++;
+        const naive = naiveOf(model);
+        const end = found.type === 'invalid' ? (columns.completedAt[found.operation] as number) : events.length;
+        const right = explained(events, naive, end) && (found.type === 'valid' || !explained(events, naive, end + 1));
+        if (!right) expect.fail(`${model}: ${found.type} at ${end}\n${formatHistory(events)}`);
+      }),
+      { seed: 13, numRuns: RANDOM_RUNS },
+    );
+    expect(Math.min(seen.valid, seen.invalid)).toBeGreaterThan(RANDOM_RUNS / 20);
+  });
+
+  test('a search that forgets what is long ago gives the same verdicts (L1)', () => {
+    const plain = modelNamed(model);
+    const seen = { valid: 0, invalid: 0, unknown: 0 };
+    for (let seed = 0; seed < CLIENT_RUNS; seed++) {
+      const pick = picker(seed);
+      const kinds = KINDS[model] as readonly Kind[];
+      const right = clientsOf(naiveOf(model), kinds, pick, 100, model === 'queue' ? 2 : 4);
+      for (const events of [right, withOtherAnswer(right, pick)]) {
+        const columns = columnsOf(events, plain, String);
+        const searchWith = (options: SearchOptions): Found | null =>
+          new KeySearch(events, columns, columns.events[0] as Int32Array, plain, options).run(100_000);
+        const found = searchWith({ widest: 0, memory: 400 });
+        seen[found?.type ?? 'unknown']++;
+        if (found === null || found.type === 'unknown') continue;
+        expect(found, `seed ${seed}\n${formatHistory(events)}`).toEqual(searchWith({}));
+      }
+    }
+    expect(Math.min(seen.valid, seen.invalid)).toBeGreaterThan(0);
+  });
+
+  test('the streaming checker is right after every event of random histories (L6)', () => {
+    fc.assert(
+      fc.property(randomHistory(model, 6), fc.boolean(), (events, crowded) => {
+        // Reads that never return take places: with 40 of them the others need a second word of bits.
+        agreeStreaming(model, events, crowded && 'read' in modelNamed(model).functions ? 40 : 0);
+      }),
+      { seed: 11, numRuns: RANDOM_RUNS },
+    );
+  });
+
+  test('what clients of a correct object saw is valid, as a whole and event by event (L3)', () => {
+    // Logs and queues remember every order, so that many clients at once take many states.
+    const mayGiveUp = ['queue', 'append-log', 'text'].includes(model);
+    const clients = model === 'queue' ? 2 : mayGiveUp ? 4 : 7;
+    for (let seed = 0; seed < CLIENT_RUNS; seed++) {
+      const events = clientsOf(
+        naiveOf(model),
+        KINDS[model] as readonly Kind[],
+        picker(seed),
+        model === 'queue' ? 25 : 60,
+        clients,
+      );
+      const verdict = checkLinearizable(events, { model });
+      if (verdict.result === 'unknown' && CAMPAIGN > 0 && mayGiveUp) continue;
+      if (verdict.result !== 'valid')
+        expect.fail(`seed ${seed}: ${verdict.reason ?? verdict.violation?.sentence}\n${formatHistory(events)}`);
+      const checker = new LinearizabilityChecker(model);
+      for (const event of events) {
+        if (checker.add(event) !== null) expect.fail(`seed ${seed}: wrong at ${event.index}\n${formatHistory(events)}`);
+      }
+      expect(checker.verdict().result, `seed ${seed}`).toBeOneOf(mayGiveUp ? ['valid', 'unknown'] : ['valid']);
+      expect(checker.verdict().operations).toEqual(verdict.operations);
+    }
+  });
+
+  test('an altered answer is found by both, or by neither (L3)', () => {
+    let found = 0;
+    for (let seed = 0; seed < CLIENT_RUNS; seed++) {
+      const pick = picker(seed);
+      const events = clientsOf(naiveOf(model), KINDS[model] as readonly Kind[], pick, 40, model === 'queue' ? 2 : 4);
+      const altered = withOtherAnswer(events, pick);
+      const verdict = checkLinearizable(altered, { model });
+      const checker = new LinearizabilityChecker(model);
+      for (const event of altered) checker.add(event);
+      const streamed = checker.verdict().result;
+      // Not knowing what will be read or dequeued, the stream gives up on these sooner.
+      if (streamed === 'unknown' && ['queue', 'append-log', 'text'].includes(model)) continue;
+      if (streamed !== verdict.result)
+        expect.fail(`seed ${seed}: ${streamed} as it came, else ${verdict.result}\n${formatHistory(altered)}`);
+      if (verdict.violation !== undefined) {
+        found++;
+        const complaint = complaintOfOrder(verdict.violation, altered, naiveOf(model));
+        if (complaint !== null) expect.fail(`seed ${seed}: ${complaint}\n${formatHistory(altered)}`);
+      }
+    }
+    expect(found).toBeGreaterThan(0);
+  });
+});
+
+test('the best-first search uses no operation of unknown outcome before it began (D6)', () => {
+  // The read needs both appends of 1. The second one began after 2 was appended, which the read lacks.
+  const events = (
+    [
+      [0, 'invoke', 'append', 1],
+      [0, 'info', 'append', 1],
+      [1, 'invoke', 'read', null],
+      [2, 'invoke', 'append', 2],
+      [2, 'ok', 'append', 2],
+      [3, 'invoke', 'append', 1],
+      [3, 'info', 'append', 1],
+      [1, 'ok', 'read', [1, 1]],
+    ] as const
+  ).map(([process, type, f, value], index) => ({ index, process, type, f, key: '', value, time: index }));
+  const model = modelNamed('append-log');
+  const columns = columnsOf(events, model, String);
+  const search = new KeySearch(events, columns, columns.events[0] as Int32Array, model, { widest: 0 });
+  expect(search.run(1_000)).toEqual({ type: 'invalid', operation: 1 });
+});

@@ -1,0 +1,106 @@
+/** The protocols that a comparison knows. Any other protocol of the simulator can take part (`Contestant`). */
+import { utf8 } from '../../../base/bytes.ts';
+import { DEFAULT_TIMING } from '../../../consensus/timing.ts';
+import { pbftShape } from '../../../driver/pbft/driver.ts';
+import type { Protocol, ProtocolTypes } from '../../simulation/protocol.ts';
+import { paxos } from '../paxos/study.ts';
+import { pbftStore } from '../pbft/replicated-store.ts';
+import { raft } from '../raft/study.ts';
+import { registers } from '../registers/study.ts';
+import type { RegistersTypes } from '../registers/types.ts';
+import type { StoreRequest } from '../store/types.ts';
+
+export interface Contestant<Types extends ProtocolTypes = ProtocolTypes> {
+  readonly name: string;
+  readonly protocol: (members: number) => Protocol<Types>;
+  /** Returns the request that writes value `n`. */
+  readonly write: (n: number) => Types['request'];
+  /** Sizes of the clusters to measure, the usual one first. */
+  readonly sizes: readonly number[];
+  /** What the papers say about one write, without other traffic. */
+  readonly theory?: Theory;
+}
+
+export interface Theory {
+  /** Number of messages until the write is committed and every member knows it, in a cluster of n. */
+  readonly messages: { readonly formula: string; readonly of: (members: number) => number };
+  /** Number of message delays between the caller's member and the answer. */
+  readonly delays: number;
+  /** Members that may fail, as the papers count them. */
+  readonly tolerates: string;
+}
+
+const VALUE = utf8('x'.repeat(256));
+const MAJORITY_SIZES = [3, 5, 7, 9, 15, 21, 31];
+
+function put(n: number): StoreRequest {
+  return { kind: 'propose', request: { type: 'put', key: utf8(`key ${n % 100}`), value: VALUE } };
+}
+
+/** An entry and its confirmation for each follower. The news that it is committed goes with the next entry. */
+const RAFT_THEORY: Theory = {
+  messages: { formula: '2(n − 1)', of: (members) => 2 * (members - 1) },
+  delays: 2,
+  tolerates: 'f of 2f + 1 stop',
+};
+
+const LED: Theory = {
+  messages: { formula: '3(n − 1)', of: (members) => 3 * (members - 1) },
+  delays: 2,
+  tolerates: 'f of 2f + 1 stop',
+};
+
+const RAFT: Contestant<{ request: StoreRequest; outcome: unknown; status: object }> = {
+  name: 'Raft',
+  protocol: (members) => raft(members, { timing: DEFAULT_TIMING }) as never,
+  write: put,
+  sizes: MAJORITY_SIZES,
+  theory: RAFT_THEORY,
+};
+
+const PAXOS: typeof RAFT = {
+  name: 'Multi-Paxos',
+  protocol: (members) => paxos(members, { timing: DEFAULT_TIMING }) as never,
+  write: put,
+  sizes: MAJORITY_SIZES,
+  theory: LED,
+};
+
+const PBFT: typeof RAFT = {
+  name: 'PBFT',
+  protocol: (members) => pbftStore(members, { storeTiming: DEFAULT_TIMING, shape: pbftShape(members) }) as never,
+  write: put,
+  sizes: [4, 7, 10, 13, 16],
+  theory: {
+    // Pre-prepares, prepares, commits and replies: (n − 1) + (n − 1)² + n(n − 1) + (n − 1).
+    messages: { formula: '(2n + 1)(n − 1)', of: (members) => (2 * members + 1) * (members - 1) },
+    delays: 4,
+    tolerates: 'f of 3f + 1 do anything',
+  },
+};
+
+const REGISTERS: Contestant<RegistersTypes> = {
+  name: 'Registers, strong',
+  protocol: (members) => registers(members),
+  write: (n) => ({
+    repeats: false,
+    request: {
+      type: 'write',
+      level: 'strong',
+      degradeTo: null,
+      timeoutUs: 5_000_000,
+      token: null,
+      key: `key ${n % 100}`,
+      value: VALUE,
+      tag: null,
+    },
+  }),
+  sizes: MAJORITY_SIZES,
+  theory: {
+    messages: { formula: '4(n − 1)', of: (members) => 4 * (members - 1) },
+    delays: 4,
+    tolerates: 'f of 2f + 1 stop',
+  },
+};
+
+export const CONTESTANTS = [RAFT, PAXOS, PBFT, REGISTERS] as readonly Contestant[];

@@ -1,0 +1,193 @@
+/** Orders of messages, crashes and lost writes that a reader of the protocol is afraid of. */
+import { describe, expect, it } from 'vitest';
+import { text, utf8 } from '../../../base/bytes.ts';
+import type { PaxosMessage } from '../../../consensus/paxos/index.ts';
+import { SMALL } from '../store/types.ts';
+import { PaxosCluster, type PaxosClusterOptions } from './study.ts';
+
+const put = (value: string) => ({ type: 'put', key: utf8('k'), value: utf8(value) }) as const;
+const SLOW = { minLatencyUs: 2_000, maxLatencyUs: 6_000 };
+const SEEDS = [1, 2, 3, 4];
+
+function started(options: PaxosClusterOptions): PaxosCluster {
+  const cluster = new PaxosCluster(options);
+  expect(cluster.runUntil(() => cluster.leader() !== 0, 3_000_000)).toBe(true);
+  return cluster;
+}
+
+/** Tries until it succeeds, wherever the leader is. */
+function write(cluster: PaxosCluster, value: string, withinUs = 3_000_000): boolean {
+  let id = 0;
+  return cluster.runUntil(() => {
+    const { type } = cluster.outcome(id);
+    if ((id === 0 || type === 'rejected') && cluster.leader() !== 0) id = cluster.propose(cluster.leader(), put(value));
+    return type === 'applied';
+  }, withinUs);
+}
+
+function read(cluster: PaxosCluster): string {
+  let id = 0;
+  cluster.runUntil(() => {
+    const { type } = cluster.outcome(id);
+    if ((id === 0 || type === 'rejected') && cluster.leader() !== 0) {
+      id = cluster.read(cluster.leader(), { type: 'range', key: utf8('k') });
+    }
+    return type === 'answer';
+  }, 5_000_000);
+  const outcome = cluster.outcome(id);
+  if (outcome.type !== 'answer' || outcome.answer.type !== 'ok' || outcome.answer.response.type !== 'range') return '?';
+  return text(outcome.answer.response.kvs[0]?.value ?? utf8('nothing'));
+}
+
+const carries = (message: PaxosMessage): boolean => message.type === 'accept' && message.entries.length > 0;
+
+describe('on a slow disk', () => {
+  it.each([1, 3])('an acknowledged write survives if all %i members crash at that moment (M3)', (members) => {
+    for (const seed of SEEDS) {
+      const cluster = started({ seed, members, diskSpeed: SLOW });
+      for (const value of ['one', 'two']) {
+        expect(write(cluster, value), `seed ${seed}`).toBe(true);
+        for (const id of cluster.ids) cluster.crash(id);
+        for (const id of cluster.ids) cluster.restart(id);
+        expect(read(cluster), `seed ${seed}`).toBe(value);
+      }
+    }
+  });
+
+  it('a candidate that dies after others have promised, but before its own promise is durable, may use its ballot again (M3)', () => {
+    for (const seed of SEEDS) {
+      const cluster = started({ seed, members: 3, diskSpeed: SLOW });
+      expect(write(cluster, 'kept')).toBe(true);
+      cluster.crash(cluster.leader());
+      let candidate = 0;
+      // Its promises are held back, and come when it asks again in its next life.
+      cluster.filter = (_, to, message) => {
+        if (message.type !== 'promise' || candidate !== 0) return 'deliver';
+        candidate = to;
+        return 'hold';
+      };
+      expect(cluster.runUntil(() => candidate !== 0, 3_000_000)).toBe(true);
+      cluster.crash(candidate);
+      cluster.restart(candidate);
+      cluster.runUntil(() => cluster.member(candidate).status()?.role === 'candidate', 1_000_000);
+      cluster.releaseHeld(2);
+      expect(read(cluster), `seed ${seed}`).toBe('kept');
+      expect(write(cluster, 'later'), `seed ${seed}`).toBe(true);
+    }
+  });
+});
+
+describe('a leader that dies', () => {
+  it('after one other member has accepted an entry leaves open whether it is chosen, but the outcome is the same for all (M4)', () => {
+    for (const seed of SEEDS) {
+      const cluster = started({ seed, members: 3 });
+      expect(write(cluster, 'before')).toBe(true);
+      const leader = cluster.leader();
+      const [lucky = 0, other = 0] = cluster.ids.filter((id) => id !== leader);
+      cluster.filter = (from, to, message) =>
+        from === leader && to === other && carries(message) ? 'drop' : 'deliver';
+      cluster.propose(leader, put('perhaps'));
+      cluster.run(1_000);
+      cluster.crash(leader);
+      cluster.filter = null;
+      const found = read(cluster);
+      expect(['before', 'perhaps']).toContain(found);
+      cluster.restart(leader);
+      cluster.crash(lucky);
+      expect(read(cluster), `seed ${seed}`).toBe(found);
+    }
+  });
+
+  it('is followed by one that must first learn from a member which has compacted its log (M1)', () => {
+    for (const seed of SEEDS) {
+      const cluster = started({ seed, members: 3, ...SMALL });
+      const leader = cluster.leader();
+      const [behind = 0, other = 0] = cluster.ids.filter((id) => id !== leader);
+      cluster.partition([behind], [leader, other]);
+      for (let i = 0; i < 90; i++) expect(write(cluster, `${i}`)).toBe(true);
+      cluster.heal();
+      cluster.crash(leader);
+      expect(read(cluster), `seed ${seed}`).toBe('89');
+      expect(
+        cluster.runUntil(
+          () => cluster.member(behind).status()?.appliedIndex === cluster.invariants.appliedIndex,
+          3_000_000,
+        ),
+      ).toBe(true);
+    }
+  });
+});
+
+describe('leadership', () => {
+  it('is not disturbed by a member that returns after a long absence (M7, R12)', () => {
+    for (const seed of SEEDS) {
+      const cluster = started({ seed, members: 5 });
+      cluster.run(500_000);
+      const leader = cluster.leader();
+      const ballot = cluster.member(leader).status()?.term;
+      const absent = cluster.ids.find((id) => id !== leader) ?? 0;
+      cluster.partition(
+        [absent],
+        cluster.ids.filter((id) => id !== absent),
+      );
+      cluster.run(2_000_000);
+      cluster.heal();
+      cluster.run(500_000);
+      expect(cluster.member(absent).status(), `seed ${seed}`).toMatchObject({ role: 'follower', leader, term: ballot });
+    }
+  });
+
+  it('moves away from a member that everyone hears but that hears nobody (M8, R11)', () => {
+    for (const seed of SEEDS) {
+      const cluster = started({ seed, members: 5 });
+      cluster.run(500_000);
+      const deaf = cluster.leader();
+      for (const id of cluster.ids) if (id !== deaf) cluster.blockOneWay(id, deaf);
+      expect(
+        cluster.runUntil(() => ![0, deaf].includes(cluster.leader()), 3_000_000),
+        `seed ${seed}`,
+      ).toBe(true);
+      expect(write(cluster, 'through'), `seed ${seed}`).toBe(true);
+    }
+  });
+
+  it('is handed over at once, while writes continue (R22)', () => {
+    for (const seed of SEEDS) {
+      const cluster = started({ seed, members: 3, timing: { electionTimeoutUs: 1_000_000 } });
+      cluster.run(500_000);
+      const leader = cluster.leader();
+      const other = cluster.ids.find((id) => id !== leader) ?? 0;
+      const ids: number[] = [];
+      for (let i = 0; i < 60; i++) {
+        ids.push(cluster.propose((i % 3) + 1, put(`${i}`)));
+        if (i === 20) cluster.transferLeadership(leader, other);
+        cluster.run(1_000);
+      }
+      expect(cluster.leader(), `seed ${seed}`).toBe(other);
+      cluster.run(10_000);
+      const outcomes = ids.map((id) => cluster.outcome(id).type);
+      expect(
+        outcomes.filter((type) => type !== 'applied'),
+        `seed ${seed}`,
+      ).toEqual([]);
+    }
+  });
+
+  it('is regained in a higher ballot after a member has promised one to a candidate that is gone (M7)', () => {
+    const cluster = started({ seed: 5, members: 3 });
+    expect(write(cluster, 'before')).toBe(true);
+    const leader = cluster.leader();
+    const [gone = 0, other = 0] = cluster.ids.filter((id) => id !== leader);
+    // Two members miss their leader for a moment, and one of them promises the other one its ballot.
+    cluster.filter = (from, to, message) => {
+      if (message.type === 'prepare') return from === gone && to === other ? 'deliver' : 'drop';
+      return from === leader || message.type === 'promise' ? 'drop' : 'deliver';
+    };
+    const before = cluster.member(leader).status()?.term ?? 0;
+    expect(cluster.runUntil(() => (cluster.member(other).status()?.term ?? 0) > before, 1_000_000)).toBe(true);
+    cluster.crash(gone);
+    cluster.filter = null;
+    expect(write(cluster, 'after')).toBe(true);
+    expect(read(cluster)).toBe('after');
+  });
+});

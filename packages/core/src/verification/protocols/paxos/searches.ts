@@ -1,0 +1,102 @@
+/** What `polder hunt` does with Paxos. */
+import {
+  crash,
+  disk,
+  leaderChurn,
+  leaderReturns,
+  network,
+  partition,
+  pause,
+  rumour,
+} from '../../simulation/faults/index.ts';
+import { consistent } from '../../simulation/search/check.ts';
+import { type Scenario, scenario } from '../../simulation/search/scenario.ts';
+import { counted, type ScenarioOptions, seconds } from '../../simulation/search/spec.ts';
+import {
+  badDisks,
+  type Create,
+  generalSearch,
+  leadershipTransfer,
+  membershipReplaced,
+  membershipStorm,
+  restarts,
+} from '../store/searches.ts';
+import { SMALL, type StoreTypes } from '../store/types.ts';
+import { kv } from '../store/workloads/kv.ts';
+import { type PaxosSimulationOptions, paxos } from './study.ts';
+
+const membersOf =
+  (options: PaxosSimulationOptions): Create =>
+  (members, drawn) =>
+    paxos(members, { ...SMALL, ...drawn, ...options });
+
+/** Returns the general campaign of Paxos, which `polder hunt` runs. */
+export function generalPaxos(
+  options: PaxosSimulationOptions = {},
+  settings: Partial<ScenarioOptions<StoreTypes>> = {},
+): Scenario<StoreTypes> {
+  return generalSearch('paxos', membersOf(options), settings);
+}
+
+/**
+ * Returns a campaign in which members join and leave all the time, several at once, while leaders die and are cut off.
+ */
+export function paxosMembershipStorm(options: PaxosSimulationOptions = {}): Scenario<StoreTypes> {
+  return membershipStorm('paxos-membership-storm', membersOf(options));
+}
+
+/**
+ * Returns a campaign that grows a cluster from one member to five, replaces all five, and shrinks it to one, while the
+ * network and processes fail. The leader decides each step by the present membership.
+ */
+export function paxosMembershipWalk(options: PaxosSimulationOptions = {}): Scenario<StoreTypes> {
+  return membershipReplaced('paxos-membership', membersOf(options));
+}
+
+/**
+ * Returns a campaign in which leaders change all the time, so that entries of one leader turn up after those of the
+ * next (consensus/paxos/SPEC.md, "Order").
+ */
+export function paxosStorm(options: PaxosSimulationOptions = {}): Scenario<StoreTypes> {
+  return scenario<StoreTypes>({
+    name: 'paxos-storm',
+    replicas: (seed, members = seed % 3 === 0 ? 3 : 5) =>
+      paxos(members, { ...SMALL, durable: seed % 2 === 0, ...options }),
+    clients: 4,
+  })
+    .workload(kv.registers({ keys: 2 }))
+    .faults(
+      partition(),
+      network.any(),
+      crash(),
+      leaderChurn(),
+      leaderReturns(),
+      disk.slow(),
+      rumour(),
+      pause(),
+      leadershipTransfer(),
+    )
+    .sometimes('what was chosen came too late', counted('late'))
+    .eventually('all members come to rest and agree', { withinUs: seconds(10) })
+    .check(consistent());
+}
+
+/** Returns a campaign in which all members restart at the same moment, and others join. */
+export function paxosRestarts(options: PaxosSimulationOptions = {}): Scenario<StoreTypes> {
+  return restarts('paxos-restarts', membersOf(options));
+}
+
+/** Returns a campaign in which disks hang, rot and get lost, and the members repair themselves. */
+export function paxosBadDisks(options: PaxosSimulationOptions = {}): Scenario<StoreTypes> {
+  return badDisks('paxos-bad-disks', membersOf(options));
+}
+
+/** The scenarios of `polder hunt`, by name. */
+export const PAXOS_SEARCHES = {
+  paxos: generalPaxos,
+  'paxos-bad-disks': paxosBadDisks,
+  'paxos-membership': paxosMembershipWalk,
+  'paxos-membership-storm': paxosMembershipStorm,
+  'paxos-restarts': paxosRestarts,
+  'paxos-storm': paxosStorm,
+};

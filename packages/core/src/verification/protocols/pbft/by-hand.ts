@@ -1,0 +1,289 @@
+/** Lets a test control PBFT members step by step: each message, disk and clock moves only when the test says so. */
+import { ByteReader, encoded, text } from '../../../base/bytes.ts';
+import { contentOf } from '../../../consensus/pbft/codec.ts';
+import type { PbftEffect } from '../../../consensus/pbft/contract.ts';
+import {
+  decodePbftRecord,
+  encodePbftRecord,
+  PBFT_RULES,
+  Pbft,
+  type PbftMessage,
+  type PbftOptions,
+  type PbftRules,
+  type Reply,
+  type Request,
+  readPbftMessage,
+  writePbftMessage,
+} from '../../../consensus/pbft/index.ts';
+import { Proofs } from '../../../consensus/pbft/proofs.ts';
+import { Snapshot } from '../../../consensus/pbft/snapshot.ts';
+import { sealsOf } from './frames.ts';
+import { operationOf, RegisterStore } from './register-store.ts';
+
+export const MS = 1_000;
+/** ID of the first client. */
+export const CLIENT = 1_000;
+
+const PART_BYTES = 64;
+
+type Send = Extract<PbftEffect, { type: 'send' | 'reply' }>;
+
+export interface Flight {
+  readonly from: number;
+  readonly to: number;
+  readonly message: PbftMessage;
+}
+
+interface Member {
+  pbft: Pbft;
+  /** Records that are durable. */
+  log: Uint8Array[];
+  unsynced: { readonly mark: number; readonly bytes: Uint8Array }[];
+  held: Send[];
+  alive: boolean;
+  /** Digests of the batches that this life has executed, by sequence number. */
+  executed: Map<number, string>;
+}
+
+export interface PbftClusterSettings extends Partial<Omit<PbftOptions, 'rules' | 'member' | 'members'>> {
+  readonly rules?: Partial<PbftRules>;
+  /** Members that run none of our code. The test speaks for them. */
+  readonly liars?: readonly number[];
+  /** The list of all members that this one is started with. */
+  readonly listOf?: (id: number) => readonly number[];
+}
+
+/** A PBFT cluster that a test controls step by step. */
+export class PbftCluster {
+  readonly ids: readonly number[];
+  readonly replies: Reply[] = [];
+  readonly members = new Map<number, Member>();
+  /** Every request that a member executed, with its result, in order. */
+  readonly executions: {
+    readonly member: number;
+    readonly client: number;
+    readonly timestamp: number;
+    readonly result: string;
+  }[] = [];
+  /** Return true to lose a message. */
+  cut: (from: number, to: number, message: PbftMessage) => boolean = () => false;
+  /** Return true to hold a message in `kept` until the test releases it. */
+  keep: (from: number, to: number, message: PbftMessage) => boolean = () => false;
+  kept: Flight[] = [];
+  /** Messages that reached the members in `liars`. */
+  heard: Flight[] = [];
+  /** Members whose disks do not complete any write. */
+  readonly slow = new Set<number>();
+  nowUs = 0;
+  /** Called after a member has handled a message, or with null a timer. */
+  onHandled: (member: number, input: Omit<Flight, 'to'> | null) => void = () => {};
+  readonly #settings: PbftClusterSettings;
+  #flights: Flight[] = [];
+
+  constructor(size: number, settings: PbftClusterSettings = {}) {
+    this.#settings = settings;
+    this.ids = Array.from({ length: size }, (_, i) => i + 1);
+    for (const id of this.ids) if (!this.#isLiar(id)) this.start(id);
+    this.run(1);
+  }
+
+  /** Returns what a faulty member can sign with: only its own key. */
+  proofs(member: number, rules: Partial<PbftRules> = {}): Proofs {
+    const seals = sealsOf(member);
+    const window = this.#settings.shape?.window ?? 16;
+    return new Proofs({ member, members: this.ids, seals, window, rules: { ...PBFT_RULES, ...rules } });
+  }
+
+  pbft(id: number): Pbft {
+    return this.#member(id).pbft;
+  }
+
+  status(id: number): ReturnType<Pbft['status']> {
+    return this.pbft(id).status();
+  }
+
+  digestAt(id: number, sequence: number): string | null {
+    return this.#member(id).executed.get(sequence) ?? null;
+  }
+
+  /** Returns the digest that the member's checkpoint would give to its present state. */
+  stateDigest(id: number): string {
+    return new Snapshot(this.status(id).executed, this.pbft(id).state(), PART_BYTES, sealsOf(id)).digest;
+  }
+
+  /** Starts a member with what its disk holds. */
+  start(id: number): void {
+    const log = this.members.get(id)?.log ?? [];
+    const { rules, liars: _, listOf = () => this.ids, shape, timing, ...settings } = this.#settings;
+    const pbft = new Pbft(
+      {
+        seals: sealsOf(id),
+        service: new RegisterStore(),
+        shape: { checkpointEvery: 4, window: 16, partBytes: PART_BYTES, ...shape },
+        timing: { viewTimeoutUs: 400 * MS, statusUs: 50 * MS, ...timing },
+        ...settings,
+        member: id,
+        members: listOf(id),
+        rules: { ...PBFT_RULES, ...rules },
+      },
+      { put: (effect) => this.#onEffect(id, effect) },
+    );
+    this.members.set(id, { pbft, log, unsynced: [], held: [], alive: true, executed: new Map() });
+    pbft.step(this.nowUs, { type: 'start', records: log.map(decodePbftRecord) });
+    this.#settle(id);
+  }
+
+  /** The member loses power. */
+  crash(id: number): void {
+    this.#member(id).alive = false;
+  }
+
+  /** Tells these members that their connection to a peer has closed. */
+  close(peer: number, at: readonly number[]): void {
+    for (const id of at) this.pbft(id).step(this.nowUs, { type: 'unreachable', peer });
+  }
+
+  wipe(id: number): void {
+    this.#member(id).alive = false;
+    this.#member(id).log = [];
+  }
+
+  request(client: number, timestamp: number, key: string, value: number | null): Request {
+    const operation = operationOf({ f: value === null ? 'read' : 'write', key, value });
+    const unsigned = { type: 'request', client, timestamp, operation } as const;
+    return { ...unsigned, signature: sealsOf(client).sign(contentOf(unsigned)) };
+  }
+
+  /** Delivers a message to a member now, whoever sent it. */
+  hand(to: number, message: PbftMessage, from = 0): void {
+    const member = this.#member(to);
+    if (!member.alive) return;
+    member.pbft.step(this.nowUs, { type: 'receive', from, message: throughBytes(message) as PbftMessage });
+    member.pbft.step(this.nowUs, { type: 'flush' });
+    this.#settle(to);
+    this.onHandled(to, { from, message });
+  }
+
+  /** Delivers a message to all running members, or to these. */
+  tell(message: PbftMessage, to: readonly number[] = this.ids, from = 0): void {
+    for (const id of to) if (this.members.has(id)) this.hand(id, message, from);
+  }
+
+  /** Returns how many different members have given each result. */
+  answers(client: number, timestamp: number): Map<string, number> {
+    const by = new Map<string, Set<number>>();
+    for (const reply of this.replies) {
+      if (reply.client !== client || reply.timestamp !== timestamp) continue;
+      const result = text(reply.result);
+      by.set(result, (by.get(result) ?? new Set()).add(reply.member));
+    }
+    return new Map([...by].map(([result, members]) => [result, members.size]));
+  }
+
+  /** Lets time pass. Everything that is sent in the meantime arrives. */
+  run(us: number): void {
+    const endUs = this.nowUs + us;
+    this.deliver();
+    for (;;) {
+      const alive = [...this.members].filter(([, member]) => member.alive);
+      const nextUs = Math.min(...alive.map(([, { pbft }]) => pbft.deadlineUs()));
+      if (nextUs > endUs) break;
+      this.nowUs = Math.max(this.nowUs, nextUs);
+      for (const [id, { pbft }] of alive) {
+        if (pbft.deadlineUs() > this.nowUs) continue;
+        pbft.step(this.nowUs, { type: 'tick' });
+        pbft.step(this.nowUs, { type: 'flush' });
+        this.#settle(id);
+        this.onHandled(id, null);
+      }
+      this.deliver();
+    }
+    this.nowUs = endUs;
+  }
+
+  deliver(): void {
+    while (this.#flights.length > 0) {
+      const flights = this.#flights;
+      this.#flights = [];
+      for (const flight of flights) this.#arrive(flight);
+    }
+  }
+
+  release(): void {
+    this.#flights.push(...this.kept);
+    this.kept = [];
+    this.deliver();
+  }
+
+  sync(id: number): void {
+    this.slow.delete(id);
+    this.#settle(id);
+    this.deliver();
+  }
+
+  #isLiar(id: number): boolean {
+    return this.#settings.liars?.includes(id) === true;
+  }
+
+  #arrive(flight: Flight): void {
+    const { from, to, message } = flight;
+    if (this.#isLiar(to)) this.heard.push(flight);
+    else this.hand(to, message, from);
+  }
+
+  #onEffect(id: number, effect: PbftEffect): void {
+    const member = this.members.get(id);
+    switch (effect.type) {
+      case 'persist':
+        return void member?.unsynced.push({ mark: effect.mark, bytes: encodePbftRecord(effect.record) });
+      case 'executed':
+        member?.executed.set(effect.sequence, effect.digest);
+        for (const { client, timestamp, result } of effect.requests)
+          this.executions.push({ member: id, client, timestamp, result: text(result) });
+        return;
+      case 'send':
+      case 'reply':
+        return void member?.held.push(effect);
+      default:
+        return effect satisfies never;
+    }
+  }
+
+  /** Completes the member's writes unless its disk is slow, and sends the messages that waited for them. */
+  #settle(id: number): void {
+    const member = this.#member(id);
+    while (member.alive && !this.slow.has(id) && member.unsynced.length > 0) {
+      const written = member.unsynced;
+      for (const { bytes } of written) {
+        if (decodePbftRecord(bytes).type === 'image') member.log = [];
+        member.log.push(bytes);
+      }
+      member.unsynced = [];
+      member.pbft.step(this.nowUs, { type: 'persisted', mark: written.at(-1)?.mark ?? 0 });
+    }
+    const [first] = member.unsynced;
+    const free = member.held.filter(({ after }) => first === undefined || after < first.mark);
+    member.held = member.held.filter((send) => !free.includes(send));
+    for (const effect of free) {
+      if (effect.type === 'reply') this.replies.push(effect.reply);
+      else this.#send({ from: id, to: effect.to, message: effect.message });
+    }
+  }
+
+  #send(flight: Flight): void {
+    const { from, to, message } = flight;
+    if (this.cut(from, to, message)) return;
+    if (this.keep(from, to, message)) this.kept.push(flight);
+    else this.#flights.push(flight);
+  }
+
+  #member(id: number): Member {
+    const member = this.members.get(id);
+    if (member === undefined) throw new Error(`there is no member ${id}`);
+    return member;
+  }
+}
+
+function throughBytes(message: PbftMessage): PbftMessage | Reply {
+  return readPbftMessage(new ByteReader(encoded((writer) => writePbftMessage(writer, message))));
+}

@@ -1,0 +1,72 @@
+import { describe, expect, it } from 'vitest';
+import { text, utf8 } from '../../../base/bytes.ts';
+import { contentOf } from '../../../consensus/pbft/codec.ts';
+import { PbftClient, type Reply, type Request } from '../../../consensus/pbft/index.ts';
+import { CLIENT, MS } from './by-hand.ts';
+import { sealsOf } from './frames.ts';
+
+function newClient() {
+  const sent: { to: number; request: Request }[] = [];
+  const results: string[] = [];
+  const client = new PbftClient({
+    client: CLIENT,
+    members: [1, 2, 3, 4],
+    seals: sealsOf(CLIENT),
+    firstTimestamp: 10,
+    retryUs: 100 * MS,
+    send: (to, request) => sent.push({ to, request }),
+    onResult: (result) => results.push(text(result)),
+  });
+  const reply = (member: number, result: string, more: Partial<Reply> = {}): void => {
+    const unsigned = { type: 'reply', member, view: 2, client: CLIENT, timestamp: 10, result: utf8(result) } as const;
+    client.onReply({ ...unsigned, signature: sealsOf(member).sign(contentOf(unsigned)), ...more });
+  };
+  return { client, sent, results, reply };
+}
+
+describe('a client of PBFT (§4.1)', () => {
+  it('asks the new primary at once when it learns of a later view, and only once (PB27)', () => {
+    const { client, sent } = newClient();
+    client.follow(1);
+    client.ask(0, utf8('question'));
+    for (const view of [0, 1, 2, 2]) client.follow(view);
+    expect(sent.map(({ to }) => to)).toEqual([2, 3]);
+  });
+
+  it('believes a result that f + 1 members gave, and counts each member once (B9, PB20)', () => {
+    const { client, results, reply } = newClient();
+    client.ask(0, utf8('question'));
+    reply(4, 'false');
+    reply(4, 'false');
+    reply(3, 'false', { signature: new Uint8Array(8) });
+    reply(9, 'false');
+    reply(1, 'true');
+    expect(results).toEqual([]);
+    reply(2, 'true');
+    expect(results).toEqual(['true']);
+    expect(client.idle).toBe(true);
+  });
+
+  it('ignores a reply to another request (PB20)', () => {
+    const { client, results, reply } = newClient();
+    client.ask(0, utf8('question'));
+    reply(1, 'true');
+    reply(2, 'true', { timestamp: 9 });
+    expect(results).toEqual([]);
+  });
+
+  it('asks the primary of the last view that it knows, then everybody, and again after twice the time', () => {
+    const { client, sent, reply } = newClient();
+    client.ask(0, utf8('question'));
+    expect(sent.map(({ to }) => to)).toEqual([1]);
+    client.onTick(99 * MS);
+    client.onTick(100 * MS);
+    expect(sent.map(({ to }) => to)).toEqual([1, 1, 2, 3, 4]);
+    expect(client.deadlineUs).toBe(300 * MS);
+    reply(1, 'true');
+    reply(2, 'true');
+    expect(client.deadlineUs).toBe(Number.POSITIVE_INFINITY);
+    client.ask(300 * MS, utf8('another'));
+    expect(sent.at(-1)).toMatchObject({ to: 3, request: { timestamp: 11 } });
+  });
+});

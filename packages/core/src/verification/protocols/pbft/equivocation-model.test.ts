@@ -1,0 +1,48 @@
+import { describe, expect, it } from 'vitest';
+import { explore } from '../../explore/index.ts';
+import { EquivocationModel, type EquivocationOptions } from './equivocation-model.ts';
+
+const FIRST_VIEW: EquivocationOptions = { viewChange: false };
+
+describe('PBFT, every order of events with a primary that proposes two batches', () => {
+  it('correct members execute the same batch in the first view (PB2)', () => {
+    const found = explore(new EquivocationModel(FIRST_VIEW));
+    expect(found).toMatchObject({ complete: true, violation: null, states: 193, unreached: [] });
+  });
+
+  it('a quorum of 2f members is found out (PB4)', () => {
+    const { violation } = explore(
+      new EquivocationModel({ ...FIRST_VIEW, rules: { quorum: (_, faults) => 2 * faults } }),
+    );
+    expect(violation?.property).toBe('Agreement');
+    expect(violation?.described).toHaveLength(4);
+  });
+
+  it('votes that arrive one by one lead to nothing that votes arriving together do not lead to', () => {
+    const outcomes = (options: EquivocationOptions, maxStates: number): Set<string> => {
+      const seen = new Set<string>();
+      const model = new EquivocationModel(options);
+      const collects = {
+        name: '',
+        sentence: '',
+        holds: (state: Parameters<typeof model.outcome>[0]) => !!seen.add(model.outcome(state)),
+      };
+      explore(
+        {
+          initial: () => model.initial(),
+          actions: (state) => model.actions(state),
+          next: (state, action) => model.next(state, action),
+          encode: (state) => model.encode(state),
+          describe: (action) => model.describe(action),
+          always: [collects],
+        },
+        { maxStates },
+      );
+      return seen;
+    };
+    const together = outcomes(FIRST_VIEW, 1_000);
+    const singly = outcomes({ ...FIRST_VIEW, votes: 'singly' }, 10_000);
+    expect(singly.size).toBeGreaterThan(20);
+    expect([...singly].filter((outcome) => !together.has(outcome))).toEqual([]);
+  });
+});

@@ -1,0 +1,312 @@
+/**
+ * Everything that three correct members can do with one request, while the primary of the first view proposes two batches for one number
+ * and then votes for both. `explore` visits each state (consensus/pbft/SPEC.md says within which bounds).
+ */
+import { defined } from '../../../base/assert.ts';
+import { ByteReader, encoded } from '../../../base/bytes.ts';
+import { contentOf } from '../../../consensus/pbft/codec.ts';
+import {
+  PBFT_RULES,
+  Pbft,
+  type PbftEffect,
+  type PbftMessage,
+  type PbftRules,
+  type Request,
+  type ViewChange,
+  type Vote,
+  writePbftMessage,
+} from '../../../consensus/pbft/index.ts';
+import { Proofs } from '../../../consensus/pbft/proofs.ts';
+import type { Goal, Model, Property } from '../../explore/index.ts';
+import { byteKey, Interned } from '../../explore/interned.ts';
+import { sealsOf } from './frames.ts';
+import { operationOf, RegisterStore } from './register-store.ts';
+
+const LIAR = 1;
+const CORRECT = [2, 3, 4];
+const MEMBERS = [LIAR, ...CORRECT];
+const CLIENT = 1_000;
+/** The only sequence number that is explored. */
+const SEQUENCE = 1;
+const WINDOW = 8;
+/** All time-outs have always passed, so no clock moves. */
+const TIMING = { viewTimeoutUs: 0, longestTimeoutUs: 0, statusUs: 0 };
+
+export interface EquivocationOptions {
+  readonly rules?: Partial<PbftRules>;
+  /** Whether members may ask for the second view. Default: yes. */
+  readonly viewChange?: boolean;
+  /** `together` (default): equal votes arrive when they complete a quorum. `singly`: each arrives at any time, which shows nothing else. */
+  readonly votes?: 'together' | 'singly';
+}
+
+interface Local {
+  readonly saved: Uint8Array;
+  readonly view: number;
+  /** The digest of the batch that was executed, if any. */
+  readonly executed: string | null;
+  /** What this member has said, by number. */
+  readonly said: readonly number[];
+  /** The view changes that it knows and may still need. */
+  readonly changes: readonly number[];
+}
+
+export interface EquivocationState {
+  /** The state of each correct member, by number. */
+  readonly locals: readonly number[];
+  /** What correct members have said, by number. Everybody may hear it at any time, or never. */
+  readonly said: readonly number[];
+}
+
+/** Messages, by number, arrive at a correct member. Its time-out passes if there are none. */
+export interface EquivocationAction {
+  readonly member: number;
+  readonly messages: readonly number[];
+}
+
+interface Step {
+  readonly local: number;
+  readonly said: readonly number[];
+}
+
+export class EquivocationModel implements Model<EquivocationState, EquivocationAction> {
+  readonly always: readonly Property<EquivocationState>[];
+  readonly sometimes: readonly Goal<EquivocationState>[];
+  readonly #options: EquivocationOptions;
+  readonly #rules: PbftRules;
+  readonly #liar: Proofs;
+  readonly #locals = new Interned<Local>();
+  readonly #messages = new Interned<PbftMessage>();
+  /** What the liar can always say. */
+  readonly #lies: readonly number[];
+  readonly #steps = new Map<string, Step>();
+  readonly #viewChanges = new Map<string, readonly number[]>();
+
+  constructor(options: EquivocationOptions = {}) {
+    this.#options = options;
+    this.#rules = { ...PBFT_RULES, ...options.rules };
+    this.#liar = new Proofs({
+      member: LIAR,
+      members: MEMBERS,
+      seals: sealsOf(LIAR),
+      window: WINDOW,
+      rules: this.#rules,
+    });
+    this.#lies = [[request()], []].flatMap((batch) => this.#liesAbout(batch)).map((lie) => this.#numberOf(lie));
+    this.always = [
+      {
+        name: 'Agreement',
+        sentence: (state) => {
+          const done = this.#executed(state).map((digest, i) => `member ${CORRECT[i]} executed ${digest ?? 'nothing'}`);
+          return `correct members executed different batches at one number: ${done.join(', ')}`;
+        },
+        holds: (state) => new Set(this.#executed(state).filter((digest) => digest !== null)).size <= 1,
+      },
+    ];
+    const isReached = (view: number, batch: readonly Request[]) => (state: EquivocationState) =>
+      state.locals.some((local) => {
+        const { executed, view: at } = this.#locals.at(local);
+        return at === view && executed === this.#liar.digestOf(batch);
+      });
+    this.sometimes = [
+      { name: 'the request is executed in the first view', reached: isReached(0, [request()]) },
+      { name: 'the other batch is executed in the first view', reached: isReached(0, []) },
+      ...(options.viewChange === false
+        ? []
+        : [
+            { name: 'the request is executed in the second view', reached: isReached(1, [request()]) },
+            { name: 'the other batch is executed in the second view', reached: isReached(1, []) },
+          ]),
+    ];
+  }
+
+  initial(): readonly EquivocationState[] {
+    const asked = this.#numberOf(request());
+    const locals = CORRECT.map((member) => this.#step(member, null, [asked]).local);
+    return [{ locals, said: [] }];
+  }
+
+  actions({ locals, said }: EquivocationState): readonly EquivocationAction[] {
+    const all = [...this.#lies, ...said, ...this.#viewChangesOfLiar(said)];
+    return CORRECT.flatMap((member, i) => {
+      const arrivals = this.#arrivals(all.filter((message) => this.#senderOf(message) !== member));
+      const { view } = this.#locals.at(defined(locals[i], 'each member has a state'));
+      if (this.#options.viewChange !== false && view === 0) arrivals.push([]);
+      return arrivals.map((messages) => ({ member, messages }));
+    });
+  }
+
+  next(state: EquivocationState, { member, messages }: EquivocationAction): EquivocationState | null {
+    const place = CORRECT.indexOf(member);
+    const before = defined(state.locals[place], 'each member has a state');
+    const { local, said } = this.#step(member, before, messages);
+    const news = said.filter((message) => !state.said.includes(message));
+    const isSilent = news.length === 0 && this.#locals.at(local).executed === this.#locals.at(before).executed;
+    // A vote that completes no quorum can as well arrive later, together with those that do.
+    const mayWait = this.#options.votes !== 'singly' && messages.some((message) => this.#isVote(message));
+    if (local === before || (isSilent && mayWait)) return null;
+    const locals = state.locals.map((each, i) => (i === place ? local : each));
+    return { locals, said: [...state.said, ...news].sort((a, b) => a - b) };
+  }
+
+  encode({ locals, said }: EquivocationState): number[] {
+    return [...locals, ...said];
+  }
+
+  describe({ member, messages }: EquivocationAction): string {
+    if (messages.length === 0) return `member ${member} asks for another primary`;
+    const heard = messages.map((message) => this.#messages.at(message));
+    const senders = messages.map((message) => this.#senderOf(message)).join(', ');
+    const digest = heard.map((message) => ('digest' in message ? ` for ${message.digest}` : ''))[0] ?? '';
+    return `member ${member} receives ${heard[0]?.type}${digest} from ${senders}`;
+  }
+
+  /** What can be seen of a state from outside: what was said and executed. */
+  outcome(state: EquivocationState): string {
+    const said = state.said.map((message) => keyOf(this.#messages.at(message))).sort();
+    return JSON.stringify([said, this.#executed(state)]);
+  }
+
+  #executed({ locals }: EquivocationState): (string | null)[] {
+    return locals.map((local) => this.#locals.at(local).executed);
+  }
+
+  #numberOf(message: PbftMessage): number {
+    return this.#messages.numberOf(keyOf(message), () => message);
+  }
+
+  #isVote(message: number): boolean {
+    const { type } = this.#messages.at(message);
+    return type === 'prepare' || type === 'commit';
+  }
+
+  #senderOf(message: number): number {
+    const said = this.#messages.at(message);
+    return 'member' in said ? said.member : LIAR;
+  }
+
+  #liesAbout(batch: readonly Request[]): PbftMessage[] {
+    const digest = this.#liar.digestOf(batch);
+    const vote = (type: Vote['type'], view: number): Vote =>
+      this.#liar.sign<Vote>({ type, member: LIAR, view, sequence: SEQUENCE, digest });
+    const later = this.#options.viewChange === false ? [] : [vote('prepare', 1), vote('commit', 1)];
+    return [{ type: 'proposal', prePrepare: vote('prePrepare', 0), batch }, vote('commit', 0), ...later];
+  }
+
+  /** The liar says that it has prepared nothing, or either batch if it can prove that. */
+  #viewChangesOfLiar(said: readonly number[]): readonly number[] {
+    if (this.#options.viewChange === false) return [];
+    const heard = said.map((message) => this.#messages.at(message));
+    const prepares = heard.filter((message): message is Vote => message.type === 'prepare' && message.view === 0);
+    const key = prepares.map(({ member, digest }) => `${member} ${digest}`).join();
+    const known = this.#viewChanges.get(key);
+    if (known !== undefined) return known;
+    const proposals = this.#lies.flatMap((lie) => {
+      const message = this.#messages.at(lie);
+      return message.type === 'proposal' ? [message.prePrepare] : [];
+    });
+    const certificates = proposals.flatMap((proposal) => this.#liar.prepared(proposal, prepares) ?? []);
+    const changes = [[], ...certificates.map((certificate) => [certificate])].map((prepared) => {
+      const account = { view: 1, stable: 0, proof: [], prepared };
+      return this.#numberOf(this.#liar.sign<ViewChange>({ type: 'viewChange', member: LIAR, ...account }));
+    });
+    this.#viewChanges.set(key, changes);
+    return changes;
+  }
+
+  /** Returns the messages that arrive at once: equal votes together, others alone. */
+  #arrivals(messages: readonly number[]): (readonly number[])[] {
+    if (this.#options.votes === 'singly') return messages.map((message) => [message]);
+    const groups = new Map<string, number[]>();
+    for (const message of messages) {
+      const said = this.#messages.at(message);
+      const isVote = said.type === 'prepare' || said.type === 'commit';
+      const name = isVote ? `${said.type} ${said.view} ${said.digest}` : `${message}`;
+      groups.set(name, [...(groups.get(name) ?? []), message]);
+    }
+    return [...groups.values()];
+  }
+
+  /** Lets a member take messages, or its time-out if there are none. `before` is null at its start. */
+  #step(member: number, before: number | null, messages: readonly number[]): Step {
+    const key = `${member} ${before} ${messages.join()}`;
+    const known = this.#steps.get(key) ?? this.#compute(member, before, messages);
+    this.#steps.set(key, known);
+    return known;
+  }
+
+  #compute(member: number, before: number | null, messages: readonly number[]): Step {
+    const effects: PbftEffect[] = [];
+    const pbft = new Pbft(
+      {
+        member,
+        members: MEMBERS,
+        seals: sealsOf(member),
+        service: new RegisterStore(),
+        timing: TIMING,
+        shape: { checkpointEvery: WINDOW / 2, window: WINDOW, partBytes: 64 },
+        rules: this.#rules,
+      },
+      { put: (effect) => effects.push(effect) },
+    );
+    const known = before === null ? null : this.#locals.at(before);
+    if (known === null) pbft.step(0, { type: 'start', records: [] });
+    else pbft.load(new ByteReader(known.saved));
+    for (const message of messages) pbft.step(0, { type: 'receive', from: 0, message: this.#messages.at(message) });
+    pbft.step(0, { type: messages.length === 0 ? 'tick' : 'flush' });
+    for (let synced = 0; synced < effects.length; ) {
+      const mark = Math.max(0, ...effects.map((effect) => (effect.type === 'persist' ? effect.mark : 0)));
+      synced = effects.length;
+      pbft.step(0, { type: 'persisted', mark });
+    }
+    const said = new Set<number>();
+    let executed = known?.executed ?? null;
+    for (const effect of effects) {
+      if (effect.type === 'executed' && effect.sequence === SEQUENCE) executed = effect.digest;
+      if (effect.type === 'send' && isCarried(effect.message)) said.add(this.#numberOf(effect.message));
+    }
+    const { view, active, primary } = pbft.status();
+    const needsChanges = view === 0 || (primary === member && !active);
+    const heard = messages.filter((message) => this.#messages.at(message).type === 'viewChange');
+    const changes = needsChanges ? united(known?.changes ?? [], heard) : [];
+    const local = {
+      saved: encoded((writer) => pbft.save(writer)),
+      view,
+      executed,
+      said: united(known?.said ?? [], [...said]),
+      changes,
+    };
+    const summary =
+      this.#options.votes === 'singly' ? byteKey(local.saved) : `${local.said} ${changes} ${view} ${active}`;
+    return { local: this.#locals.numberOf(`${member} ${executed} ${summary}`, () => local), said: [...said] };
+  }
+}
+
+function united(some: readonly number[], others: readonly number[]): readonly number[] {
+  return [...new Set([...some, ...others])].sort((a, b) => a - b);
+}
+
+/** Lost messages are not sent again, and nothing after the first number is explored. */
+function isCarried(message: PbftMessage): boolean {
+  if (message.type === 'prepare' || message.type === 'commit') return message.sequence === SEQUENCE;
+  return message.type === 'viewChange' || message.type === 'newView';
+}
+
+function request(): Request {
+  const unsigned = {
+    type: 'request',
+    client: CLIENT,
+    timestamp: 1,
+    operation: operationOf({ f: 'write', key: 'x', value: 1 }),
+  } as const;
+  return { ...unsigned, signature: sealsOf(CLIENT).sign(contentOf(unsigned)) };
+}
+
+/** Which members have signed a certificate makes no difference, so view changes and new views count as equal if they prove the same. */
+function keyOf(message: PbftMessage): string {
+  const digests = (votes: readonly Vote[]): string => votes.map(({ digest }) => digest).join();
+  if (message.type === 'viewChange')
+    return `${message.type} ${message.member} ${digests(message.prepared.map(({ prePrepare }) => prePrepare))}`;
+  if (message.type === 'newView') return `${message.type} ${digests(message.prePrepares)}`;
+  return byteKey(encoded((writer) => writePbftMessage(writer, message)));
+}

@@ -1,0 +1,87 @@
+/** How simulated members encode and sign what they say. */
+import { ByteReader, ByteWriter, encoded } from '../../../base/bytes.ts';
+import { PolderError } from '../../../base/error.ts';
+import {
+  PBFT_MESSAGE_TYPES,
+  type PbftMessage,
+  type Reply,
+  readPbftMessage,
+  type Seals,
+  writePbftMessage,
+} from '../../../consensus/pbft/index.ts';
+import { hashOf, RollingHash } from '../../simulation/world/rolling-hash.ts';
+
+/** The place of frames that are no message. A kind's place decides the fate of its frames, so this one never moves. */
+const NOISE = 13;
+
+/** The kinds of frames in traces and pictures. */
+export const PBFT_FRAMES = {
+  frameKinds: [...PBFT_MESSAGE_TYPES.slice(0, NOISE), 'noise', ...PBFT_MESSAGE_TYPES.slice(NOISE)],
+  kindOf: (frame: Uint8Array): number => {
+    const type = frame[0] ?? 0;
+    if (type < NOISE) return type;
+    return type < PBFT_MESSAGE_TYPES.length ? type + 1 : NOISE;
+  },
+};
+
+export function encodedMessage(message: PbftMessage | Reply): Uint8Array {
+  return encoded((writer) => writePbftMessage(writer, message));
+}
+
+/** Returns the reply in a frame, or null if the frame is for the member on the same machine or is malformed. */
+export function replyIn(frame: Uint8Array): Reply | null {
+  const message = readableIn(frame);
+  return message?.type === 'reply' ? message : null;
+}
+
+/** Returns the message in a frame, or null if the frame is malformed. */
+export function readableIn(frame: Uint8Array): PbftMessage | Reply | null {
+  try {
+    return decoded(frame);
+  } catch (error) {
+    if (error instanceof PolderError) return null;
+    throw error;
+  }
+}
+
+export function decoded(frame: Uint8Array): PbftMessage | Reply {
+  return readPbftMessage(new ByteReader(frame));
+}
+
+/**
+ * Creates stand-ins for hashes and signatures, which are quick and the same in every run. They sign only for one
+ * signer, so a lying member cannot sign for others.
+ */
+
+const SIGNATURE_BYTES = 8;
+
+export function sealsOf(signer: number): Seals {
+  return {
+    digest: hashOf,
+    sign: (bytes) => signatureOf(signer, bytes),
+    verify: (by, bytes, signature) => signature.length === SIGNATURE_BYTES && hashBy(by, bytes).isSavedIn(signature),
+  };
+}
+
+function signatureOf(signer: number, bytes: Uint8Array): Uint8Array {
+  const writer = new ByteWriter(SIGNATURE_BYTES);
+  hashBy(signer, bytes).save(writer);
+  return writer.finish();
+}
+
+function hashBy(signer: number, bytes: Uint8Array): RollingHash {
+  const hash = new RollingHash();
+  // The signer's key.
+  hash.add(signer);
+  hash.add(0x5ea1);
+  hash.addBytes(bytes);
+  return hash;
+}
+
+/** Returns an invalid signature. */
+export function scribble(word: number): Uint8Array {
+  const writer = new ByteWriter(8);
+  writer.u32(word);
+  writer.u32(word ^ 0x5ea1);
+  return new ByteReader(writer.finish()).raw(8);
+}

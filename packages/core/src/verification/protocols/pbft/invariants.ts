@@ -1,0 +1,151 @@
+/** Checks what correct members say and do, whatever the others do. */
+
+import { text } from '../../../base/bytes.ts';
+import { type Archive, Archived } from '../../../consensus/codecs.ts';
+import { PBFT_MESSAGE_TYPES, type PbftMessage, type Reply, type Vote } from '../../../consensus/pbft/index.ts';
+import type { PbftHostOptions, PbftHostStatus } from '../../../driver/pbft/host.ts';
+import { jsonMap, jsonSet } from '../../simulation/json-codecs.ts';
+import { decoded } from './frames.ts';
+
+type Executed = Parameters<NonNullable<PbftHostOptions['onExecuted']>>[0];
+
+const COUNTED = ['executed', 'views', 'checkpoints', 'transfers', 'lies', 'answers', 'malformedFrames'] as const;
+type Counted = (typeof COUNTED)[number];
+/** What a member counts by itself in each life. */
+const PER_LIFE = ['views', 'checkpoints', 'transfers', 'malformedFrames', 'lies'] as const satisfies readonly Counted[];
+/** The first bytes of frames that contain votes. */
+const VOTES: ReadonlySet<number> = new Set(
+  (['proposal', 'prepare', 'commit', 'newView'] as const).map((type) => PBFT_MESSAGE_TYPES.indexOf(type)),
+);
+
+export class PbftInvariants extends Archived {
+  readonly #violated: (rule: string, sentence: string) => void;
+  readonly #window: number;
+  #counts = new Map<Counted, number>(COUNTED.map((name) => [name, 0]));
+  /** The digest of the batch that correct members executed at each sequence number. */
+  #batches = new Map<number, string>();
+  /** For each request, by client and timestamp: where it was executed, and with what result. */
+  #requests = new Map<string, { readonly sequence: number; readonly result: string }>();
+  /** The digest that each member has signed, by member, kind, view and sequence number. */
+  #said = new Map<string, string>();
+  /** Members that lie or whose disk is damaged. */
+  #faulty: Set<number>;
+  /** The frame that was checked last, because most frames go to all other members. */
+  #checked: Uint8Array | null = null;
+  /** What each member's present life has counted. */
+  #lives = new Map<number, Partial<Record<Counted, number>>>();
+
+  constructor(violated: (rule: string, sentence: string) => void, liars: readonly number[], window: number) {
+    super();
+    this.#violated = violated;
+    this.#faulty = new Set(liars);
+    this.#window = window;
+  }
+
+  isCorrect(member: number): boolean {
+    return !this.#faulty.has(member);
+  }
+
+  onDamaged(member: number): void {
+    this.#faulty.add(member);
+  }
+
+  counts(): Record<Counted, number> {
+    return Object.fromEntries(this.#counts) as Record<Counted, number>;
+  }
+
+  onExecuted(member: number, { sequence, digest, requests }: Executed): void {
+    if (!this.isCorrect(member)) return;
+    this.#count('executed', requests.length);
+    const before = this.#batches.get(sequence);
+    this.#batches.set(sequence, digest);
+    if (before !== undefined && before !== digest)
+      this.#violated('Agreement', `member ${member} executes another batch at ${sequence} than a correct member did`);
+    for (const { client, timestamp, result } of requests) {
+      const name = `${client}:${timestamp}`;
+      const done = this.#requests.get(name);
+      if (done !== undefined && done.sequence !== sequence)
+        this.#violated(
+          'Once',
+          `member ${member} executes a request at ${sequence} that was executed at ${done.sequence}`,
+        );
+      this.#requests.set(name, { sequence, result: text(result) });
+    }
+  }
+
+  /** Called when a client accepts a result. */
+  onBelieved(client: number, timestamp: number, result: Uint8Array): void {
+    this.#count('answers', 1);
+    const done = this.#requests.get(`${client}:${timestamp}`);
+    if (done?.result !== text(result))
+      this.#violated('Honest answers', `a client believes ${text(result)}, which no correct member has given it`);
+  }
+
+  /** Called when a frame leaves a member. */
+  onSaid(member: number, frame: Uint8Array): void {
+    if (frame === this.#checked || !this.isCorrect(member) || !VOTES.has(frame[0] as number)) return;
+    this.#checked = frame;
+    for (const vote of votesIn(decoded(frame))) {
+      if (vote.member !== member) continue;
+      const name = `${member}:${vote.type}:${vote.view}:${vote.sequence}`;
+      const before = this.#said.get(name);
+      this.#said.set(name, vote.digest);
+      if (before !== undefined && before !== vote.digest)
+        this.#violated(
+          'One word',
+          `member ${member}, which is correct, signs two things: ${vote.type} in view ${vote.view} at ${vote.sequence}`,
+        );
+    }
+  }
+
+  /** Called after each turn of a member, so it does little while nothing changes. */
+  onStatus(member: number, status: PbftHostStatus, lies: number): void {
+    const { view, stable, transfers, malformedFrames, highest, executed } = status;
+    const before = this.#lives.get(member) ?? {};
+    const isSame =
+      view === before.views &&
+      stable === before.checkpoints &&
+      transfers === before.transfers &&
+      malformedFrames === before.malformedFrames &&
+      lies === before.lies;
+    if (!isSame) {
+      const counted = { views: view, checkpoints: stable, transfers, malformedFrames, lies };
+      for (const name of PER_LIFE) this.#count(name, counted[name] - (before[name] ?? 0));
+      this.#lives.set(member, counted);
+    }
+    if (this.isCorrect(member) && highest > Math.max(stable, executed) + this.#window)
+      this.#violated('Window', `member ${member} keeps number ${highest}, where ${stable} is stable`);
+  }
+
+  onDied(member: number): void {
+    this.#lives.delete(member);
+  }
+
+  #count(name: Counted, more: number): void {
+    this.#counts.set(name, (this.#counts.get(name) ?? 0) + Math.max(0, more));
+  }
+
+  archive(field: Archive): void {
+    this.#counts = field(jsonMap(), this.#counts);
+    this.#batches = field(jsonMap(), this.#batches);
+    this.#requests = field(jsonMap(), this.#requests);
+    this.#said = field(jsonMap(), this.#said);
+    this.#lives = field(jsonMap(), this.#lives);
+    this.#faulty = field(jsonSet(), this.#faulty);
+  }
+}
+
+/** Returns the votes in a message, including those that the member only forwards. */
+function votesIn(message: PbftMessage | Reply): readonly Vote[] {
+  switch (message.type) {
+    case 'proposal':
+      return [message.prePrepare];
+    case 'prepare':
+    case 'commit':
+      return [message];
+    case 'newView':
+      return message.prePrepares;
+    default:
+      return [];
+  }
+}

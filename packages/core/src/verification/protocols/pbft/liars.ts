@@ -1,0 +1,376 @@
+/**
+ * A Byzantine member, which may do anything (§2). It runs the real code but changes what that sends, so its messages
+ * are almost correct. It can only sign with its own key. All lying members of a run follow one plot and change their
+ * behaviour together.
+ */
+import { utf8 } from '../../../base/bytes.ts';
+import { draw, scaled } from '../../../base/random.ts';
+import { type Archive, Archived, bytes, list, map, record, string, varint } from '../../../consensus/codecs.ts';
+import { batchCodec, encodeBatch } from '../../../consensus/pbft/codec.ts';
+import type { PbftMessage, Reply, Request, Statement, ViewChange, Vote } from '../../../consensus/pbft/index.ts';
+import { PBFT_MESSAGE_TYPES, type Suspicion, type Unsigned } from '../../../consensus/pbft/message.ts';
+import { Proofs } from '../../../consensus/pbft/proofs.ts';
+import { PBFT_RULES } from '../../../consensus/pbft/rules.ts';
+import { json } from '../../simulation/json-codecs.ts';
+import { decoded, encodedMessage, readableIn, scribble, sealsOf } from './frames.ts';
+
+export const LIES = [
+  'honest',
+  'silent',
+  'heard by half',
+  'two proposals',
+  'other digests',
+  'old news',
+  'forgets in view changes',
+  'forged proofs',
+  'wrong answers',
+  'far numbers',
+  'noise',
+  'slow',
+] as const;
+
+export type Lie = (typeof LIES)[number];
+type Said = PbftMessage | Reply;
+
+export interface LiarOptions {
+  readonly member: number;
+  readonly members: readonly number[];
+  readonly liars: readonly number[];
+  readonly plot: number;
+  readonly window: number;
+  /** How long a slow primary delays its proposals, in microseconds. */
+  readonly delayUs: number;
+  readonly nowUs: () => number;
+  /** Sends a frame to a member or a client. */
+  readonly send: (to: number, frame: Uint8Array) => void;
+}
+
+interface Held {
+  readonly to: number;
+  readonly frame: Uint8Array;
+  readonly atUs: number;
+}
+
+const HELD = record<Held>({ to: varint, frame: bytes, atUs: varint });
+const CHANGES_EVERY_US = 250_000;
+/** How many frames or batches a liar remembers. Older ones are decided. */
+const REMEMBERED = 24;
+const SUSPICION = PBFT_MESSAGE_TYPES.indexOf('suspicion');
+const CONCERN = { lie: 1, chance: 2 } as const;
+
+export class Liar extends Archived {
+  readonly #options: LiarOptions;
+  readonly #proofs: Proofs;
+  #draws = 0;
+  #lies = 0;
+  /** Frames of other members, which it may repeat when they are old. */
+  #heard: Uint8Array[] = [];
+  /** Digests of batches, each with the digest of the batch that other members received instead. */
+  #twins: (readonly [string, string])[] = [];
+  #held: Held[] = [];
+  /** The frame that it decoded last, because most frames go to all other members. Not part of the saved state. */
+  #newest: { readonly frame: Uint8Array; readonly message: Said } | null = null;
+
+  constructor(options: LiarOptions) {
+    super();
+    const { member, members, window } = options;
+    this.#options = options;
+    this.#proofs = new Proofs({ member, members, window, seals: sealsOf(member), rules: PBFT_RULES });
+  }
+
+  get lies(): number {
+    return this.#lies;
+  }
+
+  get deadlineUs(): number {
+    return this.#held.reduce((least, { atUs }) => Math.min(least, atUs), Number.POSITIVE_INFINITY);
+  }
+
+  /** The present behaviour, which is the same for all lying members and changes from time to time. */
+  get lie(): Lie {
+    const { plot, nowUs } = this.#options;
+    const epoch = Math.floor(nowUs() / CHANGES_EVERY_US);
+    return LIES[scaled(draw(plot, CONCERN.lie, 0, epoch), LIES.length)] ?? 'honest';
+  }
+
+  hear(frame: Uint8Array): void {
+    if (this.#chance(4)) this.#heard = [...this.#heard.slice(1 - REMEMBERED), frame];
+    const message = frame[0] === SUSPICION ? readableIn(frame) : null;
+    if (message?.type === 'suspicion' && !this.#options.liars.includes(message.member)) this.#second(message);
+  }
+
+  /** Tells only the member that suspects the primary that it does so too, or that everybody does. */
+  #second(heard: Suspicion): void {
+    const { member, members, send } = this.#options;
+    if (!members.includes(heard.member)) return;
+    const own = this.#sign({ ...heard, member });
+    const isInvented = this.#chance(2);
+    const proof = [heard, ...members.map((by) => (isInvented ? { ...own, member: by } : own))].slice(0, members.length);
+    this.#lies++;
+    send(heard.member, encodedMessage(this.#chance(4) ? { type: 'suspected', proof } : own));
+  }
+
+  onTick(): void {
+    const due = this.#held.filter(({ atUs }) => atUs <= this.#options.nowUs());
+    this.#held = this.#held.filter((held) => !due.includes(held));
+    for (const { to, frame } of due) this.#options.send(to, frame);
+  }
+
+  send(to: number, frame: Uint8Array): void {
+    const { liars, send, nowUs, delayUs } = this.#options;
+    const { lie } = this;
+    if (lie === 'honest' || liars.includes(to)) return send(to, frame);
+    if (this.#newest?.frame !== frame) this.#newest = { frame, message: decoded(frame) };
+    const { message } = this.#newest;
+    if (lie === 'slow' && (message.type === 'proposal' || message.type === 'newView')) {
+      this.#lies++;
+      this.#held.push({ to, frame, atUs: nowUs() + delayUs });
+      return;
+    }
+    if (lie === 'noise' && this.#chance(4)) return this.#garble(to, frame);
+    if (lie === 'old news') this.#repeat(to);
+    const said = this.#say(lie, to, message);
+    if (said.length !== 1 || said[0] !== message) this.#lies++;
+    for (const each of said) send(to, each === message ? frame : encodedMessage(each));
+  }
+
+  #say(lie: Lie, to: number, message: Said): readonly Said[] {
+    // View changes are rare, so it lies about them whatever else it does.
+    if (message.type === 'newView' && lie !== 'silent' && this.#chance(2)) return [this.#falseNewView(message)];
+    if (message.type === 'viewChange' && lie !== 'silent' && this.#chance(2))
+      return [this.#chance(2) ? this.#forgetful(message.view) : this.#forgedChange(message.view, message.stable)];
+    switch (lie) {
+      case 'silent':
+        return [];
+      case 'heard by half':
+        return to % 2 === 0 ? [] : [message];
+      case 'two proposals':
+        return to % 2 === 0
+          ? [this.#otherwise(message)]
+          : this.#chance(8)
+            ? [message, this.#otherwise(message)]
+            : [message];
+      case 'other digests':
+        return this.#chance(2) ? [this.#misquoted(message)] : [message];
+      case 'forgets in view changes':
+        return message.type === 'status' ? [message, this.#forgetful(message.view + 1)] : [message];
+      case 'forged proofs':
+        if (message.type !== 'status' || !this.#chance(6)) return [message];
+        return [message, this.#forgedChange(message.view + 1, message.stable), this.#forgedCommits(message)];
+      case 'wrong answers':
+        return [message.type === 'reply' ? this.#sign({ ...message, result: encodeBatch([]) }) : message];
+      case 'far numbers':
+        return message.type === 'proposal' ? [message, this.#farAhead(message)] : [message];
+      case 'honest':
+      case 'noise':
+      case 'old news':
+      case 'slow':
+        return [message];
+      default:
+        return lie satisfies never;
+    }
+  }
+
+  /** There are two versions of each batch, and the liars vote for both. A member's ID decides which one it receives. */
+  #otherwise(message: Said): Said {
+    if (message.type === 'prepare' || message.type === 'commit') {
+      const twin = this.#twins.find(([digest]) => digest === message.digest);
+      return twin === undefined ? message : this.#sign({ ...message, digest: twin[1] });
+    }
+    if (message.type !== 'proposal') return message;
+    const batch = message.batch.slice(1);
+    const digest = this.#proofs.digestOf(batch);
+    this.#twins = [...this.#twins.slice(1 - REMEMBERED), [message.prePrepare.digest, digest]];
+    return { ...message, prePrepare: this.#sign({ ...message.prePrepare, digest }), batch };
+  }
+
+  #misquoted(message: Said): Said {
+    if (message.type !== 'prepare' && message.type !== 'commit' && message.type !== 'checkpoint') return message;
+    return this.#sign({ ...message, digest: this.#proofs.nothing });
+  }
+
+  /** Returns a validly signed view change which claims that nothing was prepared. */
+  #forgetful(view: number): ViewChange {
+    const { member } = this.#options;
+    return this.#proofs.sign<ViewChange>({ type: 'viewChange', member, view, stable: 0, proof: [], prepared: [] });
+  }
+
+  /**
+   * Returns a view change which claims that nothing was prepared for any number in use. Its proofs are many votes of
+   * this member, or invented votes of others.
+   */
+  #forgedChange(view: number, stable: number): ViewChange {
+    const { member, members, window } = this.#options;
+    const primary = this.#proofs.primaryOf(view - 1);
+    const others = members.filter((by) => by !== primary);
+    const isInvented = this.#chance(2);
+    const prepared = Array.from({ length: window }, (_, i) => ({
+      prePrepare: this.#vote('prePrepare', primary, view - 1, stable + 1 + i, true),
+      prepares: others.map((by) => this.#vote('prepare', by, view - 1, stable + 1 + i, isInvented)),
+    }));
+    return this.#proofs.sign<ViewChange>({ type: 'viewChange', member, view, stable: 0, proof: [], prepared });
+  }
+
+  #forgedCommits({ view, executed }: Extract<Said, { type: 'status' }>): Said {
+    const isInvented = this.#chance(2);
+    const commits = this.#options.members.map((by) => this.#vote('commit', by, view, executed + 1, isInvented));
+    return { type: 'committed', commits, batch: [] };
+  }
+
+  /** Returns a vote for the empty batch: with an invalid signature of another member, or validly signed by this one. */
+  #vote(type: Vote['type'], by: number, view: number, sequence: number, isInvented: boolean): Vote {
+    const { member } = this.#options;
+    const vote = { type, member, view, sequence, digest: this.#proofs.nothing } as const;
+    if (by === member || !isInvented) return this.#proofs.sign<Vote>(vote);
+    return { ...vote, member: by, signature: scribble(by) };
+  }
+
+  /** Returns a new view that replaces everything that was prepared. */
+  #falseNewView(message: Extract<Said, { type: 'newView' }>): Said {
+    const { member } = this.#options;
+    const { view, prePrepares, viewChanges } = message;
+    const others = prePrepares.map(({ sequence }) => {
+      return this.#proofs.sign<Vote>({ type: 'prePrepare', member, view, sequence, digest: this.#proofs.nothing });
+    });
+    return this.#sign({
+      type: 'newView',
+      member,
+      view,
+      viewChanges,
+      prePrepares: others,
+      signature: message.signature,
+    });
+  }
+
+  /** Returns the same batch again, with a sequence number that is too early or outside the window. */
+  #farAhead(message: Extract<Said, { type: 'proposal' }>): Said {
+    const sequence = message.prePrepare.sequence + 1 + this.#below(4 * this.#options.window);
+    return { ...message, prePrepare: this.#sign({ ...message.prePrepare, sequence }) };
+  }
+
+  /** Sends a frame that passes the checksum but is malformed. */
+  #garble(to: number, frame: Uint8Array): void {
+    const garbled = frame.slice(0, 1 + this.#below(frame.length));
+    const at = this.#below(garbled.length);
+    garbled[at] = this.#below(256);
+    this.#lies++;
+    this.#options.send(to, garbled);
+  }
+
+  #repeat(to: number): void {
+    const old = this.#heard[this.#below(Math.max(1, this.#heard.length))];
+    if (old === undefined || !this.#options.members.includes(to)) return;
+    this.#lies++;
+    this.#options.send(to, old);
+  }
+
+  /** Signs a changed statement. */
+  #sign<S extends Statement>(statement: S): S {
+    return this.#proofs.sign<S>(statement as unknown as Unsigned<S>);
+  }
+
+  #chance(oneIn: number): boolean {
+    return this.#below(oneIn) === 0;
+  }
+
+  #below(bound: number): number {
+    const { plot, member } = this.#options;
+    return scaled(draw(plot, CONCERN.chance, member, this.#draws++), bound);
+  }
+
+  archive(field: Archive): void {
+    this.#draws = field(varint, this.#draws);
+    this.#lies = field(varint, this.#lies);
+    this.#heard = field(list(bytes), this.#heard);
+    this.#twins = field(json(), this.#twins);
+    this.#held = field(list(HELD), this.#held);
+  }
+}
+
+/**
+ * A Byzantine member that tells each member something else. As the primary it gives each one only one request of a
+ * batch, and agrees with all of them before anybody else has. It answers 0 to all clients, passes no request on, and
+ * asks for no other primary.
+ */
+
+export interface EquivocatorOptions {
+  readonly member: number;
+  readonly members: readonly number[];
+  /** Lying members tell each other the truth, so that each can support what another one says. */
+  readonly isCorrect: (member: number) => boolean;
+}
+
+const ANSWER = '0';
+
+export class Equivocator extends Archived {
+  readonly #options: EquivocatorOptions;
+  readonly #proofs: Proofs;
+  /** The whole batches that have been proposed, by digest. */
+  #batches = new Map<string, readonly Request[]>();
+
+  constructor(options: EquivocatorOptions) {
+    super();
+    const { member, members } = options;
+    this.#options = options;
+    this.#proofs = new Proofs({ member, members, window: 0, seals: sealsOf(member), rules: PBFT_RULES });
+  }
+
+  /** Notes what another member proposes. */
+  hear(frame: Uint8Array): void {
+    const message = readableIn(frame);
+    if (message?.type === 'proposal') this.#remember(message.prePrepare.digest, message.batch);
+  }
+
+  /** Returns what it says to a member or a client instead of this frame. */
+  retold(to: number, frame: Uint8Array): readonly Uint8Array[] {
+    const { members, isCorrect } = this.#options;
+    const message = decoded(frame);
+    if (message.type === 'request' || message.type === 'viewChange') return [];
+    if (members.includes(to) && !isCorrect(to)) return [frame];
+    return this.#retold(to, message).map((said) => (said === message ? frame : encodedMessage(said)));
+  }
+
+  #retold(to: number, message: PbftMessage | Reply): readonly (PbftMessage | Reply)[] {
+    switch (message.type) {
+      case 'proposal': {
+        this.#remember(message.prePrepare.digest, message.batch);
+        const batch = this.#partFor(to, message.batch);
+        const prePrepare = this.#about(batch, message.prePrepare);
+        return [{ ...message, prePrepare, batch }, this.#about(batch, { ...prePrepare, type: 'commit' })];
+      }
+      case 'prepare':
+      case 'commit': {
+        const batch = this.#batches.get(message.digest);
+        if (batch === undefined) return [message];
+        const part = this.#partFor(to, batch);
+        const commit = this.#about(part, { ...message, type: 'commit' });
+        return message.type === 'commit' ? [commit] : [this.#about(part, message), commit];
+      }
+      case 'reply':
+        return [this.#proofs.sign<Reply>({ ...message, result: utf8(ANSWER) })];
+      default:
+        return [message];
+    }
+  }
+
+  /** Returns the same vote for another batch. */
+  #about(batch: readonly Request[], vote: Vote): Vote {
+    return this.#proofs.sign<Vote>({ ...vote, digest: this.#proofs.digestOf(batch) });
+  }
+
+  /** Returns one request, and another one for the next correct member. */
+  #partFor(to: number, batch: readonly Request[]): readonly Request[] {
+    const { members, isCorrect } = this.#options;
+    const at = members.filter(isCorrect).indexOf(to) % Math.max(1, batch.length);
+    return batch.slice(at, at + 1);
+  }
+
+  #remember(digest: string, batch: readonly Request[]): void {
+    this.#batches.set(digest, batch);
+    this.#batches = new Map([...this.#batches].slice(-REMEMBERED));
+  }
+
+  archive(field: Archive): void {
+    this.#batches = field(map(string, batchCodec), this.#batches);
+  }
+}

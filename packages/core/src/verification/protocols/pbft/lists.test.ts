@@ -1,0 +1,81 @@
+import { expect, it } from 'vitest';
+import { ByteReader, text, utf8 } from '../../../base/bytes.ts';
+import { KvStateMachine } from '../../../kv/index.ts';
+import { Simulation } from '../../simulation/simulation.ts';
+import type { StoreOutcome } from '../store/types.ts';
+import { type PbftStoreTypes, pbftStore } from './replicated-store.ts';
+
+const SECOND_US = 1_000_000;
+const ALL = [1, 2, 3, 4];
+
+/** Four hosts, on which members are started with any list. The checks of a run expect a single cluster, so they are off. */
+function hosts() {
+  const lists = new Map<number, readonly number[]>();
+  const protocol = pbftStore(ALL.length);
+  const begin: typeof protocol.begin = (context) => {
+    const run = protocol.begin(context);
+    const create = run.createProcess.bind(run);
+    run.createProcess = (environment) =>
+      create({ ...environment, members: lists.get(environment.member) ?? [environment.member] });
+    return run;
+  };
+  const made = new Simulation<PbftStoreTypes>({ seed: 7, protocol: { ...protocol, begin }, rules: new Set() });
+  const outcomes = new Map<number, StoreOutcome['type']>();
+  made.attach({
+    onTimer: () => {},
+    onOutcome: (id, { type }) => outcomes.set(id, type),
+    save: () => {},
+    load: () => {},
+  });
+  for (const id of ALL) made.wipe(id);
+  return {
+    start: (members: readonly number[], list: readonly number[]): void => {
+      for (const member of members) {
+        lists.set(member, list);
+        made.restart(member);
+      }
+      made.run(SECOND_US);
+    },
+    stop: (...members: readonly number[]): void => {
+      for (const member of members) made.crash(member);
+    },
+    write: (member: number, key: string): boolean => {
+      const request = { type: 'put', key: utf8(key), value: utf8('') } as const;
+      const id = made.ask(member, { kind: 'propose', request });
+      made.runUntil(() => outcomes.has(id), 3 * SECOND_US);
+      return outcomes.get(id) === 'applied';
+    },
+    keys: (member: number): readonly string[] => {
+      const machine = new KvStateMachine();
+      machine.load(new ByteReader(made.member(member).stateBytes() ?? expect.fail('it is down')));
+      const found = machine.query({ type: 'range', key: utf8('\0'), rangeEnd: utf8('\0') });
+      if (found.type === 'error' || found.response.type !== 'range') expect.fail('the keys cannot be read');
+      return found.response.kvs.map(({ key }) => text(key));
+    },
+  };
+}
+
+it('a member that was alone keeps its data and serves it if its list grows, while the others found a cluster of their own (PB26)', () => {
+  const { start, stop, write, keys } = hosts();
+  start([1], [1]);
+  expect(write(1, 'old')).toBe(true);
+  stop(1);
+  start(ALL, ALL);
+  // Enough for several checkpoints, whose state replaces that of members which are behind.
+  for (let i = 0; i < 40; i++) expect(write(2, `new ${i % 3}`)).toBe(true);
+  expect(keys(1)).toEqual(['old']);
+  expect([write(1, 'older'), keys(1)]).toEqual([true, ['old', 'older']]);
+  expect(keys(3)).toEqual(['new 0', 'new 1', 'new 2']);
+});
+
+it('members keep their data and their quorum if the list shrinks (PB26)', () => {
+  const { start, stop, write, keys } = hosts();
+  start(ALL, ALL);
+  expect(write(1, 'old')).toBe(true);
+  stop(...ALL);
+  start([1], [1]);
+  expect(write(1, 'alone')).toBe(false);
+  start([2, 3], [2, 3]);
+  expect(write(2, 'together')).toBe(true);
+  expect(keys(3)).toEqual(expect.arrayContaining(['old', 'together']));
+});

@@ -1,0 +1,217 @@
+import { assert } from '../../../base/assert.ts';
+import { type Archive, Archived, archivePart, list, orNull, part, varint } from '../../../consensus/codecs.ts';
+import { PBFT_MESSAGE_TYPES, PBFT_RULES, PbftClient, type PbftRules } from '../../../consensus/pbft/index.ts';
+import { PbftHost } from '../../../driver/pbft/host.ts';
+import type { DiskResult, World } from '../../../world/world.ts';
+import type { Answer, Control, Environment, Process } from '../../simulation/protocol.ts';
+import type { Intent } from '../../simulation/workloads/workload.ts';
+import type { DiskPath } from '../store/sabotage.ts';
+import { encodedMessage, replyIn, sealsOf } from './frames.ts';
+import type { PbftInvariants } from './invariants.ts';
+import { Equivocator, Liar } from './liars.ts';
+import { answerOf, intentOf, operationOf, RegisterStore } from './register-store.ts';
+import { type PbftSimulationOptions, type PbftStatusOfMember, QUICK_PBFT, SMALL_PBFT } from './types.ts';
+
+/**
+ * A client's number encodes where the client is. It includes the member's directory, so no number is used again after a
+ * disk is lost.
+ */
+const SLOTS = 64;
+const MEMBERS = 32;
+
+const REPLY = PBFT_MESSAGE_TYPES.indexOf('reply');
+
+interface Seat {
+  readonly client: PbftClient;
+  /** ID of the request that the client is working on, or 0. */
+  asked: number;
+}
+
+/**
+ * One life of a machine. It runs a member with the code that real members run, and clients with keys of their own. The
+ * clients are honest even if the member lies.
+ */
+export class PbftProcess extends Archived implements Process<PbftStatusOfMember> {
+  readonly #environment: Environment<Answer>;
+  readonly #options: PbftSimulationOptions;
+  readonly #rules: PbftRules;
+  readonly #invariants: PbftInvariants;
+  readonly #store = new RegisterStore();
+  readonly #host: PbftHost;
+  readonly #disk: DiskPath;
+  readonly #liar: Liar | null;
+  /** Speaks for the member once an operator has told it to lie. */
+  #equivocator: Equivocator | null = null;
+  #seats: Seat[] = [];
+
+  constructor(environment: Environment<Answer>, options: PbftSimulationOptions, invariants: PbftInvariants) {
+    super();
+    const { member, members, world, stop } = environment;
+    const { timing = QUICK_PBFT, shape = SMALL_PBFT, liars = [], plot = 0 } = options;
+    this.#environment = environment;
+    this.#options = options;
+    this.#invariants = invariants;
+    this.#rules = { ...PBFT_RULES, ...options.rules };
+    const network: World['network'] = { send: (to, frame) => this.#onSaid(to, frame) };
+    const path: DiskPath = { world, onResult: (_, result) => result };
+    this.#disk = options.disk?.(path) ?? path;
+    const { window } = shape;
+    const send = (to: number, frame: Uint8Array): void => this.#carry(to, frame);
+    const nowUs = (): number => world.clock.monotonicUs();
+    const delayUs = Math.floor((timing.viewTimeoutUs * 4) / 5);
+    const isLiar = liars.includes(member);
+    this.#liar = isLiar ? new Liar({ member, members, liars, plot, window, delayUs, nowUs, send }) : null;
+    this.#host = new PbftHost({
+      member,
+      members,
+      timing,
+      shape,
+      limits: { batch: 4, underway: 4 },
+      seals: sealsOf(member),
+      service: this.#store,
+      rules: this.#rules,
+      world: { clock: world.clock, random: world.random, disk: this.#disk.world.disk, network },
+      segmentBytes: 16 * 1_024,
+      onExecuted: (executed) => invariants.onExecuted(member, executed),
+      onStopped: stop,
+    });
+  }
+
+  get host(): PbftHost {
+    return this.#host;
+  }
+
+  get isCorrect(): boolean {
+    return this.#invariants.isCorrect(this.#environment.member);
+  }
+
+  start(): void {
+    this.#host.start();
+  }
+
+  onFrame(from: number, frame: Uint8Array): void {
+    this.#liar?.hear(frame);
+    this.#equivocator?.hear(frame);
+    const reply = frame[0] === REPLY ? replyIn(frame) : null;
+    if (reply === null) this.#host.onFrame(from, frame);
+    else this.#seats[reply.client % SLOTS]?.client.onReply(reply);
+  }
+
+  onDisk(token: number, result: DiskResult): void {
+    this.#host.onDisk(token, this.#disk.onResult(token, result));
+  }
+
+  onWake(): void {}
+
+  onRequest(id: number, bytes: Uint8Array): void {
+    const { boot } = this.#host.status();
+    const intent = intentOf(bytes);
+    assert(intent !== null, 'the clients of the simulation make sense');
+    if (boot === 0) return this.#environment.answer(id, { completion: 'fail', value: 'starting' });
+    if (this.#options.readsUnordered === true && intent.f === 'read') return this.#readHere(id, intent);
+    const seat = this.#seats.find(({ client }) => client.idle) ?? this.#newSeat(boot);
+    if (seat === null) return this.#environment.answer(id, { completion: 'fail', value: 'busy' });
+    seat.asked = id;
+    seat.client.ask(this.#nowUs(), bytes);
+  }
+
+  replicatedState(): Uint8Array {
+    return this.#host.state();
+  }
+
+  /** From `equivocate` on, this life of the member tells each other member something else. */
+  onControl({ type, peer }: Control): void {
+    if (type === 'unreachable') return this.#host.onUnreachable(Number(peer));
+    if (type !== 'equivocate' || this.#liar !== null) return;
+    this.#invariants.onDamaged(this.#environment.member);
+    this.#equivocator ??= this.#newEquivocator();
+  }
+
+  #newEquivocator(): Equivocator {
+    const { member, members } = this.#environment;
+    return new Equivocator({ member, members, isCorrect: (other) => this.#invariants.isCorrect(other) });
+  }
+
+  turn(): void {
+    const nowUs = this.#nowUs();
+    for (const { client } of this.#seats) client.onTick(nowUs);
+    this.#liar?.onTick();
+    this.#host.turn();
+    this.#invariants.onStatus(this.#environment.member, this.#host.status(), this.#liar?.lies ?? 0);
+    let nextUs = Math.min(this.#host.deadlineUs(), this.#liar?.deadlineUs ?? Number.POSITIVE_INFINITY);
+    for (const { client } of this.#seats) nextUs = Math.min(nextUs, client.deadlineUs);
+    this.#environment.world.clock.wakeAt(nextUs);
+  }
+
+  status(): PbftStatusOfMember {
+    const { member } = this.#environment;
+    const status = this.#host.status();
+    const leads = status.active && status.primary === member;
+    return { ...status, member, leads, ready: status.phase === 'running', correct: this.isCorrect };
+  }
+
+  archive(field: Archive): void {
+    archivePart(field, this.#host);
+    this.#liar?.archive(field);
+    this.#equivocator = field(orNull(part(() => this.#newEquivocator())), this.#equivocator);
+    for (const [i, asked] of field(
+      list(varint),
+      this.#seats.map((seat) => seat.asked),
+    ).entries()) {
+      const seat = this.#seats[i] ?? this.#newSeat(1);
+      assert(seat !== null, 'as many seats as there were');
+      seat.asked = asked;
+      seat.client.archive(field);
+    }
+  }
+
+  /** Adds a client. Each has one request at a time, so there are as many as needed. */
+  #newSeat(boot: number): Seat | null {
+    const { member, members, directory, answer } = this.#environment;
+    if (this.#seats.length === SLOTS) return null;
+    const number = (directory * MEMBERS + member) * SLOTS + this.#seats.length;
+    const client = new PbftClient({
+      client: number,
+      members,
+      seals: sealsOf(number),
+      rules: this.#rules,
+      firstTimestamp: boot * 2 ** 20,
+      retryUs: 50_000,
+      send: (to, request) => this.#carry(to, encodedMessage(request)),
+      onResult: (result, timestamp) => {
+        this.#invariants.onBelieved(number, timestamp, result);
+        answer(seat.asked, answerOf(result));
+      },
+    });
+    const seat: Seat = { client, asked: 0 };
+    this.#seats.push(seat);
+    return seat;
+  }
+
+  #readHere(id: number, intent: Intent): void {
+    this.#environment.answer(id, answerOf(this.#store.execute(operationOf(intent))));
+  }
+
+  /** Sends what the member says, after the liar has changed it. */
+  #onSaid(to: number, frame: Uint8Array): void {
+    if (this.#liar !== null) return this.#liar.send(to, frame);
+    if (this.#equivocator !== null) {
+      for (const retold of this.#equivocator.retold(to, frame)) this.#carry(to, retold);
+      return;
+    }
+    this.#invariants.onSaid(this.#environment.member, frame);
+    this.#carry(to, frame);
+  }
+
+  /** Delivers a frame to a member, or to the machine on which the client runs. */
+  #carry(to: number, frame: Uint8Array): void {
+    const { member, world } = this.#environment;
+    const place = to < MEMBERS ? to : Math.floor(to / SLOTS) % MEMBERS;
+    if (place === member) this.onFrame(member, frame);
+    else world.network.send(place, frame);
+  }
+
+  #nowUs(): number {
+    return this.#environment.world.clock.monotonicUs();
+  }
+}

@@ -1,0 +1,65 @@
+/** The store that simulated PBFT members replicate: registers whose values are unique, as histories require. */
+import { ByteReader, encoded, text, utf8 } from '../../../base/bytes.ts';
+import type { Service } from '../../../consensus/pbft/index.ts';
+import type { Answer, Json } from '../../simulation/protocol.ts';
+import type { Intent } from '../../simulation/workloads/workload.ts';
+
+const FAILED = 'fail';
+
+export class RegisterStore implements Service {
+  #values = new Map<string, string>();
+
+  /** Executes an operation. Malformed operations fail, because a client may send anything. */
+  execute(operation: Uint8Array): Uint8Array {
+    const intent = intentOf(operation);
+    return utf8(intent === null ? FAILED : this.#perform(intent));
+  }
+
+  snapshot(): Uint8Array {
+    const names = [...this.#values.keys()].sort();
+    return encoded((writer) => {
+      writer.varint(names.length);
+      for (const name of names) {
+        writer.string(name);
+        writer.string(this.#values.get(name) as string);
+      }
+    });
+  }
+
+  install(snapshot: Uint8Array): void {
+    const reader = new ByteReader(snapshot);
+    this.#values = new Map();
+    for (let left = reader.varint(); left > 0; left--) this.#values.set(reader.string(), reader.string());
+  }
+
+  #perform({ f, key, value }: Intent): string {
+    const old = this.#values.get(key) ?? 'null';
+    if (f === 'read') return old;
+    const [expected, next] = f === 'cas' && Array.isArray(value) ? value : [null, value];
+    if (f === 'cas' && JSON.stringify(expected) !== old) return FAILED;
+    this.#values.set(key, JSON.stringify(next));
+    return JSON.stringify(value);
+  }
+}
+
+export function operationOf(intent: Intent): Uint8Array {
+  return utf8(JSON.stringify(intent));
+}
+
+/** Returns the members' result as a client's program sees it. */
+export function answerOf(result: Uint8Array): Answer {
+  const words = text(result);
+  return words === FAILED
+    ? { completion: 'fail', value: null }
+    : { completion: 'ok', value: JSON.parse(words) as Json };
+}
+
+export function intentOf(operation: Uint8Array): Intent | null {
+  try {
+    const intent = JSON.parse(text(operation)) as Partial<Intent> | null;
+    const isOne = typeof intent?.f === 'string' && typeof intent.key === 'string' && intent.value !== undefined;
+    return isOne ? (intent as Intent) : null;
+  } catch {
+    return null;
+  }
+}

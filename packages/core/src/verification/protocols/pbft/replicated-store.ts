@@ -1,0 +1,194 @@
+/** PBFT with the key-value store and its leases, through the driver that real members use. */
+
+import { ByteReader, ByteWriter } from '../../../base/bytes.ts';
+import { type Archive, Archived, archivePart } from '../../../consensus/codecs.ts';
+import { PBFT_RULES } from '../../../consensus/pbft/index.ts';
+import type { Entry } from '../../../consensus/replica.ts';
+import { PbftDriver } from '../../../driver/pbft/driver.ts';
+import {
+  decodeKvRequest,
+  encodeKvRequest,
+  type KvRequest,
+  type KvResult,
+  KvStateMachine,
+  Lessor,
+} from '../../../kv/index.ts';
+import type { DiskResult, World } from '../../../world/world.ts';
+import { checkProtocolArguments } from '../../simulation/argument-kinds.ts';
+import type { Control, Environment, Process, Protocol } from '../../simulation/protocol.ts';
+import { LeasePromises } from '../store/lease-promises.ts';
+import { WrappedStateMachine } from '../store/observed.ts';
+import { answerOf, encodeStoreRequest, lost, StoreRequests } from '../store/requests.ts';
+import type { StoreOutcome, StoreRequest } from '../store/types.ts';
+import { PBFT_FRAMES, sealsOf } from './frames.ts';
+import type { PbftInvariants } from './invariants.ts';
+import { Liar } from './liars.ts';
+import { PbftRun, readablePbft } from './study.ts';
+import { type PbftSimulationOptions, type PbftStatusOfMember, SMALL_PBFT } from './types.ts';
+
+/** The types of requests, outcomes and status of members that replicate the key-value store by PBFT. */
+export interface PbftStoreTypes {
+  readonly request: StoreRequest;
+  readonly outcome: StoreOutcome;
+  readonly status: PbftStatusOfMember;
+}
+
+/** Returns PBFT with the key-value store, as a protocol for `scenario`. */
+export function pbftStore(members: number, options: PbftSimulationOptions = {}): Protocol<PbftStoreTypes> {
+  checkProtocolArguments('pbftStore', members, options);
+  const faults = PBFT_RULES.faults(members);
+  const { liars = [] } = options;
+  return {
+    name: 'pbft-store',
+    members,
+    damagedMembers: Math.max(0, faults - liars.length),
+    ...PBFT_FRAMES,
+    encodeRequest: encodeStoreRequest,
+    answerOf,
+    readable: readablePbft,
+    begin: (context) => {
+      const promises = new LeasePromises(context);
+      const parts = {
+        create: (environment: Environment<StoreOutcome>, invariants: PbftInvariants) =>
+          new PbftStoreProcess(environment, options, { invariants, promises }),
+        lost,
+        counts: () => ({ leasesKeptAlive: promises.keptAlive, leasesRanOut: promises.ranOut }),
+        checks: promises,
+      };
+      return new PbftRun<PbftStoreTypes>(parts, options, members, context);
+    },
+  };
+}
+
+const TIMING = { electionTimeoutUs: 100_000, heartbeatUs: 15_000, proposalTimeoutUs: 2_000_000 };
+
+/** The checks of a run. */
+interface Judges {
+  readonly invariants: PbftInvariants;
+  readonly promises: LeasePromises;
+}
+
+export class PbftStoreProcess extends Archived implements Process<PbftStatusOfMember> {
+  readonly #environment: Environment<StoreOutcome>;
+  readonly #invariants: PbftInvariants;
+  readonly #machine = new KvStateMachine();
+  readonly #lessor = new Lessor();
+  readonly #liar: Liar | null;
+  readonly #driver: PbftDriver<KvResult, KvRequest, KvResult>;
+  readonly #requests: StoreRequests;
+
+  constructor(
+    environment: Environment<StoreOutcome>,
+    options: PbftSimulationOptions,
+    { invariants, promises }: Judges,
+  ) {
+    super();
+    const { member, members, directory, world, stop } = environment;
+    const { storeTiming = TIMING, shape = SMALL_PBFT, liars = [], plot = 0, rules } = options;
+    this.#environment = environment;
+    this.#invariants = invariants;
+    const send = (to: number, frame: Uint8Array): void => world.network.send(to, frame);
+    const nowUs = (): number => world.clock.monotonicUs();
+    const delayUs = Math.floor((storeTiming.electionTimeoutUs * 4) / 5);
+    const plans = { member, members, liars, plot, window: shape.window, delayUs, nowUs, send };
+    this.#liar = liars.includes(member) ? new Liar(plans) : null;
+    const network: World['network'] = { send: (to, frame) => this.#say(to, frame) };
+    this.#requests = new StoreRequests({ environment, promises, lessor: this.#lessor });
+    const answer = (driverId: number, outcome: StoreOutcome): void => this.#requests.answer(driverId, outcome);
+    this.#driver = new PbftDriver<KvResult, KvRequest, KvResult>({
+      member,
+      members,
+      directory,
+      world: { clock: world.clock, disk: world.disk, random: world.random, network },
+      seals: sealsOf(member),
+      timing: storeTiming,
+      shape,
+      ...(rules === undefined ? {} : { rules: { ...rules } as never }),
+      limits: { batch: 4, underway: 4 },
+      stateMachine: new Watched(this.#machine, promises),
+      timekeeper: this.#lessor,
+      segmentBytes: 16 * 1_024,
+      queryCodec: {
+        encode: (writer, request) => writer.bytes(encodeKvRequest(request)),
+        decode: (reader) => decodeKvRequest(reader.bytes()),
+      },
+      onExecuted: (executed) => invariants.onExecuted(member, executed),
+      clients: { onProposed: answer, onRead: answer, onChanged: () => {}, onStarted: () => {}, onStopped: stop },
+    });
+  }
+
+  start(): void {
+    this.#driver.start();
+  }
+
+  onFrame(from: number, frame: Uint8Array): void {
+    this.#liar?.hear(frame);
+    this.#driver.onFrame(from, frame);
+  }
+
+  onDisk(token: number, result: DiskResult): void {
+    this.#driver.onDisk(token, result);
+  }
+
+  onWake(): void {}
+
+  onRequest(id: number, request: Uint8Array): void {
+    const reader = new ByteReader(request);
+    const reads = reader.bool();
+    const bytes = reader.bytes();
+    const decoded = decodeKvRequest(bytes);
+    this.#requests.ask(id, decoded, () => (reads ? this.#driver.read(decoded) : this.#driver.propose(bytes)));
+  }
+
+  onControl({ type, peer }: Control): void {
+    if (type === 'unreachable') this.#driver.onUnreachable(Number(peer));
+  }
+
+  turn(): void {
+    this.#liar?.onTick();
+    this.#driver.turn();
+    this.#invariants.onStatus(this.#environment.member, this.#driver.pbftStatus(), this.#liar?.lies ?? 0);
+  }
+
+  status(): PbftStatusOfMember {
+    const { member } = this.#environment;
+    const status = this.#driver.pbftStatus();
+    const leads = status.active && status.primary === member;
+    return { ...status, member, leads, ready: status.phase === 'running', correct: this.#invariants.isCorrect(member) };
+  }
+
+  replicatedState(): Uint8Array {
+    const writer = new ByteWriter();
+    this.#machine.save(writer);
+    return writer.finish();
+  }
+
+  archive(field: Archive): void {
+    this.#requests.archive(field);
+    this.#liar?.archive(field);
+    archivePart(field, this.#driver);
+  }
+
+  #say(to: number, frame: Uint8Array): void {
+    const { member, world } = this.#environment;
+    if (this.#liar !== null) return this.#liar.send(to, frame);
+    this.#invariants.onSaid(member, frame);
+    world.network.send(to, frame);
+  }
+}
+
+/** Tells the run what each member applies. */
+class Watched extends WrappedStateMachine<KvResult, KvRequest, KvResult> {
+  readonly #promises: LeasePromises;
+
+  constructor(machine: KvStateMachine, promises: LeasePromises) {
+    super(machine);
+    this.#promises = promises;
+  }
+
+  override apply(entry: Entry): KvResult | null {
+    const result = super.apply(entry);
+    if (result !== null) this.#promises.onApplied(result);
+    return result;
+  }
+}

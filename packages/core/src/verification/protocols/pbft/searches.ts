@@ -1,0 +1,157 @@
+/**
+ * The general campaign of PBFT, with everything that may break and with lying members. It is the same for every mistake
+ * of the zoo.
+ */
+import { PBFT_RULES } from '../../../consensus/pbft/index.ts';
+import { blackout, clock, crash, disk, freeze, network, partition, pause } from '../../simulation/faults/index.ts';
+import { anyOf, type FaultSource, type PlannedStep, source } from '../../simulation/faults/source.ts';
+import { consistent, linearizable } from '../../simulation/search/check.ts';
+import { type Scenario, type Swarm, scenario, swarm } from '../../simulation/search/scenario.ts';
+import { counted, milliseconds, type ScenarioOptions, seconds } from '../../simulation/search/spec.ts';
+import { direct, type Intent, type Workload } from '../../simulation/workloads/workload.ts';
+import { kv } from '../store/workloads/kv.ts';
+import { withLeases } from '../store/workloads/leases.ts';
+import { type PbftStoreTypes, pbftStore } from './replicated-store.ts';
+import { pbft } from './study.ts';
+import type { PbftSimulationOptions, PbftTypes } from './types.ts';
+
+/** One of this many seeds has seven members, because the others catch five times as many mistakes with equal work. */
+const SEVEN_MEMBERS_SEEDS = 16;
+/**
+ * One of this many seeds is long. Short runs catch as many mistakes with equal work, except those that need several view
+ * changes. The two numbers have no common divisor, so long runs have seven members, too.
+ */
+const LONG_SEEDS = 31;
+
+/** Returns PBFT's general campaign, which `polder hunt` runs. */
+export function generalPbft(
+  options: PbftSimulationOptions = {},
+  settings: Partial<ScenarioOptions<PbftTypes>> = {},
+): Scenario<PbftTypes> {
+  return scenario<PbftTypes>({
+    name: 'pbft',
+    replicas: (seed, members = seed % SEVEN_MEMBERS_SEEDS === 3 ? 7 : 4) =>
+      pbft(members, { ...plotOf(seed, members), ...options }),
+    clients: 4,
+    troubleUs: (seed) => (seed % LONG_SEEDS === 0 ? seconds(3) : milliseconds(500)),
+    ...settings,
+  })
+    .workload(registers())
+    .faults(everythingBreaks())
+    .sometimes('a view changes', counted('views'))
+    .sometimes('a checkpoint is stable', counted('checkpoints'))
+    .sometimes('a state is transferred', counted('transfers'))
+    .sometimes('a member lies', counted('lies'))
+    .eventually('all correct members come to rest and are equal', { withinUs: seconds(10) })
+    .check(linearizable());
+}
+
+/**
+ * Returns the same campaign with long runs only, of which every fourth has seven members. The lab has recorded seeds of
+ * it.
+ */
+export function longPbft(): Scenario<PbftTypes> {
+  return generalPbft(
+    {},
+    {
+      replicas: (seed, members = seed % 4 === 3 ? 7 : 4) => pbft(members, plotOf(seed, members)),
+      troubleUs: seconds(3),
+    },
+  );
+}
+
+/**
+ * Returns a campaign in which members are so far apart that a request takes longer than the first time-out. Nothing
+ * else is wrong. Members make progress only if their time-out grows from view to view.
+ */
+export function pbftFarApart(options: PbftSimulationOptions = {}): Scenario<PbftTypes> {
+  return scenario<PbftTypes>({
+    name: 'pbft-far-apart',
+    replicas: (_, members = 4) => pbft(members, { liars: [], ...options }),
+    clients: 2,
+    latency: { type: 'uniform', minUs: 110_000, maxUs: 130_000 },
+    timeoutUs: seconds(3),
+    paceUs: 200_000,
+    troubleUs: seconds(1),
+  })
+    .workload(registers())
+    .eventually('all correct members come to rest and are equal', { withinUs: seconds(10) })
+    .check(linearizable());
+}
+
+/** Returns everything that may break in PBFT, except members that lie. */
+function everythingBreaks(...more: readonly FaultSource[]): Swarm {
+  return swarm(
+    partition(),
+    network.any(),
+    network.slow(),
+    crash(),
+    blackout(),
+    pause(),
+    freeze(),
+    clock.drift(500),
+    disk.error(),
+    disk.full(),
+    disk.slow(),
+    disk.lost(),
+    ...more,
+  );
+}
+
+/**
+ * Reports to most members that their connection to one peer, usually the primary, has closed. Without `dies` the report is
+ * false. With it, three in four times that peer crashes or the primary is cut off.
+ */
+export function closedConnections({ dies }: { readonly dies: boolean }): FaultSource {
+  return source('closed connections', 2, (scene, draw) => {
+    const leader = scene.leader();
+    const peer = leader !== 0 && draw(4) > 0 ? leader : anyOf(scene.ids, draw);
+    const command = { type: 'unreachable', peer };
+    const hints = scene.ids
+      .filter((member) => member !== peer && draw(8) > 0)
+      .map((member): PlannedStep => ({ afterUs: draw(scene.paceUs / 20), act: { type: 'control', member, command } }));
+    if (!dies || draw(4) === 0) return hints;
+    const act =
+      draw(3) > 0 ? ({ type: 'crash', member: peer, power: false } as const) : ({ type: 'isolateLeader' } as const);
+    return [{ afterUs: 0, act }, ...hints];
+  });
+}
+
+/** Sends operations to the members as they are, because their store understands them. */
+function registers(): Workload<Intent> {
+  const workload = kv.registers();
+  return direct(workload.name, workload.model, (choice) => workload.begin(choice));
+}
+
+/**
+ * Chooses the lying members for a seed. In one of four seeds nobody lies, and disks may be lost instead. Any member may
+ * lie, even the first primary.
+ */
+function plotOf(seed: number, members: number): PbftSimulationOptions {
+  const faults = seed % 8 < 2 ? 0 : PBFT_RULES.faults(members);
+  const liars = Array.from({ length: faults }, (_, i) => 1 + ((Math.floor(seed / 8) + i * 3) % members));
+  return { liars, plot: seed };
+}
+
+/** Returns the campaign that `polder hunt --protocol pbft-store` runs. */
+export function generalPbftStore(options: PbftSimulationOptions = {}): Scenario<PbftStoreTypes> {
+  return scenario<PbftStoreTypes>({
+    name: 'pbft-store',
+    replicas: (seed, members = seed % 4 === 3 ? 7 : 4) => pbftStore(members, { ...plotOf(seed, members), ...options }),
+    clients: 4,
+    troubleUs: seconds(3),
+  })
+    .workload(withLeases(kv.registers({ keys: 3 })))
+    .faults(everythingBreaks(closedConnections({ dies: true })))
+    .sometimes('a view changes', counted('views'))
+    .sometimes('a checkpoint is stable', counted('checkpoints'))
+    .sometimes('a state is transferred', counted('transfers'))
+    .sometimes('a member lies', counted('lies'))
+    .sometimes('a lease is kept alive', counted('leasesKeptAlive'))
+    .sometimes('a lease runs out', counted('leasesRanOut'))
+    .eventually('all correct members come to rest and are equal', { withinUs: seconds(10) })
+    .check(consistent());
+}
+
+/** The scenarios of `polder hunt`, by name. */
+export const PBFT_SEARCHES = { pbft: generalPbft, 'pbft-store': generalPbftStore };

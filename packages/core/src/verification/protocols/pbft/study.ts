@@ -1,0 +1,176 @@
+/** Simulates PBFT with the code that real members run. By default, as many members lie as the protocol can tolerate. */
+
+import { type ByteReader, type ByteWriter, equalBytes, text } from '../../../base/bytes.ts';
+import type { Archived } from '../../../consensus/codecs.ts';
+import { PBFT_RULES, type Request } from '../../../consensus/pbft/index.ts';
+import { checkProtocolArguments } from '../../simulation/argument-kinds.ts';
+import { shortMessage } from '../../simulation/json-codecs.ts';
+import type {
+  Environment,
+  Json,
+  Process,
+  Protocol,
+  ProtocolRun,
+  ProtocolTypes,
+  Readable,
+  RunContext,
+} from '../../simulation/protocol.ts';
+import { decoded, PBFT_FRAMES } from './frames.ts';
+import { PbftInvariants } from './invariants.ts';
+import { PbftProcess } from './process.ts';
+import { intentOf, operationOf } from './register-store.ts';
+import { type PbftSimulationOptions, type PbftStatusOfMember, type PbftTypes, SMALL_PBFT } from './types.ts';
+
+/** Returns PBFT as a protocol for `scenario`. */
+export function pbft(members: number, options: PbftSimulationOptions = {}): Protocol<PbftTypes> {
+  checkProtocolArguments('pbft', members, options);
+  const faults = PBFT_RULES.faults(members);
+  const { liars = Array.from({ length: faults }, (_, i) => members - i) } = options;
+  return {
+    name: 'pbft',
+    members,
+    // A member with a damaged disk may say anything, like a liar, so both count against the same limit.
+    damagedMembers: Math.max(0, faults - liars.length),
+    ...PBFT_FRAMES,
+    encodeRequest: operationOf,
+    answerOf: (answer) => answer,
+    readable: readablePbft,
+    begin: (context) =>
+      new PbftRun<PbftTypes>(
+        {
+          create: (environment, invariants) => new PbftProcess(environment, { ...options, liars }, invariants),
+          lost: () => ({ completion: 'info', value: 'the client died' }),
+        },
+        { ...options, liars },
+        members,
+        context,
+      ),
+  };
+}
+
+/** What members do besides PBFT. */
+interface Parts<Types extends ProtocolTypes> {
+  readonly create: (
+    environment: Environment<Types['outcome']>,
+    invariants: PbftInvariants,
+  ) => Process<PbftStatusOfMember> & Replicating;
+  /** Returns the outcome for a client whose member died. */
+  readonly lost: (request: Uint8Array) => Types['outcome'];
+  readonly counts?: () => Readonly<Record<string, number>>;
+  /** More checks of the run. */
+  readonly checks?: Pick<Archived, 'save' | 'load'>;
+}
+
+interface Replicating {
+  replicatedState(): Uint8Array;
+}
+
+export class PbftRun<Types extends ProtocolTypes & { readonly status: PbftStatusOfMember }>
+  implements ProtocolRun<Types>
+{
+  readonly #parts: Parts<Types>;
+  readonly #quorum: number;
+  readonly #invariants: PbftInvariants;
+
+  constructor(parts: Parts<Types>, options: PbftSimulationOptions, members: number, context: RunContext) {
+    const { shape = SMALL_PBFT, liars = [] } = options;
+    this.#parts = parts;
+    this.#quorum = PBFT_RULES.quorum(members, PBFT_RULES.faults(members));
+    this.#invariants = new PbftInvariants(context.violated, liars, shape.window);
+  }
+
+  createProcess(environment: Environment<Types['outcome']>): Process<PbftStatusOfMember> {
+    return this.#parts.create(environment, this.#invariants);
+  }
+
+  lost(request: Uint8Array): Types['outcome'] {
+    return this.#parts.lost(request);
+  }
+
+  onAnswered(): void {}
+
+  /** A member with a failed disk has lost what it promised, so it counts as faulty. */
+  mayStop(member: number): boolean {
+    this.#invariants.onDamaged(member);
+    return false;
+  }
+
+  suffices(running: readonly PbftStatusOfMember[]): string | null {
+    const correct = running.filter((status) => status.correct).length;
+    return correct >= this.#quorum ? null : `only ${correct} correct members run, of ${this.#quorum} that are needed`;
+  }
+
+  onCrashed(member: number): void {
+    this.#invariants.onDied(member);
+  }
+
+  onWiped(member: number): void {
+    this.#invariants.onDamaged(member);
+  }
+
+  counts(): Readonly<Record<string, number>> {
+    return { ...this.#invariants.counts(), ...this.#parts.counts?.() };
+  }
+
+  settled(running: readonly PbftStatusOfMember[], stateOf: (id: number) => Uint8Array | null): string | null {
+    const correct = running.filter((status) => status.correct);
+    const [first, ...others] = correct;
+    if (first === undefined) return 'no correct member runs';
+    const waits = correct.find(({ waiting }) => waiting > 0);
+    if (waits !== undefined) return `member ${waits.member} knows a request that is not executed`;
+    const state = stateOf(first.member);
+    for (const { member, executed } of others) {
+      if (executed !== first.executed) return `members ${first.member} and ${member} have not executed as much`;
+      const other = stateOf(member);
+      if (state === null || other === null || !equalBytes(state, other))
+        return `members ${first.member} and ${member} differ`;
+    }
+    return null;
+  }
+
+  stateOf(process: Process<PbftStatusOfMember>): Uint8Array | null {
+    return (process as Process<PbftStatusOfMember> & Replicating).replicatedState();
+  }
+
+  sweep(): void {}
+
+  save(writer: ByteWriter): void {
+    this.#invariants.save(writer);
+    this.#parts.checks?.save(writer);
+  }
+
+  load(reader: ByteReader): void {
+    this.#invariants.load(reader);
+    this.#parts.checks?.load(reader);
+  }
+}
+
+const FIELDS = ['view', 'sequence', 'stable', 'executed', 'prepared', 'missing'];
+
+export const readablePbft: Readable<PbftStatusOfMember> = {
+  message: (frame) => contentOf(decoded(frame)),
+  state: ({ view, active, executed, stable, correct }) => ({ view, active, executed, stable, correct }),
+};
+
+/** Returns the readable form of a message. */
+export function contentOf(message: ReturnType<typeof decoded>): Json {
+  switch (message.type) {
+    case 'request':
+      return requestOf(message);
+    case 'proposal': {
+      const { view, sequence } = message.prePrepare;
+      return { view, sequence, batch: message.batch.map(requestOf) };
+    }
+    case 'committed':
+      return { sequence: message.commits[0]?.sequence ?? 0, batch: message.batch.map(requestOf) };
+    case 'reply':
+      return { view: message.view, result: text(message.result) };
+    default:
+      return shortMessage(message, FIELDS);
+  }
+}
+
+function requestOf({ operation }: Request): Json {
+  const intent = intentOf(operation);
+  return intent === null ? 'nonsense' : [intent.f, intent.key, intent.value];
+}

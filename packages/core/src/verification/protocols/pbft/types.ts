@@ -1,0 +1,43 @@
+import type { PbftRules, PbftShape, PbftTiming } from '../../../consensus/pbft/index.ts';
+import type { Timing } from '../../../consensus/timing.ts';
+import type { PbftHostStatus } from '../../../driver/pbft/host.ts';
+import type { Answer } from '../../simulation/protocol.ts';
+import type { Intent } from '../../simulation/workloads/workload.ts';
+import type { RaftSabotage } from '../raft/study.ts';
+
+/** Options of `pbft`. */
+export interface PbftSimulationOptions {
+  readonly timing?: PbftTiming;
+  readonly shape?: PbftShape;
+  /** Times for members with the key-value store. Default: short ones. */
+  readonly storeTiming?: Timing;
+  readonly rules?: Partial<PbftRules>;
+  /** IDs of the members that lie. Default: as many as the cluster can tolerate. */
+  readonly liars?: readonly number[];
+  /** Seed for the liars' common plan. */
+  readonly plot?: number;
+  /** For the zoo: replaces the member's access to its disk. */
+  readonly disk?: RaftSabotage['disk'];
+  /** For the zoo: members answer reads at once from their own state (zoo rule B11). */
+  readonly readsUnordered?: boolean;
+}
+
+export type PbftStatusOfMember = PbftHostStatus & {
+  readonly member: number;
+  readonly leads: boolean;
+  readonly ready: boolean;
+  /** Whether the member follows the protocol and has not lost its disk. */
+  readonly correct: boolean;
+};
+
+/** The types of requests, outcomes and status in simulated PBFT. */
+export interface PbftTypes {
+  readonly request: Intent;
+  readonly outcome: Answer;
+  readonly status: PbftStatusOfMember;
+}
+
+/** Short times, so that everything happens within a second or two of virtual time. */
+export const QUICK_PBFT: PbftTiming = { viewTimeoutUs: 100_000, longestTimeoutUs: 800_000, statusUs: 30_000 };
+/** A small window, which is soon used up, and states that consist of several parts. */
+export const SMALL_PBFT: PbftShape = { checkpointEvery: 8, window: 24, partBytes: 48 };

@@ -1,0 +1,47 @@
+import { assert, defined } from '../../../base/assert.ts';
+import type { Actor, Simulation } from '../../simulation/simulation.ts';
+import type { PlanTypes } from './member.ts';
+
+type Outcome = PlanTypes['outcome'];
+
+/** Something that acts in a plan's world. It keeps a record of each future action, under the token of its timer. */
+export abstract class Agent<Due> implements Actor<Outcome> {
+  protected readonly simulation: Simulation<PlanTypes>;
+  readonly #owner: number;
+  readonly #due = new Map<number, Due>();
+  #lastToken = 0;
+
+  constructor(simulation: Simulation<PlanTypes>) {
+    this.simulation = simulation;
+    this.#owner = simulation.attach(this);
+  }
+
+  /** Number of future actions. */
+  get dueCount(): number {
+    return this.#due.size;
+  }
+
+  onTimer(token: number): void {
+    const due = defined(this.#due.get(token), 'a timer has what is due');
+    this.#due.delete(token);
+    this.onDue(due);
+  }
+
+  protected after(delayUs: number, due: Due): void {
+    this.#due.set(++this.#lastToken, due);
+    this.simulation.timer(this.#owner, this.simulation.nowUs + delayUs, this.#lastToken);
+  }
+
+  protected abstract onDue(due: Due): void;
+
+  abstract onOutcome(id: number, outcome: Outcome): void;
+
+  /** A plan runs from its beginning to its end, so it is never saved. */
+  save(): void {
+    assert(false, 'a plan is not saved');
+  }
+
+  load(): void {
+    assert(false, 'a plan is not loaded');
+  }
+}

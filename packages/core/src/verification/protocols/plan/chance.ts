@@ -1,0 +1,66 @@
+import { assert } from '../../../base/assert.ts';
+import type { Latency } from '../../simulation/world/latency.ts';
+import { exponential, minusLogarithm, sampleUs } from '../../simulation/world/latency.ts';
+import { CONCERN, type RandomStreams } from '../../simulation/world/random-streams.ts';
+
+const WORDS = 0x100000000;
+const LN_2_TO_32 = 22.18070977791825;
+
+/** Random numbers for a plan's clients and faults. Each has its own stream. */
+export class Chance {
+  readonly #streams: RandomStreams;
+  readonly #key: number;
+
+  constructor(streams: RandomStreams, key: number) {
+    this.#streams = streams;
+    this.#key = key;
+  }
+
+  below(bound: number): number {
+    return this.#streams.below(CONCERN.client, this.#key, bound);
+  }
+
+  happens(perMillion: number): boolean {
+    return perMillion > 0 && this.below(1_000_000) < perMillion;
+  }
+
+  /** Returns an exponentially distributed time of at least 1 µs. */
+  intervalUs(meanUs: number): number {
+    return 1 + Math.floor(minusLogarithm(this.below(WORDS)) * meanUs);
+  }
+
+  latencyUs(latency: Latency): number {
+    return sampleUs(latency, 1, 2, this.below(WORDS));
+  }
+}
+
+/** Chooses an index by weight. */
+export class Choice {
+  readonly #sums: number[] = [];
+
+  constructor(weights: readonly number[]) {
+    let sum = 0;
+    for (const weight of weights) this.#sums.push((sum += weight));
+    assert(sum > 0, 'there is something to choose from');
+  }
+
+  draw(chance: Chance): number {
+    const sums = this.#sums;
+    const drawn = (chance.below(WORDS) / WORDS) * (sums.at(-1) as number);
+    let [low, high] = [0, sums.length - 1];
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if ((sums[middle] as number) > drawn) high = middle;
+      else low = middle + 1;
+    }
+    return low;
+  }
+}
+
+/** Returns weights by Zipf's law: the i-th key has the weight i^-s. */
+export function zipfWeights(count: number, skewThousandths: number): number[] {
+  return Array.from({ length: count }, (_, i) => {
+    const logarithm = LN_2_TO_32 - minusLogarithm(i);
+    return 1 / exponential((logarithm * skewThousandths) / 1_000);
+  });
+}

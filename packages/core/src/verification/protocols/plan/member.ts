@@ -1,0 +1,92 @@
+/** A member in a plan. It runs the host that real members run, without checks of its promises. */
+import { ByteReader, encoded } from '../../../base/bytes.ts';
+import {
+  type RegisterOutcome,
+  type RegisterRequest,
+  RegistersHost,
+  type RegisterTiming,
+  readRegisterRequest,
+  writeRegisterRequest,
+} from '../../../registers/index.ts';
+import type { Environment, Process, Protocol, ProtocolRun } from '../../simulation/protocol.ts';
+import { Hosted } from '../registers/hosted.ts';
+import { lostWith, registers } from '../registers/index.ts';
+
+export interface PlanTypes {
+  readonly request: RegisterRequest;
+  readonly outcome: RegisterOutcome;
+  readonly status: { readonly ready: boolean };
+}
+
+/** Returns the registers without their invariants, which check everything after every event and are slow. */
+export function plannedRegisters(members: number, timing: RegisterTiming): Protocol<PlanTypes> {
+  const { frameKinds, kindOf, answerOf } = registers(members);
+  return {
+    name: 'registers',
+    members,
+    frameKinds,
+    kindOf,
+    answerOf,
+    encodeRequest: (request) => encoded((writer) => writeRegisterRequest(writer, request)),
+    begin: () => new PlanRun(timing),
+  };
+}
+
+class PlanRun implements ProtocolRun<PlanTypes> {
+  readonly #timing: RegisterTiming;
+
+  constructor(timing: RegisterTiming) {
+    this.#timing = timing;
+  }
+
+  createProcess(environment: Environment<RegisterOutcome>): Process<PlanTypes['status']> {
+    return new PlanProcess(environment, this.#timing);
+  }
+
+  lost(bytes: Uint8Array): RegisterOutcome {
+    return lostWith(readRegisterRequest(new ByteReader(bytes)));
+  }
+
+  onAnswered(): void {}
+
+  onCrashed(): void {}
+
+  onWiped(): void {}
+
+  counts(): Readonly<Record<string, number>> {
+    return {};
+  }
+
+  settled(): string | null {
+    return null;
+  }
+
+  stateOf(): Uint8Array | null {
+    return null;
+  }
+
+  sweep(): void {}
+
+  save(): void {}
+
+  load(): void {}
+}
+
+class PlanProcess extends Hosted implements Process<PlanTypes['status']> {
+  readonly host: RegistersHost;
+
+  constructor(environment: Environment<RegisterOutcome>, timing: RegisterTiming) {
+    super();
+    const { member, members, directory, world, answer, stop } = environment;
+    this.host = new RegistersHost({ member, members, directory, world, timing, onAnswer: answer, onStopped: stop });
+  }
+
+  onRequest(id: number, bytes: Uint8Array): void {
+    this.host.request(id, readRegisterRequest(new ByteReader(bytes)));
+  }
+
+  status(): PlanTypes['status'] {
+    const { joined, bound } = this.host.status();
+    return { ready: joined && bound };
+  }
+}

@@ -1,0 +1,97 @@
+import type { Simulation } from '../../simulation/simulation.ts';
+import { Agent } from './agent.ts';
+import { Chance } from './chance.ts';
+import type { PlanTypes } from './member.ts';
+import { type PlanSpec, placesOf } from './spec.ts';
+
+type Due =
+  | { readonly type: 'fails'; readonly member: number }
+  | { readonly type: 'recovers'; readonly member: number }
+  | { readonly type: 'parts'; readonly regions: readonly [number, number] }
+  | { readonly type: 'meets'; readonly regions: readonly [number, number] };
+
+const MILLION = 1_000_000;
+
+/** Lets members die and return, and cuts regions from each other, independently and at random times. */
+export class Outages extends Agent<Due> {
+  readonly #spec: PlanSpec;
+  readonly #chance: Chance;
+  readonly #members: readonly (readonly number[])[];
+  #active = false;
+  /** Number of outages that have begun. */
+  memberOutages = 0;
+  cuts = 0;
+
+  constructor(simulation: Simulation<PlanTypes>, spec: PlanSpec, chance: Chance) {
+    super(simulation);
+    this.#spec = spec;
+    this.#chance = chance;
+    const places = placesOf(spec);
+    this.#members = spec.regions.map((_, region) => simulation.ids.filter((id) => places[id - 1] === region));
+  }
+
+  begin(): void {
+    this.#active = true;
+    const { memberDownPerMillion, regionsCutPerMillion } = this.#spec.faults;
+    if (memberDownPerMillion > 0) for (const member of this.simulation.ids) this.#awaitFailure(member);
+    if (regionsCutPerMillion === 0) return;
+    for (const a of this.#members.keys()) {
+      for (let b = a + 1; b < this.#members.length; b++) this.#awaitCut([a, b]);
+    }
+  }
+
+  /** Starts no more outages. Present ones end in their time. */
+  stop(): void {
+    this.#active = false;
+  }
+
+  onOutcome(): void {}
+
+  protected onDue(due: Due): void {
+    const { faults } = this.#spec;
+    switch (due.type) {
+      case 'fails':
+        if (!this.#active) return;
+        this.memberOutages++;
+        this.simulation.crash(due.member, false);
+        return this.after(this.#chance.intervalUs(faults.memberOutageUs), { type: 'recovers', member: due.member });
+      case 'recovers':
+        this.simulation.restart(due.member);
+        return this.#awaitFailure(due.member);
+      case 'parts':
+        if (!this.#active) return;
+        this.cuts++;
+        this.#eachLink(due.regions, (from, to) => this.simulation.network.block(from, to));
+        return this.after(this.#chance.intervalUs(faults.cutUs), { type: 'meets', regions: due.regions });
+      case 'meets':
+        this.#eachLink(due.regions, (from, to) => this.simulation.network.unblock(from, to));
+        return this.#awaitCut(due.regions);
+      default:
+        due satisfies never;
+    }
+  }
+
+  #awaitFailure(member: number): void {
+    const { memberDownPerMillion, memberOutageUs } = this.#spec.faults;
+    this.after(this.#chance.intervalUs(betweenUs(memberDownPerMillion, memberOutageUs)), { type: 'fails', member });
+  }
+
+  #awaitCut(regions: readonly [number, number]): void {
+    const { regionsCutPerMillion, cutUs } = this.#spec.faults;
+    this.after(this.#chance.intervalUs(betweenUs(regionsCutPerMillion, cutUs)), { type: 'parts', regions });
+  }
+
+  #eachLink([a, b]: readonly [number, number], change: (from: number, to: number) => void): void {
+    for (const left of this.#members[a] ?? []) {
+      for (const right of this.#members[b] ?? []) {
+        change(left, right);
+        change(right, left);
+      }
+    }
+  }
+}
+
+/** Returns the average time between two outages, if outages of this length take up this fraction of the time. */
+function betweenUs(perMillion: number, outageUs: number): number {
+  return Math.floor((outageUs * (MILLION - perMillion)) / perMillion);
+}

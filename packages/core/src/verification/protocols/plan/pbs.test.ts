@@ -1,0 +1,134 @@
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { draw } from '../../../base/random.ts';
+import type { Latency } from '../../simulation/world/latency.ts';
+import { missProbability, type QuorumSizes, type WarsReplica, WarsTrials, withinVersions } from './pbs.ts';
+
+const sizes = fc
+  .integer({ min: 1, max: 9 })
+  .chain((n) => fc.record({ n: fc.constant(n), r: fc.integer({ min: 1, max: n }), w: fc.integer({ min: 1, max: n }) }));
+
+/** `count` different members of `n`, the trial-th set of a stream. */
+function quorum(n: number, count: number, stream: number, trial: number): Set<number> {
+  const members = Array.from({ length: n }, (_, i) => ({ i, at: draw(7, stream, i, trial) }));
+  return new Set(
+    members
+      .sort((a, b) => a.at - b.at)
+      .slice(0, count)
+      .map(({ i }) => i),
+  );
+}
+
+describe('the closed form of k-staleness', () => {
+  it('agrees with random quorums: as many reads miss the last k writes', () => {
+    const trials = 20_000;
+    for (const { n, r, w, k } of [
+      { n: 3, r: 1, w: 1, k: 1 },
+      { n: 3, r: 1, w: 1, k: 3 },
+      { n: 5, r: 2, w: 1, k: 2 },
+      { n: 7, r: 2, w: 3, k: 2 },
+    ]) {
+      let seen = 0;
+      for (let trial = 0; trial < trials; trial++) {
+        const read = quorum(n, r, 0, trial);
+        const writes = Array.from({ length: k }, (_, i) => quorum(n, w, i + 1, trial));
+        if (writes.some((write) => [...write].some((member) => read.has(member)))) seen++;
+      }
+      expect(Math.abs(seen / trials - withinVersions({ n, r, w }, k))).toBeLessThan(0.015);
+    }
+  });
+
+  it('agrees with the paper: with N = 3 and R = W = 1, a read returns one of the last 1, 2 and 10 versions in 1/3, 5/9 and 98.3 %', () => {
+    const three: QuorumSizes = { n: 3, r: 1, w: 1 };
+    expect(withinVersions(three, 1)).toBeCloseTo(1 / 3, 12);
+    expect(withinVersions(three, 2)).toBeCloseTo(5 / 9, 12);
+    expect(withinVersions(three, 10)).toBeCloseTo(0.983, 3);
+  });
+
+  it('never misses if quorums overlap, and may miss if they need not', () => {
+    fc.assert(
+      fc.property(sizes, (each) => {
+        expect(missProbability(each) === 0).toBe(each.r + each.w > each.n);
+        expect(missProbability(each)).toBeLessThan(1);
+      }),
+    );
+  });
+
+  it('grows with R, with W and with k', () => {
+    fc.assert(
+      fc.property(sizes, fc.integer({ min: 1, max: 8 }), (each, k) => {
+        const here = withinVersions(each, k);
+        expect(withinVersions(each, k + 1)).toBeGreaterThanOrEqual(here);
+        if (each.r < each.n) expect(withinVersions({ ...each, r: each.r + 1 }, k)).toBeGreaterThanOrEqual(here);
+        if (each.w < each.n) expect(withinVersions({ ...each, w: each.w + 1 }, k)).toBeGreaterThanOrEqual(here);
+      }),
+    );
+  });
+});
+
+describe('the Monte Carlo of WARS', () => {
+  const exponential = (meanUs: number): Latency => ({ type: 'exponential', minUs: 0, meanUs });
+  const alike = (n: number, w: Latency, ars: Latency): WarsReplica[] =>
+    Array.from({ length: n }, () => ({ w: [w], a: [ars], r: [ars], s: [ars] }));
+  const trials = new WarsTrials({
+    replicas: alike(3, exponential(5_000), exponential(1_000)),
+    trials: 20_000,
+    seed: 3,
+  });
+
+  it('shows every write at once if R + W > N', () => {
+    for (const [r, w] of [
+      [2, 2],
+      [3, 1],
+      [1, 3],
+    ] as const) {
+      expect(trials.visibleWithin(r, w, 0)).toBe(1);
+      expect(trials.visibleUs(r, w, 0.999)).toBe(0);
+    }
+    expect(trials.visibleWithin(2, 1, 0)).toBeLessThan(1);
+  });
+
+  it('shows more writes with more time and with larger quorums, which increase the latency', () => {
+    const quorum = fc.integer({ min: 1, max: 2 });
+    fc.assert(
+      fc.property(quorum, quorum, fc.nat(50_000), fc.nat(50_000), (r, w, us, more) => {
+        const seen = trials.visibleWithin(r, w, us);
+        expect(trials.visibleWithin(r, w, us + more)).toBeGreaterThanOrEqual(seen);
+        expect(trials.visibleWithin(r + 1, w, us)).toBeGreaterThanOrEqual(seen);
+        expect(trials.visibleWithin(r, w + 1, us)).toBeGreaterThanOrEqual(seen);
+        for (const part of [0.5, 0.999]) {
+          expect(trials.readUs(r + 1, part)).toBeGreaterThanOrEqual(trials.readUs(r, part));
+          expect(trials.writeUs(w + 1, part)).toBeGreaterThanOrEqual(trials.writeUs(w, part));
+        }
+      }),
+      { numRuns: 200 },
+    );
+  });
+
+  it('has the latencies of the theory: the fastest of three exponential round trips', () => {
+    // The median of the least of three sums of two: 1 - (e^-x (1 + x))^3 = 1/2 at x = 0.842.
+    expect(trials.readUs(1, 0.5) / 842).toBeCloseTo(1, 1);
+  });
+
+  it("reproduces the paper: with N = 3 and R = W = 1, 89 % of Yammer's writes are visible at once, and 99.9 % after 1.4 s", () => {
+    const mixed = (share: number, leastUs: number, alpha: number, meanUs: number): Latency => ({
+      type: 'mixture',
+      parts: [
+        { perMillion: share, latency: { type: 'pareto', minUs: leastUs, alphaThousandths: alpha } },
+        { perMillion: 1_000_000 - share, latency: exponential(meanUs) },
+      ],
+    });
+    const replicas = alike(3, mixed(939_000, 3_000, 3_350, 357_143), mixed(982_000, 1_500, 3_800, 46_083));
+    const yammer = new WarsTrials({ replicas, trials: 60_000, seed: 1 });
+    expect(Math.abs(yammer.visibleWithin(1, 1, 0) - 0.893)).toBeLessThan(0.01);
+    expect(Math.abs(yammer.visibleUs(1, 1, 0.999) / 1_364_000 - 1)).toBeLessThan(0.2);
+    expect(Math.abs(yammer.writeUs(3, 0.999) / 1_870_860 - 1)).toBeLessThan(0.2);
+  });
+
+  it('gives the same samples for the same seed', () => {
+    const again = (seed: number) =>
+      new WarsTrials({ replicas: alike(3, exponential(5_000), exponential(1_000)), trials: 500, seed });
+    expect(again(5).readUs(1, 0.9)).toBe(again(5).readUs(1, 0.9));
+    expect(again(5).readUs(1, 0.9)).not.toBe(again(6).readUs(1, 0.9));
+  });
+});

@@ -1,0 +1,155 @@
+/**
+ * Probabilistically Bounded Staleness (Bailis, Venkataraman, Franklin, Hellerstein and Stoica, VLDB 2012). It computes
+ * what a store of N replicas promises if writes wait for W replicas and reads for R, as in Dynamo. It serves as a
+ * second opinion beside a plan. Alone, it reproduces the paper's table (`npm run bench -- pbs`).
+ */
+import { assert, defined } from '../../../base/assert.ts';
+import { draw } from '../../../base/random.ts';
+import { type Latency, sampleUs } from '../../simulation/world/latency.ts';
+import { quantileOf } from './quantile.ts';
+
+/** Number of replicas, and how many of them reads and writes wait for. */
+export interface QuorumSizes {
+  readonly n: number;
+  readonly r: number;
+  readonly w: number;
+}
+
+/**
+ * Returns the probability that a read quorum does not overlap the last write's quorum, if nothing else spreads the
+ * write (equation 1).
+ */
+export function missProbability({ n, r, w }: QuorumSizes): number {
+  assert(n >= 1 && r >= 1 && w >= 1 && r <= n && w <= n, 'quorums have from one to n members');
+  // C(n - w, r) / C(n, r), factor by factor.
+  let probability = 1;
+  for (let i = 0; i < r; i++) probability *= Math.max(0, n - w - i) / (n - i);
+  return probability;
+}
+
+/** Returns the probability that a read returns one of the last `k` versions (k-staleness, equation 2). */
+export function withinVersions(sizes: QuorumSizes, k: number): number {
+  assert(k >= 1 && Number.isSafeInteger(k), 'a read is within one version or more');
+  let missesAll = 1;
+  for (let i = 0; i < k; i++) missesAll *= missProbability(sizes);
+  return 1 - missesAll;
+}
+
+/** The delays of one replica. Those in a list are added. */
+export interface WarsReplica {
+  /** From the client to the replica, for a write. */
+  readonly w: readonly Latency[];
+  /** From the replica to the client, for an acknowledgement. */
+  readonly a: readonly Latency[];
+  /** From the client to the replica, for a read. */
+  readonly r: readonly Latency[];
+  /** From the replica to the client, for the answer to a read. */
+  readonly s: readonly Latency[];
+}
+
+/** Options of `WarsTrials`. The paper calls the four delays W, A, R and S. */
+export interface WarsOptions {
+  readonly replicas: readonly WarsReplica[];
+  readonly trials: number;
+  readonly seed: number;
+}
+
+/**
+ * Simulates many trials of a write, followed by a read that starts when the write is acknowledged. Results are in
+ * microseconds.
+ */
+export class WarsTrials {
+  readonly n: number;
+  readonly #writesUs: readonly Uint32Array[];
+  readonly #readsUs: readonly Uint32Array[];
+  readonly #visibleUs: readonly Uint32Array[];
+
+  constructor({ replicas, trials, seed }: WarsOptions) {
+    assert(replicas.length >= 1 && replicas.length <= 31, 'there are from 1 to 31 replicas');
+    assert(trials >= 1, 'there is a trial');
+    const n = replicas.length;
+    const arrays = (count: number): Uint32Array[] => Array.from({ length: count }, () => new Uint32Array(trials));
+    const [writesUs, readsUs, visibleUs] = [arrays(n), arrays(n), arrays(n * n)];
+    this.n = n;
+    for (let trial = 0; trial < trials; trial++) {
+      const legs = replicas.map((replica, i) => drawLegs(replica, seed, i, trial));
+      const acknowledgedUs = legs.map(({ w, a }) => w + a).sort(ascending);
+      const answers = legs.map(({ w, r, s }) => ({ answeredUs: r + s, lateUs: w - r }));
+      answers.sort((x, y) => x.answeredUs - y.answeredUs);
+      let leastLateUs = Number.POSITIVE_INFINITY;
+      for (const [r, { answeredUs, lateUs }] of answers.entries()) {
+        put(readsUs, r, trial, answeredUs);
+        put(writesUs, r, trial, defined(acknowledgedUs[r], 'as many acknowledgements as answers'));
+        // The first r answers contain the write if at least one of these replicas received the write before the read.
+        leastLateUs = Math.min(leastLateUs, lateUs);
+        for (const [w, us] of acknowledgedUs.entries()) {
+          put(visibleUs, r * n + w, trial, Math.max(0, leastLateUs - us));
+        }
+      }
+    }
+    for (const samples of [...writesUs, ...readsUs, ...visibleUs]) samples.sort();
+    this.#writesUs = writesUs;
+    this.#readsUs = readsUs;
+    this.#visibleUs = visibleUs;
+  }
+
+  /** Returns a quantile of write latency. `part` is between 0 and 1; for example, 0.999 for the 99.9th percentile. */
+  writeUs(w: number, part: number): number {
+    return quantile(this.#writesUs[w - 1], part);
+  }
+
+  /** Returns a quantile of read latency. */
+  readUs(r: number, part: number): number {
+    return quantile(this.#readsUs[r - 1], part);
+  }
+
+  /** Returns how long after its acknowledgement this fraction of the writes is visible to reads (t-visibility). */
+  visibleUs(r: number, w: number, part: number): number {
+    return quantile(this.#visible(r, w), part);
+  }
+
+  /**
+   * Returns the probability that a read sees a write if it starts `us` microseconds after the acknowledgement
+   * (t-visibility).
+   */
+  visibleWithin(r: number, w: number, us: number): number {
+    const samples = this.#visible(r, w);
+    let [low, high] = [0, samples.length];
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if ((samples[middle] as number) <= us) low = middle + 1;
+      else high = middle;
+    }
+    return low / samples.length;
+  }
+
+  #visible(r: number, w: number): Uint32Array {
+    assert(r >= 1 && r <= this.n && w >= 1 && w <= this.n, 'quorums have from one to n members');
+    return defined(this.#visibleUs[(r - 1) * this.n + w - 1], 'every pair of quorum sizes is sampled');
+  }
+}
+
+/** The number of the random streams for these trials. No simulated world uses it. */
+const WARS = 1_900;
+
+function drawLegs(replica: WarsReplica, seed: number, index: number, trial: number) {
+  let leg = 0;
+  const sum = (latencies: readonly Latency[]): number => {
+    let us = 0;
+    for (const latency of latencies) us += sampleUs(latency, 1, 2, draw(seed, WARS, index * 64 + leg++, trial));
+    return us;
+  };
+  return { w: sum(replica.w), a: sum(replica.a), r: sum(replica.r), s: sum(replica.s) };
+}
+
+function put(arrays: readonly Uint32Array[], index: number, trial: number, us: number): void {
+  defined(arrays[index], 'there is an array for each quorum size')[trial] = us;
+}
+
+function quantile(samples: Uint32Array | undefined, part: number): number {
+  return quantileOf(defined(samples, 'quorums have from one to n members'), part);
+}
+
+function ascending(a: number, b: number): number {
+  return a - b;
+}

@@ -1,0 +1,103 @@
+/**
+ * Predicts what consistency levels cost. It runs the registers' real code in a world with the planned latencies,
+ * requests and faults, and measures the result. No formula is involved.
+ */
+import { assert } from '../../../base/assert.ts';
+import { Simulation } from '../../simulation/simulation.ts';
+import { checkLatency, type Latency } from '../../simulation/world/latency.ts';
+import { CALM } from '../../simulation/world/network.ts';
+import { Chance } from './chance.ts';
+import type { PlannedRequests } from './measurements.ts';
+import { type PlanTypes, plannedRegisters } from './member.ts';
+import { Outages } from './outages.ts';
+import { memberCount, type PlanSpec, placesOf } from './spec.ts';
+import { Traffic } from './traffic.ts';
+import { type PlannedVisibility, PROBED_US, Visibility } from './visibility.ts';
+
+/** A new store must hear from every member before it serves strong requests. It may take this long, in microseconds. */
+const START_LIMIT_US = 600_000_000;
+const STREAMS = { outages: 11, probes: 12 } as const;
+
+/** What a plan measured. */
+export interface PlanReport {
+  readonly seed: number;
+  readonly members: number;
+  /** Time from the first request to the last answer, in microseconds. */
+  readonly simulatedUs: number;
+  readonly memberOutages: number;
+  readonly regionCuts: number;
+  readonly requests: readonly PlannedRequests[];
+  /** How long after the acknowledgement of a write reads looked for it, in microseconds. */
+  readonly probedUs: readonly number[];
+  readonly visibility: readonly PlannedVisibility[];
+}
+
+/** Runs a plan, step by step. */
+export class Plan {
+  readonly #spec: PlanSpec;
+  readonly #simulation: Simulation<PlanTypes>;
+  readonly #traffic: Traffic;
+  readonly #outages: Outages;
+  readonly #visibility: Visibility;
+  #startedUs: number | null = null;
+
+  constructor(spec: PlanSpec) {
+    const members = memberCount(spec);
+    const latency: Latency = { type: 'links', placeOf: placesOf(spec), between: spec.between };
+    checkLatency(latency);
+    checkLatency(spec.client);
+    assert(spec.requests >= 1 && spec.requestsPerSecond > 0, 'somebody asks');
+    this.#spec = spec;
+    this.#simulation = new Simulation<PlanTypes>({
+      protocol: plannedRegisters(members, spec.timing),
+      seed: spec.seed,
+      latency,
+      diskSpeed: spec.disk,
+    });
+    this.#traffic = new Traffic(this.#simulation, spec);
+    this.#outages = new Outages(this.#simulation, spec, new Chance(this.#simulation.decisions, STREAMS.outages));
+    this.#visibility = new Visibility(this.#simulation, spec, new Chance(this.#simulation.decisions, STREAMS.probes));
+    this.#traffic.onWritten = (key, { tag, level }, region) => this.#visibility.onWritten(key, tag, level, region);
+  }
+
+  /** Progress, from 0 to 1. */
+  get progress(): number {
+    return this.#traffic.ended / this.#spec.requests;
+  }
+
+  get finished(): boolean {
+    return this.#traffic.finished && this.#visibility.finished;
+  }
+
+  /** Runs for about this many events. Throws `Violation` if a member stops. */
+  advance(events: number): void {
+    if (this.#startedUs === null) this.#start();
+    for (let i = 0; i < events && !this.finished; i++) {
+      assert(this.#simulation.step(), 'a client that waits for an answer has a deadline');
+      if (this.#traffic.finished) this.#outages.stop();
+    }
+  }
+
+  report(): PlanReport {
+    return {
+      seed: this.#spec.seed,
+      members: this.#simulation.size,
+      simulatedUs: this.#simulation.nowUs - (this.#startedUs ?? 0),
+      memberOutages: this.#outages.memberOutages,
+      regionCuts: this.#outages.cuts,
+      requests: this.#traffic.measurements.report(),
+      probedUs: PROBED_US,
+      visibility: this.#visibility.report(),
+    };
+  }
+
+  #start(): void {
+    const ready = (): boolean => this.#simulation.status().every((status) => status?.ready === true);
+    assert(this.#simulation.runUntil(ready, START_LIMIT_US), 'members that all run come to know each other');
+    this.#startedUs = this.#simulation.nowUs;
+    const { lossPerMillion, stallPerMillion, stallUs } = this.#spec.faults;
+    this.#simulation.setWeather({ ...CALM, lossPerMillion, spikePerMillion: stallPerMillion, spikeUs: stallUs });
+    this.#outages.begin();
+    this.#traffic.begin();
+  }
+}

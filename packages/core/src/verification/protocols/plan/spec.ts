@@ -1,0 +1,72 @@
+/**
+ * The input of a plan: where members and clients are, how far apart, what clients ask for, and how often things fail.
+ */
+import type { Level, RegisterTiming } from '../../../registers/index.ts';
+import type { Latency } from '../../simulation/world/latency.ts';
+import type { DiskSpeed } from '../../simulation/world/member-world.ts';
+
+/** A region with its members and clients. */
+export interface PlanRegion {
+  readonly name: string;
+  readonly members: number;
+  /** The region's share of all requests, as a weight. */
+  readonly load: number;
+  /** Number of clients in the region. Each has its own session, which its causal requests carry along. */
+  readonly sessions: number;
+}
+
+/** How often members and connections fail. */
+export interface PlanFaults {
+  /** The fraction of time that each member is down, and the average length of one outage. */
+  readonly memberDownPerMillion: number;
+  readonly memberOutageUs: number;
+  /** The fraction of time that each pair of regions cannot reach each other, and the average length of one cut. */
+  readonly regionsCutPerMillion: number;
+  readonly cutUs: number;
+  /** Fraction of frames that never arrive. */
+  readonly lossPerMillion: number;
+  /** Fraction of frames that arrive `stallUs` late, like the frames after a lost packet. */
+  readonly stallPerMillion: number;
+  readonly stallUs: number;
+}
+
+/** The relative frequency of each consistency level. */
+export type LevelWeights = Readonly<Record<Level, number>>;
+
+/** Everything that a plan needs to know. */
+export interface PlanSpec {
+  /** The same spec with the same seed gives the same report. */
+  readonly seed: number;
+  readonly regions: readonly PlanRegion[];
+  /** One-way latency from the region of the first index to that of the second, which may be the same. */
+  readonly between: readonly (readonly Latency[])[];
+  /** One-way latency between a client and the members of its own region. */
+  readonly client: Latency;
+  /** How long one disk operation takes. A durable write needs two. */
+  readonly disk: DiskSpeed;
+  readonly timing: RegisterTiming;
+  readonly requests: number;
+  readonly requestsPerSecond: number;
+  readonly readsPerMillion: number;
+  readonly readLevels: LevelWeights;
+  readonly writeLevels: LevelWeights;
+  readonly keys: number;
+  /** The exponent of Zipf's law, in thousandths. With 0, all keys are equally popular. */
+  readonly keySkewThousandths: number;
+  /** Fraction of requests that a client makes from a region other than its own. */
+  readonly roamingPerMillion: number;
+  readonly timeoutUs: number;
+  readonly faults: PlanFaults;
+  /** How many writes are followed until they are visible, for each pair of a write level and a read level. */
+  readonly probes: number;
+}
+
+/** Returns the number of members in all regions. */
+export function memberCount({ regions }: Pick<PlanSpec, 'regions'>): number {
+  return regions.reduce((sum, { members }) => sum + members, 0);
+}
+
+/** Returns the index of each member's region; member 1 comes first. */
+export function placesOf({ regions }: Pick<PlanSpec, 'regions'>): number[] {
+  return regions.flatMap(({ members }, region) => Array.from({ length: members }, () => region));
+}

@@ -1,0 +1,237 @@
+/**
+ * The clients of a plan. They send requests at random times to the nearest available member, and wait for the answer.
+ */
+import { assert, defined } from '../../../base/assert.ts';
+import { utf8 } from '../../../base/bytes.ts';
+import { LEVELS, type Level, type RegisterOutcome, type RegisterRequest } from '../../../registers/index.ts';
+import type { Simulation } from '../../simulation/simulation.ts';
+import { type Latency, sampleUs } from '../../simulation/world/latency.ts';
+import { Acknowledged } from './acknowledged.ts';
+import { Agent } from './agent.ts';
+import { Chance, Choice, zipfWeights } from './chance.ts';
+import { BEHIND_MAX, type Kind, Measurements } from './measurements.ts';
+import type { PlanTypes } from './member.ts';
+import { type PlanSpec, placesOf } from './spec.ts';
+
+interface Session {
+  token: Uint8Array;
+}
+
+interface Operation {
+  /** The region in which the client is now. */
+  readonly region: number;
+  readonly session: Session;
+  readonly kind: Kind;
+  readonly level: Level;
+  readonly key: string;
+  readonly startedUs: number;
+  /** Members in the order in which the client tries them, nearest first. `tries` is the index of the present one. */
+  readonly order: readonly number[];
+  tries: number;
+}
+
+type Due =
+  | { readonly type: 'begins'; readonly region: number }
+  | { readonly type: 'arrives'; readonly operation: Operation }
+  | { readonly type: 'answered'; readonly operation: Operation; readonly outcome: RegisterOutcome }
+  | { readonly type: 'refused'; readonly operation: Operation };
+
+const EMPTY = new Uint8Array(0);
+const MEDIAN = 0x80000000;
+const VALUE = utf8('planned');
+
+/** Random streams, separated by purpose, so that an additional draw for one purpose does not change the others. */
+const STREAMS = { arrivals: 1, choices: 2, ways: 3 } as const;
+
+export class Traffic extends Agent<Due> {
+  readonly measurements: Measurements;
+  /** Called at the moment when a member acknowledges a write. */
+  onWritten: ((key: string, outcome: Extract<RegisterOutcome, { type: 'written' }>, region: number) => void) | null =
+    null;
+  readonly #spec: PlanSpec;
+  readonly #acknowledged = new Acknowledged();
+  readonly #arrivals: Chance;
+  readonly #choices: Chance;
+  readonly #ways: Chance;
+  readonly #keys: Choice;
+  readonly #readLevels: Choice;
+  readonly #writeLevels: Choice;
+  readonly #sessions: readonly (readonly Session[])[];
+  readonly #places: readonly number[];
+  /** For each region: its own members, and all others from the nearest on. */
+  readonly #near: readonly { readonly own: readonly number[]; readonly others: readonly number[] }[];
+  readonly #open = new Map<number, Operation>();
+  #begun = 0;
+  #ended = 0;
+
+  constructor(simulation: Simulation<PlanTypes>, spec: PlanSpec) {
+    super(simulation);
+    this.#spec = spec;
+    this.measurements = new Measurements(spec.regions.map(({ name }) => name));
+    this.#arrivals = new Chance(simulation.decisions, STREAMS.arrivals);
+    this.#choices = new Chance(simulation.decisions, STREAMS.choices);
+    this.#ways = new Chance(simulation.decisions, STREAMS.ways);
+    this.#keys = new Choice(zipfWeights(spec.keys, spec.keySkewThousandths));
+    this.#readLevels = new Choice(LEVELS.map((level) => spec.readLevels[level]));
+    this.#writeLevels = new Choice(LEVELS.map((level) => spec.writeLevels[level]));
+    this.#sessions = spec.regions.map(({ sessions }) => Array.from({ length: sessions }, () => ({ token: EMPTY })));
+    this.#places = placesOf(spec);
+    this.#near = spec.regions.map((_, region) => this.#nearest(region));
+  }
+
+  begin(): void {
+    for (const [region, { load }] of this.#spec.regions.entries()) if (load > 0) this.#await(region);
+  }
+
+  /** Number of operations that have ended, with or without success. */
+  get ended(): number {
+    return this.#ended;
+  }
+
+  get finished(): boolean {
+    return this.#ended === this.#spec.requests;
+  }
+
+  onOutcome(id: number, outcome: RegisterOutcome): void {
+    const operation = this.#open.get(id);
+    if (operation === undefined) return;
+    this.#open.delete(id);
+    const member = this.#memberOf(operation);
+    if (outcome.type === 'written') this.onWritten?.(operation.key, outcome, this.#placeOf(member));
+    this.after(this.#wayUs(operation.region, member), { type: 'answered', operation, outcome });
+  }
+
+  protected onDue(due: Due): void {
+    switch (due.type) {
+      case 'begins':
+        return this.#begin(due.region);
+      case 'arrives':
+        return this.#ask(due.operation);
+      case 'refused':
+        return this.#tryNext(due.operation);
+      case 'answered':
+        return this.#end(due.operation, due.outcome);
+      default:
+        due satisfies never;
+    }
+  }
+
+  #await(region: number): void {
+    const { regions, requestsPerSecond } = this.#spec;
+    const all = regions.reduce((sum, { load }) => sum + load, 0);
+    const perSecond = (requestsPerSecond * defined(regions[region], 'a region has a load').load) / all;
+    this.after(this.#arrivals.intervalUs(1_000_000 / perSecond), { type: 'begins', region });
+  }
+
+  #begin(home: number): void {
+    if (this.#begun === this.#spec.requests) return;
+    this.#begun++;
+    this.#await(home);
+    const { regions, readsPerMillion, roamingPerMillion } = this.#spec;
+    const choices = this.#choices;
+    const sessions = defined(this.#sessions[home], 'a region has sessions');
+    const number = choices.below(sessions.length);
+    const session = defined(sessions[number], 'a session has a number');
+    const roams = regions.length > 1 && choices.happens(roamingPerMillion);
+    const region = roams ? (home + 1 + choices.below(regions.length - 1)) % regions.length : home;
+    const kind = choices.happens(readsPerMillion) ? 'read' : 'write';
+    const levels = kind === 'read' ? this.#readLevels : this.#writeLevels;
+    const level = defined(LEVELS[levels.draw(choices)], 'a level is drawn');
+    const operation: Operation = {
+      region,
+      session,
+      kind,
+      level,
+      key: `k${this.#keys.draw(choices)}`,
+      startedUs: this.simulation.nowUs,
+      order: this.#orderFor(region, number),
+      tries: 0,
+    };
+    this.measurements.cell(region, kind, level).asked++;
+    this.#travel(operation);
+  }
+
+  #travel(operation: Operation): void {
+    this.after(this.#wayUs(operation.region, this.#memberOf(operation)), { type: 'arrives', operation });
+  }
+
+  #ask(operation: Operation): void {
+    const member = this.#memberOf(operation);
+    const id = this.simulation.ask(member, this.#requestOf(operation));
+    if (id !== 0) this.#open.set(id, operation);
+    // Nobody answers there. The client notices after a round trip.
+    else this.after(this.#wayUs(operation.region, member), { type: 'refused', operation });
+  }
+
+  #tryNext(operation: Operation): void {
+    operation.tries++;
+    if (operation.tries < operation.order.length) return this.#travel(operation);
+    this.#ended++;
+    this.#cellOf(operation).fail('NobodyThere');
+  }
+
+  #end(operation: Operation, outcome: RegisterOutcome): void {
+    this.#ended++;
+    const { nowUs } = this.simulation;
+    const { key, startedUs, session, level } = operation;
+    const cell = this.#cellOf(operation);
+    if (outcome.type === 'NotApplied' || outcome.type === 'Unknown') return cell.fail(outcome.code);
+    if (outcome.type === 'written') this.#acknowledged.add(key, outcome.tag, nowUs);
+    else {
+      assert(outcome.type === 'read', 'a plan reads and writes single keys');
+      const behind = Math.min(this.#acknowledged.newerThan(key, outcome.tag, startedUs), BEHIND_MAX);
+      cell.behind[behind] = (cell.behind[behind] ?? 0) + 1;
+    }
+    cell.answeredUs.push(nowUs - startedUs);
+    if (level === 'causal' && outcome.token !== null) session.token = outcome.token;
+  }
+
+  #requestOf({ kind, level, key, session }: Operation): RegisterRequest {
+    const token = level === 'causal' ? session.token : null;
+    const terms = { key, level, degradeTo: null, timeoutUs: this.#spec.timeoutUs, token };
+    return kind === 'read' ? { type: 'read', ...terms } : { type: 'write', ...terms, value: VALUE, tag: null };
+  }
+
+  #cellOf({ region, kind, level }: Operation) {
+    return this.measurements.cell(region, kind, level);
+  }
+
+  #memberOf({ order, tries }: Operation): number {
+    return defined(order[tries], 'somebody is asked');
+  }
+
+  #placeOf(member: number): number {
+    return defined(this.#places[member - 1], 'every member has a place');
+  }
+
+  #wayUs(region: number, member: number): number {
+    return this.#ways.latencyUs(this.#wayTo(region, this.#placeOf(member)));
+  }
+
+  /**
+   * Returns the latency from a region to a place. Clients have a separate latency to members of their own region, and
+   * that between the regions to all others.
+   */
+  #wayTo(region: number, place: number): Latency {
+    const { client, between } = this.#spec;
+    return region === place ? client : defined(between[region]?.[place], 'every pair of regions has a latency');
+  }
+
+  #nearest(region: number) {
+    const ids = this.simulation.ids;
+    const own = ids.filter((id) => this.#placeOf(id) === region);
+    const usTo = (id: number): number => sampleUs(this.#wayTo(region, this.#placeOf(id)), 1, 2, MEDIAN);
+    const others = ids.filter((id) => this.#placeOf(id) !== region).sort((a, b) => usTo(a) - usTo(b) || a - b);
+    return { own, others };
+  }
+
+  /**
+   * Returns the members in the order in which a client tries them. Each client starts with a certain member of its
+   * region.
+   */
+  #orderFor(region: number, session: number): number[] {
+    const { own, others } = defined(this.#near[region], 'a region has members that are near');
+    const start = own.length === 0 ? 0 : session % own.length;
+    return [...own.slice(start), ...own.slice(0, start), ...others];
+  }
+}

@@ -1,0 +1,186 @@
+/** Measures t-visibility: how long after its acknowledgement a write becomes visible to reads. */
+import { defined } from '../../../base/assert.ts';
+import { compareTags, LEVELS, type Level, type RegisterOutcome, type Tag } from '../../../registers/index.ts';
+import type { Simulation } from '../../simulation/simulation.ts';
+import { Agent } from './agent.ts';
+import { type Chance, Choice } from './chance.ts';
+import type { PlanTypes } from './member.ts';
+import { type PlanSpec, placesOf } from './spec.ts';
+
+/**
+ * How long after the acknowledgement reads start, in microseconds: at once, then from half a millisecond to ten
+ * seconds.
+ */
+export const PROBED_US: readonly number[] = probedTimes();
+
+function probedTimes(): number[] {
+  const times = [0, 500, 700];
+  for (const powerUs of [1_000, 10_000, 100_000, 1_000_000]) {
+    for (const tenths of [10, 15, 20, 30, 50, 70]) times.push((tenths * powerUs) / 10);
+  }
+  return [...times, 10_000_000];
+}
+
+/** When strong reads start. There are fewer times, so that each is measured often enough. */
+export const LANDMARKS_US: readonly number[] = [0, 1_000, 10_000, 50_000, 100_000, 200_000, 500_000, 1_000_000];
+
+interface Probe {
+  readonly key: string;
+  readonly tag: Tag;
+  readonly member: number;
+  readonly pair: Pair;
+  readonly writer: number;
+  readonly reader: number;
+  readonly step: number;
+}
+
+/** The reads of one level that look for the writes of one level. */
+interface Pair {
+  readonly written: Level;
+  readonly read: Level;
+  begun: number;
+  /** Number of reads, and of those that saw the write, by the writer's region, the reader's region and the time. */
+  readonly asked: Uint32Array;
+  readonly seen: Uint32Array;
+}
+
+/** How soon reads of one level see writes of one level. */
+export interface PlannedVisibility {
+  readonly written: Level;
+  readonly read: Level;
+  /** Name of the region, or null for all regions. */
+  readonly writer: string | null;
+  readonly reader: string | null;
+  readonly probes: number;
+  /** For each time of `PROBED_US`: the fraction of reads that saw the write, or null if there were none. */
+  readonly seen: readonly (number | null)[];
+}
+
+/**
+ * Looks for acknowledged writes. Once a read of a member's own state sees a write, all later ones do, too. So these
+ * reads are repeated until one sees it. A strong read may spread what it finds, so each write is looked for by only one
+ * of them.
+ */
+export class Visibility extends Agent<Probe> {
+  readonly #spec: PlanSpec;
+  readonly #chance: Chance;
+  readonly #readers: Choice;
+  readonly #members: readonly (readonly number[])[];
+  readonly #pairs: readonly Pair[];
+  readonly #open = new Map<number, Probe>();
+
+  constructor(simulation: Simulation<PlanTypes>, spec: PlanSpec, chance: Chance) {
+    super(simulation);
+    this.#spec = spec;
+    this.#chance = chance;
+    const { regions, writeLevels, readLevels } = spec;
+    this.#readers = new Choice(regions.map(({ load }) => load));
+    const places = placesOf(spec);
+    this.#members = regions.map((_, region) => simulation.ids.filter((id) => places[id - 1] === region));
+    const size = regions.length * regions.length * PROBED_US.length;
+    this.#pairs = LEVELS.filter((level) => writeLevels[level] > 0).flatMap((written) =>
+      LEVELS.filter((level) => readLevels[level] > 0).map((read) => ({
+        written,
+        read,
+        begun: 0,
+        asked: new Uint32Array(size),
+        seen: new Uint32Array(size),
+      })),
+    );
+  }
+
+  get finished(): boolean {
+    return this.dueCount === 0 && this.#open.size === 0;
+  }
+
+  onWritten(key: string, tag: Tag, level: Level, writer: number): void {
+    const waiting = this.#pairs.filter(({ written, begun }) => written === level && begun < this.#spec.probes);
+    const [first] = waiting;
+    if (first === undefined) return;
+    const pair = waiting.reduce((least, each) => (each.begun < least.begun ? each : least), first);
+    const reader = this.#readers.draw(this.#chance);
+    const alive = (this.#members[reader] ?? []).filter((id) => this.simulation.member(id).alive);
+    if (alive.length === 0) return;
+    const member = defined(alive[this.#chance.below(alive.length)], 'one of those that are up');
+    pair.begun++;
+    const landmarks = pair.read === 'strong' ? LANDMARKS_US.length : 1;
+    const atUs = defined(LANDMARKS_US[this.#chance.below(landmarks)], 'a landmark is drawn');
+    const step = PROBED_US.indexOf(atUs);
+    this.after(atUs, { key, tag, member, pair, writer, reader, step });
+  }
+
+  onOutcome(id: number, outcome: RegisterOutcome): void {
+    const probe = this.#open.get(id);
+    if (probe === undefined) return;
+    this.#open.delete(id);
+    // Unanswered reads say nothing about staleness. They count for availability.
+    if (outcome.type !== 'read') return;
+    const sees = compareTags(outcome.tag, probe.tag) >= 0;
+    if (probe.pair.read === 'strong') return this.#count(probe, probe.step, sees);
+    if (sees) {
+      for (let step = probe.step; step < PROBED_US.length; step++) this.#count(probe, step, true);
+      return;
+    }
+    this.#count(probe, probe.step, false);
+    const step = probe.step + 1;
+    const nextUs = PROBED_US[step];
+    if (nextUs !== undefined) this.after(nextUs - (PROBED_US[probe.step] ?? 0), { ...probe, step });
+  }
+
+  report(): PlannedVisibility[] {
+    const all = this.#spec.regions.map((_, region) => region);
+    return this.#pairs.flatMap((pair) => [
+      this.#summed(pair, all, all, null, null),
+      ...(all.length === 1 ? [] : all.flatMap((writer) => all.map((reader) => this.#ofLink(pair, writer, reader)))),
+    ]);
+  }
+
+  protected onDue(probe: Probe): void {
+    const { pair, key, member } = probe;
+    const { timeoutUs } = this.#spec;
+    const id = this.simulation.ask(member, {
+      type: 'read',
+      key,
+      level: pair.read,
+      degradeTo: null,
+      timeoutUs,
+      token: null,
+    });
+    if (id !== 0) this.#open.set(id, probe);
+  }
+
+  #ofLink(pair: Pair, writer: number, reader: number): PlannedVisibility {
+    const name = (region: number): string => defined(this.#spec.regions[region], 'a region has a name').name;
+    return this.#summed(pair, [writer], [reader], name(writer), name(reader));
+  }
+
+  #summed(
+    { written, read, asked, seen }: Pair,
+    writers: readonly number[],
+    readers: readonly number[],
+    writer: string | null,
+    reader: string | null,
+  ): PlannedVisibility {
+    const sum = (counts: Uint32Array, step: number): number =>
+      writers.reduce((a, w) => a + readers.reduce((b, r) => b + (counts[this.#index(w, r, step)] ?? 0), 0), 0);
+    const asks = PROBED_US.map((_, step) => sum(asked, step));
+    return {
+      written,
+      read,
+      writer,
+      reader,
+      probes: read === 'strong' ? asks.reduce((a, b) => a + b, 0) : (asks[0] ?? 0),
+      seen: asks.map((count, step) => (count === 0 ? null : sum(seen, step) / count)),
+    };
+  }
+
+  #count({ pair, writer, reader }: Probe, step: number, sees: boolean): void {
+    const index = this.#index(writer, reader, step);
+    pair.asked[index] = (pair.asked[index] ?? 0) + 1;
+    if (sees) pair.seen[index] = (pair.seen[index] ?? 0) + 1;
+  }
+
+  #index(writer: number, reader: number, step: number): number {
+    return (writer * this.#spec.regions.length + reader) * PROBED_US.length + step;
+  }
+}

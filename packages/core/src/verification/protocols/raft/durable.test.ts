@@ -1,0 +1,146 @@
+import { describe, expect, it } from 'vitest';
+import { text, utf8 } from '../../../base/bytes.ts';
+import { unseen } from '../../simulation/search/search.ts';
+import { generalRaft } from './searches.ts';
+import { SimulatedCluster } from './study.ts';
+
+const put = (value: string) => ({ type: 'put', key: utf8('k'), value: utf8(value) }) as const;
+const DURABLE = { durable: true, checkpoints: { checkpointUs: 50_000 }, snapshotEntries: 10, trailingEntries: 2 };
+
+function write(cluster: SimulatedCluster, value: string): boolean {
+  let id = 0;
+  const applied = (): boolean => {
+    if (id !== 0 && cluster.outcome(id).type === 'applied') return true;
+    if (cluster.leader() !== 0 && (id === 0 || cluster.outcome(id).type === 'rejected')) {
+      id = cluster.propose(cluster.leader(), put(value));
+    }
+    return false;
+  };
+  return cluster.runUntil(applied, 5_000_000);
+}
+
+function filesOf(cluster: SimulatedCluster, id: number): string[] {
+  const listed = cluster.member(id).world.files.execute({ type: 'list' });
+  return listed.type === 'names' ? listed.names.filter((name) => !name.endsWith('.wal')) : [];
+}
+
+function valueOf(cluster: SimulatedCluster): string {
+  const id = cluster.read(cluster.leader(), { type: 'range', key: utf8('k') });
+  expect(cluster.runUntil(() => cluster.outcome(id).type !== 'pending', 2_000_000)).toBe(true);
+  const outcome = cluster.outcome(id);
+  if (outcome.type !== 'answer' || outcome.answer.type !== 'ok' || outcome.answer.response.type !== 'range') return '?';
+  return text(outcome.answer.response.kvs[0]?.value ?? utf8('nothing'));
+}
+
+describe('members with a durable store', () => {
+  it('keep every promise under random faults, and make progress after these end (R29)', () => {
+    const report = generalRaft({ durable: true }).run({ seeds: 15, from: 5_000 });
+    expect(report.violations).toEqual([]);
+    expect(unseen(report)).toEqual([]);
+    expect(report.counts['snapshotsInstalled']).toBeGreaterThan(10);
+  });
+
+  it.each([1, 3])('lose nothing acknowledged if all %i lose power at any moment (R29)', (members) => {
+    for (let seed = 1; seed <= 8; seed++) {
+      const cluster = new SimulatedCluster({ seed, members, ...DURABLE });
+      let last = 'nothing';
+      for (let round = 1; round <= 12; round++) {
+        for (let i = 0; i < 5; i++) {
+          last = `${round}.${i}`;
+          expect(write(cluster, last)).toBe(true);
+        }
+        cluster.run((seed * 7_919 * round) % 60_000);
+        for (const id of cluster.ids) cluster.crash(id);
+        for (const id of cluster.ids) cluster.restart(id);
+        expect(cluster.runUntil(() => cluster.leader() !== 0, 5_000_000)).toBe(true);
+        expect(valueOf(cluster)).toBe(last);
+      }
+    }
+  });
+
+  it('start from their store without a snapshot file, and from a log that no longer has what the store holds (R29)', () => {
+    const cluster = new SimulatedCluster({ seed: 1, members: 1, ...DURABLE });
+    for (let i = 0; i < 50; i++) expect(write(cluster, `${i}`)).toBe(true);
+    cluster.run(500_000);
+    expect(filesOf(cluster, 1)).toEqual(['store-0-0']);
+    cluster.crash(1);
+    cluster.restart(1);
+    expect(cluster.runUntil(() => cluster.leader() !== 0, 5_000_000)).toBe(true);
+    expect(cluster.member(1).status()?.firstIndex).toBeGreaterThan(40);
+    expect(valueOf(cluster)).toBe('49');
+  });
+
+  it('detect a transaction that the disk wrote over the previous one (R29)', () => {
+    const cluster = new SimulatedCluster({ seed: 1, members: 3, ...DURABLE, mayStop: true });
+    expect(write(cluster, 'first')).toBe(true);
+    const victim = cluster.ids.find((id) => id !== cluster.leader()) as number;
+    const { files } = cluster.member(victim).world;
+    const sizeOfStore = (): number => files.contents('store-0-0')?.length ?? 0;
+    const checkpoint = (value: string): void => {
+      const before = sizeOfStore();
+      cluster.propose(cluster.leader(), { type: 'put', key: utf8('new'), value: utf8(value) });
+      expect(cluster.runUntil(() => sizeOfStore() !== before, 1_000_000)).toBe(true);
+      cluster.run(20_000);
+    };
+    cluster.run(200_000);
+    const last = sizeOfStore();
+    checkpoint('a');
+    files.misdirectNext('store-0-0', last);
+    checkpoint('b');
+    cluster.crash(victim);
+    cluster.restart(victim);
+    cluster.run(1_000_000);
+    expect(cluster.stopped.get(victim)?.message ?? '').not.toContain('a change knows');
+  });
+
+  it('install another store if they are behind the log, and remove the old one (R17, R29)', () => {
+    const cluster = new SimulatedCluster({ seed: 1, members: 3, ...DURABLE });
+    expect(write(cluster, 'first')).toBe(true);
+    const behind = cluster.ids.find((id) => id !== cluster.leader()) ?? 0;
+    cluster.crash(behind);
+    for (let i = 0; i < 60; i++) expect(write(cluster, `${i}`)).toBe(true);
+    cluster.run(500_000);
+    cluster.restart(behind);
+    expect(write(cluster, 'last')).toBe(true);
+    const applied = (): number => cluster.member(behind).status()?.appliedIndex ?? 0;
+    expect(cluster.runUntil(() => applied() >= 60, 5_000_000)).toBe(true);
+    cluster.run(500_000);
+    expect(filesOf(cluster, behind)).toEqual([expect.stringMatching(/^store-[1-9]/)]);
+    cluster.crash(behind);
+    cluster.restart(behind);
+    cluster.run(500_000);
+    expect(applied()).toBeGreaterThanOrEqual(60);
+  });
+
+  it('end writes that waited for space as Unknown when a snapshot replaces the state (R23, R29)', () => {
+    const cluster = new SimulatedCluster({ seed: 1, members: 3, maxOverlayBytes: 2_000, ...DURABLE });
+    expect(write(cluster, 'first')).toBe(true);
+    const full = cluster.ids.find((id) => id !== cluster.leader()) ?? 0;
+    const others = cluster.ids.filter((id) => id !== full);
+    const status = () => cluster.member(full).status();
+    cluster.runUntil(() => status()?.appliedIndex === cluster.invariants.appliedIndex, 500_000);
+    // The next one is the store's: all that was to be logged is.
+    cluster.member(full).world.files.failNext('append', 'ENOSPC');
+    expect(cluster.runUntil(() => status()?.storeIsFull === true, 500_000)).toBe(true);
+    const asked = ['a', 'b'].map((key) => cluster.propose(full, { ...put('x'.repeat(2_000)), key: utf8(key) }));
+    const committed = () => (status()?.commitIndex ?? 0) > (status()?.appliedIndex ?? 0);
+    expect(cluster.runUntil(committed, 500_000)).toBe(true);
+    cluster.partition([full], others);
+    for (let i = 0; i < 40; i++) expect(write(cluster, `${i}`)).toBe(true);
+    cluster.heal();
+    expect(cluster.runUntil(() => cluster.invariants.snapshotsInstalled > 0, 900_000)).toBe(true);
+    expect(asked.map((id) => cluster.outcome(id))).toMatchObject([{ type: 'applied' }, { reason: 'Unknown' }]);
+  });
+
+  it('stop and say what to do if the store lost something that the log no longer has (R29)', () => {
+    const cluster = new SimulatedCluster({ seed: 1, members: 1, mayStop: true, ...DURABLE });
+    for (let i = 0; i < 50; i++) expect(write(cluster, `${i}`)).toBe(true);
+    cluster.run(500_000);
+    cluster.crash(1);
+    const { files } = cluster.member(1).world;
+    files.execute({ type: 'truncate', file: 'store-0-0', length: 0 });
+    cluster.restart(1);
+    cluster.run(500_000);
+    expect(cluster.stopped.get(1)).toMatchObject({ code: 'StoreBehindLog' });
+  });
+});

@@ -1,0 +1,49 @@
+import { describe, expect, it } from 'vitest';
+import { type CampaignReport, unseen } from '../../simulation/search/search.ts';
+import { generalRaft } from './searches.ts';
+
+const SEEDS = 40;
+/** A failing seed names the command that sets this. */
+const only = process.env['POLDER_SEED'];
+
+describe('Raft under random faults', () => {
+  it('keeps every promise in every seed, and makes progress after the faults end (D7)', () => {
+    const range = only === undefined ? { seeds: SEEDS } : { seeds: 1, from: Number(only) };
+    const report = generalRaft().run(range);
+    console.info(`campaign: ${JSON.stringify(report)}`);
+    const [violation] = report.violations;
+    const replay = `POLDER_SEED=${violation?.seed} npx vitest run packages/core/src/verification/protocols/raft/general.test.ts`;
+    expect(violation, `replay with: ${replay}`).toBeUndefined();
+    if (only === undefined) expectExercised(report);
+  });
+
+  it.each([
+    [34_600, 'R26: owes nothing to three of which one died before it was registered and another lost its disk'],
+    [77_952, 'R18: goes on with a snapshot for a peer that started anew in the middle of it'],
+    [4_925, 'R18: sends the newer of two snapshots that were asked for'],
+    [24, 'RI34: brings a member up to date again that had lost what it had confirmed'],
+  ])('found by seed %i: %s', (seed) => {
+    expect(generalRaft({}, { edition: 1 }).run({ seeds: 1, from: seed }).violations).toEqual([]);
+  });
+});
+
+/** D5: a campaign in which nothing happened proves nothing. */
+function expectExercised(report: CampaignReport): void {
+  expect(report.undecided).toBe(0);
+  expect(unseen(report)).toEqual([]);
+  expect(report.counts['elections']).toBeGreaterThan(2 * SEEDS);
+  expect(report.counts['acknowledged']).toBeGreaterThan(100 * SEEDS);
+  expect(report.counts['snapshotsInstalled']).toBeGreaterThan(SEEDS / 4);
+  expect(report.counts['watched']).toBeGreaterThan(500 * SEEDS);
+  expect(report.operations.ok).toBeGreaterThan(200 * SEEDS);
+  expect(report.operations.info).toBeGreaterThan(SEEDS / 2);
+  for (const kind of ['crash', 'pause', 'partition', 'weather', 'clock', 'control', 'diskSlow'] as const) {
+    expect(report.faults[kind], kind).toBeGreaterThan(SEEDS / 4);
+  }
+  for (const kind of ['rot', 'misdirect', 'diskError', 'diskFull'] as const) {
+    expect(report.faults[kind], kind).toBeGreaterThan(SEEDS / 20);
+  }
+  expect(report.frames.lost).toBeGreaterThan(SEEDS);
+  expect(report.frames.duplicated).toBeGreaterThan(SEEDS);
+  expect(report.frames.damaged).toBeGreaterThan(SEEDS / 10);
+}

@@ -1,0 +1,401 @@
+/**
+ * Checks Raft's promises after every event, under the names of Figure 3 in the Raft paper. The checks see what replicas
+ * emit and apply, but not their inner state.
+ */
+
+import { defined } from '../../../base/assert.ts';
+import { type Archive, varint } from '../../../consensus/codecs.ts';
+import { decodeConfiguration, isConfiguration, votingSets } from '../../../consensus/configuration.ts';
+import type { RaftMessage } from '../../../consensus/raft/message.ts';
+import type { Effect, Entry, Recovered, ReplicaStatus } from '../../../consensus/replica.ts';
+import { json, jsonMap } from '../../simulation/json-codecs.ts';
+import type { RunContext } from '../../simulation/protocol.ts';
+import { fingerprintOf, StoreInvariants } from '../store/invariants.ts';
+
+interface Acknowledgement {
+  readonly term: number;
+  readonly index: number;
+  readonly after: number;
+}
+
+interface Vote {
+  readonly term: number;
+  readonly candidate: number;
+  readonly after: number;
+}
+
+/** What a member has told others, once that could no longer be undone. The member must never forget it. */
+interface Promised {
+  /** The latest term in which it voted, acknowledged or led. */
+  term: number;
+  /** The member for which it voted in that term, or 0 if none is known. */
+  votedFor: number;
+  /** The last term in which it acknowledged entries, and the highest index that it acknowledged in that term. */
+  acknowledgedTerm: number;
+  acknowledgedIndex: number;
+  appliedIndex: number;
+}
+
+/** What is known of one member. `terms[i]` is the term of the entry at index `base + 1 + i` of its log. */
+interface Seen {
+  base: number;
+  baseTerm: number;
+  terms: number[];
+  commitIndex: number;
+  appliedIndex: number;
+  role: ReplicaStatus['role'];
+  term: number;
+  /** Votes that must not leave before their mark is durable. */
+  votes: Vote[];
+  /** Acknowledgements that must not leave before their mark is durable, in the order of the marks. */
+  acknowledgements: Acknowledgement[];
+}
+
+interface Written {
+  readonly previousTerm: number;
+  readonly fingerprint: number;
+}
+
+/** Terms stay far below this number in any run. */
+const TERMS = 0x100000;
+
+/** Checks Raft's promises in one run. */
+export class Invariants extends StoreInvariants<RaftMessage> {
+  #seen: Seen[];
+  #promised: Promised[];
+  /** Entries that were written, by index * TERMS + term. */
+  #written = new Map<number, Written>();
+  /** For whom each member voted, by member * TERMS + term. */
+  #votes = new Map<number, number>();
+  /** For each term, the highest index that a member in that term knew to be committed. */
+  #committed = new Map<number, number>();
+  #configurationIndex = 0;
+
+  constructor(members: number, violated: RunContext['violated']) {
+    super(violated);
+    this.#seen = Array.from({ length: members + 1 }, nothingSeen);
+    this.#promised = Array.from({ length: members + 1 }, nothingPromised);
+  }
+
+  onStart(member: number, recovered: Recovered): void {
+    const seen = nothingSeen();
+    const first = recovered.entries[0];
+    const trails = first !== undefined && first.index <= recovered.snapshotIndex;
+    seen.base = trails ? first.index - 1 : recovered.snapshotIndex;
+    seen.baseTerm = trails ? -1 : recovered.snapshotTerm;
+    seen.terms = recovered.entries.map((entry) => entry.term);
+    seen.term = recovered.term;
+    // A driver may load the state machine before it starts the replica.
+    seen.appliedIndex = this.#of(member).appliedIndex;
+    this.#seen[member] = seen;
+    this.#checkMemory(member, recovered);
+  }
+
+  /** The member has a new disk. It has forgotten everything and must not act as if it remembered (R26). */
+  onWiped(member: number): void {
+    this.#promised[member] = nothingPromised();
+  }
+
+  /** A leader's snapshot replaced the member's whole log. */
+  onInstalled(member: number, index: number, term: number): void {
+    const seen = this.#of(member);
+    seen.base = index;
+    seen.baseTerm = term;
+    seen.terms = [];
+    this.installed++;
+  }
+
+  /** The process is gone. Messages whose mark was not durable never left. */
+  onCrash(member: number): void {
+    this.#seen[member] = nothingSeen();
+  }
+
+  onEffect(member: number, effect: Effect<RaftMessage>): void {
+    if (effect.type === 'apply' && isConfiguration(effect.entry)) this.#onConfiguration(effect.entry);
+    if (effect.type === 'persist' && effect.record.type === 'entry') this.#onWritten(member, effect.record.entry);
+    if (effect.type !== 'send') return;
+    const { to, after, message } = effect;
+    if (message.type === 'appended') {
+      const { term, matchIndex: index } = message;
+      this.#of(member).acknowledgements.push({ term, index, after });
+    } else if (message.type === 'voteReply' && message.granted && !message.preVote) {
+      this.#of(member).votes.push({ term: message.term, candidate: to, after });
+    } else {
+      return;
+    }
+    this.onPersisted(member, 0);
+  }
+
+  /**
+   * Counts votes from the moment when they may leave: one for each member and term, even after crashes and lost disks
+   * (Raft §5.2; R2, R26).
+   */
+  onPersisted(member: number, mark: number): void {
+    const seen = this.#of(member);
+    const promised = this.#promisedOf(member);
+    while (seen.acknowledgements.length > 0) {
+      const { term, index, after } = seen.acknowledgements[0] as Acknowledgement;
+      if (after > mark) break;
+      seen.acknowledgements.shift();
+      acknowledge(promised, term, index);
+    }
+    if (seen.votes.length === 0) return;
+    for (const { term, candidate, after } of seen.votes) {
+      if (after > mark) continue;
+      if (term >= promised.term) {
+        promised.term = term;
+        promised.votedFor = candidate;
+      }
+      const key = member * TERMS + term;
+      const earlier = this.#votes.get(key);
+      if (earlier !== undefined && earlier !== candidate) {
+        this.violated(
+          'One vote per term',
+          `member ${member} voted for ${earlier} and for ${candidate} in term ${term}`,
+        );
+      }
+      this.#votes.set(key, candidate);
+    }
+    seen.votes = seen.votes.filter((vote) => vote.after > mark);
+  }
+
+  onApplied(member: number, entry: Entry): void {
+    const seen = this.#of(member);
+    const { index } = entry;
+    if (index !== seen.appliedIndex + 1) {
+      this.violated('Apply order', `member ${member} applied index ${index} after ${seen.appliedIndex}`);
+    }
+    seen.appliedIndex = index;
+    this.#promisedOf(member).appliedIndex = index;
+    this.checkApplied(member, entry);
+  }
+
+  /**
+   * Voters change only through a joint configuration of the old and the new voters, and the next configuration has
+   * exactly the new ones (Raft §6).
+   */
+  #onConfiguration({ index, command }: Entry): void {
+    if (index <= this.#configurationIndex) return;
+    const next = decodeConfiguration(command);
+    const before = this.newest;
+    this.newest = next;
+    this.#configurationIndex = index;
+    for (const voters of votingSets(next)) {
+      this.noteVoters(voters);
+    }
+    if (before === null) return;
+    const [incoming, outgoing] = votingSets(next).map(String);
+    const [previous] = votingSets(before).map(String);
+    const fits = next.joint ? !before.joint && outgoing === previous : incoming === previous;
+    if (fits && next.nextMember >= before.nextMember) return;
+    const sentence = `the configuration at index ${index} does not follow from the one before it`;
+    this.violated('Joint consensus', `${sentence}: voters [${previous}], then [${incoming}]`);
+  }
+
+  /** A snapshot contains the membership of its time, which replaces what the log said (Raft §7). */
+  onMembers(member: number, { configuration, configurationIndex, commitIndex }: ReplicaStatus): void {
+    if (configurationIndex > commitIndex || this.#configurationIndex > commitIndex) return;
+    const committed = this.newest;
+    const voters = votingSets(configuration).join(' and ');
+    const fits = committed === null ? !configuration.joint : voters === votingSets(committed).join(' and ');
+    if (fits) return;
+    this.violated('Membership', `member ${member} holds [${voters}] for the voters at ${commitIndex}, who never were`);
+  }
+
+  /** A snapshot, or the state found at the start, replaced the state machine's state. */
+  onLoaded(member: number, appliedIndex: number): void {
+    this.#of(member).appliedIndex = appliedIndex;
+  }
+
+  onStatus(member: number, status: ReplicaStatus): void {
+    const seen = this.#of(member);
+    if (status.commitIndex < seen.commitIndex) {
+      this.violated('Commit index', `member ${member} went back from ${seen.commitIndex} to ${status.commitIndex}`);
+    }
+    if (status.term < seen.term) {
+      this.violated('Current term', `member ${member} went back from term ${seen.term} to ${status.term}`);
+    }
+    if (status.commitIndex > status.lastIndex) {
+      this.violated(
+        'Commit index',
+        `member ${member} commits ${status.commitIndex}, its log ends at ${status.lastIndex}`,
+      );
+    }
+    if (seen.appliedIndex > status.commitIndex) {
+      this.violated('Apply order', `member ${member} applied ${seen.appliedIndex}, committed ${status.commitIndex}`);
+    }
+    if (status.role === 'leader' && (seen.role !== 'leader' || seen.term !== status.term))
+      this.#onLeader(member, status);
+    if (status.commitIndex > seen.commitIndex) {
+      const committed = this.#committed.get(status.term) ?? 0;
+      if (status.commitIndex > committed) this.#committed.set(status.term, status.commitIndex);
+    }
+    seen.commitIndex = status.commitIndex;
+    seen.role = status.role;
+    seen.term = status.term;
+  }
+
+  /** An entry that a leader has left behind may still be committed. */
+  restsAt(index: number, { lastIndex }: ReplicaStatus): boolean {
+    return lastIndex === index;
+  }
+
+  sweep(): void {
+    for (let i = 0; i < this.applied.length; i++) {
+      const applied = defined(this.applied[i], 'applied entries have no gap');
+      const written = this.#written.get((i + 1) * TERMS + applied.term);
+      if (written !== undefined && written.fingerprint !== applied.fingerprint) {
+        this.violated('State Machine Safety', `index ${i + 1} was applied as another entry than was written`);
+      }
+    }
+    for (const [member, { base, terms, commitIndex }] of this.#seen.entries()) {
+      for (let i = base; i < commitIndex && i - base < terms.length; i++) {
+        const applied = this.applied[i];
+        if (applied !== undefined && applied.term !== terms[i - base]) {
+          this.violated('Log Matching', `member ${member} holds another committed entry at ${i + 1} than was applied`);
+        }
+      }
+    }
+  }
+
+  override archive(field: Archive): void {
+    super.archive(field);
+    this.#seen = field(json(), this.#seen);
+    this.#promised = field(json(), this.#promised);
+    this.#written = field(jsonMap(), this.#written);
+    this.#votes = field(jsonMap(), this.#votes);
+    this.#committed = field(jsonMap(), this.#committed);
+    this.#configurationIndex = field(varint, this.#configurationIndex);
+  }
+
+  /**
+   * Everything that a member told others must have been durable before, so the member still knows it after a restart
+   * (Raft, Figure 2; R2, R20, R28).
+   */
+  #checkMemory(member: number, recovered: Recovered): void {
+    const { term, votedFor, acknowledgedTerm, acknowledgedIndex, appliedIndex } = this.#promisedOf(member);
+    const lastIndex = recovered.entries.at(-1)?.index ?? recovered.snapshotIndex;
+    if (recovered.term < term) {
+      this.violated('Memory', `member ${member} acted in term ${term}, and starts again in term ${recovered.term}`);
+    }
+    if (recovered.term === term && votedFor !== 0 && recovered.votedFor !== votedFor) {
+      const sentence = `member ${member} voted for ${votedFor} in term ${term}, and has forgotten it when it starts again`;
+      this.violated('Memory', sentence);
+    }
+    if (recovered.term === acknowledgedTerm && lastIndex < acknowledgedIndex) {
+      const sentence = `member ${member} acknowledged entries up to ${acknowledgedIndex} in term ${acknowledgedTerm}`;
+      this.violated('Memory', `${sentence}, and starts again with a log that ends at ${lastIndex}`);
+    }
+    if (lastIndex < appliedIndex) {
+      this.violated(
+        'Memory',
+        `member ${member} applied ${appliedIndex}, and starts again with a log that ends at ${lastIndex}`,
+      );
+    }
+  }
+
+  /** Election Safety (Raft §5.2) and Leader Completeness (§5.4), as far as the lengths of logs show it. */
+  #onLeader(member: number, status: ReplicaStatus): void {
+    const earlier = this.leaders.get(status.term);
+    if (earlier !== undefined && earlier !== member) {
+      this.violated('Election Safety', `members ${earlier} and ${member} both lead term ${status.term}`);
+    }
+    this.leaders.set(status.term, member);
+    const promised = this.#promisedOf(member);
+    promised.term = status.term;
+    promised.votedFor = member;
+    this.#checkComplete(member, status);
+  }
+
+  /**
+   * A new leader's log must contain everything that a member knew to be committed in an earlier term. The term of the
+   * entry alone does not decide: a late vote may elect a leader for a term that others have already left, and that
+   * leader lacks entries which only they have committed.
+   */
+  #checkComplete(member: number, { term, lastIndex }: ReplicaStatus): void {
+    let through = 0;
+    for (const [committedIn, index] of this.#committed) {
+      if (committedIn >= term) continue;
+      if (index > lastIndex) {
+        const sentence = `member ${member} leads term ${term} with a log that ends at ${lastIndex}`;
+        this.violated('Leader Completeness', `${sentence}, but ${index} was committed by term ${committedIn}`);
+      }
+      through = Math.max(through, index);
+    }
+    const { base, terms } = this.#of(member);
+    for (let i = base; i < through && i - base < terms.length; i++) {
+      const applied = this.applied[i];
+      if (applied !== undefined && terms[i - base] !== applied.term) {
+        const sentence = `member ${member} leads term ${term} with another entry at ${i + 1}`;
+        this.violated('Leader Completeness', `${sentence} than the one committed before, of term ${applied.term}`);
+      }
+    }
+  }
+
+  /** Log Matching and Leader Append-Only (Raft §5.3), by induction over single entries. */
+  #onWritten(member: number, entry: Entry): void {
+    const seen = this.#of(member);
+    const { index, term } = entry;
+    const last = seen.base + seen.terms.length;
+    if (seen.role === 'leader' && seen.term === term && index <= last) {
+      this.violated('Leader Append-Only', `member ${member} leads term ${term} and rewrote its index ${index}`);
+    }
+    if (index <= seen.appliedIndex) {
+      this.violated('State Machine Safety', `member ${member} rewrote index ${index}, which it had applied`);
+    }
+    if (index > last + 1 || index <= seen.base) {
+      // A snapshot was installed, so the entry's predecessor is not known here.
+      seen.base = index - 1;
+      seen.baseTerm = -1;
+      seen.terms = [term];
+      return;
+    }
+    const previousTerm = index - 1 === seen.base ? seen.baseTerm : (seen.terms[index - 2 - seen.base] as number);
+    seen.terms.length = index - 1 - seen.base;
+    seen.terms.push(term);
+    if (previousTerm === -1) return;
+    const fingerprint = fingerprintOf(entry);
+    const key = index * TERMS + term;
+    const earlier = this.#written.get(key);
+    if (earlier === undefined) {
+      this.#written.set(key, { previousTerm, fingerprint });
+    } else if (earlier.fingerprint !== fingerprint || earlier.previousTerm !== previousTerm) {
+      this.violated('Log Matching', `member ${member} wrote another entry at index ${index} of term ${term}`);
+    }
+  }
+
+  #promisedOf(member: number): Promised {
+    return defined(this.#promised[member], 'a member has an id from 1 to n');
+  }
+
+  #of(member: number): Seen {
+    return defined(this.#seen[member], 'a member has an id from 1 to n');
+  }
+}
+
+function nothingSeen(): Seen {
+  return {
+    base: 0,
+    baseTerm: 0,
+    terms: [],
+    commitIndex: 0,
+    appliedIndex: 0,
+    role: 'follower',
+    term: 0,
+    votes: [],
+    acknowledgements: [],
+  };
+}
+
+function nothingPromised(): Promised {
+  return { term: 0, votedFor: 0, acknowledgedTerm: 0, acknowledgedIndex: 0, appliedIndex: 0 };
+}
+
+function acknowledge(promised: Promised, term: number, index: number): void {
+  if (term > promised.term) {
+    promised.term = term;
+    promised.votedFor = 0;
+  }
+  if (term > promised.acknowledgedTerm || index > promised.acknowledgedIndex) promised.acknowledgedIndex = index;
+  promised.acknowledgedTerm = term;
+}

@@ -1,0 +1,15 @@
+import { describe, expect, it } from 'vitest';
+import { unseen } from '../../simulation/search/search.ts';
+import { raftLeases } from './searches.ts';
+
+const SEEDS = 6;
+
+describe('leases under random faults', () => {
+  it('never expire too early, and all expire in the end (LE9)', () => {
+    const report = raftLeases().run({ seeds: SEEDS });
+    expect(report.violations).toEqual([]);
+    expect(unseen(report)).toEqual([]);
+    expect(report.counts['leasesKeptAlive']).toBeGreaterThan(20 * SEEDS);
+    expect(report.counts['leasesRanOut']).toBeGreaterThan(5 * SEEDS);
+  });
+});

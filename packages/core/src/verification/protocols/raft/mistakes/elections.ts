@@ -1,0 +1,165 @@
+/** Mistakes about who may lead (Raft paper §5.2, §5.4.1; dissertation §4.2.3, §6.4, §9.6). */
+import { RAFT_RULES } from '../../../../consensus/raft/index.ts';
+import { events, halfIsEnough, type Rewrite, received, withoutMark } from '../../zoo/broken-parts.ts';
+import { inRaft } from './in-raft.ts';
+import { lateVotes, leases, oldLeaderReturns } from './schedules.ts';
+
+export const ELECTION_BUGS = inRaft({
+  's1-half-elects': {
+    breaks: 'half of the members is enough to elect a leader',
+    source: 'Raft paper §5.2',
+    change: { rules: halfIsEnough(RAFT_RULES, 'elect') },
+  },
+  'r2-votes-again-in-a-term': {
+    also: ['S8'],
+    breaks: 'a member votes more than once in a term',
+    source: 'Raft paper §5.2',
+    change: { rules: { mayGrantVote: () => true } },
+  },
+  'r2-vote-leaves-before-it-is-durable': {
+    breaks: 'a vote is sent before it is durable',
+    source: 'Raft paper, Figure 2: "updated on stable storage before responding to RPCs"',
+    change: { outbox: withoutMark('voteReply') },
+  },
+  'r2-forgets-its-vote': {
+    also: ['S8'],
+    breaks: 'a restarted member has forgotten its vote',
+    source: 'Raft paper, Figure 2: votedFor is persistent',
+    change: {
+      replica: events(() => (event) => [
+        event.type === 'start' ? { ...event, recovered: { ...event.recovered, votedFor: 0 } } : event,
+      ]),
+    },
+  },
+  's8-term-in-memory': {
+    breaks: 'a restarted member knows only the term of its last entry',
+    source: 'Raft paper, Figure 2: currentTerm is persistent',
+    change: {
+      replica: events(() => (event) => {
+        if (event.type !== 'start') return [event];
+        const { recovered } = event;
+        const term = recovered.entries.at(-1)?.term ?? recovered.snapshotTerm;
+        return [{ ...event, recovered: { ...recovered, term, votedFor: 0 } }];
+      }),
+    },
+  },
+  'r3-compares-nothing': {
+    breaks: 'voters do not compare logs',
+    source: 'Raft paper §5.4.1',
+    change: { rules: { isUpToDate: () => true } },
+  },
+  'r3-compares-indexes-only': {
+    breaks: 'the longer log wins, whatever its terms',
+    source: 'Raft paper §5.4.1',
+    change: {
+      rules: { isUpToDate: (candidate, voter) => candidate.index >= voter.index },
+    },
+    needs: {
+      why: 'the old leader must have more entries than its successor has written when the successor dies',
+      schedule: oldLeaderReturns,
+    },
+  },
+  'r3-compares-terms-only': {
+    breaks: 'if both logs end in the same term, the shorter one may win',
+    source: 'Raft paper §5.4.1',
+    change: { rules: { isUpToDate: (candidate, voter) => candidate.term >= voter.term } },
+  },
+  'r3-or-instead-of-lexicographic': {
+    breaks: 'a log counts as up to date if its last term or its last index is high enough',
+    source: 'Raft paper §5.4.1',
+    change: {
+      rules: { isUpToDate: (candidate, voter) => candidate.term > voter.term || candidate.index >= voter.index },
+    },
+    needs: {
+      why: 'the old leader must have more entries than its successor has written when the successor dies',
+      schedule: oldLeaderReturns,
+    },
+  },
+  'r4-repeated-vote-counts-twice': {
+    breaks: 'a repeated vote message counts as another vote',
+    source: 'Raft paper §5.2: a candidate needs the votes of a majority of the servers',
+    change: { replica: events(countAgain) },
+  },
+  'r4-prevote-counts-as-vote': {
+    breaks: 'a late pre-vote counts as a vote',
+    source: 'dissertation §9.6',
+    change: {
+      replica: received('voteReply', (message, status) =>
+        message.preVote && message.granted && status.role === 'candidate' ? { ...message, preVote: false } : message,
+      ),
+    },
+  },
+  'r4-late-vote-counts': {
+    breaks: 'a vote of an earlier term counts',
+    source: 'Raft paper §5.1',
+    change: {
+      replica: received('voteReply', (message, status) =>
+        message.granted && !message.preVote && message.term < status.term ? { ...message, term: status.term } : message,
+      ),
+    },
+    needs: {
+      why: 'a vote must be later than an election lasts, and two members stand for its term',
+      schedule: lateVotes,
+    },
+  },
+  's9-leader-never-steps-down': {
+    breaks: 'a leader ignores higher terms',
+    source: 'Raft paper §5.1',
+    change: {
+      rules: { checksQuorum: () => false },
+      replica: events(() => (event, status) => {
+        const higher = event.type === 'receive' && 'term' in event.message && event.message.term > status.term;
+        return status.role === 'leader' && higher ? [] : [event];
+      }),
+    },
+  },
+  'r26-wiped-member-votes': {
+    breaks: 'a member that lost its disk votes under its old name',
+    source: 'Chandra, Griesemer and Redstone, "Paxos Made Live" (2007), §5.1: disk corruption',
+    change: { directory: () => 1 },
+  },
+  'r10-lease-from-the-reply': {
+    breaks: 'a read lease starts when replies arrive, not when requests leave',
+    source: 'dissertation §6.4.1',
+    change: {
+      rules: { leaseFromUs: (_, confirmedUs) => confirmedUs },
+    },
+    needs: { why: 'an answer must be late by about a lease, and the last one', schedule: leases.lateAnswer },
+  },
+  'r25-votes-inside-a-lease': {
+    breaks: 'a restarted member votes at once, although its leader may hold a read lease',
+    source: 'dissertation §6.4.1',
+    change: {
+      rules: { waitsOutLeases: () => false },
+    },
+    needs: { why: 'a restart and an election must fall into what is left of one lease', schedule: leases.restart },
+  },
+  'r25-lease-survives-a-transfer': {
+    breaks: 'a leader keeps its read lease after it asked another member to take over',
+    source: 'dissertation §6.4.1: "a leader must give up its lease before it transfers leadership"',
+    change: { rules: { keepsLeaseInTransfer: () => true } },
+    needs: {
+      why: 'the leader must be cut off between its request and the election, and be read from at once',
+      schedule: leases.handOver,
+    },
+  },
+});
+
+/** Takes a repeated vote for the vote of another member. */
+export function countAgain(): Rewrite {
+  const heard = new Set<string>();
+  const directories = new Map<number, number>();
+  return (event, _, self) => {
+    if (event.type === 'receive') directories.set(event.from, event.directory);
+    if (event.type !== 'receive' || event.message.type !== 'voteReply' || !event.message.granted) return [event];
+    const { term, preVote } = event.message;
+    const key = (from: number): string => `${from} ${term} ${preVote}`;
+    if (!heard.has(key(event.from))) {
+      heard.add(key(event.from));
+      return [event];
+    }
+    const other = self.members.find((id) => directories.has(id) && !heard.has(key(id)));
+    const directory = directories.get(other ?? 0);
+    return other === undefined || directory === undefined ? [event] : [event, { ...event, from: other, directory }];
+  };
+}

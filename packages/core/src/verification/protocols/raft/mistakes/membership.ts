@@ -1,0 +1,66 @@
+/** Mistakes about who the members are (Raft paper §6; dissertation §4). */
+
+import { votingSets } from '../../../../consensus/configuration.ts';
+import type { KvRequest, KvResult } from '../../../../kv/index.ts';
+import { WrappedStateMachine } from '../../store/observed.ts';
+import { raftMembershipStorm } from '../searches.ts';
+import { inRaft } from './in-raft.ts';
+import { exchangeBehindAPartition, lastVoterDies } from './schedules.ts';
+
+const NONE = new Uint8Array(0);
+
+class ForgetfulStateMachine extends WrappedStateMachine<KvResult, KvRequest, KvResult> {
+  override configuration(): Uint8Array {
+    return NONE;
+  }
+}
+
+export const MEMBERSHIP_BUGS = inRaft({
+  'r14-counts-over-the-union': {
+    breaks: 'in a joint configuration one majority of all voters is enough',
+    source: 'Raft paper §6: "separate majorities from both the old and new configurations"',
+    change: { rules: { votingSets: (configuration) => [[...new Set(votingSets(configuration).flat())]] } },
+    needs: {
+      why: 'an exchange of two voters at once must meet a partition between them and the others',
+      schedule: exchangeBehindAPartition,
+    },
+  },
+  'r14-new-voters-decide': {
+    breaks: 'in a joint configuration only the new voters count',
+    source: 'Raft paper §6, Figure 10',
+    change: { rules: { votingSets: (configuration) => votingSets(configuration).slice(0, 1) } },
+    needs: {
+      why: 'an exchange of two voters at once must meet a partition between them and the others',
+      schedule: exchangeBehindAPartition,
+    },
+  },
+  'r14-leaves-joint-early': {
+    breaks: 'the leader leaves the joint configuration before it is committed',
+    source: 'Raft paper §6: "once C-old,new has been committed"',
+    change: { rules: { mayLeaveJoint: () => true } },
+  },
+  'r14-keeps-a-truncated-configuration': {
+    breaks: 'a configuration stays in force after its entry was truncated',
+    source: 'dissertation §4.1',
+    change: { rules: { revertsConfiguration: () => false } },
+    needs: {
+      why: 'in few seeds of the general campaign do several voters change at once',
+      search: (sabotage) => raftMembershipStorm({ sabotage }),
+    },
+  },
+  'r16-leaves-before-it-is-committed': {
+    breaks:
+      'a member that has no vote in its newest configuration never campaigns, although only it may have that configuration',
+    source: 'dissertation §4.2.2',
+    change: { rules: { mayCampaign: (votesInNewest) => votesInNewest } },
+    needs: {
+      why: 'a leader that removes itself must die between its last entry and that entry’s first copy',
+      schedule: lastVoterDies,
+    },
+  },
+  'r17-snapshot-without-membership': {
+    breaks: 'a snapshot does not contain the membership',
+    source: 'Raft paper §7: "the latest configuration in the log as of last included index"',
+    change: { stateMachine: (machine) => new ForgetfulStateMachine(machine) },
+  },
+});

@@ -1,0 +1,91 @@
+/** What `polder hunt` does with Raft. The faults of the general search are the same for every known mistake. */
+import { clock, crash, leaderChurn, leaderReturns, partition, pause } from '../../simulation/faults/index.ts';
+import { type Scenario, scenario } from '../../simulation/search/scenario.ts';
+import { counted, type ScenarioOptions, seconds } from '../../simulation/search/spec.ts';
+import {
+  badDisks,
+  type Create,
+  generalSearch,
+  membershipReplaced,
+  membershipStorm,
+  restarts,
+} from '../store/searches.ts';
+import { SMALL } from '../store/types.ts';
+import { kv } from '../store/workloads/kv.ts';
+import { withLeases } from '../store/workloads/leases.ts';
+import { type RaftSimulationOptions, type RaftTypes, raft } from './study.ts';
+
+const membersOf =
+  (options: RaftSimulationOptions): Create =>
+  (members, drawn) =>
+    raft(members, { ...SMALL, ...drawn, ...options });
+
+/**
+ * Returns Raft's general campaign, which `polder hunt` runs. Change `settings` to have fewer or slower clients, whose
+ * histories are easier to judge.
+ */
+export function generalRaft(
+  options: RaftSimulationOptions = {},
+  settings: Partial<ScenarioOptions<RaftTypes>> = {},
+): Scenario<RaftTypes> {
+  return generalSearch('raft', membersOf(options), settings);
+}
+
+/** Returns the general campaign for three or five members that stay the same and keep their store in memory. */
+export function raftSteady(options: RaftSimulationOptions = {}): Scenario<RaftTypes> {
+  const steady = (seed: number, members = seed % 2 === 0 ? 3 : 5) => raft(members, { ...SMALL, ...options });
+  return generalRaft({}, { name: 'raft-steady', replicas: steady });
+}
+
+/** Returns a campaign in which clients mostly use leases, while leaders change often. */
+export function raftLeases(options: RaftSimulationOptions = {}): Scenario<RaftTypes> {
+  return scenario<RaftTypes>({
+    name: 'raft-leases',
+    replicas: (_, members = 3) => raft(members, options),
+    clients: 6,
+    troubleUs: seconds(6),
+  })
+    .workload(withLeases(kv.registers(), 95))
+    .faults(partition(), crash(), pause(), leaderChurn(), leaderReturns(), clock.drift(500), clock.jump(60_000))
+    .always(raft.leases)
+    .sometimes('the leader changes', raft.leaderChanged)
+    .sometimes('a lease is kept alive', counted('leasesKeptAlive'))
+    .sometimes('a lease runs out', counted('leasesRanOut'))
+    .eventually('all leases have run out', { withinUs: seconds(10) });
+}
+
+/**
+ * Returns a campaign in which members join and leave all the time, several at once, while leaders die and are cut off.
+ */
+export function raftMembershipStorm(options: RaftSimulationOptions = {}): Scenario<RaftTypes> {
+  return membershipStorm('raft-membership-storm', membersOf(options));
+}
+
+/**
+ * Returns a campaign that grows a cluster from one member to five, replaces all five, and shrinks it to one, while the
+ * network and processes fail. The leader decides each step by the present membership.
+ */
+export function raftMembershipWalk(options: RaftSimulationOptions = {}): Scenario<RaftTypes> {
+  return membershipReplaced('raft-membership', membersOf(options));
+}
+
+/** Returns a campaign in which all members restart at the same moment, and others join. */
+export function raftRestarts(options: RaftSimulationOptions = {}): Scenario<RaftTypes> {
+  return restarts('raft-restarts', membersOf(options));
+}
+
+/** Returns a campaign in which disks hang, rot and get lost, and the members repair themselves. */
+export function raftBadDisks(options: RaftSimulationOptions = {}): Scenario<RaftTypes> {
+  return badDisks('raft-bad-disks', membersOf(options));
+}
+
+/** The scenarios of `polder hunt`, by name. */
+export const RAFT_SEARCHES = {
+  raft: generalRaft,
+  'raft-bad-disks': raftBadDisks,
+  'raft-leases': raftLeases,
+  'raft-membership': raftMembershipWalk,
+  'raft-membership-storm': raftMembershipStorm,
+  'raft-restarts': raftRestarts,
+  'raft-steady': raftSteady,
+};

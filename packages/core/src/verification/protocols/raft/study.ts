@@ -1,0 +1,96 @@
+/** Raft with the key-value store, as the simulator runs it. */
+
+import { checkArgument, OBJECT } from '../../../base/argument-checks.ts';
+import type { RaftMessage, RaftRules } from '../../../consensus/raft/index.ts';
+import { RAFT } from '../../../consensus/raft/protocol.ts';
+import { type ExplorationBounds, type ExplorationReport, exploreModel } from '../../explore/exploration.ts';
+import { raftSystem, SystemModel } from '../../explore/index.ts';
+import { MEMBER_COUNT } from '../../simulation/argument-kinds.ts';
+import type { Protocol } from '../../simulation/protocol.ts';
+import { type ClusterOptions as AnyClusterOptions, StudiedCluster } from '../store/cluster.ts';
+import { type StoreStudy, storeProtocol } from '../store/protocol.ts';
+import type { Sabotage } from '../store/sabotage.ts';
+import type { StoreOptions, StoreOutcome, StoreRequest, StoreTypes } from '../store/types.ts';
+import { Invariants } from './invariants.ts';
+
+/** The types of requests, outcomes and status in simulated Raft. */
+export type RaftTypes = StoreTypes;
+/** A client's request to a member. */
+export type RaftRequest = StoreRequest;
+/** The outcome of a client's request. */
+export type RaftOutcome = StoreOutcome;
+/** Options of `raft`. */
+export type RaftSimulationOptions = StoreOptions<RaftMessage, RaftRules>;
+
+/** What a mistake changes in members that run Raft. */
+export type RaftSabotage = Sabotage<RaftMessage, RaftRules>;
+
+export const RAFT_STUDY: StoreStudy<RaftMessage, RaftRules, Invariants> = {
+  name: 'raft',
+  protocol: RAFT,
+  fields: [
+    'term',
+    'preVote',
+    'granted',
+    'lastLogIndex',
+    'lastLogTerm',
+    'previousIndex',
+    'commitIndex',
+    'matchIndex',
+    'hintIndex',
+    'index',
+    'offset',
+    'nextOffset',
+  ],
+  newInvariants: (members, violated) => new Invariants(members, violated),
+  explore,
+};
+
+/** Explores replicas alone, without log, driver and state machine; see explore/SPEC.md. */
+function explore(members: number, options: RaftSimulationOptions, bounds: ExplorationBounds): ExplorationReport {
+  const { timeouts = 2, crashes = 0, duplicates = 0, operations = [] } = bounds;
+  const rules = { ...options.rules, ...options.sabotage?.rules };
+  const persists = crashes > 0 ? 'delayed' : 'immediate';
+  const limits = { timeouts, crashes, duplicates, proposals: operations.length, drops: 0, persists } as const;
+  return exploreModel(new SystemModel(raftSystem({ members, rules }), limits), bounds);
+}
+
+/**
+ * Raft with the key-value store, as a protocol for `scenario`: `raft(5)` has five members. Its fields are Raft's
+ * promises (Raft paper, Figure 3), for `always`.
+ */
+export const raft = Object.assign(protocol, {
+  electionSafety: { rule: 'Election Safety' },
+  oneVotePerTerm: { rule: 'One vote per term' },
+  leaderAppendOnly: { rule: 'Leader Append-Only' },
+  logMatching: { rule: 'Log Matching' },
+  leaderCompleteness: { rule: 'Leader Completeness' },
+  stateMachineSafety: { rule: 'State Machine Safety' },
+  /** No lease of a client expires too early. This promise is etcd's, not the paper's. */
+  leases: { rule: 'Lease' },
+  /** For `sometimes`: one leader followed another. */
+  leaderChanged: (view: { readonly counts: Readonly<Record<string, number>> }): boolean =>
+    (view.counts['elections'] ?? 0) > 1,
+});
+
+function protocol(members: number, options: RaftSimulationOptions = {}): Protocol<RaftTypes> {
+  return storeProtocol(RAFT_STUDY, members, options);
+}
+
+/** Options of a simulated Raft cluster. */
+export type ClusterOptions = AnyClusterOptions<RaftMessage, RaftRules>;
+
+/** A simulated Raft cluster for tests that control each step. */
+export class SimulatedCluster extends StudiedCluster<RaftMessage, RaftRules, Invariants> {
+  constructor(options: ClusterOptions) {
+    super(RAFT_STUDY, options);
+  }
+}
+
+/** Creates a simulated Raft cluster in one line: `cluster(5, { seed: 7 })`. The default seed is 1. */
+export function cluster(members: number, options: Partial<Omit<ClusterOptions, 'members'>> = {}): SimulatedCluster {
+  const usage = 'cluster(5, { seed: 7 })';
+  checkArgument(MEMBER_COUNT, members, 'members', usage);
+  checkArgument(OBJECT, options, 'options', usage);
+  return new SimulatedCluster({ ...options, seed: options.seed ?? 1, members });
+}

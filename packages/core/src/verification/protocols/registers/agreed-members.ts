@@ -1,0 +1,140 @@
+/**
+ * Plays the cluster's log, which decides who the members are. Each member learns of a decision after a while. A removed
+ * member may serve clients a little longer.
+ */
+import { utf8 } from '../../../base/bytes.ts';
+import { crc32c } from '../../../base/crc32c.ts';
+import { type Archive, Archived } from '../../../consensus/codecs.ts';
+import { firstMembership, type Membership, mayMove } from '../../../consensus/epochs.ts';
+import { json } from '../../simulation/json-codecs.ts';
+
+/** Changes of the members during a run. */
+export interface MemberChanges {
+  /** Number of further members that can be added. */
+  readonly spares: number;
+  readonly seed: number;
+}
+
+/** Options of `AgreedMembers`. */
+export interface AgreedMembersOptions extends MemberChanges {
+  /** Number of members at the beginning. */
+  readonly first: number;
+  readonly nowUs: () => number;
+}
+
+interface Decision {
+  readonly atUs: number;
+  readonly membership: Membership;
+}
+
+/** With fewer voters, one lost disk could be too many. */
+const VOTERS_MIN = 3;
+const PACE_US = 350_000;
+/** Nothing changes after this time, so that the members can come to rest. */
+const LAST_US = 3_000_000;
+/** Most members learn of a decision within the first time, and the others within the second. */
+const [SOON_US, LATE_US] = [40_000, 700_000];
+
+export class AgreedMembers extends Archived {
+  readonly #options: AgreedMembersOptions;
+  #decisions: Decision[];
+  /** Times that were drawn, because members ask for them in every turn. They follow from the seed, so they are not saved. */
+  readonly #delaysUs: number[][] = [];
+  readonly #pacesUs: number[] = [];
+
+  constructor(options: AgreedMembersOptions) {
+    super();
+    this.#options = options;
+    this.#decisions = [{ atUs: 0, membership: firstMembership(upTo(options.first)) }];
+  }
+
+  get latest(): Membership {
+    return this.#last.membership;
+  }
+
+  get #last(): Decision {
+    return this.#decisions.at(-1) as Decision;
+  }
+
+  /** Returns the newest members that a member knows and belongs to, or null if it has never been one. */
+  knownTo(member: number): Membership | null {
+    const nowUs = this.#options.nowUs();
+    const known = this.#decisions.findLast(({ atUs, membership: { epoch, members } }) => {
+      return members.includes(member) && atUs + this.#delayUs(member, epoch) <= nowUs;
+    });
+    return known?.membership ?? null;
+  }
+
+  /** Whether a member was removed and knows it. */
+  hasLeft(member: number): boolean {
+    const left = this.#decisions.find(({ membership: { members } }, i) => {
+      return !members.includes(member) && this.#decisions[i - 1]?.membership.members.includes(member) === true;
+    });
+    return left !== undefined && left.atUs + this.#delayUs(member, left.membership.epoch) <= this.#options.nowUs();
+  }
+
+  #delayUs(member: number, epoch: number): number {
+    if (epoch === 0) return 0;
+    this.#delaysUs[epoch] ??= [];
+    const delaysUs = this.#delaysUs[epoch];
+    delaysUs[member] ??= this.#draw(
+      `delay ${member} ${epoch}`,
+      this.#draw(`late ${member} ${epoch}`, 4) === 0 ? LATE_US : SOON_US,
+    );
+    return delaysUs[member];
+  }
+
+  /** Whether it is time for the next change, if the members are ready for it. */
+  get isDue(): boolean {
+    const nowUs = this.#options.nowUs();
+    const { epoch } = this.latest;
+    this.#pacesUs[epoch] ??= PACE_US / 2 + this.#draw(`pace ${epoch}`, PACE_US);
+    const isTime = nowUs >= this.#last.atUs + this.#pacesUs[epoch];
+    return this.#options.spares > 0 && isTime && nowUs < LAST_US;
+  }
+
+  /** Adds, promotes, demotes, removes or replaces a member. `voting`: those that take part in majorities. */
+  change(voting: readonly number[]): void {
+    const { epoch, first, members, voters } = this.latest;
+    const learners = members.filter((id) => !voters.includes(id));
+    const used = new Set(this.#decisions.flatMap(({ membership }) => membership.members));
+    const spare = upTo(this.#options.first + this.#options.spares).find((id) => !used.has(id));
+    const [voter, learner] = [this.#pick('voter', voters), this.#pick('learner', learners)];
+    const others = voters.filter((id) => id !== voter);
+    const next: (readonly [readonly number[], readonly number[]])[] = [];
+    if (spare !== undefined) next.push([voters, [...learners, spare]], [[...others, spare], learners]);
+    if (learner !== undefined) {
+      const rest = learners.filter((id) => id !== learner);
+      next.push([[...voters, learner], rest], [[...others, learner], rest], [[...others, learner], rest]);
+    }
+    if (others.length >= VOTERS_MIN) next.push([others, learners], [others, [...learners, voter as number]]);
+    const possible = next.filter(([votes, follows]) =>
+      mayMove(this.latest, voting, { members: [...votes, ...follows], voters: votes }),
+    );
+    const chosen = this.#pick('change', possible);
+    if (chosen === undefined) return;
+    const [votes, follows] = [sorted(chosen[0]), sorted([...chosen[0], ...chosen[1]])];
+    const membership = { epoch: epoch + 1, first, members: follows, voters: votes, before: voters };
+    this.#decisions.push({ atUs: this.#options.nowUs(), membership });
+  }
+
+  #pick<T>(what: string, list: readonly T[]): T | undefined {
+    return list[this.#draw(`${what} ${this.latest.epoch}`, Math.max(1, list.length))];
+  }
+
+  #draw(what: string, below: number): number {
+    return crc32c(utf8(`${this.#options.seed} ${what}`)) % below;
+  }
+
+  archive(field: Archive): void {
+    this.#decisions = field(json<Decision[]>(), this.#decisions);
+  }
+}
+
+function upTo(count: number): number[] {
+  return Array.from({ length: count }, (_, i) => i + 1);
+}
+
+function sorted(ids: readonly number[]): number[] {
+  return [...ids].sort((a, b) => a - b);
+}

@@ -1,0 +1,349 @@
+/**
+ * Lets a test control register replicas step by step: each message, disk and clock moves only when the test says so.
+ */
+
+import { ByteReader, ByteWriter, text, utf8 } from '../../../base/bytes.ts';
+import { firstMembership, type Membership } from '../../../consensus/epochs.ts';
+import type { RegisterEffect } from '../../../registers/effects.ts';
+import { type RegisterMessage, readRegisterMessage, writeRegisterMessage } from '../../../registers/message.ts';
+import type { RegistersOptions } from '../../../registers/options.ts';
+import type { RegisterRecord } from '../../../registers/record.ts';
+import { Registers } from '../../../registers/replica.ts';
+import type { Level, RegisterOutcome, RegisterRequest } from '../../../registers/request.ts';
+import { REGISTER_RULES, type RegisterRules } from '../../../registers/rules.ts';
+import type { Fault } from '../../simulation/faults/index.ts';
+
+export const MS = 1_000;
+
+type Send = Extract<RegisterEffect, { type: 'send' }>;
+
+interface Flight {
+  readonly from: number;
+  readonly directory: number;
+  readonly send: Send;
+  readonly sentUs: number;
+}
+
+/** Watches a cluster. It must change nothing. */
+export interface RegistersTracer {
+  /** Must call `step`, which lets the member handle the event. `sentUs`: when a received message was sent. */
+  onStep(member: number, event: Parameters<Registers['step']>[1], sentUs: number, step: () => void): void;
+  onLost(from: number, to: number, message: RegisterMessage): void;
+  onFault(member: number, fault: Fault): void;
+}
+
+class Member {
+  replica!: Registers;
+  directory: number;
+  boot = 0;
+  /** Records that are durable. */
+  log: RegisterRecord[] = [];
+  unsynced: { mark: number; record: RegisterRecord }[] = [];
+  held: Send[] = [];
+  persisted = 0;
+  wallMs: number;
+  alive = false;
+
+  constructor(directory: number, wallMs: number) {
+    this.directory = directory;
+    this.wallMs = wallMs;
+  }
+}
+
+interface Moving {
+  readonly learners?: readonly number[];
+  readonly told?: readonly number[];
+}
+
+type SiblingWriteRequest = Extract<RegisterRequest, { type: 'writeSibling' }>;
+
+export interface SiblingsRead {
+  /** The values, latest first. */
+  readonly values: readonly string[];
+  readonly context: Uint8Array;
+}
+
+export interface ClusterSettings extends Partial<Omit<RegistersOptions, 'rules'>> {
+  readonly rules?: Partial<RegisterRules>;
+}
+
+/** A cluster of registers that a test controls step by step. */
+export class RegistersCluster {
+  readonly answers = new Map<number, RegisterOutcome>();
+  readonly members = new Map<number, Member>();
+  /** Return true to lose a message. */
+  cut: (from: number, to: number, message: RegisterMessage) => boolean = () => false;
+  /** Return true to hold a message in `kept` until the test releases it. */
+  keep: (from: number, to: number, message: RegisterMessage) => boolean = () => false;
+  kept: Flight[] = [];
+  /** Members whose disks do not complete any write. */
+  readonly slow = new Set<number>();
+  nowUs = 0;
+  tracer: RegistersTracer | null = null;
+  /** Settings for members that are started from now on. */
+  settings: ClusterSettings;
+  #flights: Flight[] = [];
+  #lastId = 0;
+  /** The newest members, which some may not know yet. */
+  #membership: Membership;
+
+  constructor(size: number, settings: ClusterSettings = {}) {
+    this.settings = settings;
+    this.#membership = firstMembership(Array.from({ length: size }, (_, i) => i + 1));
+    for (const id of this.#membership.members) this.members.set(id, new Member(id * 100 + 1, 1_000_000));
+    for (const id of this.ids) this.start(id);
+    this.run(2_000 * MS);
+  }
+
+  /** All members that there have ever been. */
+  get ids(): readonly number[] {
+    return [...this.members.keys()];
+  }
+
+  /** Changes the members, and starts new ones. Tells all members of it, or only those in `told`. */
+  move(voters: readonly number[], { learners = [], told }: Moving = {}): void {
+    const { epoch, first, voters: before } = this.#membership;
+    const members = [...voters, ...learners].sort((a, b) => a - b);
+    this.#membership = { epoch: epoch + 1, first, members, voters, before };
+    const wall = this.member(1).wallMs;
+    for (const id of members) {
+      if (this.members.has(id)) continue;
+      this.members.set(id, new Member(id * 100 + 1, wall));
+      this.start(id);
+    }
+    for (const id of told ?? members) this.tell(id);
+  }
+
+  /** Tells a member who the members are. */
+  tell(id: number): void {
+    if (this.member(id).alive) this.step(id, { type: 'move', membership: this.#membership });
+  }
+
+  member(id: number): Member {
+    const member = this.members.get(id);
+    if (member === undefined) throw new Error(`there is no member ${id}`);
+    return member;
+  }
+
+  replica(id: number): Registers {
+    return this.member(id).replica;
+  }
+
+  start(id: number): void {
+    const member = this.member(id);
+    member.boot++;
+    member.persisted = 0;
+    member.unsynced = [];
+    member.held = [];
+    member.alive = true;
+    member.replica = this.#newReplica(id, member);
+    this.step(id, { type: 'start', boot: member.boot, records: [...member.log] });
+  }
+
+  #newReplica(id: number, member: Member): Registers {
+    const { rules, ...settings } = this.settings;
+    const self = { member: id, members: this.#membership.first, directory: member.directory };
+    return new Registers(
+      { ...settings, ...self, rules: { ...REGISTER_RULES, ...rules } },
+      { put: (effect) => this.#onEffect(id, member, effect) },
+    );
+  }
+
+  crash(id: number): void {
+    this.tracer?.onFault(id, { type: 'crash', member: id, power: true });
+    this.member(id).alive = false;
+  }
+
+  /** Stops the member and gives it an empty directory. */
+  wipe(id: number): void {
+    this.tracer?.onFault(id, { type: 'wipe', member: id });
+    const member = this.member(id);
+    member.alive = false;
+    member.directory += 1;
+    member.log = [];
+    member.boot = 0;
+  }
+
+  ask(id: number, request: RegisterRequest): number {
+    const number = ++this.#lastId;
+    this.step(id, { type: 'request', id: number, request });
+    return number;
+  }
+
+  cancel(id: number, request: number): void {
+    this.step(id, { type: 'cancel', id: request });
+  }
+
+  write(id: number, key: string, value: string | null, level: Level, more: Partial<RegisterRequest> = {}): number {
+    const bytes = value === null ? null : utf8(value);
+    return this.ask(id, { type: 'write', key, value: bytes, tag: null, ...terms(level), ...more } as RegisterRequest);
+  }
+
+  read(id: number, key: string, level: Level, more: Partial<RegisterRequest> = {}): number {
+    return this.ask(id, { type: 'read', key, ...terms(level), ...more } as RegisterRequest);
+  }
+
+  /** Writes to a key that keeps siblings. `context` says what the client has seen. */
+  writeSibling(id: number, key: string, value: string | null, more: Partial<SiblingWriteRequest> = {}): number {
+    const bytes = value === null ? null : utf8(value);
+    const rest = { level: 'eventual', degradeTo: null, timeoutUs: 300 * MS, token: null } as const;
+    return this.ask(id, { type: 'writeSibling', key, value: bytes, context: new Uint8Array(0), ...rest, ...more });
+  }
+
+  /** Returns the concurrent values of a key, with the context that a write needs to replace them. */
+  siblings(id: number, key: string, level: 'eventual' | 'causal' = 'eventual'): SiblingsRead {
+    const request = { type: 'readSiblings', key, level, degradeTo: null, timeoutUs: 300 * MS, token: null } as const;
+    const outcome = this.answers.get(this.ask(id, request));
+    if (outcome?.type !== 'siblings') throw new Error(`siblings are not answered: ${JSON.stringify(outcome)}`);
+    return { values: outcome.siblings.map(({ value }) => text(value)), context: outcome.context };
+  }
+
+  /** Returns the answer to a request as text, or null if there is none yet. */
+  told(request: number): string | null {
+    const outcome = this.answers.get(request);
+    if (outcome === undefined) return null;
+    if (outcome.type === 'NotApplied' || outcome.type === 'Unknown') return `${outcome.type}: ${outcome.code}`;
+    if (outcome.type === 'written') return `written at ${outcome.level}`;
+    if (outcome.type === 'range') return outcome.entries.map(({ key, value }) => `${key}=${text(value)}`).join(' ');
+    if (outcome.type === 'siblings') return outcome.siblings.map(({ value }) => text(value)).join(' ');
+    return outcome.value === null ? 'absent' : text(outcome.value);
+  }
+
+  /** Lets time pass, then returns the answer to a request as text. */
+  later(request: number, us = 400 * MS): string | null {
+    this.run(us);
+    return this.told(request);
+  }
+
+  run(us: number): void {
+    const untilUs = this.nowUs + us;
+    for (;;) {
+      this.deliver();
+      const next = Math.min(...this.#alive().map((id) => this.replica(id).deadlineUs()));
+      if (next > untilUs) break;
+      this.#pass(Math.max(next, this.nowUs + 1) - this.nowUs);
+      for (const id of this.#alive()) {
+        if (this.replica(id).deadlineUs() <= this.nowUs) this.step(id, { type: 'tick' });
+      }
+    }
+    if (untilUs > this.nowUs) this.#pass(untilUs - this.nowUs);
+  }
+
+  /** Delivers every message in flight, and those that follow from them. Disks complete their writes. */
+  deliver(): void {
+    while (this.#flights.length > 0 || this.#sync()) {
+      const flights = this.#flights;
+      this.#flights = [];
+      for (const flight of flights) this.#arrive(flight, false);
+    }
+  }
+
+  release(): void {
+    const kept = this.kept;
+    this.kept = [];
+    for (const flight of kept) this.#arrive(flight, true);
+    this.deliver();
+  }
+
+  partition(a: readonly number[], b: readonly number[]): void {
+    this.cut = (from, to) => (a.includes(from) && b.includes(to)) || (b.includes(from) && a.includes(to));
+  }
+
+  heal(): void {
+    this.cut = () => false;
+  }
+
+  /** Saves a replica and continues with a new one that loads its bytes. */
+  reload(id: number): void {
+    const member = this.member(id);
+    const writer = new ByteWriter();
+    member.replica.save(writer);
+    member.replica = this.#newReplica(id, member);
+    const reader = new ByteReader(writer.finish());
+    member.replica.load(reader);
+    reader.end();
+  }
+
+  #alive(): number[] {
+    return this.ids.filter((id) => this.member(id).alive);
+  }
+
+  #pass(us: number): void {
+    this.nowUs += us;
+    for (const member of this.members.values()) member.wallMs += us / MS;
+  }
+
+  /** Lets a member handle an event now. */
+  step(id: number, event: Parameters<Registers['step']>[1], sentUs = this.nowUs): void {
+    const member = this.member(id);
+    const now = { monotonicUs: this.nowUs, wallMs: Math.floor(member.wallMs) };
+    if (this.tracer === null) member.replica.step(now, event);
+    else this.tracer.onStep(id, event, sentUs, () => member.replica.step(now, event));
+  }
+
+  #onEffect(id: number, member: Member, effect: RegisterEffect): void {
+    switch (effect.type) {
+      case 'send':
+        if (effect.after > member.persisted) member.held.push(effect);
+        else this.#flights.push({ from: id, directory: member.directory, send: effect, sentUs: this.nowUs });
+        return;
+      case 'persist':
+        member.unsynced.push({ mark: effect.mark, record: effect.record });
+        return;
+      case 'answer':
+        this.answers.set(effect.id, effect.outcome);
+        return;
+      default:
+        effect satisfies never;
+    }
+  }
+
+  #sync(): boolean {
+    let any = false;
+    for (const id of this.#alive()) {
+      const member = this.member(id);
+      const last = member.unsynced.at(-1);
+      if (last === undefined || this.slow.has(id)) continue;
+      any = true;
+      member.log.push(...member.unsynced.map(({ record }) => record));
+      member.unsynced = [];
+      member.persisted = last.mark;
+      for (const send of member.held)
+        this.#flights.push({ from: id, directory: member.directory, send, sentUs: this.nowUs });
+      member.held = [];
+      this.step(id, { type: 'persisted', mark: last.mark });
+    }
+    return any;
+  }
+
+  #arrive(flight: Flight, released: boolean): void {
+    const { from, directory, send } = flight;
+    const { to, addressee, epoch } = send;
+    const writer = new ByteWriter();
+    writeRegisterMessage(writer, send.message);
+    const message = readRegisterMessage(new ByteReader(writer.finish()));
+    if (!released && this.keep(from, to, message)) this.kept.push(flight);
+    else if (this.member(to).alive && !this.cut(from, to, message)) {
+      this.step(to, { type: 'receive', from, epoch, directory, addressee, message }, flight.sentUs);
+    } else this.tracer?.onLost(from, to, message);
+  }
+}
+
+function terms(level: Level) {
+  return { level, degradeTo: null, timeoutUs: 300 * MS, token: null };
+}
+
+/**
+ * Member 1 writes something that member 3 does not receive from anyone. Returns the token of a session that has seen
+ * it.
+ */
+export function causeBeyondReach(three: RegistersCluster): Uint8Array | null {
+  three.cut = (from, to, message) => {
+    const { key } = message.type === 'push' ? message.version : { key: '' };
+    return to === 3 && (from === 1 || key === 'cause' || message.type === 'delta' || message.type === 'repair');
+  };
+  const cause = three.write(1, 'cause', 'a', 'causal', { token: new Uint8Array(0) });
+  three.run(MS);
+  const outcome = three.answers.get(cause);
+  return outcome?.type === 'written' ? outcome.token : null;
+}

@@ -1,0 +1,90 @@
+import { describe, expect, it } from 'vitest';
+import type { Level } from '../../../registers/index.ts';
+import type { HistoryEvent } from '../../checkers/index.ts';
+import type { Check } from '../../simulation/search/check.ts';
+import { causalSessions, honestAnswers } from './checks.ts';
+
+interface Step {
+  readonly f: 'read' | 'write';
+  readonly key?: string;
+  readonly asked: Level;
+  readonly degradeTo?: Level;
+  readonly level: Level;
+  readonly v: number | null;
+  readonly fails?: boolean;
+  /** Part of this client's session; absent: of none. */
+  readonly client?: number;
+}
+
+function judged(steps: readonly Step[], check: Check = honestAnswers(new Map([['begun', -1]]))): string {
+  const history = steps.flatMap(
+    ({ f, key = 'k', asked, degradeTo = null, level, v, fails = false, client }, i): HistoryEvent[] => {
+      const common = { process: client ?? 100 + i, f, key, time: 0 };
+      const question = {
+        level: asked,
+        v: f === 'write' ? v : null,
+        token: '',
+        session: client !== undefined,
+        degradeTo,
+      };
+      return [
+        { ...common, index: 2 * i, type: 'invoke', value: question },
+        {
+          ...common,
+          index: 2 * i + 1,
+          type: fails ? 'fail' : 'ok',
+          value: fails ? 'NoMajority' : { level, token: null, v },
+        },
+      ];
+    },
+  );
+  const judge = check.begin('levels');
+  for (const event of history) judge.add(event);
+  return judge.judge().sentence;
+}
+
+const WRITE = { f: 'write', asked: 'eventual', level: 'eventual', v: 1 } as const;
+
+describe('honest answers', () => {
+  it('have the requested level or one that the client accepts, and return written values', () => {
+    const reads = [
+      { f: 'read', asked: 'weak', level: 'weak', v: 1 },
+      { f: 'read', asked: 'strong', degradeTo: 'eventual', level: 'eventual', v: null },
+      { f: 'read', key: 'begun', asked: 'causal', level: 'causal', v: -1 },
+    ] as const;
+    expect(judged([WRITE, ...reads])).toBe('');
+  });
+
+  it('never have a lower level than the client accepts', () => {
+    expect(judged([{ ...WRITE, asked: 'strong' }])).toContain('served at eventual, where its client accepts strong');
+    expect(judged([{ ...WRITE, asked: 'strong', degradeTo: 'causal' }])).toContain('accepts causal');
+  });
+
+  it.each([
+    ['is of another key', [WRITE, { f: 'read', key: 'other', asked: 'weak', level: 'weak', v: 1 }]],
+    [
+      'was certainly not written',
+      [
+        { ...WRITE, fails: true },
+        { f: 'read', asked: 'weak', level: 'weak', v: 1 },
+      ],
+    ],
+    ['was written only later', [{ f: 'read', asked: 'weak', level: 'weak', v: 1 }, WRITE]],
+  ] as const)('are not: a value that %s', (_, steps) => {
+    expect(judged(steps)).toContain('which nobody had written there');
+  });
+});
+
+describe('sessions', () => {
+  const written = { f: 'write', asked: 'causal', level: 'causal', v: 1, client: 1 } as const;
+
+  it.each(['causal', 'strong'] as const)(
+    'see at %s what they have written, whatever level they continue with',
+    (level) => {
+      const seen = { f: 'read', asked: level, level, v: 1, client: 1 } as const;
+      expect(judged([written, seen], causalSessions())).toBe('');
+      expect(judged([written, { ...seen, v: null }], causalSessions())).not.toBe('');
+      expect(judged([written, { ...seen, v: null, client: 2 }], causalSessions())).toBe('');
+    },
+  );
+});

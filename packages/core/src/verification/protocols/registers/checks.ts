@@ -1,0 +1,192 @@
+/** Checks each consistency level by its own rules, from one history in which all levels are mixed. */
+
+import { LEVELS, type Level } from '../../../registers/index.ts';
+import {
+  checkCausal,
+  checkLinearizable,
+  checkSessions,
+  type HistoryEvent,
+  type Operation,
+  pairOperations,
+} from '../../checkers/index.ts';
+import { atEnd, type Check, type Judgement } from '../../simulation/search/check.ts';
+import { type Asked, DELETED, SIBLINGS } from './workload.ts';
+
+const VALID: Judgement = { result: 'valid', sentence: '' };
+
+/** Process numbers of invented clients that wrote the initial values. They are above all others. */
+const BEGINNING = 10_000_000;
+
+/** The values with which the store began, by key. */
+type InitialValues = ReadonlyMap<string, number>;
+
+interface Answered {
+  readonly operation: Operation;
+  readonly asked: Asked;
+  /** The level at which the operation was served, or null if it was not. */
+  readonly level: Level | null;
+  /** The value that was written or read. */
+  readonly v: unknown;
+}
+
+function answersIn(history: readonly HistoryEvent[]): Answered[] {
+  const asked = new Map(history.map((event) => [event.index, event]));
+  // Siblings have invariants of their own.
+  const ofRegisters = pairOperations(history).filter(({ key }) => !key.startsWith(SIBLINGS));
+  const keys = [...new Set(ofRegisters.filter(({ f }) => f !== 'range').map(({ key }) => key))].sort();
+  return ofRegisters.flatMap((operation) => {
+    const question = asked.get(operation.invokeIndex)?.value as Asked;
+    const answer = operation.outcome === 'ok' ? (operation.value as { level: Level; v: unknown }) : null;
+    const level = answer?.level ?? null;
+    if (operation.f === 'range') {
+      const reads = answer === null ? [] : readsOf(operation.key, keys, operation.value as RangeAnswer);
+      return reads.map(([key, v]) => ({ operation: { ...operation, f: 'read', key }, asked: question, level, v }));
+    }
+    const v = operation.f === 'write' ? question.v : (answer?.v ?? null);
+    return [{ operation, asked: question, level, v }];
+  });
+}
+
+interface RangeAnswer {
+  readonly v: readonly (readonly [key: string, v: number])[];
+  readonly more: boolean;
+}
+
+/** Treats a range as a read of each of its keys, including those that it did not find. */
+function readsOf(prefix: string, keys: readonly string[], { v, more }: RangeAnswer): [string, unknown][] {
+  const found = new Map(v);
+  const last = v.at(-1)?.[0] ?? '';
+  const within = keys.filter((key) => key.startsWith(prefix) && (!more || key <= last));
+  return [...new Set([...within, ...found.keys()])].map((key) => [key, found.get(key) ?? null]);
+}
+
+/**
+ * Checks that strong operations are linearizable among themselves. Weaker writes, and strong writes that were served at
+ * a lower level, count as operations that begin and never return. So a strong read may see them or not.
+ */
+export function strongLinearizable(initial: InitialValues = new Map()): Check {
+  return atEnd('Linearizability of strong operations', (history) => {
+    const operations = answersIn(history);
+    const seen = new Set(
+      operations
+        .filter(({ operation, level }) => operation.f === 'read' && level === 'strong')
+        .map(({ operation, v }) => nameOf(operation.key, v)),
+    );
+    const events: (HistoryEvent & { at: number })[] = [...initial].flatMap(([key, value]) => {
+      const write = { index: 0, process: BEGINNING, f: 'write', key, value, time: 0, at: -1 } as const;
+      return [
+        { ...write, type: 'invoke' as const },
+        { ...write, type: 'ok' as const },
+      ];
+    });
+    for (const [process, { operation, level, v }] of operations.entries()) {
+      const { f, key, invokedAt, completedAt, outcome } = operation;
+      if (outcome === 'fail' || (f === 'read' && level !== 'strong')) continue;
+      const returns = level === 'strong';
+      // A write that never returns and was never read may not have happened.
+      if (!returns && !seen.has(nameOf(key, v))) continue;
+      const event = { index: 0, process, f, key, value: f === 'read' ? null : v, time: 0 } as const;
+      events.push({ ...event, type: 'invoke', at: invokedAt });
+      if (returns) events.push({ ...event, type: 'ok', value: v, at: completedAt });
+    }
+    events.sort((a, b) => a.at - b.at);
+    if (events.length === 2 * initial.size) return { result: 'unknown', sentence: 'no strong operation succeeded' };
+    const numbered = events.map(({ process, type, f, key, value }, index) => ({
+      index,
+      process,
+      type,
+      f,
+      key,
+      value,
+      time: 0,
+    }));
+    const { result, violation, reason } = checkLinearizable(numbered, { model: 'register' });
+    return { result, sentence: violation?.sentence ?? reason ?? '' };
+  });
+}
+
+/**
+ * Checks causal consistency of sessions. Each client's causal and strong operations that carry its session's token
+ * happen in their order. All other writes may happen at any time after they begin.
+ */
+export function causalSessions(initial: InitialValues = new Map()): Check {
+  return atEnd('Causal consistency', (history) => {
+    const recorded = answersIn(history)
+      .filter(({ operation }) => !operation.key.startsWith(DELETED))
+      .flatMap(({ operation, asked, level, v }, i) => {
+        const { f, key, outcome, invokedAt, completedAt, process } = operation;
+        if (outcome === 'fail') return [];
+        const inSession = asked.session && (level === 'causal' || level === 'strong') && asked.limit === undefined;
+        if (inSession) return [{ process, f, key, value: v, outcome, invokedAt, completedAt }];
+        if (f === 'read') return [];
+        const late = Number.POSITIVE_INFINITY;
+        return [{ process: 1_000_000 + i, f, key, value: v, outcome: 'info' as const, invokedAt, completedAt: late }];
+      });
+    for (const [i, [key, value]] of [...initial].entries()) {
+      if (key.startsWith(DELETED) || key.startsWith(SIBLINGS)) continue;
+      const write = {
+        process: BEGINNING + i,
+        f: 'write',
+        key,
+        value,
+        outcome: 'ok' as const,
+        invokedAt: -2,
+        completedAt: -1,
+      };
+      recorded.push(write);
+    }
+    if (!recorded.some(({ f, outcome }) => f === 'read' && outcome === 'ok')) return VALID;
+    const causal = checkCausal(recorded, { model: 'CCv' });
+    if (causal.result !== 'valid')
+      return { result: causal.result, sentence: causal.violations[0]?.sentence ?? causal.reason ?? '' };
+    const sessions = checkSessions(recorded);
+    return { result: sessions.result, sentence: sessions.violations[0]?.sentence ?? sessions.reason ?? '' };
+  });
+}
+
+/** Checks that keys from the initial data which nobody deletes always have a value, at every level. */
+export function beginsWith(initial: InitialValues): Check {
+  return atEnd('Initial data', (history) => {
+    const kept = (key: string) => initial.has(key) && !key.startsWith(DELETED);
+    const missed = answersIn(history).find(
+      ({ operation: { f, key, outcome }, v }) => f === 'read' && outcome === 'ok' && kept(key) && v === null,
+    );
+    if (missed === undefined) return VALID;
+    return invalid(`a ${missed.level} read found nothing at ${missed.operation.key}, which the store began with`);
+  });
+}
+
+/**
+ * Checks that every answer has at least the level that its client accepts, and that reads return only values that
+ * someone has written.
+ */
+export function honestAnswers(initial: InitialValues = new Map()): Check {
+  return atEnd('Honest answers', (history) => {
+    const operations = answersIn(history);
+    const begun = new Map([...initial].map(([key, value]) => [nameOf(key, value), Number.NEGATIVE_INFINITY]));
+    for (const { operation, v } of operations) {
+      const { f, key, outcome, invokedAt } = operation;
+      if (f === 'write' && outcome !== 'fail') begun.set(nameOf(key, v), invokedAt);
+    }
+    for (const { operation, asked, level, v } of operations) {
+      const { f, key, completedAt } = operation;
+      if (level === null) continue;
+      const least = asked.degradeTo ?? asked.level;
+      if (LEVELS.indexOf(level) < LEVELS.indexOf(least)) {
+        return invalid(`a ${f} of ${key} was served at ${level}, where its client accepts ${least}`);
+      }
+      const isWritten = v === null || (begun.get(nameOf(key, v)) ?? Number.POSITIVE_INFINITY) < completedAt;
+      if (!isWritten)
+        return invalid(`a ${level} read found ${JSON.stringify(v)} at ${key}, which nobody had written there`);
+    }
+    return VALID;
+  });
+}
+
+function invalid(sentence: string): Judgement {
+  return { result: 'invalid', sentence };
+}
+
+function nameOf(key: string, v: unknown): string {
+  return JSON.stringify([key, v]);
+}

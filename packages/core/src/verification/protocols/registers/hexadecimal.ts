@@ -1,0 +1,27 @@
+/** Converts tokens and contexts to text for histories, and back. */
+import { text, utf8 } from '../../../base/bytes.ts';
+
+const DIGITS = utf8('0123456789abcdef');
+
+export function hexOf(bytes: Uint8Array): string {
+  const hex = new Uint8Array(2 * bytes.length);
+  for (let i = 0; i < bytes.length; i++) {
+    const byte = bytes[i] as number;
+    hex[2 * i] = DIGITS[byte >> 4] as number;
+    hex[2 * i + 1] = DIGITS[byte & 15] as number;
+  }
+  return text(hex);
+}
+
+export function bytesOf(hex: string): Uint8Array {
+  const bytes = new Uint8Array(hex.length / 2);
+  for (let i = 0; i < bytes.length; i++) {
+    bytes[i] = 16 * digitAt(hex, 2 * i) + digitAt(hex, 2 * i + 1);
+  }
+  return bytes;
+}
+
+function digitAt(hex: string, at: number): number {
+  const unit = hex.charCodeAt(at);
+  return unit < 0x3a ? unit - 0x30 : unit - 0x57;
+}

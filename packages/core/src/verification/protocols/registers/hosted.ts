@@ -1,0 +1,34 @@
+import { type Archive, Archived, archivePart } from '../../../consensus/codecs.ts';
+import type { RegistersHost } from '../../../registers/index.ts';
+import type { DiskResult } from '../../../world/world.ts';
+
+/** Passes the events of a member to the host that real members run. */
+export abstract class Hosted extends Archived {
+  abstract readonly host: RegistersHost;
+
+  start(): void {
+    this.host.start();
+  }
+
+  onFrame(from: number, frame: Uint8Array): void {
+    this.host.onFrame(from, frame);
+  }
+
+  onDisk(token: number, result: DiskResult): void {
+    this.host.onDisk(token, result);
+  }
+
+  onWake(): void {
+    this.host.onWake();
+  }
+
+  onControl(): void {}
+
+  turn(): void {
+    this.host.turn();
+  }
+
+  archive(field: Archive): void {
+    archivePart(field, this.host);
+  }
+}

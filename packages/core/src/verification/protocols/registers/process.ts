@@ -1,0 +1,181 @@
+import { ByteReader, encoded } from '../../../base/bytes.ts';
+import { type Archive, bool, map, record, varint } from '../../../consensus/codecs.ts';
+import { type Codec } from '../../../consensus/replica.ts';
+import {
+  type RegisterOutcome,
+  type RegisterRequest,
+  RegistersHost,
+  readRegisterRequest,
+  refused,
+  writeRegisterRequest,
+} from '../../../registers/index.ts';
+import { REGISTER_RULES } from '../../../registers/rules.ts';
+import { definedOf } from '../../simulation/optional-fields.ts';
+import type { Environment, Process } from '../../simulation/protocol.ts';
+import type { AgreedMembers } from './agreed-members.ts';
+import { Hosted } from './hosted.ts';
+import type { RegistersInvariants } from './invariants.ts';
+import {
+  type AskedOfRegisters,
+  QUICK_REGISTERS,
+  type RegistersSimulationOptions,
+  type RegistersStatusOfMember,
+  SMALL_CHECKPOINTS,
+} from './types.ts';
+
+interface Asked {
+  readonly id: number;
+  readonly request: RegisterRequest;
+  readonly repeats: boolean;
+}
+
+const requestCodec: Codec<RegisterRequest> = { encode: writeRegisterRequest, decode: readRegisterRequest };
+const ASKED = record<Asked>({ id: varint, request: requestCodec, repeats: bool });
+
+/** How often a process looks whether it has become a member. */
+const LOOK_US = 20_000;
+
+/** One life of a member, with the replica, host and log that real members run. */
+export class RegistersProcess extends Hosted implements Process<RegistersStatusOfMember> {
+  readonly #environment: Environment<RegisterOutcome>;
+  readonly #invariants: RegistersInvariants;
+  readonly #agreed: AgreedMembers;
+  /** Called when it is time for the members to change, with those that vote now, as far as this one knows. */
+  readonly #onDue: (voting: readonly number[]) => void;
+  readonly host: RegistersHost;
+  /** Requests of clients, by the host's ID. */
+  #asked = new Map<number, Asked>();
+  #lastId = 0;
+  #started = false;
+  /** Whether the host runs. A process that is not a member yet only waits. */
+  #isMember = false;
+
+  constructor(
+    environment: Environment<RegisterOutcome>,
+    options: RegistersSimulationOptions,
+    invariants: RegistersInvariants,
+    agreed: AgreedMembers,
+    onDue: (voting: readonly number[]) => void,
+  ) {
+    super();
+    const { member, directory, world, stop } = environment;
+    const { timing = QUICK_REGISTERS, rules, limits, buckets, initial, checkpoint = SMALL_CHECKPOINTS } = options;
+    this.#environment = environment;
+    this.#invariants = invariants;
+    this.#agreed = agreed;
+    this.#onDue = onDue;
+    this.host = new RegistersHost({
+      member,
+      members: agreed.latest.first,
+      directory,
+      world,
+      timing,
+      rules: { ...REGISTER_RULES, ...rules },
+      ...definedOf({ limits, buckets, initial }),
+      segmentBytes: 6 * 1_024,
+      checkpoint,
+      onAnswer: (id, outcome) => this.#onAnswer(id, outcome),
+      onStopped: stop,
+    });
+  }
+
+  override start(): void {
+    this.#follow();
+  }
+
+  /** Starts the host when this process becomes a member, and tells it about other members. */
+  #follow(): void {
+    const known = this.#agreed.knownTo(this.#environment.member);
+    if (known === null) {
+      const { clock } = this.#environment.world;
+      return clock.wakeAt(clock.monotonicUs() + LOOK_US);
+    }
+    if (!this.#isMember) this.host.start();
+    this.#isMember = true;
+    if (known.epoch > this.host.epoch) this.host.move(known);
+  }
+
+  get #hasLeft(): boolean {
+    return this.#agreed.hasLeft(this.#environment.member);
+  }
+
+  override onFrame(from: number, frame: Uint8Array): void {
+    if (this.#isMember && !this.#hasLeft) this.host.onFrame(from, frame);
+  }
+
+  override onWake(): void {
+    if (this.#isMember) this.host.onWake();
+  }
+
+  onRequest(id: number, bytes: Uint8Array): void {
+    const { request, repeats } = decodeAsked(bytes);
+    if (!this.#isMember || this.#hasLeft) return this.#environment.answer(id, refused(request, 'Failed'));
+    this.#ask({ id, request, repeats });
+  }
+
+  override turn(): void {
+    this.#follow();
+    if (!this.#isMember) return;
+    this.host.turn();
+    // An answer may have led to a repeated request, which belongs to the same moment.
+    if (this.host.waiting) this.host.turn();
+    this.#changeMembers();
+    if (this.#started || !this.host.running) return;
+    this.#started = true;
+    this.#invariants.onStarted(this.#environment.member, this.host.memory());
+  }
+
+  #changeMembers(): void {
+    if (this.#agreed.isDue && this.host.epoch === this.#agreed.latest.epoch) this.#onDue(this.host.status().voting);
+  }
+
+  status(): RegistersStatusOfMember {
+    const status = this.host.status();
+    const { member } = this.#environment;
+    const isMember = this.#agreed.latest.members.includes(member);
+    const isUpToDate = status.membership.epoch === this.#agreed.latest.epoch;
+    return { ...status, member, ready: !isMember || (isUpToDate && status.joined && status.bound) };
+  }
+
+  override archive(field: Archive): void {
+    super.archive(field);
+    this.#lastId = field(varint, this.#lastId);
+    this.#started = field(bool, this.#started);
+    this.#isMember = field(bool, this.#isMember);
+    this.#asked = field(map(varint, ASKED), this.#asked);
+  }
+
+  #ask(asked: Asked): void {
+    this.#invariants.onAsked(asked.request);
+    this.#asked.set(++this.#lastId, asked);
+    this.host.request(this.#lastId, asked.request);
+  }
+
+  #onAnswer(hostId: number, outcome: RegisterOutcome): void {
+    const asked = this.#asked.get(hostId);
+    if (asked === undefined) return;
+    this.#asked.delete(hostId);
+    const { id, request, repeats } = asked;
+    if (repeats && request.type === 'write' && outcome.type === 'Unknown' && outcome.tag !== null) {
+      return this.#ask({ id, request: { ...request, tag: outcome.tag }, repeats: false });
+    }
+    const { member } = this.#environment;
+    this.#invariants.onAnswer(member, request, outcome);
+    // What only a removed member has is lost.
+    if (!this.#agreed.latest.members.includes(member)) this.#invariants.onDamaged(member);
+    this.#environment.answer(id, outcome);
+  }
+}
+
+export function encodeAsked({ request, repeats }: AskedOfRegisters): Uint8Array {
+  return encoded((writer) => {
+    writer.bool(repeats);
+    writeRegisterRequest(writer, request);
+  });
+}
+
+export function decodeAsked(bytes: Uint8Array): AskedOfRegisters {
+  const reader = new ByteReader(bytes);
+  const repeats = reader.bool();
+  return { repeats, request: readRegisterRequest(reader) };
+}

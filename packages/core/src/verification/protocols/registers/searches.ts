@@ -1,0 +1,103 @@
+/**
+ * The general campaign of the registers, with everything that may break. It is the same for every mistake of the zoo.
+ */
+import { utf8 } from '../../../base/bytes.ts';
+import { blackout, clock, crash, disk, freeze, network, partition, pause } from '../../simulation/faults/index.ts';
+import { type Scenario, scenario, swarm } from '../../simulation/search/scenario.ts';
+import { counted, type ScenarioOptions, seconds } from '../../simulation/search/spec.ts';
+import { beginsWith, causalSessions, honestAnswers, strongLinearizable } from './checks.ts';
+import { registers } from './study.ts';
+import { QUICK_REGISTERS, type RegistersSimulationOptions, type RegistersTypes } from './types.ts';
+import { INITIAL, levels, SIBLINGS } from './workload.ts';
+
+/** Small pages and few attempts for each read, so that limits are reached within seconds. */
+const SMALL: RegistersSimulationOptions = {
+  limits: { rounds: 3, pageVersions: 20, hints: 40, siblings: 6, pageKeys: 1 },
+  buckets: [{ prefix: SIBLINGS, admits: 'siblings' }],
+  initial: new Map([...INITIAL].map(([key, v]) => [key, utf8(JSON.stringify(v))])),
+};
+
+/** Members that can be added in the seeds whose members change. */
+const SPARES = 2;
+
+/** Returns the registers' general campaign, which `polder hunt` runs. */
+export function generalRegisters(
+  options: RegistersSimulationOptions = {},
+  settings: Partial<ScenarioOptions<RegistersTypes>> = {},
+): Scenario<RegistersTypes> {
+  return scenario<RegistersTypes>({
+    name: 'registers',
+    replicas: (seed, members) => {
+      const first = seed % 2 === 0 ? 3 : 5;
+      // A trace counts the spare members too. With another number of members it has none.
+      const hasSpares = seed % 4 < 2 && (members === undefined || members === first + SPARES);
+      if (hasSpares) return registers(first, { ...SMALL, changes: { spares: SPARES, seed }, ...options });
+      return registers(members ?? first, { ...SMALL, ...options });
+    },
+    clients: 5,
+    troubleUs: seconds(3),
+    ...settings,
+  })
+    .workload(levels({ siblings: true, ranges: true }))
+    .faults(
+      swarm(
+        partition(),
+        network.any(),
+        network.slow(),
+        crash(),
+        blackout(),
+        pause(),
+        freeze(),
+        clock.drift(500),
+        clock.jump(60_000),
+        disk.error(),
+        disk.full(),
+        disk.slow(),
+        disk.lost(),
+      ),
+    )
+    .sometimes('an answer is served at less than strong', counted('degraded'))
+    .sometimes('a read is contended', counted('contended'))
+    .sometimes('an outcome is unknown', counted('unknown'))
+    .sometimes('a hint is delivered', counted('hintsDelivered'))
+    .sometimes('a tombstone is collected', counted('collected'))
+    .sometimes('a clock is refused', counted('driftRefusals'))
+    .sometimes('a strong range is read', counted('ranges'))
+    .sometimes('a read finds siblings', counted('siblings'))
+    .sometimes('a key takes no more siblings', counted('full'))
+    .sometimes('a session waits', counted('waits'))
+    .sometimes('an audit repairs', counted('auditRepairs'))
+    .sometimes('a strong read repairs', counted('readRepairs'))
+    .sometimes('a log is written anew', counted('checkpoints'))
+    .sometimes('the members change', counted('moves'))
+    .afterwards(disk.truncated())
+    .eventually('all members come to rest and are equal', { withinUs: seconds(10) })
+    .check(strongLinearizable(INITIAL), causalSessions(INITIAL), beginsWith(INITIAL), honestAnswers(INITIAL));
+}
+
+/**
+ * Returns a campaign of races. Three members with different wall clocks serve many strong operations and eventual
+ * writes of one key. Frames take long, and members seldom exchange what they missed. This finds mistakes that need an
+ * old answer, a slow clock and a weaker write at the same moment.
+ */
+export function registersRaces(
+  options: RegistersSimulationOptions = {},
+  settings: Partial<ScenarioOptions<RegistersTypes>> = {},
+): Scenario<RegistersTypes> {
+  const timing = { ...QUICK_REGISTERS, exchangeUs: 1_000_000, auditUs: 3_000_000, retryUs: 150_000 };
+  return scenario<RegistersTypes>({
+    name: 'registers-races',
+    replicas: (_, members = 3) => registers(members, { ...SMALL, timing, ...options }),
+    clients: 8,
+    thinkUs: 4_000,
+    latency: { type: 'exponential', minUs: 200, meanUs: 8_000 },
+    ...settings,
+  })
+    .workload(levels({ weights: { strong: 70, causal: 0, eventual: 30, weak: 0 }, keys: 1 }))
+    .faults(partition(), network.lossy(), network.slow(), clock.jump(400))
+    .eventually('all members come to rest and are equal', { withinUs: seconds(20) })
+    .check(strongLinearizable(INITIAL), beginsWith(INITIAL), honestAnswers(INITIAL));
+}
+
+/** The scenarios of `polder hunt`, by name. */
+export const REGISTER_SEARCHES = { registers: generalRegisters };

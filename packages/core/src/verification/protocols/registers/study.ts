@@ -1,0 +1,274 @@
+/** Simulates the leaderless registers with the code that real members run. */
+
+import { assert } from '../../../base/assert.ts';
+import { ByteReader, type ByteWriter, equalBytes, text } from '../../../base/bytes.ts';
+import {
+  isWrite,
+  REGISTER_MESSAGE_TYPES,
+  type RegisterOutcome,
+  type RegisterRequest,
+} from '../../../registers/index.ts';
+import { type RegisterMessage, readRegisterMessage } from '../../../registers/message.ts';
+import type { Version } from '../../../registers/version.ts';
+import { checkProtocolArguments } from '../../simulation/argument-kinds.ts';
+import type {
+  Answer,
+  Environment,
+  Json,
+  Process,
+  Protocol,
+  ProtocolRun,
+  Readable,
+  RunContext,
+} from '../../simulation/protocol.ts';
+import { AgreedMembers } from './agreed-members.ts';
+import { hexOf } from './hexadecimal.ts';
+import { RegistersInvariants } from './invariants.ts';
+import { decodeAsked, encodeAsked, RegistersProcess } from './process.ts';
+import type { RegistersSimulationOptions, RegistersStatusOfMember, RegistersTypes } from './types.ts';
+
+/** Returns the leaderless registers as a protocol for `scenario`, with `members` at the beginning. */
+export function registers(members: number, options: RegistersSimulationOptions = {}): Protocol<RegistersTypes> {
+  checkProtocolArguments('registers', members, options);
+  return {
+    name: 'registers',
+    members: members + (options.changes?.spares ?? 0),
+    // Later there may be only three voters.
+    ...(options.changes === undefined ? {} : { damagedMembers: 1 }),
+    frameKinds: REGISTER_MESSAGE_TYPES,
+    kindOf: (frame) => readerOf(frame).u8(),
+    encodeRequest: encodeAsked,
+    answerOf,
+    readable: readableRegisters,
+    begin: (context) => new RegistersRun(members, options, context),
+  };
+}
+
+/** Returns the outcome for a client whose member died while the client waited. */
+export function lostWith(request: RegisterRequest): RegisterOutcome {
+  if (isWrite(request)) return { type: 'Unknown', code: 'TimedOut', reached: [], tag: null };
+  return { type: 'NotApplied', code: 'TimedOut', reached: [] };
+}
+
+class RegistersRun implements ProtocolRun<RegistersTypes> {
+  readonly #invariants: RegistersInvariants;
+  readonly #options: RegistersSimulationOptions;
+  readonly #agreed: AgreedMembers;
+  readonly #processes = new Map<number, RegistersProcess>();
+  /** Members whose disk was damaged, and that have not been seen to take part again. */
+  #recovering = new Set<number>();
+
+  constructor(members: number, options: RegistersSimulationOptions, context: RunContext) {
+    const { changes = { spares: 0, seed: 0 } } = options;
+    this.#agreed = new AgreedMembers({ ...changes, first: members, nowUs: context.nowUs });
+    this.#options = options;
+    this.#invariants = new RegistersInvariants(context.violated);
+  }
+
+  createProcess(environment: Environment<RegisterOutcome>): Process<RegistersStatusOfMember> {
+    const process = new RegistersProcess(environment, this.#options, this.#invariants, this.#agreed, (voting) =>
+      this.#changeMembers(voting),
+    );
+    this.#processes.set(environment.member, process);
+    return process;
+  }
+
+  /** Changes the members. A voter that still recovers from the loss of its disk does not take part in majorities. */
+  #changeMembers(voting: readonly number[]): void {
+    const { epoch, members } = this.#agreed.latest;
+    for (const [id, { host }] of this.#processes) {
+      const { joined, membership } = host.status();
+      if (joined && membership.epoch === epoch) this.#recovering.delete(id);
+    }
+    this.#agreed.change(voting.filter((id) => !this.#recovering.has(id)));
+    // What only a removed member has is lost.
+    for (const id of members) if (!this.#agreed.latest.members.includes(id)) this.#invariants.onDamaged(id);
+  }
+
+  lost(request: Uint8Array): RegisterOutcome {
+    return lostWith(decodeAsked(request).request);
+  }
+
+  onAnswered(): void {}
+
+  onCrashed(member: number): void {
+    const host = this.#processes.get(member)?.host;
+    if (host === undefined) return;
+    this.#processes.delete(member);
+    const status = host.status();
+    this.#invariants.onStatus(member, status);
+    this.#invariants.onDied(member, status.started ? host.memory() : null);
+  }
+
+  onWiped(member: number): void {
+    this.#recovering.add(member);
+    this.#invariants.onDamaged(member);
+  }
+
+  /** A member with a failed disk has lost what only it had. */
+  mayStop(member: number): boolean {
+    this.#invariants.onDamaged(member);
+    return false;
+  }
+
+  counts(): Readonly<Record<string, number>> {
+    for (const [member, { host }] of this.#processes) this.#invariants.onStatus(member, host.status());
+    return { ...this.#invariants.counts(), moves: this.#agreed.latest.epoch };
+  }
+
+  suffices(running: readonly RegistersStatusOfMember[]): string | null {
+    const { voters } = this.#agreed.latest;
+    const votes = running.filter(({ member }) => voters.includes(member)).length;
+    return votes * 2 > voters.length ? null : `only ${votes} of ${voters.length} voters run`;
+  }
+
+  settled(processes: readonly RegistersStatusOfMember[], stateOf: (id: number) => Uint8Array | null): string | null {
+    const { epoch, members } = this.#agreed.latest;
+    const running = processes.filter(({ member }) => members.includes(member));
+    for (const { member, membership, joined, bound, hintBacklog, underway } of running) {
+      if (membership.epoch !== epoch) return `member ${member} does not know the newest members yet`;
+      if (!joined || !bound) return `member ${member} does not take part in majorities yet`;
+      if (underway > 0) return `member ${member} still serves a request`;
+      // Hints for a member that is down remain.
+      if (hintBacklog > 0 && running.length === members.length) return `member ${member} still has hints`;
+    }
+    const [first, ...others] = running;
+    if (first === undefined) return 'nobody runs';
+    for (const other of others) {
+      if (first.vector.compare(other.vector) !== 'equal')
+        return `members ${first.member} and ${other.member} have not seen the same`;
+      if (!same(stateOf(first.member), stateOf(other.member)))
+        return `members ${first.member} and ${other.member} differ`;
+    }
+    this.#invariants.judge(
+      running.map(({ member }) => ({
+        member,
+        tagOf: (key) => this.#tagOf(member, key),
+        siblingsOf: (key) =>
+          this.#processes
+            .get(member)
+            ?.host.siblings(key)
+            .map(({ tag }) => tag) ?? [],
+      })),
+    );
+    return null;
+  }
+
+  #tagOf(member: number, key: string) {
+    return this.#processes.get(member)?.host.highestTag(key) ?? null;
+  }
+
+  stateOf(process: Process<RegistersStatusOfMember>): Uint8Array | null {
+    assert(process instanceof RegistersProcess, 'a process of this run');
+    return process.host.digest();
+  }
+
+  sweep(): void {}
+
+  save(writer: ByteWriter): void {
+    this.#invariants.save(writer);
+    this.#agreed.save(writer);
+    writer.string(JSON.stringify([...this.#recovering]));
+  }
+
+  load(reader: ByteReader): void {
+    this.#invariants.load(reader);
+    this.#agreed.load(reader);
+    this.#recovering = new Set(JSON.parse(reader.string()));
+  }
+}
+
+function same(a: Uint8Array | null, b: Uint8Array | null): boolean {
+  return a !== null && b !== null && equalBytes(a, b);
+}
+
+/** What clients of the simulation hear: the value as a number, and the session in hexadecimal. */
+function answerOf(outcome: RegisterOutcome): Answer {
+  switch (outcome.type) {
+    case 'Unknown':
+      return { completion: 'info', value: outcome.code };
+    case 'NotApplied':
+      return { completion: 'fail', value: outcome.code };
+    case 'written':
+      return { completion: 'ok', value: { level: outcome.level, token: tokenOf(outcome.token), v: null } };
+    case 'read': {
+      const v = outcome.value === null ? null : Number(text(outcome.value));
+      return { completion: 'ok', value: { level: outcome.level, token: tokenOf(outcome.token), v } };
+    }
+    case 'siblings': {
+      const v = outcome.siblings.map(({ value }) => Number(text(value)));
+      const context = hexOf(outcome.context);
+      return { completion: 'ok', value: { level: outcome.level, token: tokenOf(outcome.token), v, context } };
+    }
+    case 'range': {
+      const v = outcome.entries.map(({ key, value }) => [key, Number(text(value))]);
+      return {
+        completion: 'ok',
+        value: { level: outcome.level, token: tokenOf(outcome.token), v, more: outcome.more },
+      };
+    }
+    default:
+      return outcome satisfies never;
+  }
+}
+
+function tokenOf(token: Uint8Array | null): string | null {
+  return token === null ? null : hexOf(token);
+}
+
+export const readableRegisters: Readable<RegistersStatusOfMember> = {
+  message: (frame) => contentOf(readRegisterMessage(readerOf(frame))),
+  state: stateOf,
+};
+
+export function stateOf({
+  joined,
+  records,
+  vector,
+}: Pick<RegistersStatusOfMember, 'joined' | 'records' | 'vector'>): Json {
+  return {
+    joined,
+    keys: records,
+    // Without the directories, which only matter after a disk was lost.
+    seen: Object.fromEntries(vector.entries().map(([origin, count]) => [origin.replace(/#.*/, ''), count])),
+  };
+}
+
+/** Returns a reader behind the configuration and the two directories with which a frame begins. */
+export function readerOf(frame: Uint8Array): ByteReader {
+  const reader = new ByteReader(frame);
+  reader.u32();
+  reader.varint();
+  reader.varint();
+  return reader;
+}
+
+export function contentOf(message: RegisterMessage): Json {
+  switch (message.type) {
+    case 'query':
+      return { key: message.key };
+    case 'queried':
+      return message.version === null ? null : versionOf(message.version);
+    case 'store':
+    case 'push':
+    case 'weak':
+      return versionOf(message.version);
+    case 'stored':
+      return message.newer === null ? null : { newer: versionOf(message.newer) };
+    case 'delta':
+    case 'repair':
+      return message.versions.length === 0 ? null : message.versions.map(versionOf);
+    case 'list':
+      return { prefix: message.prefix };
+    default:
+      return null;
+  }
+}
+
+const DAY_MS = 86_400_000;
+
+/** Versions are ordered by time, then by member. The clocks of simulated members start at midnight. */
+function versionOf({ key, tag, value }: Version): Json {
+  const { physicalMs, logical } = tag.time;
+  return { [key]: value === null ? null : text(value), at: `${physicalMs % DAY_MS}.${logical}`, by: tag.member };
+}

@@ -1,0 +1,48 @@
+import type {
+  CheckpointOptions,
+  HostStatus,
+  RegisterOutcome,
+  RegisterRequest,
+  RegistersOptions,
+  RegisterTiming,
+} from '../../../registers/index.ts';
+import type { RegisterRules } from '../../../registers/rules.ts';
+import type { MemberChanges } from './agreed-members.ts';
+
+/** Options of `registers`. */
+export interface RegistersSimulationOptions {
+  readonly timing?: RegisterTiming;
+  readonly rules?: Partial<RegisterRules>;
+  readonly limits?: RegistersOptions['limits'];
+  readonly checkpoint?: CheckpointOptions;
+  readonly buckets?: RegistersOptions['buckets'];
+  readonly initial?: RegistersOptions['initial'];
+  /** Default: the members stay the same. */
+  readonly changes?: MemberChanges;
+}
+
+/** A client's request. With `repeats`, a strong write with unknown outcome is sent once more, under the same tag. */
+export interface AskedOfRegisters {
+  readonly request: RegisterRequest;
+  readonly repeats: boolean;
+}
+
+export type RegistersStatusOfMember = HostStatus & { readonly member: number; readonly ready: boolean };
+
+/** The types of requests, outcomes and status in simulated registers. */
+export interface RegistersTypes {
+  readonly request: AskedOfRegisters;
+  readonly outcome: RegisterOutcome;
+  readonly status: RegistersStatusOfMember;
+}
+
+/** A log is rewritten every few dozen writes, in pieces of a few versions. */
+export const SMALL_CHECKPOINTS: CheckpointOptions = { growthBytesMin: 8_000, pieceBytes: 250 };
+
+/** Short times, so that everything happens within a second or two of virtual time. */
+export const QUICK_REGISTERS: RegisterTiming = {
+  exchangeUs: 60_000,
+  retryUs: 40_000,
+  auditUs: 250_000,
+  awayUs: 400_000,
+};

@@ -1,0 +1,157 @@
+/** Clients that use a few keys at different consistency levels. Their sessions go with them from member to member. */
+import { utf8 } from '../../../base/bytes.ts';
+import type { Level, RegisterRequest } from '../../../registers/index.ts';
+import type { Json } from '../../simulation/protocol.ts';
+import { type Choice, done, type Intent, type Workload } from '../../simulation/workloads/workload.ts';
+import { bytesOf } from './hexadecimal.ts';
+import type { AskedOfRegisters } from './types.ts';
+
+/** What a client asked for. In the history, this is the value of the invocation. */
+export interface Asked {
+  readonly level: Level;
+  readonly v: Json;
+  /** The client's session so far, in hexadecimal. Empty if it has seen nothing. */
+  readonly token: string;
+  /** Whether the operation is part of the client's session. Otherwise the client only keeps the token. */
+  readonly session: boolean;
+  readonly degradeTo: Level | null;
+  /** Maximum number of keys that a range returns. */
+  readonly limit?: number;
+  /** What the client has seen of a key with siblings, in hexadecimal. */
+  readonly context?: string;
+}
+
+/** Options of `levels`. */
+export interface LevelsOptions {
+  /** Relative frequency of each level. */
+  readonly weights?: Readonly<Record<Level, number>>;
+  /** Number of keys that are never deleted and whose values are unique. Default: 2. */
+  readonly keys?: number;
+  /** Whether clients also use keys that keep siblings. Default: no. */
+  readonly siblings?: boolean;
+  /** Whether clients also read ranges, mostly at the strong level. Default: no. */
+  readonly ranges?: boolean;
+  readonly timeoutUs?: number;
+}
+
+const MIXED: Readonly<Record<Level, number>> = { strong: 45, causal: 30, eventual: 17, weak: 8 };
+
+/** Prefix of keys that clients also delete. */
+export const DELETED = 'deleted/';
+/** Prefix of keys that keep concurrent values. */
+export const SIBLINGS = 'siblings/';
+/** A key that clients only delete and read. Its only value is an initial one. */
+const ONCE = `${DELETED}once`;
+/** The initial data: a key that is never deleted, one that is, and one with siblings. */
+export const INITIAL: ReadonlyMap<string, number> = new Map([
+  ['k0', -1],
+  [ONCE, -2],
+  [`${SIBLINGS}0`, -3],
+]);
+/** One of this many operations uses a key with siblings. */
+const SIBLINGS_ONE_IN = 4;
+/** One of this many other operations reads all keys with a certain prefix. */
+const RANGES_ONE_IN = 8;
+
+/** Returns a workload for `registers` in which clients mix consistency levels. */
+export function levels({
+  weights = MIXED,
+  keys = 2,
+  siblings = false,
+  ranges = false,
+  timeoutUs = 240_000,
+}: LevelsOptions = {}): Workload<AskedOfRegisters> {
+  return {
+    name: 'levels',
+    model: 'levels',
+    begin: (choice) => {
+      if (siblings && choice.draw(SIBLINGS_ONE_IN) === 0) return beginSibling(choice);
+      if (ranges && choice.draw(RANGES_ONE_IN) === 0) return beginRange(choice);
+      return begin(choice, weights, keys);
+    },
+    next: (intent, answers) => {
+      if (answers.length > 0) return done(carrying(intent, answers[0] ?? null));
+      return { type: 'ask', request: askedOf(intent, timeoutUs), changes: intent.f === 'write' };
+    },
+  };
+}
+
+function begin({ draw, fresh, last }: Choice, weights: Readonly<Record<Level, number>>, keys: number): Intent {
+  const at = draw(keys + 1);
+  const key = at < keys ? `k${at}` : draw(4) === 0 ? ONCE : `${DELETED}x`;
+  const level = levelOf(draw(weights.strong + weights.causal + weights.eventual + weights.weak), weights);
+  const write = draw(2) === 0;
+  const deletes = key === ONCE || (at === keys && draw(3) === 0);
+  const value = write && !deletes ? fresh() : null;
+  const session = level === 'causal' || draw(3) === 0;
+  const degradeTo = level === 'strong' && draw(8) === 0 ? (draw(2) === 0 ? 'eventual' : 'causal') : null;
+  const token = tokenOf(last()?.value ?? null);
+  const asked = { level, v: value, token, session, degradeTo };
+  return { f: write ? 'write' : 'read', key, value: asked };
+}
+
+function beginRange({ draw, last }: Choice): Intent {
+  const key = draw(2) === 0 ? 'k' : DELETED;
+  const level = draw(4) === 0 ? 'eventual' : 'strong';
+  const degradeTo = level === 'strong' && draw(8) === 0 ? 'eventual' : null;
+  const token = tokenOf(last()?.value ?? null);
+  return { f: 'range', key, value: { level, v: null, token, session: draw(3) === 0, degradeTo, limit: 1 + draw(4) } };
+}
+
+/**
+ * Uses a key with siblings. A client that has read the key usually replaces what it saw, but sometimes writes as if it
+ * had not.
+ */
+function beginSibling({ draw, fresh, last, known }: Choice): Intent {
+  const key = `${SIBLINGS}${draw(2)}`;
+  const write = draw(5) < 3;
+  const v = write && draw(4) > 0 ? fresh() : null;
+  const level = draw(2) === 0 ? 'causal' : 'eventual';
+  const before = known(key);
+  const sees = before?.f === 'read' && draw(4) > 0;
+  const context = sees ? (before.value as unknown as { context: string }).context : '';
+  const session = level === 'causal' || draw(3) === 0;
+  const asked = { level, v, token: tokenOf(last()?.value ?? null), session, degradeTo: null, context };
+  return { f: write ? 'write' : 'read', key, value: asked };
+}
+
+function levelOf(drawn: number, weights: Readonly<Record<Level, number>>): Level {
+  if (drawn < weights.strong) return 'strong';
+  if (drawn < weights.strong + weights.causal) return 'causal';
+  return drawn < weights.strong + weights.causal + weights.eventual ? 'eventual' : 'weak';
+}
+
+/** Returns the client's session so far. An empty one begins a new session. */
+function tokenOf(answer: Json): string {
+  const token = (answer as { token?: string | null } | null)?.token;
+  return token ?? '';
+}
+
+function carrying({ value }: Intent, answer: Json): Json {
+  const { token } = value as unknown as Asked;
+  const answered = answer as { readonly token: string | null };
+  return { ...answered, token: answered.token ?? token };
+}
+
+function askedOf({ f, key, value }: Intent, timeoutUs: number): AskedOfRegisters {
+  const { level, v, token, session, degradeTo, context, limit = 1 } = value as unknown as Asked;
+  const terms = {
+    level,
+    degradeTo: degradeTo === 'strong' ? null : degradeTo,
+    timeoutUs,
+    token: session ? bytesOf(token) : null,
+  };
+  const bytes = v === null ? null : utf8(JSON.stringify(v));
+  if (key.startsWith(SIBLINGS)) {
+    const sibling = { ...terms, degradeTo: null, level: level === 'causal' ? 'causal' : 'eventual', key } as const;
+    const request: RegisterRequest =
+      f === 'read'
+        ? { type: 'readSiblings', ...sibling }
+        : { type: 'writeSibling', ...sibling, value: bytes, context: bytesOf(context ?? '') };
+    return { request, repeats: false };
+  }
+  if (f === 'range') return { request: { type: 'range', ...terms, prefix: key, limit }, repeats: false };
+  const request: RegisterRequest =
+    f === 'write' ? { type: 'write', ...terms, key, value: bytes, tag: null } : { type: 'read', ...terms, key };
+  return { request, repeats: level === 'strong' && degradeTo === null };
+}

@@ -1,0 +1,75 @@
+import { describe, expect, it } from 'vitest';
+import { disk } from '../../simulation/faults/index.ts';
+import { Run } from '../../simulation/search/run.ts';
+import { unseen } from '../../simulation/search/search.ts';
+import { formatTrace, parseTrace } from '../../simulation/search/trace.ts';
+import { BUGS } from '../catalog.ts';
+import { paxosBadDisks } from '../paxos/searches.ts';
+import { generalRaft, raftBadDisks } from '../raft/searches.ts';
+import { detect } from '../zoo/mistake.ts';
+import { noSabotage } from './sabotage.ts';
+
+describe.each([
+  ['Raft', raftBadDisks],
+  ['Multi-Paxos', paxosBadDisks],
+])('%s on disks that hang, rot and get lost', (_, search) => {
+  it('keeps every guarantee, and returns to full strength without an operator', () => {
+    const report = search().run({ seeds: 8 });
+    expect(report.violations).toEqual([]);
+    expect(unseen(report)).toEqual([]);
+  });
+
+  it('continues a run in the same way wherever it was saved', () => {
+    const { spec } = search();
+    const hasBoth = (each: number): boolean => {
+      const { replacements = 0, repairs = 0 } = new Run(spec, each).play().counts;
+      return replacements > 0 && repairs > 0;
+    };
+    const seed = [1, 2, 3, 4, 5, 6, 7].find(hasBoth) ?? expect.fail('No seed has a repair and a replacement.');
+    const whole = new Run(spec, seed).play();
+    let run = new Run(spec, seed);
+    for (let steps = 1; run.step(); steps++) {
+      if (steps % 1_500 !== 0) continue;
+      const saved = run.save();
+      run = new Run(spec, seed);
+      run.load(saved);
+    }
+    const { hash, violation } = run.report();
+    expect({ hash, violation }, `seed ${seed}`).toEqual({ hash: whole.hash, violation: null });
+  });
+});
+
+describe('the invariants for bad disks', () => {
+  it.each([
+    ['stalled-leader-revokes-leases', 'Lease Liveness', 'kept renewing'],
+    ['replacement-keeps-its-number', 'Liveness', 'not back at full strength'],
+  ])('catch %s', (id, rule, words) => {
+    const { violation } = detect(BUGS.find((bug) => bug.id === id) ?? expect.fail(id), { seeds: 20 });
+    expect(violation).toMatchObject({ rule, sentence: expect.stringContaining(words) });
+  });
+
+  it('catch a store that serves damaged data', () => {
+    const search = raftBadDisks({ sabotage: { ...noSabotage(), integrityRules: { isIntact: () => true } } });
+    // Most damage stops a member or shows when states are compared, before a client reads it.
+    const { spec } = search.faults(disk.storeRot());
+    const seeds = Array.from({ length: 100 }, (_, i) => i + 1);
+    expect(seeds.find((seed) => new Run(spec, seed).play().violation?.rule === 'Integrity')).toBeDefined();
+  });
+});
+
+describe('a trace of the general search', () => {
+  /** Its cluster has the newest rules since the second edition. */
+  const SEED = 12;
+
+  it.each([1, 2])('keeps the cluster of edition %i', (edition) => {
+    const recorded = generalRaft({}, { edition }).record(SEED);
+    const replayed = generalRaft().replay(parseTrace(formatTrace(recorded.trace ?? expect.fail())));
+    expect(replayed.faults).toEqual(recorded.faults);
+    expect('repairs' in replayed.counts).toBe(edition === 2);
+  });
+
+  it('is rejected by an earlier edition', () => {
+    const { trace } = generalRaft().record(SEED);
+    expect(() => generalRaft({}, { edition: 1 }).replay(trace ?? expect.fail())).toThrow(/edition 2 .* is newer/);
+  });
+});

@@ -1,0 +1,180 @@
+import {
+  BYTES,
+  COUNT,
+  checkArgument,
+  FLAG,
+  FUNCTION,
+  fields,
+  INTEGER,
+  listOf,
+  NON_NEGATIVE,
+  OBJECT,
+  openFields,
+  POSITIVE,
+  STRING,
+} from '../../../base/argument-checks.ts';
+import type { Codec } from '../../../consensus/replica.ts';
+import { decodeFrame } from '../../../driver/index.ts';
+import type { KvRequest } from '../../../kv/index.ts';
+import { MEMBER_COUNT } from '../../simulation/argument-kinds.ts';
+import { definedOf } from '../../simulation/optional-fields.ts';
+import { Simulation, type SimulationOptions } from '../../simulation/simulation.ts';
+import type { DiskSpeed } from '../../simulation/world/member-world.ts';
+import type { FrameVerdict } from '../../simulation/world/network.ts';
+import type { StoreInvariants } from './invariants.ts';
+import { exactly, voters } from './membership.ts';
+import { type StoreRun, type StoreStudy, storeProtocol } from './protocol.ts';
+import type { StoreOptions, StoreOutcome, StoreTypes } from './types.ts';
+
+const REQUEST = openFields({ type: STRING, key: BYTES, value: BYTES, rangeEnd: BYTES }, 'type');
+const OPTIONS = /* @__PURE__ */ fields<ClusterOptions<never, never>>(
+  {
+    members: MEMBER_COUNT,
+    seed: INTEGER,
+    diskSpeed: OBJECT,
+    mayStop: FLAG,
+    initial: COUNT,
+    leaseReads: FLAG,
+    rules: OBJECT,
+    startedWith: FUNCTION,
+    timing: OBJECT,
+    snapshotEntries: NON_NEGATIVE,
+    trailingEntries: NON_NEGATIVE,
+    snapshotBytes: NON_NEGATIVE,
+    trailingBytes: NON_NEGATIVE,
+    snapshotChunkBytes: NON_NEGATIVE,
+    segmentBytes: NON_NEGATIVE,
+    durable: FLAG,
+    repairs: FLAG,
+    checkpoints: OBJECT,
+    maxOverlayBytes: NON_NEGATIVE,
+    supportedRules: FUNCTION,
+    largeValues: FLAG,
+    holdsLease: FLAG,
+    autoReplace: FLAG,
+    observer: FUNCTION,
+    sabotage: OBJECT,
+  },
+  'members',
+  'seed',
+);
+
+/** The outcome of a request so far. */
+export type Outcome = { readonly type: 'pending' } | StoreOutcome;
+
+const PENDING: Outcome = { type: 'pending' };
+
+/** A simulated store for tests that control each step. */
+export class StoreCluster<Message> extends Simulation<StoreTypes> {
+  readonly #codec: Codec<Message>;
+  /** Outcomes that this process received. Not part of the saved state. */
+  readonly #outcomes = new Map<number, Outcome>();
+  #refused = 0;
+
+  constructor(options: SimulationOptions<StoreTypes>, codec: Codec<Message>) {
+    super(options);
+    this.#codec = codec;
+    this.attach({
+      onTimer: () => {},
+      onOutcome: (id, outcome) => this.#outcomes.set(id, outcome),
+      save: () => {},
+      load: () => {},
+    });
+  }
+
+  /** Decides about each message when it is sent; null delivers all. Not part of the saved state. */
+  set filter(filter: ((from: number, to: number, message: Message) => FrameVerdict) | null) {
+    this.network.filter =
+      filter === null ? null : (from, to, frame) => filter(from, to, decodeFrame(this.#codec, frame).message);
+  }
+
+  /**
+   * Returns the running leader with the highest term, or 0. It may be cut off; if that matters, use `runUntil` until
+   * others agree.
+   */
+  leader(): number {
+    let leader = { id: 0, term: -1 };
+    for (const status of this.status()) {
+      if (status?.role === 'leader' && status.term > leader.term) leader = status;
+    }
+    return leader.id;
+  }
+
+  /** Sends a write. Returns the ID for `outcome`. */
+  propose(member: number, request: KvRequest): number {
+    return this.#ask(member, 'propose', request);
+  }
+
+  /** Sends a linearizable read. */
+  read(member: number, request: KvRequest): number {
+    return this.#ask(member, 'read', request);
+  }
+
+  /** Returns the outcome of a request so far. */
+  outcome(id: number): Outcome {
+    checkArgument(INTEGER, id, 'id', 'cluster.outcome(cluster.propose(member, request))');
+    return this.#outcomes.get(id) ?? PENDING;
+  }
+
+  transferLeadership(from: number, to: number): void {
+    checkArgument(POSITIVE, to, 'to', 'cluster.transferLeadership(cluster.leader(), 2)');
+    this.control(from, { type: 'transferLeadership', to });
+  }
+
+  /**
+   * Asks the leader to make these changes in one step, as in `changeMembership(1, 'promote 4', 'remove 2')`. Other
+   * members ignore the request.
+   */
+  changeMembership(leader: number, ...changes: readonly string[]): void {
+    checkArgument(listOf(STRING), changes, 'changes', "cluster.changeMembership(1, 'promote 4', 'remove 2')");
+    this.control(leader, exactly(...changes));
+  }
+
+  /** Returns the voters that the member knows of. */
+  voters(member: number): readonly number[] {
+    const status = this.member(member).status();
+    return status === null ? [] : voters(status.configuration);
+  }
+
+  /** Sends every message that the filter held, `times` times. Returns how many were held. */
+  releaseHeld(times = 1): number {
+    checkArgument(COUNT, times, 'times', 'cluster.releaseHeld(2)');
+    return this.network.releaseHeld(this.nowUs, times);
+  }
+
+  #ask(member: number, kind: 'propose' | 'read', request: KvRequest): number {
+    checkArgument(REQUEST, request, 'request', "cluster.propose(1, { type: 'put', key: utf8('x'), value: utf8('1') })");
+    const id = this.ask(member, { kind, request });
+    if (id !== 0) return id;
+    this.#outcomes.set(--this.#refused, { type: 'rejected', reason: 'NoLeader' });
+    return this.#refused;
+  }
+}
+
+/** Options of a simulated cluster. */
+export interface ClusterOptions<Message, Rules> extends StoreOptions<Message, Rules> {
+  readonly seed: number;
+  /** Number of members. Their IDs are 1 to n. */
+  readonly members: number;
+  readonly diskSpeed?: DiskSpeed;
+  /** Whether members may stop by themselves. Otherwise, a member that stops is a violation. */
+  readonly mayStop?: boolean;
+}
+
+/** A simulated store whose members are watched by the invariants of its protocol. */
+export class StudiedCluster<
+  Message extends object,
+  Rules,
+  Invariants extends StoreInvariants<Message>,
+> extends StoreCluster<Message> {
+  constructor(study: StoreStudy<Message, Rules, Invariants>, options: ClusterOptions<Message, Rules>) {
+    checkArgument(OPTIONS, options, 'options', 'cluster(5, { seed: 1 }), or new PaxosCluster({ members: 5, seed: 1 })');
+    const { seed, members, diskSpeed, mayStop = false, ...others } = options;
+    const protocol = storeProtocol(study, members, others);
+    super({ protocol, seed, mayStop, ...definedOf({ diskSpeed }) }, study.protocol.codec);
+  }
+
+  get invariants(): Invariants {
+    return (this.protocolRun as StoreRun<Message, never, Invariants>).invariants;
+  }
+}

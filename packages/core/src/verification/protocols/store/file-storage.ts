@@ -1,0 +1,297 @@
+/**
+ * A store on the simulated disk. Each engine is kept in memory and in a file of complete transactions. After a crash,
+ * the store returns to the last transaction that the disk still has.
+ */
+
+import { assert, defined, unreachable } from '../../../base/assert.ts';
+import { ByteReader, ByteWriter, EMPTY_BYTES } from '../../../base/bytes.ts';
+import { crc32c } from '../../../base/crc32c.ts';
+import {
+  type Archive,
+  Archived,
+  archivePart,
+  bool,
+  list,
+  oneOf,
+  record,
+  string,
+  varint,
+} from '../../../consensus/codecs.ts';
+import { type Engine, readTransaction, type Transaction, writeTransaction } from '../../../kv/engine.ts';
+import type { MemoryEngine } from '../../../kv/memory-engine.ts';
+import type { Storage } from '../../../kv/storage.ts';
+import { DiskQueue } from '../../../log/disk-queue.ts';
+import type { DiskOperation, DiskResult } from '../../../world/world.ts';
+import { RottingEngine, StoreRot } from './store-rot.ts';
+
+/** Tokens from here on belong to this storage. No driver counts this far. */
+const FIRST_TOKEN = 2 ** 40;
+/** A transaction's header: magic number, checksum, offset and length. */
+const HEADER_BYTES = 16;
+const MAGIC = 0x504f5354;
+const GOALS = ['idle', 'list', 'size', 'read', 'repair', 'make', 'commit', 'setAside'] as const;
+
+interface Opened {
+  readonly engine: MemoryEngine;
+  /** Size of the complete and durable transactions. */
+  sizeBytes: number;
+  /** Whether the file's name may not be durable yet. */
+  isNew: boolean;
+  /** Whether a failed write may have left bytes after `sizeBytes`. */
+  dirty: boolean;
+}
+
+const SIZES = record<Pick<Opened, 'sizeBytes' | 'isNew' | 'dirty'>>({ sizeBytes: varint, isNew: bool, dirty: bool });
+
+export interface FileStorageOptions {
+  readonly submit: (token: number, operation: DiskOperation) => void;
+  readonly deliver: (token: number, result: DiskResult) => void;
+  /** For the zoo: replaces a transaction by several, each synced before the next. */
+  readonly transactionsOf?: (transaction: Transaction) => readonly Transaction[];
+}
+
+export class FileStorage extends Archived implements Storage {
+  readonly rot = new StoreRot();
+  readonly #options: FileStorageOptions;
+  readonly #main: DiskQueue;
+  readonly #removal: DiskQueue;
+  readonly #opened = new Map<string, Opened>();
+  #goal: (typeof GOALS)[number] = 'idle';
+  /** The file that the main queue works on, and the token of the request that started the work. */
+  #name = '';
+  #token = 0;
+  #added = 0;
+  #nextToken = FIRST_TOKEN;
+  /** Files that exist but are not open. */
+  #strays: string[] = [];
+
+  constructor(options: FileStorageOptions) {
+    super();
+    this.#options = options;
+    const submit = (operation: DiskOperation): number => {
+      options.submit(this.#nextToken, operation);
+      return this.#nextToken++;
+    };
+    this.#main = new DiskQueue(submit);
+    this.#removal = new DiskQueue(submit);
+  }
+
+  engine(name: string): Engine {
+    return this.#of(name).engine;
+  }
+
+  open(token: number, name: string): void {
+    this.#begin('list', token, name, [{ type: 'list' }]);
+  }
+
+  create(token: number, name: string): void {
+    this.#strays = this.#strays.filter((stray) => stray !== name);
+    this.#add(name, true);
+    // An append creates the file if it does not exist. The truncation empties it if it does.
+    const bytes = EMPTY_BYTES;
+    this.#begin('make', token, name, [
+      { type: 'append', file: name, bytes },
+      { type: 'truncate', file: name, length: 0 },
+    ]);
+  }
+
+  setAside(token: number, name: string, keeps: boolean): void {
+    this.#opened.delete(name);
+    const move: DiskOperation = keeps
+      ? { type: 'rename', file: name, to: 'damaged-store' }
+      : { type: 'remove', file: name };
+    this.#begin('setAside', token, name, [move, { type: 'syncDirectory' }]);
+  }
+
+  keepOnly(name: string): void {
+    for (const other of [...this.#opened.keys()].filter((open) => open !== name)) {
+      this.#opened.delete(other);
+      this.#strays.push(other);
+    }
+    this.#removeStrays();
+  }
+
+  /** Returns false if the token belongs to another component. */
+  onDisk(token: number, result: DiskResult): boolean {
+    if (token < FIRST_TOKEN) return false;
+    if (this.#removal.owns(token)) {
+      // A file that cannot be removed only takes up space.
+      if (this.#removal.advance()) this.#removeStrays();
+      return true;
+    }
+    assert(this.#main.owns(token), 'a completion is of something that was begun');
+    if (result.type === 'error') {
+      this.#main.stop();
+      this.#main.advance();
+      this.#onFailed(result);
+    } else if (this.#main.advance()) {
+      this.#onDone(result);
+    }
+    return true;
+  }
+
+  #onFailed(error: Extract<DiskResult, { type: 'error' }>): void {
+    if (this.#goal === 'commit') this.#of(this.#name).dirty = true;
+    this.#end(this.#goal === 'setAside' && error.code === 'ENOENT' ? { type: 'done' } : error);
+  }
+
+  #onDone(result: DiskResult): void {
+    const goal = this.#goal;
+    switch (goal) {
+      case 'list':
+        assert(result.type === 'names', 'a list gives names');
+        return this.#onListed(result.names);
+      case 'size':
+        assert(result.type === 'size', 'a size gives a size');
+        return this.#begin('read', this.#token, this.#name, [
+          { type: 'read', file: this.#name, offset: 0, length: result.sizeBytes },
+        ]);
+      case 'read':
+        assert(result.type === 'bytes', 'a read gives bytes');
+        return this.#onRead(result.bytes);
+      case 'commit': {
+        const opened = this.#of(this.#name);
+        opened.sizeBytes += this.#added;
+        opened.isNew = false;
+        opened.dirty = false;
+        return this.#end({ type: 'done' });
+      }
+      case 'repair':
+      case 'make':
+      case 'setAside':
+        return this.#end({ type: 'done' });
+      case 'idle':
+        return;
+      default:
+        return unreachable(goal);
+    }
+  }
+
+  #onListed(names: readonly string[]): void {
+    this.#strays = names.filter((name) => name.startsWith('store-') && name !== this.#name);
+    if (names.includes(this.#name)) {
+      return this.#begin('size', this.#token, this.#name, [{ type: 'size', file: this.#name }]);
+    }
+    this.#add(this.#name, true);
+    this.#end({ type: 'done' });
+  }
+
+  #onRead(bytes: Uint8Array): void {
+    const opened = this.#add(this.#name, true);
+    for (;;) {
+      const length = transactionAt(bytes, opened.sizeBytes);
+      if (length === 0) break;
+      const payload = bytes.subarray(opened.sizeBytes + HEADER_BYTES, opened.sizeBytes + length);
+      opened.engine.restore(readTransaction(new ByteReader(payload)));
+      opened.sizeBytes += length;
+    }
+    for (let at = opened.sizeBytes; at < bytes.length; at++) {
+      if (transactionAt(bytes, at) === 0) continue;
+      const message = `${this.#name} is damaged at byte ${opened.sizeBytes}, before what was written at ${at}`;
+      return this.#end({ type: 'error', code: 'CorruptStore', message });
+    }
+    // Bytes that were visible but not synced when the process died must not count as durable before this sync.
+    this.#begin('repair', this.#token, this.#name, [
+      { type: 'truncate', file: this.#name, length: opened.sizeBytes },
+      { type: 'sync', file: this.#name },
+      { type: 'syncDirectory' },
+    ]);
+  }
+
+  #add(name: string, isNew: boolean): Opened {
+    const engine = new RottingEngine(this.rot, (token, transaction) => this.#commit(name, token, transaction));
+    const opened: Opened = { engine, sizeBytes: 0, isNew, dirty: false };
+    this.#opened.set(name, opened);
+    return opened;
+  }
+
+  #commit(name: string, token: number, transaction: Transaction): void {
+    const { sizeBytes, isNew, dirty } = this.#of(name);
+    const { transactionsOf = (whole: Transaction) => [whole] } = this.#options;
+    const parts: Uint8Array[] = [];
+    this.#added = 0;
+    for (const part of transactionsOf(transaction)) {
+      const bytes = sealed(part, sizeBytes + this.#added);
+      parts.push(bytes);
+      this.#added += bytes.length;
+    }
+    this.#begin('commit', token, name, [
+      ...(dirty ? [{ type: 'truncate', file: name, length: sizeBytes } as const] : []),
+      ...parts.flatMap(
+        (bytes) =>
+          [
+            { type: 'append', file: name, bytes },
+            { type: 'sync', file: name },
+          ] as const,
+      ),
+      ...(isNew ? [{ type: 'syncDirectory' } as const] : []),
+    ]);
+  }
+
+  #begin(goal: (typeof GOALS)[number], token: number, name: string, operations: readonly DiskOperation[]): void {
+    this.#goal = goal;
+    this.#token = token;
+    this.#name = name;
+    this.#main.start(operations);
+  }
+
+  #end(result: DiskResult): void {
+    this.#goal = 'idle';
+    this.#options.deliver(this.#token, result);
+  }
+
+  #removeStrays(): void {
+    const name = this.#removal.busy ? undefined : this.#strays.shift();
+    if (name !== undefined) this.#removal.start([{ type: 'remove', file: name }]);
+  }
+
+  #of(name: string): Opened {
+    return defined(this.#opened.get(name), 'the engine is open');
+  }
+
+  archive(field: Archive): void {
+    archivePart(field, this.#main);
+    archivePart(field, this.#removal);
+    this.rot.archive(field);
+    this.#goal = field(oneOf(GOALS), this.#goal);
+    this.#name = field(string, this.#name);
+    this.#token = field(varint, this.#token);
+    this.#added = field(varint, this.#added);
+    this.#nextToken = field(varint, this.#nextToken);
+    this.#strays = field(list(string), this.#strays);
+    for (const name of field(list(string), [...this.#opened.keys()])) {
+      const opened = this.#opened.get(name) ?? this.#add(name, true);
+      Object.assign(opened, field(SIZES, opened));
+      archivePart(field, opened.engine);
+    }
+  }
+}
+
+/** Encodes a transaction with its offset, so that a write which landed at the wrong place is detected. */
+function sealed(transaction: Transaction, offset: number): Uint8Array {
+  const payload = new ByteWriter();
+  writeTransaction(payload, transaction);
+  const bytes = payload.finish();
+  const writer = new ByteWriter(bytes.length + HEADER_BYTES);
+  writer.u32(MAGIC);
+  writer.u32(crc32c(bytes));
+  writer.u32(offset);
+  writer.u32(bytes.length);
+  writer.raw(bytes);
+  return writer.finish();
+}
+
+/** Returns the length of the transaction at `offset`, with its header, or 0 if there is no complete one. */
+function transactionAt(bytes: Uint8Array, offset: number): number {
+  if (bytes.length - offset < HEADER_BYTES) return 0;
+  const reader = new ByteReader(bytes.subarray(offset, offset + HEADER_BYTES));
+  if (reader.u32() !== MAGIC) return 0;
+  const sum = reader.u32();
+  if (reader.u32() !== offset) return 0;
+  const length = reader.u32();
+  // A torn write may leave zeros after the magic number. Their checksum would match that of an empty transaction.
+  if (length === 0) return 0;
+  const end = offset + HEADER_BYTES + length;
+  if (end > bytes.length || crc32c(bytes.subarray(offset + HEADER_BYTES, end)) !== sum) return 0;
+  return end - offset;
+}

@@ -1,0 +1,124 @@
+/** Liveness of leases: a lease whose holder keeps renewing it survives as long as a majority is healthy. */
+import { type Archive, Archived, varint } from '../../../consensus/codecs.ts';
+import { votingSets } from '../../../consensus/configuration.ts';
+import type { Configuration } from '../../../consensus/replica.ts';
+import type { Driver } from '../../../driver/index.ts';
+import { encodeKvRequest, type KvRequest, type KvResult, type Lessor } from '../../../kv/index.ts';
+import { FAULTS, type Fault, isRepair } from '../../simulation/faults/fault.ts';
+import { jsonMap, jsonSet } from '../../simulation/json-codecs.ts';
+import type { RunContext } from '../../simulation/protocol.ts';
+import { addressOf } from './identities.ts';
+import type { StoreOutcome } from './types.ts';
+
+/** No workload uses this ID. */
+export const HELD_LEASE = 7n;
+const TTL_SECONDS = 1;
+const RENEW_EVERY_US = 200_000;
+/** How long a majority must have been healthy before an expiry counts: the TTL, and the last interval of renewal. */
+const HEALTHY_US = TTL_SECONDS * 1_000_000 + RENEW_EVERY_US;
+/** Stands for all members. */
+const EVERYBODY = 0;
+
+type Requests = Pick<Driver<unknown, KvResult, KvRequest, KvResult>, 'read' | 'propose' | 'status'>;
+
+/**
+ * The lease's holder, as one incarnation of a member sees it. Real followers forward renewals to the leader, so only a
+ * leader gets any.
+ */
+export class LeaseHolder extends Archived {
+  readonly #lessor: Lessor;
+  #dueUs = 0;
+  /** The driver's IDs of the renewals in flight. */
+  #renewals = new Set<number>();
+
+  constructor(lessor: Lessor) {
+    super();
+    this.#lessor = lessor;
+  }
+
+  /** Called before each turn of the driver. */
+  onTurn(nowUs: number, driver: Requests): void {
+    if (nowUs < this.#dueUs) return;
+    this.#dueUs = nowUs + RENEW_EVERY_US;
+    if (driver.status().role === 'leader') this.#renewals.add(driver.read({ type: 'leaseGet', id: HELD_LEASE }));
+  }
+
+  /** Called with the outcome of every read. Renews the lease, or asks for it if it does not exist. */
+  onRead(nowUs: number, id: number, outcome: StoreOutcome, driver: Requests): void {
+    if (!this.#renewals.delete(id) || outcome.type !== 'answer') return;
+    if (outcome.answer.type === 'ok') this.#lessor.renew(nowUs, HELD_LEASE);
+    else driver.propose(encodeKvRequest({ type: 'leaseGrant', id: HELD_LEASE, ttlSeconds: TTL_SECONDS }));
+  }
+
+  archive(field: Archive): void {
+    this.#dueUs = field(varint, this.#dueUs);
+    this.#renewals = field(jsonSet(), this.#renewals);
+  }
+}
+
+/** Judges each expiry of the held lease by the faults before it. In doubt, a member counts as unhealthy. */
+export class LeaseLiveness extends Archived {
+  readonly #context: RunContext;
+  /** For each member, the kinds of repairs that its ongoing faults wait for. Damage waits for ever. */
+  #ongoing = new Map<number, readonly string[]>();
+  /** When a fault of each member last began or ended. */
+  #disturbedUs = new Map<number, number>();
+  /** The log index of the newest grant whose expiry was judged. Every member applies that expiry. */
+  #judgedGrant = 0;
+
+  constructor(context: RunContext) {
+    super();
+    this.#context = context;
+  }
+
+  onFault(fault: Fault): void {
+    if (fault.type === 'clock' || (fault.type === 'control' && fault.command.type !== 'changeMembership')) return;
+    if (fault.type === 'heal' && fault.all === true) {
+      for (const member of this.#ongoing.keys()) this.#end(member, (awaited) => awaited !== 'never');
+      return;
+    }
+    const member = 'member' in fault && fault.type !== 'control' ? fault.member : EVERYBODY;
+    if (isRepair(fault)) return this.#end(member, (awaited) => awaited === fault.type);
+    const { costs, until } = FAULTS[fault.type];
+    const awaited = costs === 'damage' ? 'never' : until;
+    if (awaited !== undefined) this.#ongoing.set(member, [...(this.#ongoing.get(member) ?? []), awaited]);
+    this.#disturbedUs.set(member, this.#context.nowUs());
+  }
+
+  /** Called for every entry that any member applies. */
+  onApplied(result: KvResult, configuration: Configuration): void {
+    if (result.type === 'error' || result.response.type !== 'leaseRevoke') return;
+    const { id, grantedAt } = result.response.lease;
+    if (id !== HELD_LEASE || grantedAt <= this.#judgedGrant) return;
+    this.#judgedGrant = grantedAt;
+    const isHealthy = (voter: number): boolean =>
+      configuration.members.some((each) => each.id === voter && this.#isHealthy(addressOf(each)));
+    const hasMajority = (voters: readonly number[]): boolean => voters.filter(isHealthy).length * 2 > voters.length;
+    if (!this.#isHealthy(EVERYBODY) || !votingSets(configuration).every(hasMajority)) return;
+    this.#context.violated(
+      'Lease Liveness',
+      'a lease expired although its holder kept renewing it at a healthy majority',
+    );
+  }
+
+  archive(field: Archive): void {
+    this.#ongoing = field(jsonMap(), this.#ongoing);
+    this.#disturbedUs = field(jsonMap(), this.#disturbedUs);
+    this.#judgedGrant = field(varint, this.#judgedGrant);
+  }
+
+  #end(member: number, isOver: (awaited: string) => boolean): void {
+    const ongoing = this.#ongoing.get(member) ?? [];
+    if (!ongoing.some(isOver)) return;
+    this.#ongoing.set(
+      member,
+      ongoing.filter((awaited) => !isOver(awaited)),
+    );
+    this.#disturbedUs.set(member, this.#context.nowUs());
+  }
+
+  #isHealthy(member: number): boolean {
+    const calmUs = this.#context.nowUs() - (this.#disturbedUs.get(member) ?? Number.NEGATIVE_INFINITY);
+    return (this.#ongoing.get(member) ?? []).length === 0 && calmUs >= HEALTHY_US;
+  }
+}

@@ -1,0 +1,169 @@
+import { expect } from 'vitest';
+import { ByteReader, text, utf8 } from '../../../base/bytes.ts';
+import type { PaxosMessage } from '../../../consensus/paxos/index.ts';
+import type { RaftMessage } from '../../../consensus/raft/index.ts';
+import { KvStateMachine } from '../../../kv/index.ts';
+import type { Protocol, RunContext } from '../../simulation/protocol.ts';
+import { PAXOS_STUDY } from '../paxos/study.ts';
+import { RAFT_STUDY } from '../raft/study.ts';
+import { StoreCluster } from './cluster.ts';
+import type { StoreInvariants } from './invariants.ts';
+import { LeasePromises } from './lease-promises.ts';
+import { exactly } from './membership.ts';
+import type { Observer } from './observed.ts';
+import { StoreProcess } from './process.ts';
+import { type StoreStudy, storeProtocol } from './protocol.ts';
+import { lost } from './requests.ts';
+import type { StoreOptions, StoreStatus, StoreTypes } from './types.ts';
+import { WatchHistory } from './watched.ts';
+
+export const SECOND_US = 1_000_000;
+
+export type Name = 'raft' | 'paxos';
+
+interface HostsOptions extends Pick<StoreOptions<never, never>, 'durable' | 'snapshotEntries'> {
+  readonly seed: number;
+  readonly hosts?: number;
+}
+
+/**
+ * Hosts on which members are started with any list of members, so that there can be several clusters. The invariants of the simulator
+ * expect a single one, so these members are not watched. What tests compare is the data.
+ */
+export class Hosts {
+  readonly made: StoreCluster<RaftMessage> | StoreCluster<PaxosMessage>;
+  readonly ids: readonly number[];
+  /** What each member has told its operator: the codes of warnings, or `waits`. */
+  readonly said = new Map<number, string[]>();
+  /** The list with which each member is started next. */
+  readonly #lists = new Map<number, readonly number[]>();
+  #writes = 0;
+
+  constructor(name: Name, { seed, hosts = 5, ...others }: HostsOptions) {
+    const startedWith = (member: number): readonly number[] => this.#lists.get(member) ?? [member];
+    const options = { ...others, initial: hosts, trailingEntries: 5, startedWith };
+    const clusters = {
+      raft: () => this.#unwatched(seed, hosts, RAFT_STUDY, options),
+      paxos: () => this.#unwatched(seed, hosts, PAXOS_STUDY, options),
+    };
+    this.made = clusters[name]();
+    this.ids = this.made.ids;
+    // All members have started by themselves.
+    for (const id of this.ids) this.made.wipe(id);
+  }
+
+  #unwatched<Message extends object, Rules, Invariants extends StoreInvariants<Message>>(
+    seed: number,
+    hosts: number,
+    study: StoreStudy<Message, Rules, Invariants>,
+    options: StoreOptions<Message, Rules>,
+  ): StoreCluster<Message> {
+    const directories = new Map<number, number>();
+    const begin = (context: RunContext): ReturnType<Protocol<StoreTypes>['begin']> => ({
+      createProcess: (environment) => {
+        const { member, directory } = environment;
+        directories.set(member, directory);
+        const judges = {
+          invariants: this.#observer<Message>(),
+          promises: new LeasePromises(context),
+          onResult: () => {},
+        };
+        return new StoreProcess(environment, study.protocol, options, judges, (id) => directories.get(id) ?? 0);
+      },
+      lost,
+      onAnswered: () => {},
+      onCrashed: () => {},
+      onWiped: () => {},
+      counts: () => ({}),
+      settled: () => null,
+      stateOf: (process) => (process instanceof StoreProcess ? process.stateBytes() : null),
+      sweep: () => {},
+      save: () => {},
+      load: () => {},
+    });
+    const protocol = { ...storeProtocol(study, hosts, options), begin };
+    return new StoreCluster({ seed, protocol }, study.protocol.codec);
+  }
+
+  #observer<Message>(): Observer<Message> {
+    const nothing = (): void => {};
+    return {
+      watches: new WatchHistory(nothing),
+      onStart: nothing,
+      onEffect: (member, effect) => {
+        const said = effect.type === 'warning' ? effect.code : effect.type;
+        if (said === effect.type && said !== 'waits') return;
+        this.said.set(member, [...(this.said.get(member) ?? []), said]);
+      },
+      onPersisted: nothing,
+      onStatus: nothing,
+      onMembers: nothing,
+      onMembershipChanged: nothing,
+      onRepair: nothing,
+      onApplied: nothing,
+      onInstalled: nothing,
+      onLoaded: nothing,
+    };
+  }
+
+  start(members: readonly number[], list: readonly number[]): void {
+    for (const member of members) {
+      this.#lists.set(member, list);
+      this.made.restart(member);
+    }
+  }
+
+  stop(members: readonly number[]): void {
+    for (const member of members) this.made.crash(member);
+  }
+
+  run(seconds = 3): void {
+    this.made.run(seconds * SECOND_US);
+  }
+
+  status(member: number): StoreStatus {
+    return this.made.member(member).status() ?? expect.fail(`member ${member} is down`);
+  }
+
+  /** Writes another key through this member. Returns the key, or null if the member did not acknowledge it. */
+  write(member: number): string | null {
+    const key = `${member} wrote ${++this.#writes}`;
+    const id = this.made.propose(member, { type: 'put', key: utf8(key), value: utf8('') });
+    this.made.runUntil(() => this.made.outcome(id).type !== 'pending', 2 * SECOND_US);
+    return this.made.outcome(id).type === 'applied' ? key : null;
+  }
+
+  /** Writes three keys, which the member must acknowledge. */
+  writeAll(member: number): readonly string[] {
+    return [1, 2, 3].map(() => this.write(member) ?? expect.fail(`member ${member} acknowledges no write`));
+  }
+
+  /** Returns the keys that a running member has. */
+  keys(member: number): readonly string[] {
+    const bytes = this.made.member(member).stateBytes() ?? expect.fail(`member ${member} is down`);
+    const machine = new KvStateMachine();
+    machine.load(new ByteReader(bytes));
+    const found = machine.query({ type: 'range', key: utf8('\0'), rangeEnd: utf8('\0') });
+    if (found.type === 'error' || found.response.type !== 'range') expect.fail('the keys cannot be read');
+    return found.response.kvs.map(({ key }) => text(key)).sort();
+  }
+
+  /** Whether the member waits to be added to a cluster. */
+  waits(member: number): boolean {
+    return this.status(member).configuration.members.length === 0;
+  }
+
+  /** Adds a waiting member as a voter to the cluster of another member. */
+  add(cluster: number, member: number): void {
+    for (let i = 0; i < 20 && !this.made.voters(member).includes(member); i++) {
+      const change = this.made.voters(cluster).includes(member) || this.#isMember(cluster, member) ? 'promote' : 'add';
+      this.made.control(this.status(cluster).leader, exactly(`${change} ${member}`));
+      this.run(1);
+    }
+    expect(this.made.voters(member)).toContain(member);
+  }
+
+  #isMember(cluster: number, member: number): boolean {
+    return this.status(cluster).configuration.members.some(({ id }) => id === member);
+  }
+}

@@ -1,0 +1,84 @@
+/**
+ * Which member runs on which simulated host. A host keeps its address, but a member that replaces itself gets a new
+ * number (consensus/raft/SPEC.md, "Replacement").
+ */
+import { type Archive, Archived } from '../../../consensus/codecs.ts';
+import { type ReplacementNotice, withReplacementMark } from '../../../consensus/replacement.ts';
+import type { ConfiguredMember } from '../../../consensus/replica.ts';
+import { jsonMap } from '../../simulation/json-codecs.ts';
+
+/** What a host's data directory records about its member. */
+export interface Identity {
+  readonly directory: number;
+  /** The member's number. An applicant still has its former one, and uses it for nothing. */
+  readonly member: number;
+  /** `founder`: as the command line describes it. `applicant`: it waits for a number. `newcomer`: it has got one. */
+  readonly role: 'founder' | 'applicant' | 'newcomer';
+}
+
+/** Stands for the directory that a host is about to create. */
+const NEXT_DIRECTORY = 0;
+
+export class Identities extends Archived {
+  #byHost = new Map<number, Identity>();
+  /** The number under which each directory last ran, for frames that outlive their sender. */
+  #byDirectory = new Map<number, number>();
+  /** The latest notice of any leader that each host has not read yet. */
+  #notices = new Map<number, ReplacementNotice>();
+
+  /** Returns the identity with which a host starts on this directory. */
+  onStart(host: number, directory: number): Identity {
+    const known = this.#byHost.get(host);
+    if (known?.directory === NEXT_DIRECTORY) this.#byHost.set(host, { ...known, directory });
+    else if (known?.directory !== directory) this.#byHost.set(host, { directory, member: host, role: 'founder' });
+    const identity = this.of(host);
+    this.#byDirectory.set(directory, identity.member);
+    return identity;
+  }
+
+  of(host: number): Identity {
+    return this.#byHost.get(host) ?? { directory: NEXT_DIRECTORY, member: host, role: 'founder' };
+  }
+
+  /** Returns the host on which a member takes part now, or 0. */
+  hostOf(member: number): number {
+    for (const [host, identity] of this.#byHost)
+      if (identity.member === member && identity.role !== 'applicant') return host;
+    return 0;
+  }
+
+  senderOf(directory: number): number | undefined {
+    return this.#byDirectory.get(directory);
+  }
+
+  /** The host has set its files aside, and applies with its next directory. */
+  onSetAside(host: number): void {
+    this.#byHost.set(host, { ...this.of(host), directory: NEXT_DIRECTORY, role: 'applicant' });
+  }
+
+  onAdmitted(host: number, member: number): void {
+    this.#byHost.set(host, { ...this.of(host), member, role: 'newcomer' });
+  }
+
+  /** Notices bypass the simulated network, so even a leader that is cut off delivers them. */
+  post(host: number, notice: ReplacementNotice): void {
+    this.#notices.set(host, notice);
+  }
+
+  takeNotice(host: number): ReplacementNotice | undefined {
+    const notice = this.#notices.get(host);
+    this.#notices.delete(host);
+    return notice;
+  }
+
+  archive(field: Archive): void {
+    this.#byHost = field(jsonMap(), this.#byHost);
+    this.#byDirectory = field(jsonMap(), this.#byDirectory);
+    this.#notices = field(jsonMap(), this.#notices);
+  }
+}
+
+/** Returns a member's address. An added member has it as its context. */
+export function addressOf({ id, context }: ConfiguredMember): number {
+  return withReplacementMark(context, null)[0] ?? id;
+}

@@ -1,0 +1,160 @@
+/** What must hold of every protocol that replicates the store. */
+import { type Archive, Archived, orNull, varint } from '../../../consensus/codecs.ts';
+import { configurationCodec, wasRemoved } from '../../../consensus/configuration.ts';
+import type { Configuration, Effect, Entry, Recovered, ReplicaStatus } from '../../../consensus/replica.ts';
+import { json, jsonMap, jsonSet } from '../../simulation/json-codecs.ts';
+import type { RunContext } from '../../simulation/protocol.ts';
+import { RollingHash } from '../../simulation/world/rolling-hash.ts';
+import type { Observer } from './observed.ts';
+import { WatchHistory } from './watched.ts';
+
+/** The checks that all protocols that replicate the store have in common. They see every member. */
+export abstract class StoreInvariants<Message> extends Archived implements Observer<Message> {
+  /** Checks what watching clients receive. */
+  readonly watches: WatchHistory;
+  protected readonly violated: RunContext['violated'];
+  /** The leader of each term. */
+  protected leaders = new Map<number, number>();
+  /** The entries that were applied, from index 1. */
+  protected applied: { readonly term: number; readonly fingerprint: number }[] = [];
+  protected installed = 0;
+  /** The newest committed configuration, or null if there is none yet. */
+  protected newest: Configuration | null = null;
+  #onlyVoters = new Set<number>();
+  #membershipChanges = 0;
+  #repairs = 0;
+  #acknowledgedIndex = 0;
+
+  constructor(violated: RunContext['violated']) {
+    super();
+    this.violated = violated;
+    this.watches = new WatchHistory(violated);
+  }
+
+  abstract onStart(member: number, recovered: Recovered): void;
+  abstract onEffect(member: number, effect: Effect<Message>): void;
+  abstract onPersisted(member: number, mark: number): void;
+  abstract onStatus(member: number, status: ReplicaStatus): void;
+  abstract onMembers(member: number, status: ReplicaStatus): void;
+  abstract onApplied(member: number, entry: Entry): void;
+  abstract onInstalled(member: number, index: number, term: number): void;
+  abstract onLoaded(member: number, appliedIndex: number): void;
+  abstract onCrash(member: number): void;
+  abstract onWiped(member: number): void;
+  /** Checks everything that was kept once more. What held at each step must also hold for the whole run. */
+  abstract sweep(): void;
+
+  /** Whether a member that has applied everything up to `index` has nothing more in its log that could still count. */
+  abstract restsAt(index: number, status: ReplicaStatus): boolean;
+
+  /** Counts what only this protocol does. */
+  counts(): Readonly<Record<string, number>> {
+    return {};
+  }
+
+  get configuration(): Configuration | null {
+    return this.newest;
+  }
+
+  /** The members that were once the only voter. */
+  get onlyVoters(): ReadonlySet<number> {
+    return this.#onlyVoters;
+  }
+
+  /** Notes the voters of a configuration that may decide alone. */
+  protected noteVoters(voters: readonly number[]): void {
+    if (voters.length === 1) this.#onlyVoters.add(voters[0] as number);
+  }
+
+  isRemoved(member: number): boolean {
+    return this.newest !== null && wasRemoved(this.newest, member);
+  }
+
+  onMembershipChanged(): void {
+    this.#membershipChanges++;
+  }
+
+  onRepair(member: number): void {
+    this.watches.rotten.delete(member);
+    this.#repairs++;
+  }
+
+  /** Number of repairs of a damaged state that were begun. */
+  get repairs(): number {
+    return this.#repairs;
+  }
+
+  /** Number of completed membership changes. */
+  get membershipChanges(): number {
+    return this.#membershipChanges;
+  }
+
+  /** Number of terms that had a leader. */
+  get elections(): number {
+    return this.leaders.size;
+  }
+
+  /** The highest index that any member has applied. */
+  get appliedIndex(): number {
+    return this.applied.length;
+  }
+
+  /** How often a leader's snapshot replaced a member's log. */
+  get snapshotsInstalled(): number {
+    return this.installed;
+  }
+
+  /** The highest index whose proposal was acknowledged to a client. */
+  get acknowledgedIndex(): number {
+    return this.#acknowledgedIndex;
+  }
+
+  onAcknowledged(index: number, term: number): void {
+    if (this.applied[index - 1]?.term !== term) {
+      const sentence = `index ${index} of term ${term} was acknowledged, but that entry was never applied`;
+      this.violated('Acknowledged', sentence);
+    }
+    this.#acknowledgedIndex = Math.max(this.#acknowledgedIndex, index);
+  }
+
+  archive(field: Archive): void {
+    this.watches.archive(field);
+    this.applied = field(json(), this.applied);
+    this.leaders = field(jsonMap(), this.leaders);
+    this.#acknowledgedIndex = field(varint, this.#acknowledgedIndex);
+    this.installed = field(varint, this.installed);
+    this.newest = field(orNull(configurationCodec), this.newest);
+    this.#onlyVoters = field(jsonSet(), this.#onlyVoters);
+    this.#membershipChanges = field(varint, this.#membershipChanges);
+    this.#repairs = field(varint, this.#repairs);
+  }
+
+  /** State Machine Safety (Raft §5.4.3): all members apply the same entry at each index, in every life. */
+  protected checkApplied(member: number, entry: Entry): void {
+    const { index, term } = entry;
+    const fingerprint = fingerprintOf(entry);
+    const earlier = this.applied[index - 1];
+    if (earlier === undefined) {
+      this.onFirstApplied(entry, fingerprint);
+      this.applied.push({ term, fingerprint });
+      this.watches.onApplied(entry);
+    } else if (earlier.fingerprint !== fingerprint) {
+      const terms = `of term ${term}, where another was applied, of term ${earlier.term}`;
+      this.violated('State Machine Safety', `member ${member} applied at index ${index} an entry ${terms}`);
+    }
+  }
+
+  protected onFirstApplied(_entry: Entry, _fingerprint: number): void {}
+}
+
+/** Returns a number that identifies an entry. Different entries have different numbers with near certainty. */
+export function fingerprintOf(entry: Entry): number {
+  const hash = new RollingHash();
+  hash.add(entry.index);
+  hash.add(entry.term);
+  hash.add(entry.origin?.member ?? 0);
+  hash.add(entry.origin?.boot ?? 0);
+  hash.add(entry.origin?.sequence ?? 0);
+  hash.addBytes(entry.command);
+  return hash.number();
+}

@@ -1,0 +1,16 @@
+/** The general search, with the newest rules and with values that a store on disk keeps in a tree of their own. */
+import { describe, expect, it, vi } from 'vitest';
+import { LARGE_VALUES_TREE } from '../../../kv/index.ts';
+import { MemoryEngine } from '../../../kv/memory-engine.ts';
+import { generalRaft } from '../raft/searches.ts';
+
+describe('members that store large values apart', () => {
+  it('keep every promise under random faults, while clients replace the values and compact the history', () => {
+    const written = vi.spyOn(MemoryEngine.prototype, 'restore');
+    const search = generalRaft();
+    expect(search.run({ from: 8, seeds: 8 }).violations).toEqual([]);
+    const changes = written.mock.calls.flatMap(([{ changes }]) => [...(changes.get(LARGE_VALUES_TREE) ?? [])]);
+    expect(changes.filter(({ bytes }) => bytes !== null).length, 'values written').toBeGreaterThan(20);
+    expect(changes.filter(({ bytes }) => bytes === null).length, 'values removed').toBeGreaterThan(20);
+  });
+});

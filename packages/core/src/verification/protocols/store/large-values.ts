@@ -1,0 +1,39 @@
+/** Lets clients write values that a store on disk keeps in a tree of their own, and compact the history. */
+import { text, utf8 } from '../../../base/bytes.ts';
+import { LARGE_VALUE_BYTES } from '../../../kv/large-values.ts';
+import { done, type Workload } from '../../simulation/workloads/index.ts';
+import type { StoreRequest } from './types.ts';
+import { ask, askRead, found, get } from './workloads/kv-requests.ts';
+
+/** One in this many values is large. More would spend the run on snapshot transfers. */
+const LARGE_ONE_IN = 8;
+const COMPACT_ONE_IN = 60;
+/** Revisions that a compaction keeps, so that slow watches still have a history to search. */
+const KEPT_REVISIONS = 45;
+
+/** Pads some numbers in a request's puts and comparisons with spaces, which JSON ignores. */
+export function withLargeValues<Part>(part: Part): Part {
+  if (Array.isArray(part)) return part.map(withLargeValues) as Part;
+  if (typeof part !== 'object' || part === null || part instanceof Uint8Array) return part;
+  const fields = Object.entries(part).map(([name, field]) => {
+    const isLarge = name === 'value' && field instanceof Uint8Array && Number(text(field)) % LARGE_ONE_IN === 1;
+    return [name, isLarge ? utf8(text(field).padEnd(LARGE_VALUE_BYTES)) : withLargeValues(field)];
+  });
+  return Object.fromEntries(fields);
+}
+
+/** Adds an operation that compacts the history up to shortly before the last change of the first key. */
+export function withCompactions(workload: Workload<StoreRequest>): Workload<StoreRequest> {
+  return {
+    ...workload,
+    unrecorded: new Set([...(workload.unrecorded ?? []), 'compact']),
+    begin: (choice) =>
+      choice.draw(COMPACT_ONE_IN) === 0 ? { f: 'compact', key: 'history', value: null } : workload.begin(choice),
+    next(intent, answers) {
+      if (intent.f !== 'compact') return workload.next(intent, answers);
+      if (answers.length === 0) return askRead(get('key-0'));
+      const revision = found(answers[0], 'key-0').mod - KEPT_REVISIONS;
+      return answers.length === 1 && revision > 0 ? ask({ type: 'compact', revision }) : done(null);
+    },
+  };
+}

@@ -1,0 +1,110 @@
+/**
+ * Schedules against read leases, for any protocol with a leader: the next one acknowledges a write while the old one still
+ * believes that it leads. Each throws a `Violation` if the old leader then answers a read with an old value.
+ */
+
+import { text, utf8 } from '../../../base/bytes.ts';
+import { Violation } from '../../simulation/errors.ts';
+import type { Recording } from '../zoo/recording.ts';
+import { recorded } from '../zoo/store-recording.ts';
+import type { StoreCluster } from './cluster.ts';
+
+/** Members wait at least this long for their leader; see QUICK. */
+const ELECTION_US = 100_000;
+const KEY = utf8('k');
+
+export interface Campaigns<Message extends { readonly type: string }, Sabotage> {
+  /** Returns three members whose leaders hold read leases. */
+  readonly newCluster: (sabotage: Sabotage, seed: number) => StoreCluster<Message>;
+  /** The message with which a member asks the others to follow it. */
+  readonly request: Message['type'];
+  /** Whether this message is the first one of a campaign. Default: every request. */
+  readonly begins?: (message: Message) => boolean;
+  /** How a member answers its leader's messages. */
+  readonly answer: Message['type'];
+}
+
+type Schedule<Sabotage> = (sabotage: Sabotage, seed: number, recording?: Recording) => void;
+
+export function leaseSchedules<Message extends { readonly type: string }, Sabotage>({
+  newCluster,
+  request,
+  begins = ({ type }) => type === request,
+  answer,
+}: Campaigns<Message, Sabotage>) {
+  /** Returns a cluster in which member 1 leads, holds a read lease and has written "old". */
+  const leased = (sabotage: Sabotage, seed: number, recording?: Recording): StoreCluster<Message> => {
+    const cluster = recorded(newCluster(sabotage, seed), recording);
+    cluster.runUntil(() => cluster.status().every((status) => status?.registered === true), 3_000_000);
+    cluster.filter = (from, _, { type }) => (type === request && from !== 1 ? 'drop' : 'deliver');
+    cluster.runUntil(() => cluster.member(1).status()?.role === 'leader', 3_000_000);
+    cluster.filter = null;
+    cluster.propose(1, { type: 'put', key: KEY, value: utf8('old') });
+    cluster.run(ELECTION_US);
+    return cluster;
+  };
+
+  /** Member 3 has just heard leader 1 and restarts. Member 2, which is cut off from the leader, asks it for its support. */
+  const restart: Schedule<Sabotage> = (sabotage, seed, recording) => {
+    const cluster = leased(sabotage, seed, recording);
+    cluster.partition([1], [2]);
+    let held = false;
+    cluster.filter = (from, to, message) => {
+      if (!begins(message) || from !== 2 || to !== 3) return 'deliver';
+      held = true;
+      return 'hold';
+    };
+    cluster.runUntil(() => held, 4 * ELECTION_US);
+    cluster.crash(3);
+    cluster.restart(3);
+    cluster.partition([1], [3]);
+    cluster.runUntil(() => (cluster.member(3).status()?.term ?? 0) > 0, ELECTION_US / 4);
+    cluster.filter = null;
+    cluster.releaseHeld();
+    readAfterWrite(cluster);
+  };
+
+  /** Leader 1 asks member 2 to take over, and is cut off before it hears of the campaign. */
+  const handOver: Schedule<Sabotage> = (sabotage, seed, recording) => {
+    const cluster = leased(sabotage, seed, recording);
+    cluster.filter = (_, to, { type }) => (type === request && to === 1 ? 'drop' : 'deliver');
+    cluster.transferLeadership(1, 2);
+    cluster.runUntil(() => cluster.member(2).status()?.role === 'candidate', ELECTION_US / 4);
+    cluster.partition([1], [2, 3]);
+    readAfterWrite(cluster);
+  };
+
+  /** The last answer that leader 1 gets from member 3 is in flight so long that member 3 no longer waits for its leader. */
+  const lateAnswer: Schedule<Sabotage> = (sabotage, seed, recording) => {
+    const cluster = leased(sabotage, seed, recording);
+    cluster.partition([1], [2]);
+    cluster.run(10_000);
+    cluster.filter = (from, to, { type }) => (from === 3 && to === 1 && type === answer ? 'hold' : 'deliver');
+    cluster.run(15_000);
+    cluster.blockOneWay(1, 3);
+    cluster.run(ELECTION_US - 10_000);
+    cluster.releaseHeld();
+    cluster.filter = null;
+    cluster.run(5_000);
+    cluster.partition([1], [2, 3]);
+    cluster.runUntil(() => cluster.member(2).status()?.role === 'leader', ELECTION_US / 2);
+    readAfterWrite(cluster);
+  };
+
+  return { restart, handOver, lateAnswer };
+}
+
+/** Member 2 leads and acknowledges "new". After that, a read from member 1 must not return "old". */
+function readAfterWrite<Message>(cluster: StoreCluster<Message>): void {
+  if (!cluster.runUntil(() => cluster.member(2).status()?.role === 'leader', ELECTION_US / 4)) return;
+  const write = cluster.propose(2, { type: 'put', key: KEY, value: utf8('new') });
+  if (!cluster.runUntil(() => cluster.outcome(write).type === 'applied', ELECTION_US / 4)) return;
+  const read = cluster.read(1, { type: 'range', key: KEY });
+  cluster.run(5_000);
+  const outcome = cluster.outcome(read);
+  if (outcome.type !== 'answer' || outcome.answer.type !== 'ok' || outcome.answer.response.type !== 'range') return;
+  const [found] = outcome.answer.response.kvs;
+  if (found === undefined || text(found.value) !== 'old') return;
+  const sentence = 'a read at member 1 gave "old" after member 2 had acknowledged "new"';
+  throw new Violation('Linearizability', sentence, cluster.nowUs);
+}

@@ -1,0 +1,142 @@
+import { describe, expect, it } from 'vitest';
+import { RandomStreams } from '../../simulation/world/random-streams.ts';
+import { Hosts } from './hosts.test-support.ts';
+
+const PROTOCOLS = ['raft', 'paxos'] as const;
+const SEEDS = 20;
+const upTo = (last: number): readonly number[] => Array.from({ length: last }, (_, i) => i + 1);
+
+describe.each(PROTOCOLS)('members of %s with data, whose list no longer fits', (name) => {
+  it.each([
+    [1, 3],
+    [1, 5],
+    [2, 5],
+    [3, 5],
+  ])('keep it if the list grows from %i to %i members, and the new ones wait to be added', (before, after) => {
+    const hosts = new Hosts(name, { seed: 7 });
+    const [old, listed] = [upTo(before), upTo(after)];
+    const added = listed.slice(before);
+    hosts.start(old, old);
+    hosts.run();
+    const keys = hosts.writeAll(1);
+    hosts.stop(old);
+
+    hosts.start(listed, listed);
+    hosts.run();
+    for (const member of old) expect(hosts.keys(member)).toEqual(keys);
+    for (const member of added) expect([hosts.waits(member), hosts.said.get(member)]).toEqual([true, ['waits']]);
+    const more = [...keys, ...hosts.writeAll(1)].sort();
+
+    // They do not forget it, and so found no cluster later either.
+    hosts.stop(listed);
+    hosts.start(added, listed);
+    hosts.run();
+    for (const member of added) expect(hosts.write(member)).toBeNull();
+
+    hosts.start(old, listed);
+    hosts.run();
+    for (const member of added) hosts.add(1, member);
+    hosts.run();
+    for (const member of listed) expect([hosts.made.voters(member), hosts.keys(member)]).toEqual([listed, more]);
+  });
+
+  it('keep it if the new ones have founded another cluster meanwhile, and both clusters say so', () => {
+    const hosts = new Hosts(name, { seed: 7 });
+    hosts.start([1], [1]);
+    hosts.run();
+    let keys = hosts.writeAll(1);
+    hosts.stop([1]);
+    hosts.start([2, 3, 4, 5], upTo(5));
+    hosts.run();
+    const others = hosts.writeAll(2);
+    for (const list of [[1], upTo(5)]) {
+      hosts.start([1], list);
+      hosts.run();
+      expect(hosts.keys(1)).toEqual(keys);
+      keys = [...keys, ...hosts.writeAll(1)].sort();
+      hosts.stop([1]);
+    }
+    for (const member of [2, 3, 4, 5]) expect(hosts.keys(member)).toEqual(others);
+    expect(hosts.said.get(1)).toContain('OtherCluster');
+    expect([2, 3, 4, 5].flatMap((member) => hosts.said.get(member) ?? [])).toContain('OtherCluster');
+  });
+
+  it('keep it if each of them was tried alone before they got a common list', () => {
+    const hosts = new Hosts(name, { seed: 7 });
+    const keys = upTo(3).map((member) => {
+      hosts.start([member], [member]);
+      hosts.run();
+      return hosts.writeAll(member);
+    });
+    hosts.stop(upTo(3));
+    hosts.start(upTo(3), upTo(3));
+    hosts.run();
+    expect(upTo(3).map((member) => hosts.keys(member))).toEqual(keys);
+    for (const member of upTo(3)) expect(hosts.write(member)).not.toBeNull();
+  });
+
+  it('keep it if the list shrinks: they need the others that they know', () => {
+    const hosts = new Hosts(name, { seed: 7 });
+    hosts.start(upTo(3), upTo(3));
+    hosts.run();
+    const keys = hosts.writeAll(1);
+    hosts.stop(upTo(3));
+    hosts.start([1], [1]);
+    hosts.run();
+    expect(hosts.write(1)).toBeNull();
+    hosts.start([3], [3, 4]);
+    hosts.run();
+    expect([hosts.keys(1), hosts.keys(3)]).toEqual([keys, keys]);
+    expect(hosts.write(3)).not.toBeNull();
+  });
+
+  it('keep it if the directories of all others were lost, and these found a cluster with the same list', () => {
+    const hosts = new Hosts(name, { seed: 7 });
+    hosts.start(upTo(3), upTo(3));
+    hosts.run();
+    hosts.start([4], []);
+    hosts.add(1, 4);
+    hosts.writeAll(1);
+    hosts.run();
+    const { lastIndex, cluster } = hosts.status(4);
+    hosts.stop(upTo(4));
+    for (const member of upTo(3)) hosts.made.wipe(member);
+    hosts.start(upTo(3), upTo(4));
+    hosts.run();
+    const others = hosts.writeAll(1);
+    hosts.start([4], upTo(4));
+    hosts.run();
+    expect(hosts.status(4)).toMatchObject({ lastIndex, cluster });
+    for (const member of upTo(3)) expect(hosts.keys(member)).toEqual(others);
+  });
+
+  it.each(upTo(SEEDS))('keep it whatever lists they are started with, and whenever they stop (seed %i)', (seed) => {
+    const hosts = new Hosts(name, { seed, snapshotEntries: seed % 2 === 0 ? 5 : 1_000 });
+    const random = new RandomStreams(seed);
+    const below = (bound: number): number => random.below(0, 0, bound);
+    const acknowledged: { readonly key: string; readonly cluster: number | undefined }[] = [];
+    for (let step = 0; step < 40; step++) {
+      const member = 1 + below(5);
+      const isUp = hosts.made.member(member).alive;
+      if (!isUp)
+        hosts.start(
+          [member],
+          upTo(5).filter((id) => id === member || below(3) > 0),
+        );
+      else if (below(3) === 0) hosts.stop([member]);
+      else {
+        const key = hosts.write(member);
+        if (key !== null) acknowledged.push({ key, cluster: hosts.status(member).cluster });
+      }
+      hosts.made.run(below(400_000));
+    }
+    hosts.start(upTo(5), upTo(5));
+    hosts.run(5);
+    // A cluster that has acknowledged anything can still do so, with everything that it has.
+    for (const { key, cluster } of acknowledged) {
+      const members = upTo(5).filter((id) => hosts.status(id).cluster === cluster);
+      expect(members.length, `members of ${cluster}`).toBeGreaterThan(0);
+      for (const member of members) expect(hosts.keys(member), `keys of member ${member}`).toContain(key);
+    }
+  });
+});

@@ -1,0 +1,335 @@
+import { ByteReader, encoded } from '../../../base/bytes.ts';
+import { PolderError } from '../../../base/error.ts';
+import { type Archive, Archived, archivePart, bytes, orNull, varint } from '../../../consensus/codecs.ts';
+import type { LogProtocol } from '../../../consensus/log-protocol.ts';
+import { REPLACEMENT_RULES } from '../../../consensus/replacement.ts';
+import type { Codec, MembershipChange, Outbox, Replica } from '../../../consensus/replica.ts';
+import { RulesUpgrade } from '../../../consensus/rules-upgrade.ts';
+import type { StateMachine } from '../../../consensus/state-machine.ts';
+import type { Timekeeper } from '../../../consensus/timekeeper.ts';
+import { type ClientPort, Driver } from '../../../driver/index.ts';
+import {
+  decodeKvRequest,
+  encodeKvRequest,
+  isCorruptStore,
+  type KvRequest,
+  type KvResult,
+  KvStateMachine,
+  type Lessor,
+} from '../../../kv/index.ts';
+import { INTEGRITY_RULES } from '../../../kv/integrity/rules.ts';
+import { WATCH_RULES } from '../../../kv/watch/index.ts';
+import { LOG_RULES } from '../../../log/index.ts';
+import type { DiskResult } from '../../../world/world.ts';
+import { definedOf } from '../../simulation/optional-fields.ts';
+import type { Control, Environment, Process } from '../../simulation/protocol.ts';
+import { FileStorage } from './file-storage.ts';
+import { LeaseHolder } from './held-lease.ts';
+import type { LeasePromises } from './lease-promises.ts';
+import { changesFor } from './membership.ts';
+import { intercept, ObservedDurableKv, ObservedStateMachine, type Observer, observed } from './observed.ts';
+import { StoreRequests } from './requests.ts';
+import { type DiskPath, noSabotage, type Sabotage } from './sabotage.ts';
+import { QUICK, type StoreOptions, type StoreOutcome, type StoreStatus } from './types.ts';
+import { WatchReaders } from './watched.ts';
+
+const MAINTAIN_EVERY_US = 50_000;
+const MAINTAINED_BYTES = 4 * 1024;
+
+/** The checks of a run. */
+export interface Judges<Message> {
+  readonly invariants: Observer<Message>;
+  readonly promises: LeasePromises;
+  /** Called with the result of every entry that a member applies. */
+  onResult(result: KvResult): void;
+}
+
+/** One life of a member, with its driver, replica, state machine and log. */
+export class StoreProcess<Message, Rules> extends Archived implements Process<StoreStatus> {
+  readonly #environment: Environment<StoreOutcome>;
+  readonly #options: StoreOptions<Message, Rules>;
+  readonly #protocol: LogProtocol<Message, Rules>;
+  readonly #directoryOf: (member: number) => number;
+  readonly #sabotage: Sabotage<Message, Rules>;
+  readonly #invariants: Observer<Message>;
+  readonly #judges: Judges<Message>;
+  readonly #holder: LeaseHolder | null;
+  readonly #lessor: Lessor;
+  readonly #machine: StateMachine<KvResult, KvRequest, KvResult>;
+  readonly #disk: DiskPath;
+  /** The durable store, or null if the state is in memory. */
+  readonly #storage: FileStorage | null;
+  readonly #durable: ObservedDurableKv | null;
+  readonly #driver: Driver<Message, KvResult, KvRequest, KvResult>;
+  readonly #watchReaders: WatchReaders;
+  readonly #requests: StoreRequests;
+  /** The last proposal, for the mistake of proposing it again later. */
+  #previous: Uint8Array | null = null;
+  #maintainUs = 0;
+
+  /** `directoryOf` returns the data directory of a member that may be added. */
+  constructor(
+    environment: Environment<StoreOutcome>,
+    protocol: LogProtocol<Message, Rules>,
+    options: StoreOptions<Message, Rules>,
+    judges: Judges<Message>,
+    directoryOf: (member: number) => number,
+  ) {
+    super();
+    const { invariants, promises } = judges;
+    this.#protocol = protocol;
+    this.#directoryOf = directoryOf;
+    this.#environment = environment;
+    this.#options = options;
+    this.#sabotage = options.sabotage ?? noSabotage();
+    this.#invariants = invariants;
+    this.#judges = judges;
+    this.#lessor = this.#sabotage.lessor(environment.world.clock);
+    this.#holder = options.holdsLease === true ? new LeaseHolder(this.#lessor) : null;
+    const { lessor, sabotage } = { lessor: this.#lessor, sabotage: this.#sabotage };
+    this.#requests = new StoreRequests({ environment, promises, lessor, outcome: (each) => sabotage.outcome(each) });
+    this.#disk = this.#sabotage.disk({ world: environment.world, onResult: (_, result) => result });
+    this.#storage = options.durable === true ? this.#newStorage() : null;
+    this.#durable = this.#storage === null ? null : this.#newDurable(this.#storage);
+    const machine = this.#durable ?? new KvStateMachine(undefined, undefined, this.#supportedRules);
+    this.#machine = this.#sabotage.stateMachine(machine);
+    const watchRules = { ...WATCH_RULES, ...this.#sabotage.watchRules };
+    this.#watchReaders = new WatchReaders(environment.member, machine, invariants.watches, watchRules);
+    this.#driver = this.#newDriver();
+  }
+
+  start(): void {
+    if (!this.#sabotage.servesAtOnce) this.#invariants.watches.onStart(this.#environment.member);
+    this.#driver.start();
+  }
+
+  onFrame(from: number, frame: Uint8Array): void {
+    this.#driver.onFrame(from, frame);
+  }
+
+  onDisk(token: number, result: DiskResult): void {
+    const seen = this.#disk.onResult(token, result);
+    if (this.#storage?.onDisk(token, seen) !== true) this.#driver.onDisk(token, seen);
+  }
+
+  onWake(): void {
+    this.#driver.onWake();
+  }
+
+  onRequest(id: number, request: Uint8Array): void {
+    const reader = new ByteReader(request);
+    const reads = reader.bool();
+    const bytes = reader.bytes();
+    const decoded = decodeKvRequest(bytes);
+    this.#requests.ask(id, decoded, () => (reads ? this.#driver.read(decoded) : this.#driver.propose(bytes)));
+    if (!reads) this.#proposeAgain(bytes);
+  }
+
+  #proposeAgain(command: Uint8Array): void {
+    const { proposesAgain } = this.#sabotage;
+    if (proposesAgain === 'at once') this.#driver.propose(command);
+    if (proposesAgain !== 'later') return;
+    if (this.#previous !== null) this.#driver.propose(this.#previous);
+    this.#previous = command;
+  }
+
+  onControl(command: Control): void {
+    if (command.type === 'transferLeadership') this.#driver.transferLeadership(Number(command['to']));
+    if (command.type === 'unreachable') this.#driver.onUnreachable(Number(command['peer']));
+    if (command.type === 'changeMembership') this.#changeMembership(command);
+    if (command.type === 'storeRot') this.#rot(Number(command['pick']));
+    if (command.type === 'reportDamage')
+      this.#durable?.reportDamage(new PolderError('CorruptStore', 'A checksum has failed.'));
+  }
+
+  #rot(pick: number): void {
+    // Data that an older program wrote has no checksums until the backfill has passed it, and nothing can protect it.
+    if (this.#durable?.openStore?.checksums.state !== 'complete') return;
+    this.#storage?.rot.plan(pick);
+    this.#invariants.watches.rotten.add(this.#environment.member);
+  }
+
+  #changeMembership(command: Control): void {
+    if (this.#options.initial === undefined) return;
+    const spares = { lastId: this.#environment.members.length, directoryOf: this.#directoryOf };
+    const changes = changesFor(this.#driver.status().configuration, command, spares);
+    if (changes.length > 0) this.changeMembership(changes);
+  }
+
+  changeMembership(changes: readonly MembershipChange[]): void {
+    this.#driver.changeMembership(changes);
+  }
+
+  turn(): void {
+    const nowUs = this.#environment.world.clock.monotonicUs();
+    this.#holder?.onTurn(nowUs, this.#driver);
+    this.#driver.turn();
+    const wasRead = this.#readState(() => {
+      this.#watchReaders.readNews();
+      this.#maintain(nowUs);
+      return true;
+    });
+    if (wasRead === null) this.#watchReaders.reconnect();
+  }
+
+  /** Reads the state outside the driver. Returns null if it is damaged, which the driver learns from the store. */
+  #readState<Value>(read: () => Value): Value | null {
+    if (this.#options.repairs !== true) return read();
+    if (this.#driver.status().isRepairing || (this.#durable?.damage ?? null) !== null) return null;
+    try {
+      return read();
+    } catch (error) {
+      if (isCorruptStore(error)) return null;
+      throw error;
+    }
+  }
+
+  /** Scrubs the store and adds checksums to old data, as a real host does in the background. */
+  #maintain(nowUs: number): void {
+    const store = this.#options.repairs === true ? (this.#durable?.openStore ?? null) : null;
+    if (store === null || nowUs < this.#maintainUs) return;
+    this.#maintainUs = nowUs + MAINTAIN_EVERY_US;
+    store.checksums.scrub(MAINTAINED_BYTES);
+    store.addChecksums(MAINTAINED_BYTES);
+  }
+
+  status(): StoreStatus {
+    const status = this.#driver.status();
+    const { member } = this.#environment;
+    const rules = this.#machine.rules?.agreed ?? 0;
+    return { ...status, member, leads: status.role === 'leader', ready: status.registered, rules };
+  }
+
+  stateBytes(): Uint8Array | null {
+    return this.#readState(() => encoded((writer) => this.#machine.save(writer)));
+  }
+
+  archive(field: Archive): void {
+    this.#requests.archive(field);
+    this.#previous = field(orNull(bytes), this.#previous);
+    this.#maintainUs = field(varint, this.#maintainUs);
+    this.#holder?.archive(field);
+    this.#storage?.archive(field);
+    archivePart(field, this.#driver);
+  }
+
+  override load(reader: ByteReader): void {
+    super.load(reader);
+    this.#watchReaders.reconnect();
+  }
+
+  #newStorage(): FileStorage {
+    return new FileStorage({
+      submit: (token, operation) => this.#disk.world.disk.submit(token, operation),
+      deliver: (token, result) => this.#driver.onDisk(token, result),
+      transactionsOf: this.#sabotage.transactionsOf,
+    });
+  }
+
+  #newDurable(storage: FileStorage): ObservedDurableKv {
+    const { maxOverlayBytes } = this.#options;
+    const integrityRules = { ...INTEGRITY_RULES, ...this.#sabotage.integrityRules };
+    const more = definedOf({ maxOverlayBytes, supportedRules: this.#supportedRules });
+    return new ObservedDurableKv(this.#environment.member, this.#invariants, { storage, integrityRules, ...more });
+  }
+
+  get #supportedRules(): number | undefined {
+    return this.#options.supportedRules?.(this.#environment.member);
+  }
+
+  #timekeeper(): Timekeeper<KvResult, KvRequest, KvResult> {
+    const { supportedRules: supportOf } = this.#options;
+    if (supportOf === undefined) return this.#lessor;
+    return new RulesUpgrade({ stateMachine: this.#machine, peers: { supportOf }, timekeeper: this.#lessor });
+  }
+
+  #newDriver(): Driver<Message, KvResult, KvRequest, KvResult> {
+    const { member, directory, stop } = this.#environment;
+    const { snapshotEntries = 10_000, trailingEntries = 1_000 } = this.#options;
+    const { segmentBytes, observer, snapshotBytes, trailingBytes } = this.#options;
+    const { clock } = this.#environment.world;
+    const clients: ClientPort<KvResult, KvResult> = {
+      onProposed: (driverId, outcome) => this.#requests.answer(driverId, outcome),
+      onRead: (driverId, outcome) => {
+        this.#holder?.onRead(clock.monotonicUs(), driverId, outcome, this.#driver);
+        this.#requests.answer(driverId, outcome);
+      },
+      onChanged: (_, outcome) => {
+        if (outcome.type === 'changed') this.#invariants.onMembershipChanged();
+      },
+      onStarted: () => {},
+      onStopped: stop,
+    };
+    return new Driver({
+      member,
+      directory: this.#sabotage.directory(directory),
+      world: this.#disk.world,
+      logRules: { ...LOG_RULES, ...this.#sabotage.logRules },
+      codec: this.#protocol.codec,
+      queryCodec: requestCodec,
+      createReplica: (outbox) => this.#newReplica(outbox),
+      stateMachine: new ObservedStateMachine(member, this.#invariants, this.#machine, (result) =>
+        this.#judges.onResult(result),
+      ),
+      timekeeper: this.#timekeeper(),
+      ...(this.#durable === null ? {} : { durable: this.#durable }),
+      checkpoints: this.#options.checkpoints ?? {},
+      repairs: this.#options.repairs ?? false,
+      isListedAlone: member === 1 && (this.#options.initial ?? this.#environment.members.length) === 1,
+      stallRules: this.#sabotage.stallRules,
+      repairRules: this.#sabotage.repairRules,
+      checkpointRules: this.#sabotage.checkpointRules,
+      snapshotRules: this.#sabotage.snapshotRules,
+      clients,
+      snapshotEntries,
+      trailingEntries,
+      ...definedOf({
+        snapshotPieceBytes: this.#options.snapshotChunkBytes,
+        snapshotBytes,
+        trailingBytes,
+        segmentBytes,
+        observer: observer?.(member, () => clock.monotonicUs()),
+      }),
+    });
+  }
+
+  #newReplica(outbox: Outbox<Message>): Replica<Message> {
+    const { member, members, directory, world } = this.#environment;
+    const { initial = members.length, leaseReads = false, rules, snapshotChunkBytes, startedWith } = this.#options;
+    const { timing = QUICK } = this.#options;
+    const { outbox: wrapOutbox, replica: wrapReplica } = this.#sabotage;
+    const replacementRules = { ...REPLACEMENT_RULES, ...this.#sabotage.replacementRules };
+    const invariants = this.#invariants;
+    const seen = wrapOutbox({
+      put: (effect) => {
+        invariants.onEffect(member, effect);
+        outbox.put(effect);
+      },
+    });
+    const made = this.#protocol.newReplica(
+      {
+        ...definedOf({ snapshots: snapshotChunkBytes === undefined ? undefined : { chunkBytes: snapshotChunkBytes } }),
+        member,
+        members: startedWith?.(member) ?? (member > initial ? [] : members.slice(0, initial)),
+        directory: this.#sabotage.directory(directory),
+        ...(this.#options.autoReplace === true ? { reaches: () => replacementRules.awaits(false) } : {}),
+        random: world.random,
+        timing,
+        leaseReads,
+        rules: { ...this.#protocol.rules, ...rules, ...this.#sabotage.rules },
+      },
+      seen,
+    );
+    const wrapped = wrapReplica(observed(member, invariants, made), seen, { member, members });
+    // Outside the changes of the zoo, so that it also sees what these hide.
+    return intercept(wrapped, (event, pass) => {
+      if (event.type === 'persisted') invariants.onPersisted(member, event.mark);
+      pass(event);
+    });
+  }
+}
+
+const requestCodec: Codec<KvRequest> = {
+  encode: (writer, request) => writer.bytes(encodeKvRequest(request)),
+  decode: (reader) => decodeKvRequest(reader.bytes()),
+};

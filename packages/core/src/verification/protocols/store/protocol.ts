@@ -1,0 +1,345 @@
+/**
+ * Simulates the store with any protocol that replicates a log. The members run the code that real members run. The study of a protocol
+ * adds what only the simulator needs.
+ */
+
+import { assert, defined } from '../../../base/assert.ts';
+import { ByteReader, equalBytes, text } from '../../../base/bytes.ts';
+import { PolderError } from '../../../base/error.ts';
+import { type Archive, Archived } from '../../../consensus/codecs.ts';
+import { firstConfiguration, votingSets } from '../../../consensus/configuration.ts';
+import type { LogProtocol } from '../../../consensus/log-protocol.ts';
+import type { Codec, Configuration, Entry } from '../../../consensus/replica.ts';
+import { decodeFrame } from '../../../driver/frame.ts';
+import { decodeKvRequest, type KvRequest, type KvResult, type RequestOp } from '../../../kv/index.ts';
+import type { ExplorationBounds, ExplorationReport } from '../../explore/exploration.ts';
+import { checkProtocolArguments } from '../../simulation/argument-kinds.ts';
+import type { Fault } from '../../simulation/faults/fault.ts';
+import { jsonMap, shortMessage } from '../../simulation/json-codecs.ts';
+import type {
+  Environment,
+  Json,
+  Process,
+  Protocol,
+  ProtocolRun,
+  Readable,
+  RunContext,
+} from '../../simulation/protocol.ts';
+import { flipBit } from '../../simulation/world/flip-bit.ts';
+import { LeaseLiveness } from './held-lease.ts';
+import { Identities } from './identities.ts';
+import type { StoreInvariants } from './invariants.ts';
+import { withLargeValues } from './large-values.ts';
+import { LeasePromises } from './lease-promises.ts';
+import { hasWalked, takesPart, voters } from './membership.ts';
+import { StoreProcess } from './process.ts';
+import { MAX_MEMBER, ReplacingProcess, recoveryAfter } from './replacing-process.ts';
+import { answerOf, encodeStoreRequest, lost } from './requests.ts';
+import type { StoreOptions, StoreOutcome, StoreStatus, StoreTypes } from './types.ts';
+
+/** What the simulator knows about a protocol, beside the part that members run. */
+export interface StoreStudy<Message extends object, Rules, Invariants extends StoreInvariants<Message>> {
+  readonly name: string;
+  readonly protocol: LogProtocol<Message, Rules>;
+  /** The fields of messages that reports show, besides the entries. */
+  readonly fields: readonly string[];
+  /** `founders` of the members begin the cluster. The others may be added. */
+  readonly newInvariants: (members: number, violated: RunContext['violated'], founders: number) => Invariants;
+  /** Explores every order of events within small bounds. */
+  readonly explore?: (
+    members: number,
+    options: StoreOptions<Message, Rules>,
+    bounds: ExplorationBounds,
+  ) => ExplorationReport;
+}
+
+/** Returns the store, replicated by a protocol, for `scenario`. */
+export function storeProtocol<Message extends object, Rules, Invariants extends StoreInvariants<Message>>(
+  study: StoreStudy<Message, Rules, Invariants>,
+  members: number,
+  options: StoreOptions<Message, Rules>,
+): Protocol<StoreTypes> {
+  checkProtocolArguments(study.name, members, options);
+  const { name, protocol, fields, explore } = study;
+  return {
+    name,
+    members,
+    // The voters change during the run, so it is not known how many damaged disks they can tolerate.
+    ...(options.initial === undefined ? {} : { damagedMembers: 0 }),
+    frameKinds: protocol.messageTypes,
+    kindOf: (frame) => kindOf(frame) - protocol.firstType,
+    encodeRequest: (request) => encodeStoreRequest(options.largeValues === true ? withLargeValues(request) : request),
+    answerOf,
+    readable: readableStore(protocol.codec, fields),
+    ...(options.sabotage?.readsDamagedFrames === true ? { damage: flipBit } : {}),
+    ...(explore === undefined ? {} : { explore: (bounds) => explore(members, options, bounds) }),
+    begin: (context) => new StoreRun(study, members, options, context),
+  };
+}
+
+/** The state of one run. Its invariants see every member. */
+export class StoreRun<Message extends object, Rules, Invariants extends StoreInvariants<Message>>
+  extends Archived
+  implements ProtocolRun<StoreTypes>
+{
+  readonly invariants: Invariants;
+  readonly promises: LeasePromises;
+  readonly #leaseLiveness: LeaseLiveness;
+  readonly #protocol: LogProtocol<Message, Rules>;
+  readonly #options: StoreOptions<Message, Rules>;
+  readonly #violated: RunContext['violated'];
+  /** The configuration with which the cluster starts. */
+  readonly #first: Configuration;
+  /** ID of each member's present data directory. */
+  #directories = new Map<number, number>();
+  readonly #identities = new Identities();
+
+  constructor(
+    { protocol, newInvariants }: StoreStudy<Message, Rules, Invariants>,
+    members: number,
+    options: StoreOptions<Message, Rules>,
+    context: RunContext,
+  ) {
+    super();
+    const { initial = members } = options;
+    this.invariants = newInvariants(options.autoReplace === true ? MAX_MEMBER : members, context.violated, initial);
+    this.promises = new LeasePromises(context);
+    this.#leaseLiveness = new LeaseLiveness(context);
+    this.#protocol = protocol;
+    this.#options = options;
+    this.#violated = context.violated;
+    this.#first = firstConfiguration(Array.from({ length: initial }, (_, i) => i + 1));
+  }
+
+  /** The newest configuration that was committed anywhere. */
+  get #configuration(): Configuration {
+    return this.invariants.configuration ?? this.#first;
+  }
+
+  get #replacements(): number {
+    return this.#configuration.nextMember - this.#first.nextMember;
+  }
+
+  createProcess(environment: Environment<StoreOutcome>): Process<StoreStatus> {
+    this.#directories.set(environment.member, environment.directory);
+    const directoryOf = (member: number) => this.#directories.get(member) ?? 0;
+    const options = this.#options;
+    if (options.autoReplace !== true) return new StoreProcess(environment, this.#protocol, options, this, directoryOf);
+    return new ReplacingProcess({
+      environment,
+      identities: this.#identities,
+      rules: options.sabotage?.replacementRules ?? {},
+      create: (own, joins) =>
+        new StoreProcess(
+          own,
+          this.#protocol,
+          joins ? { ...options, startedWith: () => [] } : options,
+          this,
+          directoryOf,
+        ),
+    });
+  }
+
+  lost(request: Uint8Array): StoreOutcome {
+    return lost(request);
+  }
+
+  onAnswered(outcome: StoreOutcome): void {
+    if (outcome.type === 'applied') this.invariants.onAcknowledged(outcome.index, outcome.term);
+    if (outcome.type === 'answer' && this.#options.repairs === true) this.invariants.watches.onShown(outcome.answer);
+  }
+
+  onResult(result: KvResult): void {
+    this.promises.onApplied(result);
+    if (this.#options.holdsLease === true) this.#leaseLiveness.onApplied(result, this.#configuration);
+  }
+
+  onFault(fault: Fault): void {
+    this.#leaseLiveness.onFault(fault);
+  }
+
+  onCrashed(host: number): void {
+    // An applicant that was just admitted has its new number already, and had no part under either.
+    this.invariants.onCrash(this.#identities.of(host).member);
+  }
+
+  onWiped(host: number): void {
+    this.invariants.onWiped(this.#identities.of(host).member);
+  }
+
+  recover(host: number, error: Error): 'restart' | 'wipe' | null {
+    const recovery = this.#options.autoReplace === true ? recoveryAfter(error) : null;
+    if (recovery === 'wipe') this.#identities.onSetAside(host);
+    return recovery;
+  }
+
+  counts(): Readonly<Record<string, number>> {
+    const { elections, appliedIndex, acknowledgedIndex, snapshotsInstalled, membershipChanges } = this.invariants;
+    const { keptAlive: leasesKeptAlive, ranOut: leasesRanOut } = this.promises;
+    const walked = hasWalked(this.#configuration) ? 1 : 0;
+    return {
+      elections,
+      applied: appliedIndex,
+      watched: this.invariants.watches.events,
+      acknowledged: acknowledgedIndex,
+      snapshotsInstalled,
+      leasesKeptAlive,
+      leasesRanOut,
+      ...(this.#options.initial === undefined ? {} : { membershipChanges, walked }),
+      ...(this.#options.repairs === true ? { repairs: this.invariants.repairs } : {}),
+      ...(this.#options.autoReplace === true ? { replacements: this.#replacements } : {}),
+      ...this.invariants.counts(),
+    };
+  }
+
+  /** A member that a committed configuration has removed stops by itself. If it restarts, it stops again. */
+  mayStop(member: number, error: Error): boolean {
+    return error instanceof PolderError && error.code === 'Removed' && this.invariants.isRemoved(member);
+  }
+
+  suffices(running: readonly StoreStatus[]): string | null {
+    const ids = new Set(running.map(({ member }) => member));
+    for (const set of votingSets(this.#configuration)) {
+      const up = set.filter((id) => ids.has(id)).length;
+      if (up * 2 <= set.length) return `only ${up} of ${set.length} voters run`;
+    }
+    return null;
+  }
+
+  /**
+   * Nobody can prevent two things. A member that was once the only voter, and forgets that others have joined, elects itself alone. And voters
+   * that were replaced, and have not heard of it, elect a leader together with a member that forgets it.
+   */
+  mayLoseEnd(member: number): boolean {
+    const { members, nextMember } = this.#configuration;
+    return !this.invariants.onlyVoters.has(member) && members.length === nextMember - 1;
+  }
+
+  settled(running: readonly StoreStatus[], stateOf: (id: number) => Uint8Array | null): string | null {
+    const { invariants, promises } = this;
+    const last = invariants.appliedIndex;
+    const configuration = this.#configuration;
+    if (configuration.joint) return 'the membership is still changing';
+    const weakness = this.#options.autoReplace === true ? this.#weakness(running) : null;
+    if (weakness !== null) return weakness;
+    const members = running.filter(({ member }) => takesPart(configuration, member));
+    const behind = members.find((status) => status.appliedIndex !== last || !invariants.restsAt(last, status));
+    if (behind !== undefined) {
+      const { member, appliedIndex, lastIndex } = behind;
+      return `member ${member} has applied ${appliedIndex} of ${last} and its log ends at ${lastIndex}`;
+    }
+    // Nobody keeps leases alive any more, so they expire.
+    if (promises.living > 0) return `${promises.living} leases have not run out`;
+    const first = defined(members[0], 'some member runs').member;
+    const hostOf = (member: number): number => this.#identities.hostOf(member) || member;
+    const states = members.map(({ member }) => stateOf(hostOf(member)));
+    if (states.includes(null)) return `member ${members[states.indexOf(null)]?.member} has a damaged store`;
+    for (const [i, { member }] of members.entries()) {
+      if (same(states[0] ?? null, states[i] ?? null)) continue;
+      this.#violated('Convergence', `members ${first} and ${member} applied the same, yet their states differ`);
+    }
+    for (const { member } of members) invariants.watches.onSettled(member);
+    if (invariants.acknowledgedIndex > invariants.appliedIndex) {
+      this.#violated('Acknowledged', 'an acknowledged write is beyond what was applied');
+    }
+    return null;
+  }
+
+  /** Full strength: as many voters as at the start, and all of them run. Returns what is missing, or null. */
+  #weakness(running: readonly StoreStatus[]): string | null {
+    const wanted = this.#first.members.length;
+    const up = voters(this.#configuration).filter((id) => running.some(({ member, ready }) => member === id && ready));
+    return up.length === wanted
+      ? null
+      : `the cluster is not back at full strength: ${up.length} of ${wanted} voters run`;
+  }
+
+  stateOf(process: Process<StoreStatus>): Uint8Array | null {
+    assert(process instanceof StoreProcess || process instanceof ReplacingProcess, 'a process of this run');
+    try {
+      return process.stateBytes();
+    } catch (error) {
+      if (!(error instanceof PolderError)) throw error;
+      this.#violated('Integrity', `a member has damaged data and does not know it: ${error.message}`);
+      return null;
+    }
+  }
+
+  sweep(): void {
+    this.invariants.sweep();
+  }
+
+  archive(field: Archive): void {
+    this.invariants.archive(field);
+    this.promises.archive(field);
+    this.#leaseLiveness.archive(field);
+    this.#identities.archive(field);
+    this.#directories = field(jsonMap(), this.#directories);
+  }
+}
+
+function same(a: Uint8Array | null, b: Uint8Array | null): boolean {
+  return a !== null && b !== null && equalBytes(a, b);
+}
+
+// ── Frames ────────────────────────────────────────────────────────────────────────────────────────────────
+
+/** Reads the kind of a frame, which follows the sender's directory. */
+function kindOf(frame: Uint8Array): number {
+  const reader = new ByteReader(frame);
+  reader.varint();
+  return reader.u8();
+}
+
+const MAX_ENTRIES = 3;
+/** Of longer values, reports show only the size. */
+const MAX_VALUE_BYTES = 100;
+
+/** Short forms of messages and states, for people. `fields` are the parts of a message that are shown, besides its entries. */
+function readableStore<Message extends object>(
+  codec: Codec<Message>,
+  fields: readonly string[],
+): Readable<StoreStatus> {
+  return {
+    message: (frame) => {
+      const { message } = decodeFrame(codec, frame);
+      const short = shortMessage(message, fields);
+      const entries = 'entries' in message ? (message.entries as readonly Entry[]) : [];
+      return entries.length === 0 ? short : { entries: entriesOf(entries), ...(short as object) };
+    },
+    state: ({ role, term, lastIndex, commitIndex }) => ({
+      role,
+      term,
+      'log length': lastIndex,
+      'commit index': commitIndex,
+    }),
+  };
+}
+
+function entriesOf(entries: readonly Entry[]): Json {
+  const shown = entries.slice(0, MAX_ENTRIES).map((entry) => `${entry.index}: ${commandOf(entry)}`);
+  return entries.length > MAX_ENTRIES ? [...shown, `${entries.length - MAX_ENTRIES} more`] : shown;
+}
+
+function commandOf({ origin, command }: Entry): string {
+  if (origin === null) return command.length === 0 ? 'no-op' : 'configuration';
+  return requestOf(decodeKvRequest(command));
+}
+
+function valueOf(value: Uint8Array): string {
+  return value.length > MAX_VALUE_BYTES ? `(${value.length} bytes)` : text(value);
+}
+
+function requestOf(request: KvRequest | RequestOp): string {
+  switch (request.type) {
+    case 'put':
+      return `put ${text(request.key)} ${valueOf(request.value ?? new Uint8Array())}`;
+    case 'deleteRange':
+    case 'range':
+      return `${request.type === 'range' ? 'get' : 'delete'} ${text(request.key)}`;
+    case 'txn':
+      return `if ${request.compare.length} conditions hold: ${request.success.map(requestOf).join(', ')}`;
+    default:
+      return request.type;
+  }
+}

@@ -1,0 +1,180 @@
+/** A member that may replace itself: what a real host does around its driver, with the same decisions. */
+import { ByteReader, type ByteWriter } from '../../../base/bytes.ts';
+import { LOG_DAMAGE } from '../../../base/damage-codes.ts';
+import { PolderError } from '../../../base/error.ts';
+import { loadingFrom, savingTo } from '../../../consensus/codecs.ts';
+import { judgeNotice, type ReplacementRules, Replacements } from '../../../consensus/replacement.ts';
+import type { MembershipChange } from '../../../consensus/replica.ts';
+import type { DiskResult, World } from '../../../world/world.ts';
+import type { Control, Environment, Process } from '../../simulation/protocol.ts';
+import { addressOf, type Identities, type Identity } from './identities.ts';
+import type { StoreOutcome, StoreStatus } from './types.ts';
+
+/** Numbers stay below this limit, because the invariants of Paxos have one bit for each. */
+export const MAX_MEMBER = 30;
+/** Stands for the hour between two replacements of a member. A run has too few of them to reach `MAX_MEMBER`. */
+const INTERVAL_US = 500_000;
+const CHECK_EVERY_US = 25_000;
+
+/** Errors after which a directory can never take part again. An empty one starts under its first number, which may be removed. */
+const UNUSABLE = [...LOG_DAMAGE, 'DirectoryReplaced', 'Removed'];
+/** Errors after which the host, or its service manager, starts the member again on its directory. */
+const RESTARTS = ['Admitted', 'CorruptSnapshot', 'ReusedBoot'];
+
+/** Returns how a host goes on by itself after its member has stopped with this error, or null if it stays down. */
+export function recoveryAfter(error: Error): 'restart' | 'wipe' | null {
+  if (!(error instanceof PolderError)) return null;
+  if (RESTARTS.includes(error.code)) return 'restart';
+  return UNUSABLE.includes(error.code) ? 'wipe' : null;
+}
+
+/** The member's driver and clients. */
+export interface Replaceable extends Process<StoreStatus> {
+  changeMembership(changes: readonly MembershipChange[]): void;
+  stateBytes(): Uint8Array | null;
+}
+
+export interface ReplacingOptions {
+  readonly environment: Environment<StoreOutcome>;
+  readonly identities: Identities;
+  readonly rules: Partial<ReplacementRules>;
+  /** Creates the member, which sees numbers of members where the simulation has hosts. */
+  readonly create: (environment: Environment<StoreOutcome>, joins: boolean) => Replaceable;
+}
+
+export class ReplacingProcess implements Process<StoreStatus> {
+  readonly #environment: Environment<StoreOutcome>;
+  readonly #identities: Identities;
+  readonly #create: ReplacingOptions['create'];
+  readonly #replacements: Replacements;
+  #identity: Identity;
+  #member: Replaceable;
+  #checkUs = 0;
+
+  constructor({ environment, identities, rules, create }: ReplacingOptions) {
+    this.#environment = environment;
+    this.#identities = identities;
+    this.#identity = identities.onStart(environment.member, environment.directory);
+    this.#replacements = new Replacements({ intervalUs: INTERVAL_US, rules });
+    this.#create = create;
+    this.#member = this.#newMember();
+  }
+
+  start(): void {
+    this.#member.start();
+  }
+
+  onFrame(host: number, frame: Uint8Array): void {
+    if (this.#isApplicant) return;
+    // A frame begins with its sender's directory.
+    this.#member.onFrame(this.#identities.senderOf(new ByteReader(frame).varint()) ?? host, frame);
+  }
+
+  onDisk(token: number, result: DiskResult): void {
+    this.#member.onDisk(token, result);
+  }
+
+  onWake(): void {
+    this.#member.onWake();
+  }
+
+  onRequest(id: number, request: Uint8Array): void {
+    this.#member.onRequest(id, request);
+  }
+
+  onControl(command: Control): void {
+    const named = ['to', 'peer'].filter((field) => field in command);
+    const members = named.map((field) => [field, this.#identities.of(Number(command[field])).member]);
+    this.#member.onControl({ ...command, ...Object.fromEntries(members) });
+  }
+
+  turn(): void {
+    const nowUs = this.#environment.world.clock.monotonicUs();
+    if (nowUs >= this.#checkUs) this.#check(nowUs);
+    this.#member.turn();
+  }
+
+  status(): StoreStatus {
+    const status = this.#member.status();
+    return this.#isApplicant ? { ...status, ready: false } : status;
+  }
+
+  stateBytes(): Uint8Array | null {
+    return this.#member.stateBytes();
+  }
+
+  save(writer: ByteWriter): void {
+    writer.string(JSON.stringify(this.#identity));
+    writer.varint(this.#checkUs);
+    this.#replacements.archive(savingTo(writer));
+    this.#member.save(writer);
+  }
+
+  load(reader: ByteReader): void {
+    // The run's identities are loaded after its members, so the constructor could not know this one.
+    this.#identity = JSON.parse(reader.string());
+    this.#member = this.#newMember();
+    this.#checkUs = reader.varint();
+    this.#replacements.archive(loadingFrom(reader));
+    this.#member.load(reader);
+  }
+
+  get #isApplicant(): boolean {
+    return this.#identity.role === 'applicant';
+  }
+
+  #newMember(): Replaceable {
+    const { member, role } = this.#identity;
+    return this.#create({ ...this.#environment, member, world: this.#newWorld() }, role !== 'founder');
+  }
+
+  #newWorld(): World {
+    const { clock, disk, network, random } = this.#environment.world;
+    const send = (member: number, frame: Uint8Array): void => {
+      const host = this.#isApplicant ? 0 : this.#identities.hostOf(member);
+      if (host !== 0 && host !== this.#environment.member) network.send(host, frame);
+    };
+    // An applicant hears nobody, so only its own timer lets it look for a notice.
+    const wakeAt = (atUs: number): void => clock.wakeAt(this.#isApplicant ? Math.min(atUs, this.#checkUs) : atUs);
+    return { clock: { ...clock, wakeAt }, disk, network: { send }, random };
+  }
+
+  #check(nowUs: number): void {
+    this.#checkUs = nowUs + CHECK_EVERY_US;
+    const status = this.#member.status();
+    if (status.phase !== 'running') return;
+    this.#replacements.observe(nowUs, status);
+    if (status.role === 'leader') this.#lead(nowUs, status);
+    else this.#readNotice(status);
+  }
+
+  /** Makes at most one change, because each is derived from the present configuration. */
+  #lead(nowUs: number, status: StoreStatus): void {
+    let changes = this.#replacements.nextSteps(nowUs, status).slice(0, 1);
+    for (const former of status.configuration.members) {
+      const host = addressOf(former);
+      const notice = this.#replacements.noticeFor(status, former.id);
+      if (notice === null || former.id === status.member) continue;
+      this.#identities.post(host, notice);
+      const { role, directory } = this.#identities.of(host);
+      if (role !== 'applicant') continue;
+      const applicant = { former: former.id, directory, context: Uint8Array.of(host), isSameVersion: true };
+      const admission = this.#replacements.admit(nowUs, status, applicant);
+      if (typeof admission !== 'string') changes = admission;
+    }
+    if (changes.length > 0) this.#member.changeMembership(changes);
+  }
+
+  #readNotice({ cluster = 0, registered }: StoreStatus): void {
+    const { member: host, stop } = this.#environment;
+    const notice = this.#identities.takeNotice(host);
+    if (notice === undefined) return;
+    const { member, directory, role } = this.#identity;
+    const isFounding = role === 'founder' && !registered;
+    const verdict = judgeNotice(notice, { member: this.#isApplicant ? null : member, directory, cluster, isFounding });
+    if (verdict === 'superseded') stop(new PolderError('DirectoryReplaced', `member ${notice.member} has its place`));
+    if (verdict !== 'admitted') return;
+    this.#identities.onAdmitted(host, notice.member);
+    stop(new PolderError('Admitted', `it is now member ${notice.member}`));
+  }
+}

@@ -1,0 +1,104 @@
+/** Members get a program with newer rules one by one, while clients write and the leader changes. */
+import { describe, expect, it } from 'vitest';
+import { equalBytes, utf8 } from '../../../base/bytes.ts';
+import { PaxosCluster } from '../paxos/study.ts';
+import { SimulatedCluster } from '../raft/study.ts';
+import { SMALL } from './types.ts';
+
+const SEEDS = [1, 2, 3];
+const PROTOCOLS = { raft: SimulatedCluster, paxos: PaxosCluster };
+
+function start(protocol: keyof typeof PROTOCOLS, seed: number, members = 3) {
+  /** What the program of each member supports. */
+  const supported = new Map<number, number>();
+  const cluster = new PROTOCOLS[protocol]({
+    ...SMALL,
+    seed,
+    members,
+    durable: seed % 2 === 0,
+    mayStop: true,
+    supportedRules: (member) => supported.get(member) ?? 0,
+  });
+  let written = 0;
+  const write = (count: number): void => {
+    for (let i = 0; i < count; i++) {
+      let id = 0;
+      const applied = (): boolean => {
+        const { type } = cluster.outcome(id);
+        const to = cluster.leader();
+        if ((id === 0 || type === 'rejected') && to !== 0) {
+          id = cluster.propose(to, { type: 'put', key: utf8('k'), value: utf8(`${written}`) });
+        }
+        return type === 'applied';
+      };
+      expect(cluster.runUntil(applied, 10_000_000), `seed ${seed}, write ${written}`).toBe(true);
+      written++;
+    }
+  };
+  const replace = (member: number, version: number, whileItIsAway = 10): void => {
+    cluster.crash(member);
+    write(members === 1 ? 0 : whileItIsAway);
+    supported.set(member, version);
+    cluster.restart(member);
+  };
+  const agreed = (): (number | undefined)[] => cluster.status().map((status) => status?.rules);
+  /** All have applied the same. */
+  const settle = (): void => {
+    const applied = () => cluster.status().map((status) => status?.appliedIndex);
+    expect(cluster.runUntil(() => new Set(applied()).size === 1 && cluster.leader() !== 0, 10_000_000)).toBe(true);
+    const [first, ...others] = cluster.ids.map((id) => cluster.member(id).stateBytes() as Uint8Array);
+    expect(others.every((state) => equalBytes(state, first as Uint8Array))).toBe(true);
+  };
+  return { cluster, write, replace, agreed, settle };
+}
+
+describe.each(['raft', 'paxos'] as const)('with %s, an upgrade of the rules', (protocol) => {
+  it('takes effect once every member supports it, at the same place of the log for all (K20)', () => {
+    for (const seed of SEEDS) {
+      const { cluster, write, replace, agreed, settle } = start(protocol, seed);
+      write(5);
+      for (const member of [1, 2, 3]) {
+        expect(agreed(), `seed ${seed}`).toEqual([0, 0, 0]);
+        // Every other time it is away for so long that it needs a snapshot.
+        replace(member, 1, seed === 1 ? 10 : 80);
+        write(5);
+      }
+      const isRaised = () => agreed().every((version) => version === 1);
+      expect(cluster.runUntil(isRaised, 10_000_000), `seed ${seed}`).toBe(true);
+      write(5);
+      settle();
+      expect([...cluster.stopped.values()], `seed ${seed}`).toEqual([]);
+    }
+  });
+
+  it('stops only a member that returns to the old program (K21)', () => {
+    for (const seed of SEEDS) {
+      const { cluster, write, replace, agreed, settle } = start(protocol, seed);
+      for (const member of [1, 2, 3]) {
+        write(5);
+        settle();
+        replace(member, 1);
+      }
+      expect(
+        cluster.runUntil(() => agreed().every((version) => version === 1), 10_000_000),
+        `seed ${seed}`,
+      ).toBe(true);
+      write(5);
+      replace(2, 0);
+      expect(
+        cluster.runUntil(() => cluster.stopped.has(2), 10_000_000),
+        `seed ${seed}`,
+      ).toBe(true);
+      expect(cluster.stopped.get(2)).toMatchObject({ code: 'UnsupportedRules' });
+      write(5);
+    }
+  });
+
+  it('needs no other member in a cluster of one (K20)', () => {
+    const { cluster, write, replace, agreed } = start(protocol, 1, 1);
+    write(5);
+    replace(1, 1);
+    expect(cluster.runUntil(() => agreed()[0] === 1, 10_000_000)).toBe(true);
+    write(5);
+  });
+});

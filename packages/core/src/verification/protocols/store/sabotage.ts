@@ -1,0 +1,85 @@
+import type { ReplacementRules } from '../../../consensus/replacement.ts';
+import type { Outbox, Replica } from '../../../consensus/replica.ts';
+import type { StateMachine } from '../../../consensus/state-machine.ts';
+import { CHECKPOINT_RULES, type CheckpointRules, type SnapshotRules } from '../../../driver/index.ts';
+import type { StallRules } from '../../../driver/stall-detector.ts';
+import type { RepairRules } from '../../../driver/store-repair.ts';
+import type { Transaction } from '../../../kv/engine.ts';
+import { type KvRequest, type KvResult, Lessor } from '../../../kv/index.ts';
+import type { IntegrityRules } from '../../../kv/integrity/rules.ts';
+import type { WatchRules } from '../../../kv/watch/index.ts';
+import type { LogRules } from '../../../log/index.ts';
+import type { Clock, DiskResult, World } from '../../../world/world.ts';
+import type { StoreOutcome } from './types.ts';
+
+/** A member's access to its disk. */
+export interface DiskPath {
+  readonly world: World;
+  readonly onResult: (token: number, result: DiskResult) => DiskResult;
+}
+
+/** What a wrapper around a replica knows about the member. */
+export interface SabotagedMember {
+  readonly member: number;
+  readonly members: readonly number[];
+}
+
+/**
+ * Where the zoo can change a simulated member: it replaces a rule, or wraps one of the member's parts. Real members are
+ * built without this file.
+ */
+export interface Sabotage<Message, Rules> {
+  readonly rules: Partial<Rules>;
+  readonly logRules: Partial<LogRules>;
+  readonly directory: (directory: number) => number;
+  readonly outbox: (outbox: Outbox<Message>) => Outbox<Message>;
+  /** `outbox` is the one that the replica uses. */
+  readonly replica: (replica: Replica<Message>, outbox: Outbox<Message>, self: SabotagedMember) => Replica<Message>;
+  readonly stateMachine: (
+    machine: StateMachine<KvResult, KvRequest, KvResult>,
+  ) => StateMachine<KvResult, KvRequest, KvResult>;
+  readonly checkpointRules: CheckpointRules;
+  readonly snapshotRules: Partial<SnapshotRules>;
+  readonly stallRules: Partial<StallRules>;
+  readonly repairRules: Partial<RepairRules>;
+  readonly integrityRules: Partial<IntegrityRules>;
+  readonly replacementRules: Partial<ReplacementRules>;
+  /** Decides when leases expire. It may read another clock than the driver. */
+  readonly lessor: (clock: Clock) => Lessor;
+  /** Replaces a transaction of the durable store. */
+  readonly transactionsOf: (transaction: Transaction) => readonly Transaction[];
+  readonly watchRules: Partial<WatchRules>;
+  /** Whether clients are served before the member has what was committed when it started. */
+  readonly servesAtOnce: boolean;
+  readonly disk: (path: DiskPath) => DiskPath;
+  readonly outcome: (outcome: StoreOutcome) => StoreOutcome;
+  /** Whether each proposal is made again under a new number: at once, or together with the next one. */
+  readonly proposesAgain: 'never' | 'at once' | 'later';
+  /** Whether members accept damaged frames. */
+  readonly readsDamagedFrames: boolean;
+}
+
+export function noSabotage<Message, Rules>(): Sabotage<Message, Rules> {
+  return {
+    rules: {},
+    logRules: {},
+    directory: (directory) => directory,
+    outbox: (outbox) => outbox,
+    replica: (replica) => replica,
+    stateMachine: (machine) => machine,
+    checkpointRules: CHECKPOINT_RULES,
+    snapshotRules: {},
+    stallRules: {},
+    repairRules: {},
+    integrityRules: {},
+    replacementRules: {},
+    lessor: () => new Lessor(),
+    transactionsOf: (transaction) => [transaction],
+    watchRules: {},
+    servesAtOnce: false,
+    disk: (path) => path,
+    outcome: (outcome) => outcome,
+    proposesAgain: 'never',
+    readsDamagedFrames: false,
+  };
+}

@@ -1,0 +1,202 @@
+/** Searches with many seeds: what may break while a protocol replicates the store, and the clusters that seeds draw. */
+
+import { KV_RULES } from '../../../kv/rules.ts';
+import {
+  blackout,
+  clock,
+  crash,
+  disk,
+  type FaultSource,
+  freeze,
+  leaderChurn,
+  leaderReturns,
+  network,
+  newcomer,
+  operator,
+  partition,
+  pause,
+  restartAll,
+  rumour,
+} from '../../simulation/faults/index.ts';
+import type { Protocol } from '../../simulation/protocol.ts';
+import { consistent } from '../../simulation/search/check.ts';
+import { type Scenario, type Swarm, scenario, swarm } from '../../simulation/search/scenario.ts';
+import { counted, type ScenarioOptions, seconds } from '../../simulation/search/spec.ts';
+import { withCompactions } from './large-values.ts';
+import { membershipChange, membershipWalk } from './membership.ts';
+import type { StoreOptions, StoreTypes } from './types.ts';
+import { kv } from './workloads/kv.ts';
+import { withLeases } from './workloads/leases.ts';
+
+/** Number of members that wait to be added. */
+const SPARES = 6;
+
+/**
+ * The general search's edition. The second one added the newest rules, large values, compactions, a held lease, stalled
+ * disks, rot in the store and self-replacement.
+ */
+const EDITION = 2;
+/** The zoo's figures were measured with this edition. */
+export const ZOO_SEARCH = { edition: 1 } as const;
+
+type Drawn = Pick<
+  StoreOptions<never, never>,
+  'initial' | 'leaseReads' | 'durable' | 'supportedRules' | 'largeValues' | 'holdsLease' | 'repairs' | 'autoReplace'
+>;
+
+/** What the newest program does. */
+const NEWEST: Drawn = { supportedRules: () => KV_RULES, largeValues: true, repairs: true };
+
+/** Creates members of one protocol. */
+export type Create = (members: number, drawn: Drawn) => Protocol<StoreTypes>;
+
+/** Returns the general search of a protocol, with everything that may break. */
+export function generalSearch(
+  name: string,
+  create: Create,
+  settings: Partial<ScenarioOptions<StoreTypes>> = {},
+): Scenario<StoreTypes> {
+  const { edition = EDITION } = settings;
+  const workload = withLeases(kv.registers({ keys: 3 }));
+  return scenario<StoreTypes>({
+    name,
+    replicas: (seed, members, recorded = edition) => drawnCluster(create, seed, members, recorded),
+    clients: 5,
+    ...settings,
+    edition,
+  })
+    .workload(edition === 1 ? workload : withCompactions(workload))
+    .faults(everyFault(edition))
+    .sometimes('the leader changes', (view) => (view.counts['elections'] ?? 0) > 1)
+    .sometimes('the membership changes', counted('membershipChanges'))
+    .sometimes('a snapshot is installed', counted('snapshotsInstalled'))
+    .sometimes('a lease is kept alive', counted('leasesKeptAlive'))
+    .sometimes('a lease runs out', counted('leasesRanOut'))
+    .sometimes('an outcome is unknown', (view) => view.operations.info > 0)
+    .sometimes('a damaged frame is noticed', (view) => view.simulation.network.counts.damaged > 0)
+    .sometimes('a member stops by itself', (view) => view.simulation.stopped.size > 0)
+    .sometimes('a member loses power', (view) => (view.faults.crash ?? 0) > 0)
+    .afterwards(disk.truncated())
+    .eventually('all members come to rest and agree', { withinUs: seconds(10) })
+    .check(consistent());
+}
+
+/**
+ * Chooses the cluster for a seed. In half of the seeds, three or five members stay the same. In the others, one to five
+ * members start, and more may be added. In one of three seeds, leaders hold read leases. In half of the seeds, the
+ * store is durable; in the others, it is in memory. In half of the seeds, members upgrade to the newest rules and clients
+ * write large values, and members that stay the same replace themselves; in the others, the first rules stay.
+ */
+function drawnCluster(
+  create: Create,
+  seed: number,
+  members: number | undefined,
+  edition: number,
+): Protocol<StoreTypes> {
+  const kind = seed % 4;
+  const isNewest = edition > 1 && (seed >> 3) % 2 === 1;
+  const drawn: Drawn = {
+    leaseReads: (seed >> 2) % 3 === 0,
+    durable: Math.floor(seed / 3) % 2 === 1,
+    holdsLease: edition > 1,
+    ...(isNewest ? NEWEST : {}),
+  };
+  if (kind < 2) return create(members ?? (kind === 0 ? 3 : 5), { ...drawn, autoReplace: isNewest });
+  const initial = 1 + ((seed >> 2) % 5);
+  const size = members ?? initial + SPARES;
+  return create(size, { initial: Math.min(initial, size), ...drawn });
+}
+
+/**
+ * Returns a campaign in which members join and leave all the time, several at once, while leaders die and are cut off.
+ */
+export function membershipStorm(name: string, create: Create): Scenario<StoreTypes> {
+  const replicas = (_: number, members = 11): Protocol<StoreTypes> => create(members, { initial: 3 });
+  return scenario<StoreTypes>({ name, replicas, clients: 3 })
+    .workload(kv.registers({ keys: 3 }))
+    .faults(partition(), network.any(), crash(), leaderChurn(), leaderReturns(), membershipChange())
+    .sometimes('the membership changes', counted('membershipChanges'))
+    .eventually('all members come to rest and agree', { withinUs: seconds(10) })
+    .check(consistent());
+}
+
+/**
+ * Returns a campaign that grows a cluster from one member to five, replaces all five, and shrinks it to one, while the
+ * network and processes fail. The leader decides each step by the present membership.
+ */
+export function membershipReplaced(name: string, create: Create): Scenario<StoreTypes> {
+  const replicas = (_: number, members = 10): Protocol<StoreTypes> => create(members, { initial: 1 });
+  return scenario<StoreTypes>({ name, replicas, clients: 3, troubleUs: seconds(6) })
+    .workload(kv.registers({ keys: 3 }))
+    .faults(partition(), network.any(), crash(), pause(), leaderChurn(), clock.drift(500), membershipWalk())
+    .sometimes('the membership changes', counted('membershipChanges'))
+    .sometimes('one is left, of the last five', counted('walked'))
+    .eventually('all members come to rest and agree', { withinUs: seconds(10) })
+    .check(consistent());
+}
+
+/**
+ * Returns a campaign in which all members end at the same moment and start again, and new members join meanwhile. Clients must
+ * not be shown an older state than before.
+ */
+export function restarts(name: string, create: Create): Scenario<StoreTypes> {
+  const replicas = (seed: number, members = 6): Protocol<StoreTypes> =>
+    create(members, { initial: 3, durable: seed % 2 === 1 });
+  return scenario<StoreTypes>({ name, replicas, clients: 4 })
+    .workload(kv.registers({ keys: 3 }))
+    .faults(restartAll(), newcomer(), partition(), network.any(), crash(), disk.slow())
+    .sometimes('all members restart', ({ faults }) => (faults.restartAll ?? 0) > 0)
+    .sometimes('a member joins', counted('membershipChanges'))
+    .eventually('all members come to rest and agree', { withinUs: seconds(10) })
+    .check(consistent());
+}
+
+/**
+ * Returns a campaign in which disks hang, rot and get lost, while processes and links fail. No operator helps, and the
+ * cluster must return to full strength.
+ */
+export function badDisks(name: string, create: Create): Scenario<StoreTypes> {
+  const replicas = (seed: number, members = seed % 3 === 0 ? 5 : 3): Protocol<StoreTypes> =>
+    create(members, { ...NEWEST, durable: seed % 8 !== 0, holdsLease: true, autoReplace: true });
+  const disks = [disk.stall(), disk.storeRot(), disk.lost(), disk.rot()].map((each) => ({ ...each, weight: 4 }));
+  return scenario<StoreTypes>({ name, replicas, clients: 3 })
+    .workload(withCompactions(withLeases(kv.registers({ keys: 3 }))))
+    .faults(swarm(...disks, disk.slow(), crash(), pause(), partition(), leaderChurn(), leadershipTransfer()))
+    .sometimes('a disk hangs', ({ faults }) => (faults.diskStall ?? 0) > 0)
+    .sometimes('a store is repaired', counted('repairs'))
+    .sometimes('a member replaces itself', counted('replacements'))
+    .eventually('all members come to rest and agree', { withinUs: seconds(10) })
+    .check(consistent());
+}
+
+/** Returns everything that may break while a protocol replicates the store. Each seed has a random selection, drawn in this order. */
+function everyFault(edition: number): Swarm {
+  return swarm(
+    partition(),
+    network.any(),
+    network.slow(),
+    crash(),
+    blackout(),
+    pause(),
+    freeze(),
+    leaderChurn(),
+    leaderReturns(),
+    clock.drift(500),
+    clock.jump(60_000),
+    disk.error(),
+    disk.full(),
+    disk.slow(),
+    disk.lost(),
+    disk.rot(),
+    disk.misdirect(),
+    membershipChange(),
+    leadershipTransfer(),
+    rumour(),
+    ...(edition === 1 ? [] : [disk.stall(), disk.storeRot()]),
+  );
+}
+
+/** The leader is asked to hand over to a random member. */
+export function leadershipTransfer(): FaultSource {
+  return operator('leadership transfer', (to) => ({ type: 'transferLeadership', to }));
+}

@@ -1,0 +1,60 @@
+/** Bit rot below the store's checksums: the engine and its file keep a record that differs from the one written. */
+import { EMPTY_BYTES, equalBytes } from '../../../base/bytes.ts';
+import { type Archive, Archived, orNull, varint } from '../../../consensus/codecs.ts';
+import type { Change, Engine, NewTransaction, Transaction } from '../../../kv/engine.ts';
+import { MemoryEngine } from '../../../kv/memory-engine.ts';
+import { flipBit } from '../../simulation/world/flip-bit.ts';
+
+/** Waits for the next transaction, and adds the damage to it. So the damage is durable, as on a real disk. */
+export class StoreRot extends Archived {
+  /** Chooses the record and the bit; null: no rot is planned. */
+  #pick: number | null = null;
+
+  plan(pick: number): void {
+    this.#pick = pick;
+  }
+
+  /** Returns the transaction that the engine commits instead. It is the same one unless rot is planned. */
+  damage(engine: Pick<Engine, 'tree'>, transaction: NewTransaction): NewTransaction {
+    const pick = this.#pick;
+    if (pick === null) return transaction;
+    const changes = new Map([...transaction.changes].map(([name, list]) => [name, [...list]]));
+    const victims = [...changes].flatMap(([name, list]) => recordsAfter(engine, name, list));
+    const victim = victims[pick % victims.length];
+    if (victim === undefined) return { changes, record: transaction.record };
+    this.#pick = null;
+    const { tree, key, bytes, existed } = victim;
+    const others = (changes.get(tree) ?? []).filter((change) => !equalBytes(change.key, key));
+    changes.set(tree, [...others, { key, bytes: flipBit(bytes, pick >> 8), existed }]);
+    return { changes, record: transaction.record };
+  }
+
+  archive(field: Archive): void {
+    this.#pick = field(orNull(varint), this.#pick);
+  }
+}
+
+export class RottingEngine extends MemoryEngine {
+  readonly #rot: StoreRot;
+
+  constructor(rot: StoreRot, begin: (token: number, transaction: Transaction) => void) {
+    super(begin);
+    this.#rot = rot;
+  }
+
+  override commit(token: number, transaction: NewTransaction): void {
+    super.commit(token, this.#rot.damage(this, transaction));
+  }
+}
+
+type Victim = Change & { readonly tree: string; readonly bytes: Uint8Array };
+
+/** Returns the records that a tree has once these changes are committed. */
+function recordsAfter(engine: Pick<Engine, 'tree'>, tree: string, changes: readonly Change[]): Victim[] {
+  const records = changes.flatMap(({ key, bytes, existed }) => (bytes === null ? [] : [{ tree, key, bytes, existed }]));
+  engine.tree(tree).scan(EMPTY_BYTES, null, (key, bytes) => {
+    if (!changes.some((change) => equalBytes(change.key, key))) records.push({ tree, key, bytes, existed: true });
+    return true;
+  });
+  return records.filter(({ bytes }) => bytes.length > 0);
+}

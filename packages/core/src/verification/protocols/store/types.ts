@@ -1,0 +1,96 @@
+import type { Rejection } from '../../../consensus/replica.ts';
+import type { Timing } from '../../../consensus/timing.ts';
+import type { CheckpointOptions, DriverObserver, DriverStatus } from '../../../driver/index.ts';
+import type { KvRequest, KvResult } from '../../../kv/index.ts';
+import type { Sabotage } from './sabotage.ts';
+
+/** Status of a member with the key-value store, for every protocol that replicates it. */
+export type StoreStatus = DriverStatus & {
+  readonly member: number;
+  readonly leads: boolean;
+  readonly ready: boolean;
+  /** The version of the store's rules by which entries are executed. */
+  readonly rules: number;
+};
+
+export interface StoreTypes {
+  readonly request: StoreRequest;
+  readonly outcome: StoreOutcome;
+  readonly status: StoreStatus;
+}
+
+export interface StoreRequest {
+  /** `read` is linearizable and adds no entry to the log. */
+  readonly kind: 'propose' | 'read';
+  readonly request: KvRequest;
+}
+
+export type StoreOutcome =
+  | { readonly type: 'applied'; readonly index: number; readonly term: number; readonly result: KvResult }
+  | { readonly type: 'answer'; readonly index: number; readonly term: number; readonly answer: KvResult }
+  | { readonly type: 'rejected'; readonly reason: Rejection };
+
+export interface StoreOptions<Message, Rules> {
+  /**
+   * Number of members that start the cluster. The others wait to be added. Default: all members, and the membership
+   * never changes.
+   */
+  readonly initial?: number;
+  /** Whether leaders answer reads under a lease, without asking a majority. Default: no. */
+  readonly leaseReads?: boolean;
+  readonly rules?: Partial<Rules>;
+  /** Returns the list of members with which a member is started. It is asked at each start. Default: the members that found the cluster. */
+  readonly startedWith?: (member: number) => readonly number[];
+  readonly timing?: Partial<Timing>;
+  /** Number of entries after which a member creates a snapshot, and number of older entries that it then keeps. */
+  readonly snapshotEntries?: number;
+  readonly trailingEntries?: number;
+  /** The same limits in bytes of commands; a snapshot is created when either limit is reached. */
+  readonly snapshotBytes?: number;
+  readonly trailingBytes?: number;
+  /** Size of a snapshot's pieces in bytes. Small pieces make several of a small state. */
+  readonly snapshotChunkBytes?: number;
+  /** Size of the write-ahead log's segments in bytes. Small ones are often replaced and removed. */
+  readonly segmentBytes?: number;
+  /** Whether the store is durable, on the simulated disk. Default: it is in memory. */
+  readonly durable?: boolean;
+  /** Whether members replace a damaged state by the leader's. Default: they stop. */
+  readonly repairs?: boolean;
+  readonly checkpoints?: CheckpointOptions;
+  readonly maxOverlayBytes?: number;
+  /**
+   * Returns the newest version of the store's rules that a member's program can execute. It is asked at each start of
+   * the member, and by the leader. Default: no member supports upgrades, and the cluster stays at version 0.
+   */
+  readonly supportedRules?: (member: number) => number;
+  /** Whether some of the numbers that clients write are padded to large values. Default: no. */
+  readonly largeValues?: boolean;
+  /** Whether a client renews one lease all the time, which must then survive the faults of a minority. Default: no. */
+  readonly holdsLease?: boolean;
+  /**
+   * Whether a member that has lost its log replaces itself, under a new number on the same simulated host. The cluster
+   * must then return to full strength. It excludes `initial`. Default: no.
+   */
+  readonly autoReplace?: boolean;
+  /** Creates an observer for each life of a member. It may read that member's clock. */
+  readonly observer?: (member: number, nowUs: () => number) => DriverObserver<Message>;
+  /** For the zoo: switches on a mistake in every member. */
+  readonly sabotage?: Sabotage<Message, Rules>;
+}
+
+/** Times that are ten times shorter than the defaults, so that a few seconds hold many elections. */
+export const QUICK: Partial<Timing> = {
+  electionTimeoutUs: 100_000,
+  heartbeatUs: 10_000,
+  proposalTimeoutUs: 500_000,
+};
+
+/** Small snapshots and segments, so that members fall behind the log within seconds, and logs are compacted. */
+export const SMALL = {
+  snapshotEntries: 60,
+  trailingEntries: 20,
+  snapshotChunkBytes: 512,
+  segmentBytes: 16 * 1024,
+  checkpoints: { checkpointUs: 20_000, checkpointBytes: 8 * 1024 },
+  maxOverlayBytes: 16 * 1024,
+} as const satisfies StoreOptions<never, never>;

@@ -1,0 +1,318 @@
+/**
+ * Clients that watch and read the store at each member, through crashes and restarts. What they are told is judged as that of
+ * clients of real members.
+ */
+
+import { compareBytes, EMPTY_BYTES, equalBytes } from '../../../base/bytes.ts';
+import { crc32c } from '../../../base/crc32c.ts';
+import { type Archive, Archived, part, varint } from '../../../consensus/codecs.ts';
+import type { Entry } from '../../../consensus/replica.ts';
+import { successor } from '../../../kv/bounds.ts';
+import {
+  type KvResult,
+  KvStateMachine,
+  type Watch,
+  type Watchable,
+  Watches,
+  type WatchNews,
+} from '../../../kv/index.ts';
+import type { Version } from '../../../kv/version.ts';
+import type { VersionedStore } from '../../../kv/versioned-store.ts';
+import type { WatchLimits, WatchRules } from '../../../kv/watch/index.ts';
+import { type ToldChange, ToldRevisions, type ToldState } from '../../checkers/index.ts';
+import { json, jsonMap, jsonSet } from '../../simulation/json-codecs.ts';
+
+/**
+ * The keen client reads at once. The slow one waits until the store has moved on, so that the changes it missed must be
+ * searched.
+ */
+const READERS = ['keen', 'slow'] as const;
+/** The new client asks for what comes next, and the others for what follows the last revision that they have. */
+type Reader = (typeof READERS)[number] | 'new';
+const SLOW_REVISIONS = 40;
+/** After how many revisions the client with a new watch begins another one. */
+const NEW_WATCH_REVISIONS = 16;
+/** After how many revisions the client reads an old one, and how old it may be. */
+const PAST_EVERY = 4;
+const PAST_REVISIONS = 50;
+
+/** Limits so small that readers fall behind within seconds. */
+const LIMITS: WatchLimits = {
+  recent: { changes: 16, sizeBytes: 64 * 1024 },
+  piece: { events: 8, sizeBytes: 16 * 1024, searched: 16 },
+  places: { all: 16, each: 16 },
+};
+const ALL_KEYS = { from: Uint8Array.of(0), to: null };
+
+/** The watch that is told what the log contains, before any member can tell anything. */
+const LOG = 'log';
+
+/**
+ * Judges what clients are told. It finds the changes of each revision by comparing all keys after each entry, so the code for
+ * watches has no part in them.
+ */
+export class WatchHistory extends Archived {
+  readonly #violated: (rule: string, sentence: string) => void;
+  #machine = new KvStateMachine();
+  /** The newest version of each existing key. Versions never change, so another object shows a change of the key. */
+  #versions: readonly Version[] = [];
+  #told: ToldRevisions;
+  /** For each member: the newest revision that anybody had when it started. */
+  #before = new Map<number, number>();
+  #events = 0;
+  /**
+   * Members whose store may have rot that they have not found yet. Their watching clients pause: these are not part of a
+   * saved run, so they must not decide when the rot is found.
+   */
+  rotten = new Set<number>();
+
+  constructor(violated: (rule: string, sentence: string) => void) {
+    super();
+    this.#violated = violated;
+    this.#told = new ToldRevisions(violated);
+    this.#told.add({ type: 'watch', watch: LOG, member: 'the log', atLeast: 0, from: null, revision: 1 });
+  }
+
+  /** Number of changes that watches were told of. */
+  get events(): number {
+    return this.#events;
+  }
+
+  get told(): ToldRevisions {
+    return this.#told;
+  }
+
+  /** Called once for each index, in order. */
+  onApplied(entry: Entry): void {
+    const before = this.#machine.revision();
+    this.#machine.apply(entry);
+    const revision = this.#machine.revision();
+    if (revision === before) return;
+    const versions = this.#read();
+    const changes = changesBetween(this.#versions, versions, revision);
+    this.#told.add({ type: 'changes', watch: LOG, changes, through: revision });
+    this.#versions = versions;
+  }
+
+  onStart(member: number): void {
+    this.#before.set(member, this.#told.known);
+  }
+
+  /**
+   * Whether the member serves clients at this revision: it must first have what was committed when it started. Real members find
+   * that out by asking a majority.
+   */
+  serves(member: number, revision: number): boolean {
+    return revision >= (this.#before.get(member) ?? 0);
+  }
+
+  /** Returns the last revision that the watch was told of. */
+  notifiedThrough(watch: string): number {
+    return this.#told.next(watch) - 1;
+  }
+
+  onTold(member: number, watch: string, news: WatchNews): void {
+    if (news.type === 'compacted') return this.#told.add({ type: 'compacted', watch, from: news.from });
+    const changes = news.events.map((event) => {
+      const { revision, key } = event;
+      return { revision, key: nameOf(key), value: event.type === 'put' ? valueOf(event.kv.value) : null };
+    });
+    const invented = changes.find(({ revision }) => revision > this.#told.known);
+    if (invented !== undefined)
+      this.#violated('Watch', `member ${member} tells a watch of revision ${invented.revision}, which does not exist`);
+    // After a run was saved and loaded, new watches begin at other moments.
+    if (watch !== namesOf(member).new) this.#events += changes.length;
+    this.#told.add({ type: 'changes', watch, changes, through: news.through });
+  }
+
+  /** No client sees damaged data: each pair in an answer is one that the log has written. */
+  onShown(answer: KvResult): void {
+    if (answer.type === 'error' || answer.response.type !== 'range') return;
+    const { versions } = this.#machine;
+    for (const { key, value, modRevision } of answer.response.kvs) {
+      if (modRevision < versions.compacted) continue;
+      const found = versions.range(key, successor(key), Math.min(modRevision, versions.revision), 0).versions[0];
+      if (found?.modRevision === modRevision && equalBytes(found.value ?? EMPTY_BYTES, value)) continue;
+      this.#violated(
+        'Integrity',
+        `a client got a value of "${nameOf(key)}" that was not written at revision ${modRevision}`,
+      );
+    }
+  }
+
+  /** Called when all members are idle. */
+  onSettled(member: number): void {
+    const notified = this.notifiedThrough(namesOf(member).keen);
+    if (notified >= this.#told.known || this.rotten.has(member)) return;
+    this.#violated('Watch', `member ${member} is silent after revision ${notified} of ${this.#told.known}`);
+  }
+
+  archive(field: Archive): void {
+    const machine = field(
+      part(() => new KvStateMachine()),
+      this.#machine,
+    );
+    if (machine !== this.#machine) {
+      this.#machine = machine;
+      this.#versions = this.#read();
+    }
+    const { state } = this.#told;
+    const told = field(json<ToldState>(), state);
+    if (told !== state) this.#told = new ToldRevisions(this.#violated, told);
+    this.#before = field(jsonMap(), this.#before);
+    this.rotten = field(jsonSet(), this.rotten);
+    this.#events = field(varint, this.#events);
+  }
+
+  #read(): readonly Version[] {
+    const { versions } = this.#machine;
+    return versions.range(ALL_KEYS.from, ALL_KEYS.to, versions.revision, 0).versions;
+  }
+}
+
+/** Compares the versions of all keys before and at a revision. Both lists are in the order of their keys. */
+function changesBetween(before: readonly Version[], after: readonly Version[], revision: number): ToldChange[] {
+  const changes: ToldChange[] = [];
+  for (let i = 0, j = 0; i < before.length || j < after.length; ) {
+    const old = before[i];
+    const now = after[j];
+    const order = old === now ? 0 : old === undefined ? 1 : now === undefined ? -1 : compareBytes(old.key, now.key);
+    if (order <= 0) i++;
+    if (order >= 0) j++;
+    if (order < 0) changes.push({ revision, key: nameOf((old as Version).key), value: null });
+    else if (now !== old && now?.modRevision === revision)
+      changes.push({ revision, key: nameOf(now.key), value: valueOf(now.value) });
+  }
+  return changes;
+}
+
+/** The clients of one member in one life. They read when the store calls them. */
+export class WatchReaders {
+  readonly #member: number;
+  readonly #machine: Watchable;
+  readonly #history: WatchHistory;
+  readonly #watches: Watches;
+  readonly #open = new Map<Reader, Watch>();
+  readonly #called = new Set<Reader>();
+  /** The store and the revision at which the readers have read all that they want. null if one of them must connect. */
+  #seen: { readonly store: VersionedStore; readonly revision: number } | null = null;
+
+  constructor(member: number, machine: Watchable, history: WatchHistory, rules: WatchRules) {
+    this.#member = member;
+    this.#machine = machine;
+    this.#history = history;
+    this.#watches = new Watches(machine, LIMITS, rules);
+  }
+
+  /** Called after each turn of the member. */
+  readNews(): void {
+    this.#readOnce();
+    // A reader whose revision was compacted connects again now, because the run may end before the member's next turn.
+    if (this.#seen === null) this.#readOnce();
+  }
+
+  #readOnce(): void {
+    const store = this.#machine.versions;
+    const { revision } = store;
+    const isOld = this.#seen?.revision === revision && this.#seen.store === store;
+    // A store that is not open yet is empty.
+    if (revision === 1 || isOld || this.#history.rotten.has(this.#member)) return;
+    this.#seen = { store, revision };
+    this.#watches.observe();
+    for (const reader of READERS) {
+      const next = this.#history.told.next(namesOf(this.#member)[reader]);
+      const watch = this.#open.get(reader) ?? this.#connect(reader, next);
+      const isWorthIt = reader === 'keen' || next + SLOW_REVISIONS <= revision;
+      if (isWorthIt && this.#called.delete(reader)) this.#read(reader, watch);
+    }
+    if (this.#history.serves(this.#member, revision)) this.#ask(store);
+  }
+
+  /** Closes all watches, as if the clients had connected again. */
+  reconnect(): void {
+    for (const watch of this.#open.values()) watch.close();
+    this.#open.clear();
+    this.#called.clear();
+    this.#seen = null;
+  }
+
+  #connect(reader: Reader, from: number | null): Watch {
+    const { told } = this.#history;
+    const { revision } = this.#machine.versions;
+    const { member } = namesOf(this.#member);
+    const atLeast = told.newest(member);
+    told.add({ type: 'watch', watch: namesOf(this.#member)[reader], member, atLeast, from, revision });
+    const watch = this.#watches.open({ keys: ALL_KEYS, fromRevision: from ?? 0 }, () => this.#called.add(reader));
+    this.#open.set(reader, watch);
+    this.#called.add(reader);
+    return watch;
+  }
+
+  #read(reader: Reader, watch: Watch): void {
+    for (let more = true; more; ) {
+      const news = watch.read();
+      this.#history.onTold(this.#member, namesOf(this.#member)[reader], news);
+      more = news.type === 'events' && news.more;
+      if (news.type !== 'compacted') continue;
+      this.#open.delete(reader);
+      if (reader !== 'new') this.#seen = null;
+    }
+  }
+
+  /** Reads the newest change, and sometimes an earlier one as it was then. */
+  #ask(store: VersionedStore): void {
+    const { revision } = store;
+    if (revision % NEW_WATCH_REVISIONS === 0) {
+      this.#open.get('new')?.close();
+      this.#open.delete('new');
+    }
+    const watch = this.#open.get('new') ?? this.#connect('new', null);
+    if (this.#called.delete('new')) this.#read('new', watch);
+    this.#readKey(store, revision);
+    if (revision % PAST_EVERY === 0) this.#readKey(store, revision - ((revision * 7) % PAST_REVISIONS));
+  }
+
+  #readKey(store: VersionedStore, revision: number): void {
+    const { told } = this.#history;
+    const key = told.keyChangedAt(revision);
+    if (key === null || revision < store.compacted) return;
+    const { versions } = store.range(bytesOf(key, 0), bytesOf(key, 1), revision, 0);
+    const kvs = versions.map(({ modRevision, value }) => ({ key, value: valueOf(value), modRevision }));
+    const { member } = namesOf(this.#member);
+    const answer = { revision: store.revision, kvs };
+    told.add({ type: 'read', member, atLeast: told.newest(member), asked: { key, revision }, answer });
+  }
+}
+
+/** The names of each member and its watches. They are keys of maps, which find a new string much more slowly. */
+const NAMES: Readonly<Record<Reader | 'member', string>>[] = [];
+
+function namesOf(member: number): (typeof NAMES)[number] {
+  NAMES[member] ??= {
+    member: `member ${member}`,
+    keen: `${member} keen`,
+    slow: `${member} slow`,
+    new: `${member} new`,
+  };
+  return NAMES[member];
+}
+
+/** Returns the key with one character for each byte, because keys in accepted but damaged frames need not be text. */
+function nameOf(key: Uint8Array): string {
+  let name = '';
+  for (let i = 0; i < key.length; i++) name += String.fromCharCode(key[i] as number);
+  return name;
+}
+
+/** Reverses `nameOf`, and appends this number of zeros. */
+function bytesOf(name: string, zeros: number): Uint8Array {
+  const bytes = new Uint8Array(name.length + zeros);
+  for (let i = 0; i < name.length; i++) bytes[i] = name.charCodeAt(i);
+  return bytes;
+}
+
+/** Returns the checksum in base 36. V8 converts numbers below 2^31 much faster, so the last digit is separate. */
+function valueOf(value: Uint8Array | null): string {
+  const sum = crc32c(value ?? EMPTY_BYTES);
+  return Math.floor(sum / 36).toString(36) + ((sum % 36) | 0).toString(36);
+}

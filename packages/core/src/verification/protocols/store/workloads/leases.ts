@@ -1,0 +1,57 @@
+/** Adds clients' use of leases to another workload. */
+
+import { checkArgument, NON_NEGATIVE } from '../../../../base/argument-checks.ts';
+import { utf8 } from '../../../../base/bytes.ts';
+import { WORKLOAD } from '../../../simulation/argument-kinds.ts';
+import { type Choice, done, type Intent, type Workload } from '../../../simulation/workloads/workload.ts';
+import type { StoreRequest } from '../types.ts';
+import { ask, askRead } from './kv-requests.ts';
+
+/** The name under which each client remembers its lease. It has one at a time. */
+const LEASE = 'lease';
+/** The shortest TTL that the store accepts, because a run is short. */
+const TTL_SECONDS = 1;
+/** Lease IDs above 2^53, as most are in practice. */
+const FIRST_ID = 2n ** 62n;
+
+/**
+ * Makes `share` percent of the operations use leases: `grant`, `attach` a key, `keepAlive` and `revoke`. Keys on a
+ * lease disappear by themselves, which no model of a history covers. So these operations are left out of the history,
+ * and the protocol's own invariants check leases.
+ */
+export function withLeases(workload: Workload<StoreRequest>, share = 15): Workload<StoreRequest> {
+  const usage = 'withLeases(kv.registers(), 15)';
+  checkArgument(WORKLOAD, workload, 'workload', usage);
+  checkArgument(NON_NEGATIVE, share, 'share', usage);
+  return {
+    ...workload,
+    unrecorded: new Set(['grant', 'attach', 'keepAlive', 'revoke']),
+    begin: (choice) => (choice.draw(100) < share ? beginWithLease(choice) : workload.begin(choice)),
+    next: (intent, answers) =>
+      intent.key === LEASE ? nextWithLease(intent, answers.length) : workload.next(intent, answers),
+  };
+}
+
+function beginWithLease({ draw, fresh, known }: Choice): Intent {
+  const held = known(LEASE);
+  const dice = draw(100);
+  // A lease that its client replaces by a new one expires.
+  if (held === null || held.f === 'revoke' || dice < 10) return { f: 'grant', key: LEASE, value: fresh() };
+  const f = dice < 40 || held.f === 'grant' ? 'attach' : dice < 90 ? 'keepAlive' : 'revoke';
+  return { f, key: LEASE, value: held.value };
+}
+
+function nextWithLease({ f, value }: Intent, answers: number): ReturnType<Workload<StoreRequest>['next']> {
+  if (answers > 0) return done(value);
+  const id = FIRST_ID + BigInt(Number(value));
+  switch (f) {
+    case 'grant':
+      return ask({ type: 'leaseGrant', id, ttlSeconds: TTL_SECONDS });
+    case 'attach':
+      return ask({ type: 'put', key: utf8(`${LEASE}/${Number(value)}`), lease: id });
+    case 'keepAlive':
+      return askRead({ type: 'leaseGet', id });
+    default:
+      return ask({ type: 'leaseRevoke', id });
+  }
+}

@@ -1,0 +1,82 @@
+/** Records a hand-written schedule as the steps of an account, so that its story is told like that of a search. */
+import {
+  type AccountEvent,
+  type AccountMessage,
+  type AccountStep,
+  stateChanges,
+} from '../../simulation/account/step.ts';
+import type { Json } from '../../simulation/protocol.ts';
+import type { TracedViolation } from '../../simulation/search/trace.ts';
+
+/** The steps of one run of a schedule. Clusters without a `Simulation` add them one by one. */
+export class Recording {
+  steps: AccountStep[] = [];
+  /** Adds what the cluster did in the event that a violation has interrupted. */
+  flush: () => void = () => {};
+  /** The last state of each member, in its readable form. */
+  readonly #states = new Map<number, Json>();
+
+  /** Returns the ID of the new step. `cause`: the ID of the step that led to it, or -1. */
+  add(atUs: number, member: number, event: AccountEvent, cause = -1): number {
+    const id = this.steps.length;
+    const asked = event.type === 'asked' ? id : (this.steps[cause]?.asked ?? -1);
+    this.steps.push({ id, atUs, member, causes: cause < 0 ? [] : [cause], asked, event });
+    return id;
+  }
+
+  /** Adds a step if the member's state differs from the one of the previous call. */
+  addState(atUs: number, member: number, state: Json, cause: number): void {
+    const before = this.#states.get(member);
+    this.#states.set(member, state);
+    const changes = before === undefined ? [] : stateChanges(before, state);
+    if (changes.length > 0) this.add(atUs, member, { type: 'changed', changes }, cause);
+  }
+
+  /** Ends the recording, and returns the steps that its story consists of. */
+  finish({ rule, sentence, atUs }: TracedViolation): readonly AccountStep[] {
+    this.flush();
+    this.add(Math.max(atUs, this.steps.at(-1)?.atUs ?? 0), 0, { type: 'violation', rule, sentence });
+    return milestonesOf(this.steps);
+  }
+}
+
+/** A message that takes longer was held back or queued. Calm networks need less than a millisecond. */
+const LATE_US = 5_000;
+/** The last deliveries before a violation are kept, because a schedule may judge by messages alone. */
+const LAST_DELIVERIES = 2;
+
+/**
+ * A schedule cannot be shrunk, and each of its faults and requests is deliberate. So this keeps all of those and every change
+ * of state, and drops the routine messages instead. A message stays if it changes a state or completes a request, or if it is
+ * the first of its shape to be lost or late since the last fault, request or election.
+ */
+function milestonesOf(steps: readonly AccountStep[]): readonly AccountStep[] {
+  const kept = new Set<number>();
+  const shapes = new Set<string>();
+  const isFirst = (from: number, to: number, message: AccountMessage, fate: 'lost' | 'late'): boolean => {
+    const shape = `${fate} ${from} ${to} ${JSON.stringify(message).replace(/\d+/g, '')}`;
+    if (shapes.has(shape)) return false;
+    shapes.add(shape);
+    return true;
+  };
+  const keepDelivery = (step: AccountStep | undefined): void => {
+    if (step?.event.type !== 'received') return;
+    kept.add(step.id);
+    for (const cause of step.causes) if (steps[cause]?.event.type === 'sent') kept.add(cause);
+  };
+  for (const step of steps) {
+    const { id, atUs, member, causes, event } = step;
+    if (event.type === 'sent') {
+      if (event.arrivesUs.length === 0 && isFirst(member, event.to, event.message, 'lost')) kept.add(id);
+    } else if (event.type === 'received') {
+      if (atUs - event.sentUs > LATE_US && isFirst(event.from, member, event.message, 'late')) keepDelivery(step);
+    } else if (event.type !== 'missed') {
+      if (['fault', 'asked', 'leads'].includes(event.type)) shapes.clear();
+      kept.add(id);
+      for (const cause of causes) keepDelivery(steps[cause]);
+    }
+  }
+  const deliveries = steps.filter(({ event }) => event.type === 'received' && event.message.content !== null);
+  deliveries.slice(-LAST_DELIVERIES).forEach(keepDelivery);
+  return steps.filter(({ id }) => kept.has(id));
+}

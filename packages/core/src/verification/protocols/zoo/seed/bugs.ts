@@ -1,0 +1,111 @@
+/**
+ * Mistakes of first attempts: a simple store and a simple Raft, written as one might first write them. Each entry has
+ * one mistake alone, and the last one of each system has them all.
+ */
+import type { ParticipantTypes } from '../../../simulation/participants/index.ts';
+import type { Scenario } from '../../../simulation/search/scenario.ts';
+import { type Bug, type Known, mistakesOf } from '../mistake.ts';
+import { NO_MISTAKES, type SeedMistakes } from './mistakes.ts';
+import { seedRaft, seedStore } from './scenarios.ts';
+
+type Change = Partial<SeedMistakes>;
+
+const EVERY_MISTAKE = Object.fromEntries(Object.keys(NO_MISTAKES).map((name) => [name, true])) as Change;
+
+/** Returns the mistakes of a system. Its search cannot find mistakes in the code that real members run, so it does not count as general. */
+function inSystem(
+  search: (change: Change) => Scenario<ParticipantTypes>,
+  table: Readonly<Record<string, Known<Change, Change, ParticipantTypes>>>,
+): readonly Bug[] {
+  return mistakesOf({ breakWith: (change) => change, search }, table).map((bug) => ({
+    ...bug,
+    caughtBy: { type: 'seed', seeds: bug.caughtBy.seeds },
+  }));
+}
+
+const STORE_BUGS = inSystem(seedStore, {
+  's1-seed-counts-only-the-reachable': {
+    breaks: 'a majority is taken of the reachable members, so a node alone is a majority',
+    source: 'Gifford, "Weighted voting for replicated data" (1979)',
+    change: { countsOnlyReachable: true },
+  },
+  's2-seed-heals-without-exchange': {
+    breaks: 'healing a partition exchanges no data',
+    source: 'Demers and others, "Epidemic algorithms for replicated database maintenance" (1987): anti-entropy',
+    change: { healsWithoutExchange: true },
+  },
+  's3-seed-rolls-back-by-deleting': {
+    breaks: 'a write that reached too few members is undone by deleting its key',
+    source: 'zoo rule S3',
+    change: { rollsBackByDeleting: true },
+  },
+  's4-seed-orders-by-wall-clock': {
+    breaks: 'the later wall clock wins; with equal times an acknowledged write is dropped',
+    source: 'Lamport, "Time, clocks, and the ordering of events in a distributed system" (1978)',
+    change: { ordersByWallClock: true },
+  },
+  's5-seed-reads-count-only-holders': {
+    breaks: 'a strong read counts only members that have the key, and does not write back',
+    source: 'Attiya, Bar-Noy and Dolev, "Sharing memory robustly in message-passing systems" (1995)',
+    change: { readsOnlyHolders: true },
+  },
+  's6-seed-locks-while-waiting': {
+    breaks: 'a node holds its lock while it waits for others, so two nodes that write to each other deadlock',
+    source: 'Coffman, Elphick and Shoshani, "System deadlocks" (1971): hold and wait',
+    change: { locksWhileWaiting: true },
+  },
+  's7-seed-sends-once': {
+    breaks: 'each write is sent once',
+    source:
+      'Demers and others, "Epidemic algorithms for replicated database maintenance" (1987): direct mail can lose updates',
+    change: { sendsOnce: true },
+  },
+  's1-seed-store-as-written': {
+    also: ['S2', 'S3', 'S4', 'S5', 'S6', 'S7'],
+    breaks: 'all mistakes of the store at once',
+    source: 'the sources of the single mistakes',
+    change: EVERY_MISTAKE,
+  },
+});
+
+const RAFT_BUGS = inSystem(seedRaft, {
+  's8-seed-keeps-nothing': {
+    breaks: 'term, vote and log are lost at a restart',
+    source: 'Raft paper, Figure 2: currentTerm, votedFor and log[] are persistent',
+    change: { keepsNothing: true },
+  },
+  's8-seed-votes-by-chance': {
+    also: ['S9'],
+    breaks: 'members vote at random, also twice in a term',
+    source: 'Raft paper §5.2, §5.4.1',
+    change: { votesByChance: true },
+  },
+  's8-seed-races-through-terms': {
+    breaks: 'a candidate that reaches nobody raises its term in a loop',
+    source: 'Raft paper §5.2: a candidate waits for an election time-out',
+    change: { racesThroughTerms: true },
+  },
+  's9-seed-never-steps-down': {
+    breaks: 'a leader ignores later terms',
+    source: 'Raft paper §5.1',
+    change: { neverStepsDown: true },
+  },
+  's9-seed-sends-no-entries': {
+    breaks: 'heartbeats carry no entries, but count as copies',
+    source: 'Raft paper §5.3',
+    change: { sendsNoEntries: true },
+  },
+  's9-seed-skips-the-first-entry': {
+    breaks: 'the first entry counts as applied from the start',
+    source: 'Raft paper, Figure 2: the first index is 1',
+    change: { skipsFirstEntry: true },
+  },
+  's8-seed-raft-as-written': {
+    also: ['S9'],
+    breaks: 'all mistakes of the Raft at once',
+    source: 'the sources of the single mistakes',
+    change: EVERY_MISTAKE,
+  },
+});
+
+export const SEED_BUGS: readonly Bug[] = [...STORE_BUGS, ...RAFT_BUGS];

@@ -1,0 +1,116 @@
+import { describe, expect, it } from 'vitest';
+import { Run, runOnce } from '../../../simulation/search/run.ts';
+import { unseen } from '../../../simulation/search/search.ts';
+import { detect } from '../mistake.ts';
+import { SEED_BUGS } from './bugs.ts';
+import { NO_MISTAKES } from './mistakes.ts';
+import { seedRaft, seedStore } from './scenarios.ts';
+
+const SEEDS = 25;
+const SAFETY = ['Election Safety', 'State Machine Safety', 'Linearizability'];
+
+/** The rule that a seed shows to be broken; '': none of 300 does. */
+function ruleBrokenBy(id: string): string {
+  const bug = SEED_BUGS.find((candidate) => candidate.id === id);
+  if (bug === undefined) throw new Error(`no bug ${id}`);
+  return detect(bug, { seeds: 300 }).violation?.rule ?? '';
+}
+
+describe('the first attempts at a store and at Raft', () => {
+  it.each([seedStore(), seedRaft()])('keeps its promises without its mistakes: $name', (port) => {
+    const report = port.run({ seeds: SEEDS });
+    expect(report.violations).toEqual([]);
+    expect(report.undecided).toBe(0);
+    expect(unseen(report)).toEqual([]);
+  });
+
+  it('break if a majority is counted over the reachable members (S1)', () => {
+    expect(['Linearizability']).toContain(ruleBrokenBy('s1-seed-counts-only-the-reachable'));
+  });
+
+  it('break if healing exchanges no data (S2)', () => {
+    expect(['Liveness']).toContain(ruleBrokenBy('s2-seed-heals-without-exchange'));
+  });
+
+  it('break if a failed write is undone by deleting its key (S3)', () => {
+    expect(['Linearizability', 'Liveness']).toContain(ruleBrokenBy('s3-seed-rolls-back-by-deleting'));
+  });
+
+  it('break if wall clocks order the writes (S4)', () => {
+    expect(['Linearizability']).toContain(ruleBrokenBy('s4-seed-orders-by-wall-clock'));
+  });
+
+  it('break if reads count only holders of the key and write nothing back (S5)', () => {
+    expect(['Linearizability']).toContain(ruleBrokenBy('s5-seed-reads-count-only-holders'));
+  });
+
+  it('break if a lock is held while waiting (S6)', () => {
+    expect(['Liveness']).toContain(ruleBrokenBy('s6-seed-locks-while-waiting'));
+  });
+
+  it('break if writes are sent only once (S7)', () => {
+    expect(['Liveness']).toContain(ruleBrokenBy('s7-seed-sends-once'));
+  });
+
+  it('break if term, vote and log are kept only in memory (S8)', () => {
+    expect([...SAFETY, 'Liveness']).toContain(ruleBrokenBy('s8-seed-keeps-nothing'));
+  });
+
+  it('break if votes are random (S8)', () => {
+    expect([...SAFETY, 'Liveness']).toContain(ruleBrokenBy('s8-seed-votes-by-chance'));
+  });
+
+  it('break if a candidate raises its term in a loop (S8)', () => {
+    expect(['Terms take time']).toContain(ruleBrokenBy('s8-seed-races-through-terms'));
+  });
+
+  it('break if a leader never steps down (S9)', () => {
+    expect(['Liveness']).toContain(ruleBrokenBy('s9-seed-never-steps-down'));
+  });
+
+  it('break if followers receive no entries (S9)', () => {
+    expect([...SAFETY, 'Liveness']).toContain(ruleBrokenBy('s9-seed-sends-no-entries'));
+  });
+
+  it('break if the first entry is never applied (S9)', () => {
+    expect(['Linearizability']).toContain(ruleBrokenBy('s9-seed-skips-the-first-entry'));
+  });
+
+  it('break at once with all mistakes together', () => {
+    for (const id of ['s1-seed-store-as-written', 's8-seed-raft-as-written']) {
+      expect(ruleBrokenBy(id)).not.toBe('');
+    }
+  });
+
+  it('have each mistake in the zoo, alone and together', () => {
+    expect(SEED_BUGS).toHaveLength(Object.keys(NO_MISTAKES).length + 2);
+  });
+
+  it('break only because of faults that affect messages and members: the same seeds without faults show nothing (S14)', () => {
+    for (const broken of [seedStore({ countsOnlyReachable: true }), seedRaft({ keepsNothing: true })]) {
+      expect(broken.run({ seeds: 10 }).violations).not.toEqual([]);
+      expect(broken.faults().run({ seeds: 10 }).violations).toEqual([]);
+    }
+  });
+
+  it('restart a crashed member, which then has the same log as the others (S14)', () => {
+    let crashes = 0;
+    for (let seed = 1; seed <= 10; seed++) {
+      const run = new Run(seedRaft().spec, seed);
+      const { faults, violation } = run.play();
+      expect(violation).toBeNull();
+      crashes += faults.crash ?? 0;
+      expect(run.simulation.status().every((status) => status !== null)).toBe(true);
+    }
+    expect(crashes).toBeGreaterThan(0);
+  });
+
+  it('repeat a run of the same seed, event by event (S14)', () => {
+    for (const port of [seedStore(), seedRaft()]) {
+      const [once, again] = [runOnce(port.spec, 7), runOnce(port.spec, 7)];
+      expect(again.hash).toBe(once.hash);
+      expect(again.history).toEqual(once.history);
+      expect(runOnce(port.spec, 8).hash).not.toBe(once.hash);
+    }
+  });
+});

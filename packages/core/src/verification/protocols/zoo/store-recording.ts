@@ -1,0 +1,132 @@
+/** Lets an `Account` watch a cluster that a schedule drives by calling its methods, where a search would have a `Run`. */
+import { text } from '../../../base/bytes.ts';
+import type { HistoryEvent } from '../../checkers/index.ts';
+import { Account } from '../../simulation/account/account.ts';
+import type { Fault } from '../../simulation/faults/index.ts';
+import { betweenGroups } from '../../simulation/faults/partitions.ts';
+import type { Simulation } from '../../simulation/simulation.ts';
+import type { Intent } from '../../simulation/workloads/index.ts';
+import { answerOf, type KvAnswer } from '../store/requests.ts';
+import type { StoreOutcome, StoreRequest, StoreTypes } from '../store/types.ts';
+import type { Recording } from './recording.ts';
+
+type Cluster = Simulation<StoreTypes>;
+
+/** Returns the cluster, which must not have run yet. With a recording, all that happens in it is added to that. */
+export function recorded<C extends Cluster>(cluster: C, recording: Recording | undefined): C {
+  if (recording === undefined) return cluster;
+  const faultTimes: { atUs: number; fault: Fault }[] = [];
+  const clients = new ScheduleClients(cluster);
+  const run = { simulation: cluster, faultTimes, clients, isHealed: false, violation: null, spec: { checks: [] } };
+  const account = new Account<StoreTypes>(run);
+  const flush = (): void => account.observe();
+  recording.steps = account.steps;
+  recording.flush = flush;
+  // The clock may move on after an event, so the event's effects are noted immediately.
+  cluster.trace = flush;
+  const ask = cluster.ask.bind(cluster);
+  cluster.ask = (member, request) => {
+    const id = ask(member, request);
+    clients.onAsked(id, member, request);
+    flush();
+    return id;
+  };
+  interceptFaults(cluster, (fault) => faultTimes.push({ atUs: cluster.nowUs, fault }), flush);
+  return cluster;
+}
+
+/** Calls `before` and `after` around each fault that is injected through a method. */
+function interceptFaults(cluster: Cluster, before: (fault: Fault) => void, after: () => void): void {
+  function intercept<Name extends string, Target extends Record<Name, (...args: never[]) => void>>(
+    target: Target,
+    name: Name,
+    faultOf: (...args: Parameters<Target[Name]>) => Fault | null,
+  ): void {
+    const method = target[name];
+    const intercepted = (...args: Parameters<Target[Name]>): void => {
+      const fault = faultOf(...args);
+      if (fault !== null) before(fault);
+      method.apply(target, args);
+      after();
+    };
+    Object.assign(target, { [name]: intercepted });
+  }
+  // The simulation also crashes a member that has stopped by itself, which is no fault.
+  const runs = (member: number): boolean => cluster.member(member).alive && !cluster.stopped.has(member);
+  intercept(cluster, 'crash', (member, power = true) => (runs(member) ? { type: 'crash', member, power } : null));
+  intercept(cluster, 'restart', (member) => (runs(member) ? null : { type: 'restart', member }));
+  intercept(cluster, 'wipe', (member) => ({ type: 'wipe', member }));
+  intercept(cluster, 'pause', (member) => ({ type: 'pause', member }));
+  intercept(cluster, 'resume', (member) => ({ type: 'resume', member }));
+  intercept(cluster, 'control', (member, command) => ({ type: 'control', member, command }));
+  intercept(cluster, 'setWeather', (weather) => ({ type: 'weather', weather }));
+  intercept(cluster, 'heal', () => ({ type: 'heal' }));
+  intercept(cluster, 'blockOneWay', (from, to) => ({ type: 'partition', shape: 'one-way', links: [[from, to]] }));
+  intercept(cluster, 'partition', (...groups: readonly (readonly number[])[]) => {
+    const links = betweenGroups(groups, cluster.ids);
+    return { type: 'partition', shape: 'split', links };
+  });
+  for (const member of cluster.ids) {
+    const { files } = cluster.member(member).world;
+    intercept(files, 'failNext', (operation, code) => ({ type: 'diskError', member, operation, code }));
+  }
+}
+
+/** The history of a schedule's requests. Each request belongs to the lowest client that has none in flight. */
+class ScheduleClients {
+  readonly history: HistoryEvent[] = [];
+  readonly #cluster: Cluster;
+  readonly #inFlight = new Map<number, { readonly process: number; readonly intent: Intent }>();
+  readonly #members: number[] = [];
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster;
+    cluster.attach({ onOutcome: (id, outcome) => this.#onOutcome(id, outcome), onTimer() {}, save() {}, load() {} });
+  }
+
+  processOf(id: number): number {
+    return this.#inFlight.get(id)?.process ?? -1;
+  }
+
+  memberOf(process: number): number {
+    return this.#members[process] ?? 0;
+  }
+
+  /** `id` is 0 if the member is down. */
+  onAsked(id: number, member: number, request: StoreRequest): void {
+    const busy = new Set([...this.#inFlight.values()].map(({ process }) => process));
+    let process = 0;
+    while (busy.has(process)) process++;
+    const intent = intentOf(request);
+    this.#members[process] = member;
+    this.#add('invoke', process, intent);
+    if (id === 0) this.#add('fail', process, intent);
+    else this.#inFlight.set(id, { process, intent });
+  }
+
+  #onOutcome(id: number, outcome: StoreOutcome): void {
+    const request = this.#inFlight.get(id);
+    if (request === undefined) return;
+    this.#inFlight.delete(id);
+    const { process, intent } = request;
+    const { completion, value } = answerOf(outcome);
+    const isValue = completion === 'ok' && intent.f === 'read';
+    this.#add(completion, process, { ...intent, value: isValue ? ((value as KvAnswer).kvs[0]?.value ?? null) : 'ok' });
+  }
+
+  #add(type: HistoryEvent['type'], process: number, intent: Intent): void {
+    this.history.push({ index: this.history.length, time: this.#cluster.nowUs, type, process, ...intent });
+  }
+}
+
+/** Longer values only serve to fill messages and snapshots. */
+const MAX_VALUE_BYTES = 16;
+
+function intentOf({ request }: StoreRequest): Intent {
+  if (request.type === 'range') return { f: 'read', key: text(request.key), value: null };
+  if (request.type === 'leaseGet') return { f: 'keep alive', key: `lease ${request.id}`, value: null };
+  if (request.type === 'leaseGrant') return { f: 'grant', key: `lease ${request.id}`, value: null };
+  if (request.type !== 'put') return { f: request.type, key: '', value: null };
+  const { key, value = new Uint8Array() } = request;
+  return { f: 'write', key: text(key), value: value.length > MAX_VALUE_BYTES ? `${value.length} bytes` : text(value) };
+}

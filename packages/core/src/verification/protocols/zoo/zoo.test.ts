@@ -1,0 +1,75 @@
+import { describe, expect, it } from 'vitest';
+import { BUGS } from '../catalog.ts';
+import { detect } from './mistake.ts';
+
+/**
+ * Those that the general campaign catches within a few seeds, one for each part of a member that may be broken; and from which
+ * seed on, so that none is looked at again that shows nothing. The zoo's README counts from 1.
+ */
+const QUICK: ReadonlyMap<string, number> = new Map([
+  ['s1-half-commits', 20],
+  ['r2-forgets-its-vote', 2],
+  ['r3-compares-terms-only', 13],
+  ['r4-prevote-counts-as-vote', 84],
+  ['r5-takes-conflict-for-agreement', 4],
+  ['r6-commits-unverified-entries', 2],
+  ['r7-acknowledges-one-too-many', 1],
+  ['r8-reads-before-own-commit', 7],
+  ['r9-half-confirms-reads', 24],
+  ['r20-last-entry-lost-at-start', 2],
+  ['r23-unknown-reported-as-failed', 45],
+  ['r24-never-syncs', 2],
+  ['serves-before-it-has-its-data', 2],
+  ['r29-store-never-synced', 3],
+  ['r29-index-apart-from-data', 15],
+  ['wire-without-checksum', 5],
+]);
+
+/** Needs a rare coincidence even in its own schedule: from which seed on it is asked. */
+const RARE: ReadonlyMap<string, number> = new Map([['r13-paxos-changes-on-a-guess', 140]]);
+
+describe('the zoo', () => {
+  it('contains at least 35 mistakes, each with its own ID, a description and a source', () => {
+    expect(BUGS.length).toBeGreaterThanOrEqual(35);
+    expect(new Set(BUGS.map(({ id }) => id)).size).toBe(BUGS.length);
+    for (const { id, breaks, source } of BUGS) {
+      expect(id).toMatch(/^[a-z0-9-]+$/);
+      expect(breaks.length, id).toBeGreaterThan(15);
+      expect(source.length, id).toBeGreaterThan(5);
+    }
+  });
+
+  it.each(BUGS.filter(({ id }) => QUICK.has(id)))(
+    '$id is caught by the general campaign (S1, R2, R3, R4, R5, R6, R7, R8, R9, R20, R23, R24, R29)',
+    (bug) => {
+      expect(detect(bug, { from: QUICK.get(bug.id) ?? 1, seeds: 150 })).toMatchObject({ caught: true });
+    },
+  );
+
+  it.each(BUGS.filter(({ caughtBy }) => caughtBy.type === 'directed'))(
+    '$id is caught by its own schedule (R1, R3, R4, R11, R12, R17, R18, M2, M4, M6, M7, M8, M9)',
+    (bug) => {
+      expect(detect(bug, { from: RARE.get(bug.id) ?? 1, seeds: 40 })).toMatchObject({ caught: true });
+    },
+  );
+
+  it.each(BUGS.filter(({ reproduction }) => reproduction?.type === 'schedule'))(
+    '$id has a story that ends in the violation of the unobserved run',
+    (bug) => {
+      const { seed, violation } = detect(bug, { from: RARE.get(bug.id) ?? 1, seeds: 40 });
+      const story = bug.reproduction?.type === 'schedule' ? bug.reproduction.tell(seed) : [];
+      expect(story.at(-1)?.event).toEqual({ type: 'violation', rule: violation?.rule, sentence: violation?.sentence });
+      expect(story.map(({ event }) => event.type)).toContain('changed');
+      const times = story.map(({ atUs }) => atUs);
+      expect(times).toEqual(times.toSorted((a, b) => a - b));
+    },
+  );
+
+  it('can reproduce every mistake', () => {
+    expect(BUGS.filter(({ reproduction }) => reproduction === undefined)).toEqual([]);
+  });
+
+  it('has every mistake that this test names', () => {
+    expect([...QUICK.keys()].filter((id) => !BUGS.some((bug) => bug.id === id))).toEqual([]);
+  });
+});

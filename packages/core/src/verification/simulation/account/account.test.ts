@@ -1,0 +1,195 @@
+import { describe, expect, it } from 'vitest';
+import { checkLinearizable } from '../../checkers/index.ts';
+import {
+  Account,
+  type AccountStep,
+  accountText,
+  direct,
+  essenceOf,
+  generalPaxos,
+  generalPbft,
+  generalRaft,
+  generalRegisters,
+  type Intent,
+  type Json,
+  linearizable,
+  type Participant,
+  type ProtocolTypes,
+  participants,
+  Run,
+  type RunOptions,
+  type Scenario,
+  type ScriptStep,
+  type Self,
+  scenario,
+  type Trace,
+  type TracedFrame,
+} from '../../index.ts';
+
+type Message = { readonly type: 'ask' | 'have'; readonly id: number; readonly f: string; readonly value: Json };
+
+/** A register at member 1, to which the others forward. It forgets what it had not stored, and repeats what comes twice. */
+class Register implements Participant<Message> {
+  state: { value: Json } = { value: null };
+  readonly #self: Self<Message>;
+
+  constructor(self: Self<Message>) {
+    this.#self = self;
+  }
+
+  onStart(stored: Readonly<Record<string, Json>>): void {
+    this.state.value = stored['value'] ?? null;
+  }
+
+  onOperation(id: number, { f, value }: Intent): void {
+    if (this.#self.member === 1) this.#self.ok(id, this.#act(f, value));
+    else this.#self.send(1, { type: 'ask', id, f, value });
+  }
+
+  onMessage(from: number, { type, id, f, value }: Message): void {
+    if (type === 'ask') this.#self.send(from, { type: 'have', id, f, value: this.#act(f, value) });
+    else this.#self.ok(id, value);
+  }
+
+  #act(f: string, value: Json): Json {
+    if (f !== 'write') return this.state.value;
+    this.state.value = value;
+    this.#self.store('value', value);
+    return value;
+  }
+}
+
+const register = scenario({
+  replicas: participants<Message>({
+    name: 'register',
+    members: 2,
+    messages: ['ask', 'have'],
+    create: (self) => new Register(self),
+    leads: () => false,
+  }),
+})
+  .workload(direct('register', 'register', () => ({ f: 'read', key: 'x', value: null })))
+  .check(linearizable());
+
+function operation(atUs: number, client: number, member: number, f: string, value: Json): ScriptStep {
+  return { atUs, do: 'operation', operation: { client, member, timeoutUs: 500_000, f, key: 'x', value } };
+}
+
+function traceOf(script: readonly ScriptStep[], frames: readonly TracedFrame[] = []): Trace {
+  const head = { polder: 'trace', version: 1, scenario: 'register', seed: 1, members: 2 } as const;
+  return { ...head, troubleUs: 60_000, violation: null, hashes: [], script, frames };
+}
+
+function accountOf<Types extends ProtocolTypes>({ spec }: Scenario<Types>, options: RunOptions, seed = 1) {
+  const run = new Run(spec, seed, options);
+  const account = new Account(run);
+  const report = run.play();
+  account.observe();
+  return { steps: account.steps, report };
+}
+
+const told = (steps: readonly AccountStep[]): string => accountText(steps, { members: 2 });
+
+describe('an account', () => {
+  it('tells how a request travels: who was asked, messages, states, durable values and the answer', () => {
+    const { steps } = accountOf(register, { trace: traceOf([operation(5_000, 0, 2, 'write', 7)]) });
+    const asked = steps.findIndex(({ event }) => event.type === 'asked');
+    const ofOperation = steps.filter((step) => step.asked === asked);
+    expect(ofOperation.map(({ member, event }) => [member, event.type])).toEqual([
+      [2, 'asked'],
+      [2, 'sent'],
+      [1, 'received'],
+      [1, 'storing'],
+      [1, 'sent'],
+      [1, 'changed'],
+      [2, 'received'],
+      [2, 'answered'],
+      [1, 'stored'],
+    ]);
+    expect(ofOperation[1]?.event).toMatchObject({ to: 1, message: { kind: 'ask', content: { f: 'write', value: 7 } } });
+    expect(ofOperation[5]?.event).toEqual({
+      type: 'changed',
+      changes: [{ field: 'value', before: null, after: 7 }],
+    });
+    expect(ofOperation[7]).toMatchObject({ causes: [asked, ofOperation[6]?.id], event: { client: 0, value: 7 } });
+  });
+
+  it('tells what a crash lost, and which operations and messages it left unanswered', () => {
+    const crash = { atUs: 5_020, do: 'fault', fault: { type: 'crash', member: 1, power: true } } as const;
+    const script = [operation(5_000, 0, 1, 'write', 7), crash, operation(6_000, 1, 2, 'read', null)];
+    const { steps } = accountOf(register, { trace: traceOf(script) });
+    expect(steps.find(({ event }) => event.type === 'missed')).toMatchObject({ member: 1, event: { from: 2 } });
+    const restarted = steps.findLast(({ member, event }) => member === 1 && event.type === 'started');
+    expect(restarted?.event).toEqual({ type: 'started', stored: {}, lost: { value: 7 } });
+  });
+
+  it('is cut to what the violation depends on, and explains it', () => {
+    const twice = { from: 2, to: 1, kind: 'ask', nth: 0, delaysUs: [300, 20_000] };
+    const { steps, report } = accountOf(register, {
+      trace: traceOf(
+        [
+          operation(1_000, 0, 2, 'write', 1),
+          operation(9_000, 1, 1, 'read', null),
+          operation(10_000, 1, 1, 'write', 2),
+          operation(40_000, 2, 1, 'read', null),
+        ],
+        [twice],
+      ),
+    });
+    expect(checkLinearizable(report.history).result).toBe('invalid');
+    const essence = essenceOf(steps);
+    const operations = essence.flatMap(({ event }) => (event.type === 'asked' ? [event.operation] : []));
+    expect(operations.map(({ f, value }) => [f, value])).toEqual([
+      ['write', 1],
+      ['write', 2],
+      ['read', null],
+    ]);
+    const text = told(essence).replace(/\s+/g, ' ');
+    expect(text).toContain(
+      'sends ask {id: 1, f: write, value: 1} to member 1 (it arrives 2 times, after 300 µs and 20 ms)',
+    );
+    expect(text).toContain('Member 1 receives ask {id: 1, f: write, value: 1} from member 2, sent 20 ms earlier.');
+    expect(text.match(/changes value from (nothing|1|2) to \d/g)).toEqual([
+      'changes value from nothing to 1',
+      'changes value from 1 to 2',
+      'changes value from 2 to 1',
+    ]);
+    expect(text).toContain('Client p2 asks member 1: read x. Member 1 answers client p2: 1.');
+    expect(text).toContain('This breaks Linearizability.');
+  });
+
+  it('fits into its width, and keeps control characters of users from the terminal', () => {
+    const nasty = `\u001b[31m${'long '.repeat(100)}\u202e`;
+    const { steps } = accountOf(register, { trace: traceOf([operation(5_000, 0, 2, 'write', nasty)]) });
+    const text = told(steps);
+    expect(text).toContain('\\u{1b}[31m');
+    expect(text).not.toContain('\u001b');
+    expect(text).not.toContain('\u202e');
+    expect(Math.max(...text.split('\n').map((line) => line.length))).toBeLessThanOrEqual(120);
+  });
+
+  it('leaves out the beginning of a long story, and counts what repeats itself', () => {
+    const script = Array.from({ length: 60 }, (_, i) => operation(5_000 + i * 500, 0, 1, 'read', null));
+    const text = told(accountOf(register, { trace: traceOf(script) }).steps);
+    expect(text).toMatch(/Until here, \d+ more moments like those before\./);
+  });
+});
+
+describe.each<[string, Scenario<ProtocolTypes>, string]>([
+  ['Raft', generalRaft() as never, 'term'],
+  ['Paxos', generalPaxos() as never, 'term'],
+  ['PBFT', generalPbft() as never, 'executed'],
+  ['registers', generalRegisters() as never, 'seen'],
+])('an account of %s', (_, { spec }, field) => {
+  const short = { spec: { ...spec, options: { ...spec.options, troubleUs: 300_000 } } } as Scenario<ProtocolTypes>;
+
+  it('shows the content of messages and the members’ states, and changes nothing in the run', () => {
+    const { steps, report } = accountOf(short, {}, 4);
+    expect(report.hash).toBe(new Run(short.spec, 4).play().hash);
+    const messages = steps.flatMap(({ event }) => (event.type === 'received' ? [event.message] : []));
+    expect(messages.filter(({ content }) => content !== null).length).toBeGreaterThan(messages.length / 4);
+    const fields = steps.flatMap(({ event }) => (event.type === 'changed' ? event.changes : []));
+    expect(fields.some((change) => change.field.startsWith(field))).toBe(true);
+    expect(steps.every(({ id, causes }) => causes.every((cause) => cause < id))).toBe(true);
+  });
+});

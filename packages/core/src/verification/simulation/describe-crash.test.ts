@@ -1,0 +1,79 @@
+import { describe, expect, it } from 'vitest';
+import { PolderError } from '../../base/error.ts';
+import { type Intent, type Participant, participants, type Self, Simulation } from '../index.ts';
+import { describeCallback, describeCrash } from './errors.ts';
+
+type Word = { readonly type: 'word'; readonly text: string };
+
+/** Fails in the callback that an operation names. */
+class Clumsy implements Participant<Word> {
+  state = {};
+  readonly #self: Self<Word>;
+
+  constructor(self: Self<Word>) {
+    this.#self = self;
+  }
+
+  onStart(): void {}
+
+  onOperation(_id: number, { f }: Intent): void {
+    if (f === 'tell') this.#self.send(2, { type: 'word', text: 'boo' });
+    else this.#self.store('x', 1);
+  }
+
+  onMessage(): void {
+    throw new TypeError('nothing there');
+  }
+
+  onStored(): void {
+    throw new TypeError('nothing stored');
+  }
+}
+
+function sentenceAfter(f: string, prepare: (simulation: Simulation<never>) => void = () => {}): string {
+  const protocol = participants<Word>({
+    name: 'clumsy',
+    members: 2,
+    messages: ['word'],
+    create: (self) => new Clumsy(self),
+  });
+  const simulation = new Simulation({ protocol, seed: 1 });
+  simulation.run(10_000);
+  prepare(simulation as never);
+  simulation.ask(1, { f, key: '', value: null });
+  try {
+    simulation.run(100_000);
+  } catch (error) {
+    return (error as Error).message;
+  }
+  return '';
+}
+
+describe('an exception in a callback', () => {
+  it('is reported with its file and line, the callback and its arguments', () => {
+    expect(sentenceAfter('tell')).toMatch(
+      /^No crash: member 2: TypeError: nothing there at describe-crash\.test\.ts:\d+:\d+, in onMessage\(1, \{"type":"word","text":"boo"\}\)$/,
+    );
+  });
+
+  it('in onStored is no failed disk, which a damaged disk would excuse', () => {
+    const sentence = sentenceAfter('store', (simulation) => simulation.excuse(1));
+    expect(sentence).toMatch(/^No crash: member 1: TypeError: nothing stored at .*, in onStored\("x"\)$/);
+  });
+
+  it("names the user's line if a function of this package threw", () => {
+    const core = new URL('../../base/assert.ts', import.meta.url).pathname;
+    const error = new PolderError('Refused', 'no');
+    error.stack = `Error: no\n    at assert (${core}:7:9)\n    at Mine.onTimer (file:///home/me/my%20app/mine.ts:26:12)`;
+    expect(describeCrash(error, '')).toBe('PolderError: no at mine.ts:26:12');
+    error.stack = 'Error: no\n    at Mine.onTimer (C:\\my app\\mine.js:26:12)';
+    expect(describeCrash(error, '')).toBe('PolderError: no at mine.js:26:12');
+    expect(describeCrash('a text', 'onTimer("x")')).toBe('a text, in onTimer("x")');
+  });
+
+  it('shows only the beginning of long arguments', () => {
+    const call = describeCallback({ type: 'callback', name: 'onTimer', args: ['x'.repeat(1_000)] });
+    expect(call.length).toBeLessThan(250);
+    expect(call).toContain('…');
+  });
+});

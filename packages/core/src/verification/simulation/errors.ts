@@ -1,0 +1,168 @@
+/** What ends a run early: a broken promise, a mistake of the scenario, or a member that fails. */
+import { PolderError } from '../../base/error.ts';
+import type { Activity } from './protocol.ts';
+
+/** A broken promise: which rule was broken, how, and when. */
+export class Violation extends Error {
+  override readonly name = 'Violation';
+  readonly rule: string;
+  /** What happened, as a sentence without the rule's name. */
+  readonly sentence: string;
+  readonly atUs: number;
+
+  constructor(rule: string, sentence: string, atUs: number, cause?: unknown) {
+    super(`${rule}: ${sentence}`, { cause });
+    this.rule = rule;
+    this.sentence = sentence;
+    this.atUs = atUs;
+  }
+}
+
+/** Refuses what the functions of a scenario do and the simulator cannot work with. */
+
+/** Not a violation, because it says nothing about the protocol. So it ends the campaign instead of one run. */
+export class Refusal extends PolderError {}
+
+/** Refuses what a function of the scenario has returned. `wanted` says what it should return. */
+export function refuseReturned(name: string, returned: unknown, wanted: string): never {
+  const must = isPromise(returned) ? 'it cannot be asynchronous, and must return' : 'it must return';
+  throw new Refusal('NotAnAnswer', `${name} returned ${described(returned)}: ${must} ${wanted}`);
+}
+
+/** Returns what a predicate of the scenario has returned, if it is a boolean. Refuses everything else. */
+export function booleanOf(name: string, returned: unknown): boolean {
+  return typeof returned === 'boolean' ? returned : refuseReturned(name, returned, 'true or false');
+}
+
+export function isPromise(value: unknown): boolean {
+  return typeof value === 'object' && value !== null && 'then' in value && typeof value.then === 'function';
+}
+
+/** Refuses a value that JSON would change. `name` begins the path to the field; `who` says who does what with it. */
+export function requirePlain(value: unknown, name: string, who: string): void {
+  const found = findOdd(value);
+  if (found === null) return;
+  const path = name + found.path.slice(0, PATH_MAX).join('') + (found.path.length > PATH_MAX ? ' …' : '');
+  const why = `${who} it, but it becomes JSON, which would change it`;
+  throw new Refusal('NotPlainJson', `${path}: ${found.what}. ${why}: use ${found.instead}`);
+}
+
+function described(value: unknown): string {
+  if (isPromise(value)) return 'a promise';
+  const odd = findOdd(value);
+  if (odd !== null && odd.path.length === 0) return odd.what;
+  const text = odd === null ? JSON.stringify(value) : 'an object';
+  return text.length > 80 ? `${text.slice(0, 80)} …` : text;
+}
+
+/** The first part of a value that is not plain JSON. */
+interface Odd {
+  readonly path: string[];
+  readonly what: string;
+  readonly instead: string;
+}
+
+const PATH_MAX = 8;
+const DEPTH_MAX = 1_000;
+
+/** Finds what would not be the same after it was written as JSON and read again. Paths cost nothing until then. */
+function findOdd(value: unknown, depth = 0): Odd | null {
+  switch (typeof value) {
+    case 'string':
+    case 'boolean':
+      return null;
+    case 'number':
+      if (Object.is(value, -0)) return odd('-0', '0');
+      return Number.isFinite(value) ? null : odd(String(value), 'null or a finite number');
+    case 'object':
+      return value === null ? null : findOddIn(value, depth);
+    case 'undefined':
+      return odd('undefined', 'null, or leave the field out');
+    default:
+      return odd(`a ${typeof value}`, 'a number or a string that stands for it');
+  }
+}
+
+function findOddIn(value: object, depth: number): Odd | null {
+  if (depth > DEPTH_MAX) return odd('a cycle', 'a name or a number that refers to the object');
+  if (Array.isArray(value)) {
+    for (let i = 0; i < value.length; i++) {
+      const found = findOdd(value[i], depth + 1);
+      if (found !== null) return within(`[${i}]`, found);
+    }
+    return null;
+  }
+  const prototype: unknown = Object.getPrototypeOf(value);
+  // Not compared with `Object.prototype`, because test runners have several.
+  if (prototype !== null && Object.getPrototypeOf(prototype) !== null) {
+    const name = value.constructor?.name || 'class instance';
+    return odd(/^[AEIOU]/.test(name) ? `an ${name}` : `a ${name}`, INSTEAD[name] ?? 'a plain object');
+  }
+  for (const name of Object.keys(value)) {
+    const found = findOdd((value as Readonly<Record<string, unknown>>)[name], depth + 1);
+    if (found !== null) return within(`.${name}`, found);
+  }
+  return null;
+}
+
+const INSTEAD: Readonly<Record<string, string>> = {
+  Map: 'a plain object or a list of pairs',
+  Set: 'a list',
+  Date: 'its number of milliseconds',
+};
+
+function odd(what: string, instead: string): Odd {
+  return { path: [], what, instead };
+}
+
+function within(name: string, found: Odd): Odd {
+  found.path.unshift(name);
+  return found;
+}
+
+/** The longest argument of a callback that a report shows in full. */
+const MAX_ARGUMENT_LENGTH = 200;
+
+/** Says what was thrown, where, and which callback was running: `TypeError: … at mine.ts:26:12, in onMessage(3, {…})`. */
+export function describeCrash(error: unknown, callback: string): string {
+  const what = error instanceof Error ? `${error.name}: ${error.message}` : String(error);
+  const place = error instanceof Error ? placeOf(error.stack ?? '', new Error('here').stack ?? '') : null;
+  const running = callback === '' ? '' : `, in ${callback}`;
+  return `${what}${place === null ? '' : ` at ${place}`}${running}`;
+}
+
+/** Returns a call as it would be written in code: `onMessage(3, {"type":"ask"})`. */
+export function describeCallback({ name, args }: Extract<Activity, { type: 'callback' }>): string {
+  const shown = args.map((each) => {
+    const text = JSON.stringify(each) ?? 'undefined';
+    return text.length <= MAX_ARGUMENT_LENGTH ? text : `${text.slice(0, MAX_ARGUMENT_LENGTH)}…`;
+  });
+  return `${name}(${shown.join(', ')})`;
+}
+
+/**
+ * Finds the first line of a stack that is not in this package, because users call functions of this package that throw.
+ * Mistakes in Polder's own protocols have no such line, so there it is the first one. The path has no folders, because
+ * traces keep the sentence, and other machines have other folders.
+ */
+function placeOf(stack: string, ownStack: string): string | null {
+  const places = placesIn(stack);
+  const here = placesIn(ownStack)[0]?.file ?? '';
+  const root = here.slice(0, Math.max(0, here.lastIndexOf('/verification/simulation/')));
+  const foreign = places.find(({ file }) => !file.startsWith('node:') && (root === '' || !file.startsWith(`${root}/`)));
+  const place = foreign ?? places[0];
+  return place === undefined ? null : `${place.file.slice(place.file.lastIndexOf('/') + 1)}:${place.position}`;
+}
+
+function placesIn(stack: string): { readonly file: string; readonly position: string }[] {
+  return stack.split('\n').flatMap((line) => {
+    // V8 writes `at name (file:1:2)` or `at file:1:2`, other engines `name@file:1:2`.
+    const [, file, position] = /^(?:\s*at (?:.*\()?|[^@]*@)(.+?):(\d+:\d+)\)?$/.exec(line) ?? [];
+    return file === undefined || position === undefined ? [] : [{ file: plainPath(file), position }];
+  });
+}
+
+/** Also drops the query that test runners add to a module's URL, which differs from run to run. */
+function plainPath(file: string): string {
+  return file.replace(/^file:\/\/|\?[^/]*$/g, '').replaceAll('\\', '/');
+}

@@ -1,0 +1,26 @@
+import { describe, expect, it } from 'vitest';
+import { paxosRestarts } from '../protocols/paxos/searches.ts';
+import { raftRestarts } from '../protocols/raft/searches.ts';
+import { noSabotage } from '../protocols/store/sabotage.ts';
+import { unseen } from './search/search.ts';
+
+const SEEDS = 8;
+
+describe('clients of members that all restart at once, while others join', () => {
+  it.each([
+    ['Raft', raftRestarts()],
+    ['Paxos', paxosRestarts()],
+  ])('are not shown an older state than before (%s)', (_, campaign) => {
+    const report = campaign.run({ seeds: SEEDS });
+    expect(report.violations, `polder hunt --protocol ${campaign.name} --seeds 1 --from SEED`).toEqual([]);
+    expect(unseen(report)).toEqual([]);
+    expect(report.counts['watched']).toBeGreaterThan(100 * SEEDS);
+  });
+
+  it('are shown one if a member serves them before it has its data back', () => {
+    const careless = raftRestarts({ sabotage: { ...noSabotage(), servesAtOnce: true } });
+    const rules = careless.run({ seeds: SEEDS }).violations.map(({ rule }) => rule);
+    expect(new Set(rules)).toContain('Watch');
+    expect(rules.length).toBeGreaterThan(SEEDS / 2);
+  });
+});

@@ -1,0 +1,49 @@
+/**
+ * Runs a few seeds of each campaign and a few mistakes of the zoo, so that every test run has some. `npm run test:long`
+ * runs all of them.
+ */
+import { describe, expect, it } from 'vitest';
+import { BUGS } from '../protocols/catalog.ts';
+import { generalPaxos } from '../protocols/paxos/searches.ts';
+import { generalPbft } from '../protocols/pbft/searches.ts';
+import { generalRaft, raftLeases } from '../protocols/raft/searches.ts';
+import { generalRegisters } from '../protocols/registers/searches.ts';
+import { kv } from '../protocols/store/workloads/kv.ts';
+import { detect } from '../protocols/zoo/mistake.ts';
+import type { CampaignReport } from './search/search.ts';
+
+const range = { seeds: 2, from: 1_001 };
+
+describe('under random faults', () => {
+  it.each<[protocol: string, run: () => CampaignReport]>([
+    ['Raft', () => generalRaft().run(range)],
+    ['Raft, with leases', () => raftLeases().run(range)],
+    ['Raft, with a bank', () => generalRaft().workload(kv.bank()).run(range)],
+    ['Paxos', () => generalPaxos().run(range)],
+    ['PBFT', () => generalPbft({}, { troubleUs: 1_500_000 }).run(range)],
+    ['the registers', () => generalRegisters().run(range)],
+  ])('%s: every promise is kept', (_, run) => {
+    const report = run();
+    expect(report.violations).toEqual([]);
+    expect(report.undecided).toBe(0);
+    expect(report.operations.ok).toBeGreaterThan(50 * range.seeds);
+  });
+});
+
+describe('the zoo', () => {
+  /** By the first seed that shows it. */
+  it.each([
+    ['r2-forgets-its-vote', 2],
+    ['r7-acknowledges-one-too-many', 1],
+    ['r24-never-syncs', 2],
+    ['r14-counts-over-the-union', 3],
+    ['m1-promise-omits-the-compacted', 3],
+    ['b7-executes-repeats', 1],
+    ['g1-half-is-a-majority', 2],
+    ['s5-seed-reads-count-only-holders', 34],
+  ])('has %s, which is caught', (id, from) => {
+    const bug = BUGS.find((each) => each.id === id);
+    if (bug === undefined) throw new Error(`no bug is called ${id}`);
+    expect(detect(bug, { from, seeds: 40 }).caught).toBe(true);
+  });
+});

@@ -1,0 +1,187 @@
+import { afterEach, describe, expect, it, vi } from 'vitest';
+import { draw, scaled } from '../../../base/random.ts';
+import { raft } from '../../protocols/raft/study.ts';
+import { crash } from '../faults/index.ts';
+import type { ParticipantTypes } from '../participants/index.ts';
+import { Recorder, recorders } from '../participants/recorder.test-support.ts';
+import { direct } from '../workloads/index.ts';
+import { type Check, check, consistent, linearizable } from './check.ts';
+import { countOrders, doubts, judgedBy, mergeOrders, noveltyOf, Orders, type SeenOrder } from './evidence.ts';
+import { type Scenario, scenario } from './scenario.ts';
+import { addReports, emptyReport, traceable } from './search.ts';
+import { milliseconds } from './spec.ts';
+
+const tells = direct('tells', 'none', ({ fresh }) => ({ f: 'tell', key: '', value: fresh() }));
+const anything = check('Anything', () => ({ result: 'valid', sentence: '' }));
+
+/** Recorders that do this at each start. */
+function starting(onStart: (recorder: Recorder) => void = () => {}): Scenario<ParticipantTypes> {
+  const replicas = recorders(2, {
+    create: (self) => {
+      const recorder = new Recorder(self);
+      return Object.assign(recorder, { onStart: () => onStart(recorder) });
+    },
+  });
+  return scenario({ name: 'quick', replicas, paceUs: milliseconds(10), troubleUs: milliseconds(100) }).workload(tells);
+}
+
+describe('a campaign whose seeds give another run each time', () => {
+  afterEach(() => vi.restoreAllMocks());
+
+  it('fails, and names the first difference and the function that was called', () => {
+    let n = 0;
+    vi.spyOn(Math, 'random').mockImplementation(() => draw(1, 0, 0, n++) / 2 ** 32);
+    const dicing = recorders(2, {
+      create: (self) => {
+        const recorder = new Recorder(self);
+        return Object.assign(recorder, {
+          onStart: function throwsDice() {
+            self.setTimer('a', 1_000 + Math.floor(Math.random() * 1_000));
+          },
+        });
+      },
+    });
+    const report = scenario({ replicas: dicing }).workload(tells).check(anything).run({ seeds: 2 });
+    const [found] = report.violations;
+    expect(found).toMatchObject({ rule: 'Determinism', seed: 1, ofScenario: true });
+    expect(found?.sentence).toMatch(/the same seed gave another run: at event \d+ they differ in timeUs/);
+    expect(found?.sentence).toMatch(/The run calls Math\.random at .*throwsDice .*\(evidence\.test\.ts:\d+:\d+\)/);
+    expect(traceable(report)).toEqual([]);
+  });
+
+  it('fails if only the answers differ, and lists usual causes if it calls nothing suspicious', () => {
+    let shared = 0;
+    const counting = recorders(1, {
+      create: (self) => Object.assign(new Recorder(self), { onOperation: (id: number) => self.ok(id, ++shared) }),
+    });
+    const [found] = scenario({ replicas: counting }).workload(tells).check(anything).run({ seeds: 1 }).violations;
+    expect(found?.sentence).toMatch(
+      /"tell" was answered 1, and then \d+\n {2}Usual causes are variables outside `state`/,
+    );
+  });
+
+  it('leaves the functions that it watches as they were', () => {
+    const before = [Date, Date.now, Math.random, performance.now, Object.keys(performance)];
+    starting(() => new Date())
+      .check(anything)
+      .run({ seeds: 1 });
+    expect([Date, Date.now, Math.random, performance.now, Object.keys(performance)]).toEqual(before);
+  });
+});
+
+describe('a campaign that judges nothing', () => {
+  it('fails, with the reason', () => {
+    const { violations, evidence } = starting().run({ seeds: 3 });
+    expect(evidence?.judged).toEqual([]);
+    expect(violations).toMatchObject([{ rule: 'Checks', seed: 1, ofScenario: true }]);
+    expect(violations[0]?.sentence).toContain('judges nothing');
+  });
+
+  it('is one whose checks know no rule for the workload, or have no workload', () => {
+    expect(starting().check(consistent()).run({ seeds: 1 }).violations).toMatchObject([{ rule: 'Checks' }]);
+    const idle = scenario({ replicas: recorders(2) }).check(anything);
+    expect(idle.run({ seeds: 1 }).violations).toMatchObject([{ rule: 'Checks' }]);
+  });
+
+  it('is none with a check, an invariant or a promise, whose names it reports', () => {
+    const always = [{ name: 'One', holds: () => true as const }];
+    const judged = scenario({ replicas: recorders(2, { always }) })
+      .workload(tells)
+      .always({ name: 'Two', holds: () => true })
+      .eventually('three', { withinUs: 1_000 })
+      .check(anything)
+      .run({ seeds: 1 });
+    expect(judged.evidence?.judged).toEqual(['One', 'Two', 'three', 'Anything']);
+    expect(judged.violations).toEqual([]);
+    const own = scenario({ replicas: raft(1), troubleUs: 1_000 });
+    expect(own.run({ seeds: 1 }).evidence?.judged).toEqual(['invariants of raft']);
+    expect(judgedBy(own.always(raft.logMatching).spec, raft(1))).toEqual([raft.logMatching.rule]);
+  });
+});
+
+describe('checks that are tested with altered answers', () => {
+  const register = direct('register', 'register', ({ draw: drawn, fresh }) =>
+    drawn(2) === 0 ? { f: 'read', key: 'x', value: null } : { f: 'write', key: 'x', value: fresh() },
+  );
+  const store = (...checks: readonly Check[]) => {
+    const replicas = recorders(1, {
+      create: (self) => {
+        const recorder = new Recorder(self);
+        let last: unknown = null;
+        return Object.assign(recorder, {
+          onOperation: (id: number, { f, value }: { f: string; value: unknown }) => {
+            if (f === 'write') last = value;
+            self.ok(id, last as number);
+          },
+        });
+      },
+    });
+    return scenario({ replicas, troubleUs: milliseconds(300) })
+      .workload(register)
+      .check(...checks)
+      .run({ seeds: 4 });
+  };
+
+  it('are doubted if they accept all alterations', () => {
+    expect(doubts(store(linearizable()))).toEqual([]);
+    expect(doubts(store(anything))[0]).toMatch(/^The checks accept everything: 4 answers were altered/);
+  });
+});
+
+describe('a check that keeps what it has seen', () => {
+  it('keeps the real history, although altered ones are judged, too', () => {
+    const kept: unknown[] = [];
+    const keeping = check('Keeping', (history) => {
+      kept.push(history);
+      return { result: 'valid', sentence: '' };
+    });
+    const histories: unknown[] = [];
+    starting()
+      .check(keeping)
+      .run({ seeds: 1, onSeed: ({ history }) => histories.push(history) > 0 });
+    expect(kept.length).toBeGreaterThan(2);
+    expect(kept.at(-1)).toEqual(histories[0]);
+  });
+});
+
+describe('the variety of a campaign', () => {
+  it('says which share of the orders of events was new in the last half', () => {
+    const plain = noveltyOf(starting().check(anything).run({ seeds: 40 }));
+    expect(plain?.newInLastHalf).toBeLessThan(0.1);
+    const report = starting().faults(crash()).check(anything).run({ seeds: 4 });
+    expect(noveltyOf(report)?.orders).toBeGreaterThan(plain?.orders ?? 0);
+    expect(noveltyOf(report)?.newInLastHalf).toBeGreaterThan(0);
+    expect(noveltyOf(starting().check(anything).run({ seeds: 1 }))).toBeNull();
+  });
+
+  it('is the same however the seeds are spread, and unknown in reports of earlier versions', () => {
+    const crashing = starting().faults(crash()).check(anything);
+    const whole = crashing.run({ seeds: 4 });
+    const parts = [
+      crashing.run({ seeds: 1, from: 4 }),
+      crashing.run({ seeds: 2 }),
+      crashing.run({ seeds: 1, from: 3 }),
+    ];
+    expect(parts.reduce(addReports, emptyReport(crashing.spec)).evidence).toEqual(whole.evidence);
+    const { evidence: _, ...earlier } = whole;
+    expect(noveltyOf(earlier)).toBeNull();
+    expect(addReports(earlier, whole).evidence).toEqual(whole.evidence);
+  });
+
+  it('is estimated from a sample if there are many orders', () => {
+    const sampleOf = (seed: number, kinds: number): readonly SeenOrder[] => {
+      const orders = new Orders({ members: 1, kindOf: ([kind = 0]) => kind }, []);
+      for (let n = 0; n < 20_000; n++) {
+        const frame = new Uint8Array([scaled(draw(seed, 0, 0, n), kinds)]);
+        orders.note({ timeUs: n, sequence: n, event: { type: 'frame', member: 1, from: 2, frame } });
+      }
+      return orders.sample(seed);
+    };
+    // Four events of 2 kinds have 16 orders, and of 8 kinds 4,096. The first events add a few.
+    expect(countOrders(sampleOf(1, 2))).toBeGreaterThanOrEqual(16);
+    expect(countOrders(sampleOf(1, 2))).toBeLessThan(20);
+    const merged = mergeOrders(sampleOf(1, 8), sampleOf(2, 8));
+    expect(countOrders(merged)).toBeGreaterThan(3_500);
+    expect(countOrders(merged)).toBeLessThan(4_700);
+  });
+});

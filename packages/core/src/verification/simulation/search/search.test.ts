@@ -1,0 +1,95 @@
+import { expect, test } from 'vitest';
+import {
+  addReports,
+  check,
+  crash,
+  direct,
+  idleFaults,
+  leaderChurn,
+  leaderReturns,
+  network,
+  participants,
+  partition,
+  scenario,
+  type Trace,
+} from '../../index.ts';
+
+const replicas = participants({
+  name: 'echo',
+  members: 1,
+  messages: [],
+  create: (self) => ({ state: {}, onStart: () => {}, onMessage: () => {}, onOperation: (id) => self.ok(id, 1) }),
+});
+const asks = direct('asks', 'none', () => ({ f: 'ask', key: '', value: null }));
+const echo = scenario({ replicas, troubleUs: 1_000_000, thinkUs: 200_000 }).workload(asks);
+const anything = check('Anything', () => ({ result: 'valid', sentence: '' }));
+const never = check('Never', () => ({ result: 'invalid', sentence: 'it is wrong' }));
+
+test('a search names the sources of faults that never broke anything, also if they repaired something', () => {
+  const faulty = echo.faults(crash(), partition(), leaderChurn(), leaderReturns()).check(anything);
+  const report = faulty.run({ seeds: 12 });
+  expect(idleFaults(report)).toEqual(['partition', 'leader churn', 'leader returns']);
+  expect(addReports(faulty.run({ seeds: 5 }), faulty.run({ from: 6, seeds: 7 })).struck).toEqual(report.struck);
+  const { struck: _, ...ofEarlierVersion } = report;
+  expect(idleFaults(addReports(report, ofEarlierVersion))).toEqual([]);
+});
+
+test('a slow network counts as a fault, although it loses nothing', () => {
+  const slow = echo.faults(network.slow()).check(anything);
+  expect(idleFaults(slow.run({ seeds: 2 }))).toEqual([]);
+});
+
+test('a fault that waits for its moment counts for its source', () => {
+  const report = echo
+    .faults(crash({ aimed: true }))
+    .check(anything)
+    .run({
+      seeds: 30,
+      onSeed: ({ faults, struck }) => {
+        expect(struck).toEqual(faults.crash === undefined ? [] : ['crash']);
+      },
+    });
+  expect(report.struck?.['crash']).toBeGreaterThan(0);
+});
+
+test('a search says why its lowest undecided seed is undecided', () => {
+  const unsure = echo.check(check('Unsure', () => ({ result: 'unknown', sentence: 'too hard' })));
+  const report = addReports(unsure.run({ from: 5, seeds: 1 }), unsure.run({ from: 3, seeds: 2 }));
+  expect(report).toMatchObject({ undecided: 3, firstUndecided: { seed: 3, reason: 'Unsure: too hard' } });
+});
+
+test('the error of a seed that cannot run has the violations of the seeds before it', () => {
+  const failing = echo.check(never).always({
+    name: 'Throws',
+    holds: ({ simulation }) => {
+      if (simulation.seed === 3) throw new RangeError('a mistake of the scenario');
+      return true;
+    },
+  });
+  expect(() => failing.run({ seeds: 5 })).toThrow(
+    expect.objectContaining({
+      name: 'RangeError',
+      message: 'a mistake of the scenario\nBefore that, seed 1 broke Never: it is wrong',
+      violations: [expect.objectContaining({ seed: 1 }), expect.objectContaining({ seed: 2 })],
+    }),
+  );
+});
+
+test('shrinking ends when the caller says so, also while no candidate fails', () => {
+  const failing = echo.check(never);
+  let asked = 0;
+  const shrunk = failing.shrink(failing.record(1).trace as Trace, { isOver: () => ++asked > 2 });
+  expect(shrunk).toMatchObject({ runs: 2, minimal: false, report: { violation: { rule: 'Never' } } });
+});
+
+test('with `onError`, shrinking leaves out candidates with which the scenario throws', () => {
+  const fussy = echo.check(
+    check('Never', (history) => {
+      if (history.length < 4) throw new Error('too short');
+      return { result: 'invalid', sentence: 'it is wrong' };
+    }),
+  );
+  const trace = fussy.record(1).trace as Trace;
+  expect(() => fussy.shrink(trace)).toThrow('too short');
+  expect(fussy.shrink(trace, { onError: () => {} }).report.operations.ok).toBe(2);
+});
