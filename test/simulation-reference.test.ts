@@ -11,7 +11,7 @@ const TESTING = 'packages/testing/src';
 /** The files of the interfaces that options extend. */
 const BASES: Readonly<Record<string, string>> = {
   LoadOptions: `${TESTING}/node/modules/application.ts`,
-  SearchOptions: `${TESTING}/simulate.ts`,
+  SearchOptions: `${TESTING}/runner/simulate.ts`,
 };
 
 /** The current fields of an interface, each with the figure or name after "Default:" in its comment. */
@@ -41,7 +41,7 @@ function tableOf(page: string, heading: string): Map<string, string> {
 
 test.each([
   ['ScenarioOptions', `${VERIFICATION}/simulation/search/spec.ts`, 'SCENARIOS', 'Options of a scenario'],
-  ['SimulateOptions', `${TESTING}/simulate.ts`, 'SCENARIOS', 'Run a scenario'],
+  ['SimulateOptions', `${TESTING}/runner/simulate.ts`, 'SCENARIOS', 'Run a scenario'],
   ['ExplorationBounds', `${VERIFICATION}/explore/exploration.ts`, 'SCENARIOS', 'Every order of a small scope'],
   ['ProgramOptions', `${TESTING}/node/program.ts`, 'NODE-PROGRAMS', 'Options'],
   ['PostgresOptions', `${TESTING}/databases/postgres/postgres.ts`, 'DATABASES', 'PostgreSQL'],

@@ -49,8 +49,8 @@ export default defineConfig({
 
 /** What the engine never calls: for each module of core that imports it, the import and its names. */
 const UNUSED = [
-  ['raft/study.js', '../../explore/exploration.js', ['exploreModel']],
-  ['raft/study.js', '../../explore/index.js', ['raftSystem', 'SystemModel']],
+  ['raft/protocol.js', '../../explore/exploration.js', ['exploreModel']],
+  ['raft/protocol.js', '../../explore/index.js', ['raftSystem', 'SystemModel']],
   ['search/scenario.js', './search.js', ['runCampaign']],
   ['search/scenario.js', './shrink.js', ['shrink']],
 ] as const;

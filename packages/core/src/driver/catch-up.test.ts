@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../base/bytes.ts';
-import { PaxosCluster } from '../verification/protocols/paxos/study.ts';
-import { SimulatedCluster } from '../verification/protocols/raft/study.ts';
+import { PaxosCluster } from '../verification/protocols/paxos/protocol.ts';
+import { SimulatedCluster } from '../verification/protocols/raft/protocol.ts';
 
 const OPTIONS = {
   members: 3,

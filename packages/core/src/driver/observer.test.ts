@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../base/bytes.ts';
 import type { RaftMessage } from '../consensus/raft/index.ts';
+import { SimulatedCluster } from '../verification/protocols/raft/protocol.ts';
 import { generalRaft } from '../verification/protocols/raft/searches.ts';
-import { SimulatedCluster } from '../verification/protocols/raft/study.ts';
 import type { DriverObserver } from './options.ts';
 
 interface Seen {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../base/bytes.ts';
-import { SimulatedCluster } from '../verification/protocols/raft/study.ts';
+import { SimulatedCluster } from '../verification/protocols/raft/protocol.ts';
 import { Retention } from './retention.ts';
 
 describe('the retention of the log', () => {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../base/bytes.ts';
-import { PaxosCluster } from '../verification/protocols/paxos/study.ts';
-import { SimulatedCluster } from '../verification/protocols/raft/study.ts';
+import { PaxosCluster } from '../verification/protocols/paxos/protocol.ts';
+import { SimulatedCluster } from '../verification/protocols/raft/protocol.ts';
 import { StallDetector } from './stall-detector.ts';
 
 const SECOND_US = 1_000_000;

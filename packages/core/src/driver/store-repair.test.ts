@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../base/bytes.ts';
 import { draw } from '../base/random.ts';
-import { PaxosCluster } from '../verification/protocols/paxos/study.ts';
-import { SimulatedCluster } from '../verification/protocols/raft/study.ts';
+import { PaxosCluster } from '../verification/protocols/paxos/protocol.ts';
+import { SimulatedCluster } from '../verification/protocols/raft/protocol.ts';
 
 const SECOND_US = 1_000_000;
 const SMALL = {

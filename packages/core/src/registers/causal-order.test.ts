@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { checkCausal, type RecordedOperation } from '../verification/checkers/index.ts';
-import { MS, RegistersCluster } from '../verification/protocols/registers/by-hand.ts';
+import { MS, RegistersCluster } from '../verification/protocols/registers/manual-cluster.ts';
 import type { Level, Tag } from './index.ts';
 
 const SECOND = 1_000 * MS;

@@ -1,6 +1,6 @@
 /** Deleted values stay deleted after their tombstones are removed, whatever messages were in flight meanwhile. */
 import { describe, expect, it } from 'vitest';
-import { MS, RegistersCluster } from '../verification/protocols/registers/by-hand.ts';
+import { MS, RegistersCluster } from '../verification/protocols/registers/manual-cluster.ts';
 import type { Tag } from './version.ts';
 
 const SECOND = 1_000 * MS;

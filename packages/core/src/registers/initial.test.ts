@@ -1,7 +1,7 @@
 /** Initial data: the same at all members, and read only once. */
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../base/bytes.ts';
-import { type ClusterSettings, MS, RegistersCluster } from '../verification/protocols/registers/by-hand.ts';
+import { type ClusterSettings, MS, RegistersCluster } from '../verification/protocols/registers/manual-cluster.ts';
 import { MAX_INITIAL_BYTES, MAX_INITIAL_KEYS } from './index.ts';
 
 const SECOND = 1_000 * MS;

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { ByteWriter } from '../base/bytes.ts';
 import { MAX_FRAME_BYTES } from '../driver/frame.ts';
-import { MS, RegistersCluster } from '../verification/protocols/registers/by-hand.ts';
+import { MS, RegistersCluster } from '../verification/protocols/registers/manual-cluster.ts';
 import { type RegisterMessage, writeRegisterMessage } from './message.ts';
 import { MAX_VALUE_BYTES, PAGE_BYTES } from './version.ts';
 

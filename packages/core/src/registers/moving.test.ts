@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { MS, RegistersCluster } from '../verification/protocols/registers/by-hand.ts';
+import { MS, RegistersCluster } from '../verification/protocols/registers/manual-cluster.ts';
 
 const SECOND = 1_000 * MS;
 

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { MS, RegistersCluster } from '../verification/protocols/registers/by-hand.ts';
+import { MS, RegistersCluster } from '../verification/protocols/registers/manual-cluster.ts';
 import { ClockSkewMonitor } from './clock-skew-monitor.ts';
 import type { Level } from './index.ts';
 

@@ -1,6 +1,6 @@
 /** Strong ranges: each key is a strong read, and nothing more is promised. */
 import { describe, expect, it } from 'vitest';
-import { type ClusterSettings, MS, RegistersCluster } from '../verification/protocols/registers/by-hand.ts';
+import { type ClusterSettings, MS, RegistersCluster } from '../verification/protocols/registers/manual-cluster.ts';
 import type { RegisterRequest } from './request.ts';
 
 const SECOND = 1_000 * MS;

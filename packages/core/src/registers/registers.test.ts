@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { ByteReader, ByteWriter, utf8 } from '../base/bytes.ts';
 import { HYBRID_TIME_ZERO, MAX_PHYSICAL_MS, VectorClock } from '../clocks/index.ts';
-import { MS, RegistersCluster } from '../verification/protocols/registers/by-hand.ts';
+import { MS, RegistersCluster } from '../verification/protocols/registers/manual-cluster.ts';
 import type { RegisterMessage } from './message.ts';
 import { configurationId } from './options.ts';
 import type { RegisterOutcome } from './request.ts';

@@ -10,7 +10,7 @@ import {
   MS,
   RegistersCluster,
   type SiblingsRead,
-} from '../verification/protocols/registers/by-hand.ts';
+} from '../verification/protocols/registers/manual-cluster.ts';
 import { configurationId } from './options.ts';
 import type { RegisterRequest } from './request.ts';
 import { decodeContext, encodeContext, NOTHING_SEEN } from './seen.ts';

@@ -6,7 +6,9 @@
 export type { ExplorationBounds, ExplorationReport } from './explore/exploration.ts';
 export { BUGS, SEARCHES, type SearchName, searchOf } from './protocols/catalog.ts';
 export * from './protocols/comparison/index.ts';
-export { PAXOS_BUGS } from './protocols/paxos/mistakes/mistakes.ts';
+export { PAXOS_BUGS } from './protocols/paxos/bugs/bugs.ts';
+export type { PaxosSimulationOptions } from './protocols/paxos/protocol.ts';
+export { PaxosCluster, type PaxosClusterOptions, paxos } from './protocols/paxos/protocol.ts';
 export {
   generalPaxos,
   paxosBadDisks,
@@ -15,11 +17,11 @@ export {
   paxosRestarts,
   paxosStorm,
 } from './protocols/paxos/searches.ts';
-export type { PaxosSimulationOptions } from './protocols/paxos/study.ts';
-export { PaxosCluster, type PaxosClusterOptions, paxos } from './protocols/paxos/study.ts';
 export * from './protocols/pbft/index.ts';
 export * from './protocols/plan/index.ts';
 export { Invariants } from './protocols/raft/invariants.ts';
+export type { RaftOutcome, RaftRequest, RaftSimulationOptions, RaftTypes } from './protocols/raft/protocol.ts';
+export { type ClusterOptions, cluster, raft, SimulatedCluster } from './protocols/raft/protocol.ts';
 export {
   generalRaft,
   raftBadDisks,
@@ -29,22 +31,19 @@ export {
   raftRestarts,
   raftSteady,
 } from './protocols/raft/searches.ts';
-export type { RaftOutcome, RaftRequest, RaftSimulationOptions, RaftTypes } from './protocols/raft/study.ts';
-export { type ClusterOptions, cluster, raft, SimulatedCluster } from './protocols/raft/study.ts';
 export * from './protocols/registers/index.ts';
 export type { Outcome } from './protocols/store/cluster.ts';
 export { noSabotage, type Sabotage } from './protocols/store/sabotage.ts';
 export { QUICK } from './protocols/store/types.ts';
 export { type KeyOptions, kv, type Mix, READ_HEAVY, WRITE_HEAVY } from './protocols/store/workloads/kv.ts';
 export { withLeases } from './protocols/store/workloads/leases.ts';
-export { type Bug, type Detection, type DetectOptions, detect } from './protocols/zoo/mistake.ts';
-export * from './simulation/account/index.ts';
-export type { Deed, SourceLine } from './simulation/deed.ts';
+export { type Bug, type Detection, type DetectOptions, detect } from './protocols/zoo/bug.ts';
 export { type Divergence, divergentStretch, firstDivergence, type Strand } from './simulation/divergence.ts';
 export { Violation } from './simulation/errors.ts';
 export * from './simulation/faults/index.ts';
 export { SimulatedMember } from './simulation/member.ts';
 export * from './simulation/participants/index.ts';
+export type { Deed, SourceLine } from './simulation/program-action.ts';
 export type {
   Activity,
   Answer,
@@ -105,6 +104,7 @@ export {
 } from './simulation/search/trace.ts';
 export { type Actor, type Observer, Simulation, type SimulationOptions } from './simulation/simulation.ts';
 export type { Step } from './simulation/step-log.ts';
+export * from './simulation/story/index.ts';
 export { Timeline, type TimelineOptions } from './simulation/timeline.ts';
 export * from './simulation/workloads/index.ts';
 export { type DiskFile, SimulatedDisk } from './simulation/world/disk.ts';

@@ -1,6 +1,6 @@
 import { AsyncResource } from 'node:async_hooks';
 import { promisify } from 'node:util';
-import type { Did, Host } from '../host.ts';
+import type { Did, Host } from '../runtime/host.ts';
 import { abortError, wrongType } from './errors.ts';
 
 type Callback = (...args: never[]) => void;

@@ -1,6 +1,6 @@
 /** Prints the hash of a run whose members use the network, the disk, timers and randomness, under faults. */
 import { crash, direct, network, partition, scenario, seconds } from '@polder/core/simulation';
-import { record } from '../run.ts';
+import { record } from '../runner/run.ts';
 import { program } from './program.ts';
 
 export async function hashOf(file: string, seed: number): Promise<string> {

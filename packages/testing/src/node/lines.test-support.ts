@@ -2,7 +2,7 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { direct, type FaultSource, type RunReport, scenario, seconds } from '@polder/core/simulation';
 import { temporaryDirectory } from '@polder/test-support/directories';
-import { record } from '../run.ts';
+import { record } from '../runner/run.ts';
 import { type ProgramOptions, program } from './program.ts';
 
 interface Setting {

@@ -2,7 +2,7 @@
 import real from 'node:perf_hooks';
 import type { Clock } from './clock.ts';
 import { nodeError, wrongType } from './errors.ts';
-import { type Exports, withRefusals } from './refusal.ts';
+import { type Exports, withRefusals } from './not-simulated.ts';
 
 class PerformanceEntry {
   readonly name: string;

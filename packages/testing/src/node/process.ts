@@ -6,7 +6,7 @@ import type { Clock } from './clock.ts';
 import { modeOf, pathOf } from './files/arguments.ts';
 import type { Files } from './files/files.ts';
 import type { OwnFiles } from './files/own-files.ts';
-import { type Exports, NotSimulated, refusalsOfMethods, refuse } from './refusal.ts';
+import { type Exports, NotSimulated, refusalsOfMethods, refuse } from './not-simulated.ts';
 import type { Simulator } from './simulator-global.ts';
 import { reportOf, usageOf } from './statistics.ts';
 

@@ -1,8 +1,8 @@
 import { nextTick } from 'node:process';
 import type { Answer, Control, Intent, Json } from '@polder/core/simulation';
-import { globalsOf, withRealGlobals } from '../globals.ts';
-import type { Host, Program, ProgramsOptions, States } from '../host.ts';
-import { type AsyncProtocol, checkProtocolOptions, type ProgramTypes, programs } from '../protocol.ts';
+import { globalsOf, withRealGlobals } from '../runtime/globals.ts';
+import type { Host, Program, ProgramsOptions, States } from '../runtime/host.ts';
+import { type AsyncProtocol, checkProtocolOptions, type ProgramTypes, programs } from '../runtime/protocol.ts';
 import {
   type Application,
   type Harness,
@@ -12,11 +12,11 @@ import {
 } from './modules/application.ts';
 import type { Handle } from './network/context.ts';
 import { fetchOf } from './network/fetch.ts';
-import { isLoopback, Names } from './network/names.ts';
+import { isLoopback, Names } from './network/host-names.ts';
 import { Network } from './network/network.ts';
 import { firstLineOf } from './network/segment.ts';
+import { NotSimulated } from './not-simulated.ts';
 import { type Code, Machine } from './processes/machine.ts';
-import { NotSimulated } from './refusal.ts';
 import { simulatorOf } from './simulator-global.ts';
 
 /** What a simulated client may use. */

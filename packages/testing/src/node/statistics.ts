@@ -1,7 +1,7 @@
 /** What a process can learn about its machine and its heap. The figures are constants, so that runs repeat. */
 import v8 from 'node:v8';
 import type { Clock } from './clock.ts';
-import { type Exports, refusalsOfMethods, withRefusals } from './refusal.ts';
+import { type Exports, refusalsOfMethods, withRefusals } from './not-simulated.ts';
 
 const MIB = 2 ** 20;
 const TOTAL_MEMORY = 2_048 * MIB;

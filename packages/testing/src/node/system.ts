@@ -3,10 +3,9 @@ import type { EventEmitter } from 'node:events';
 import { builtinModules, isBuiltin } from 'node:module';
 import { type Opener, openerOf } from '../databases/sqlite/connection.ts';
 import { nodeSqliteOf } from '../databases/sqlite/node-sqlite.ts';
-import { routeGlobals } from '../globals.ts';
-import type { Host } from '../host.ts';
+import { routeGlobals } from '../runtime/globals.ts';
+import type { Host } from '../runtime/host.ts';
 import { Clock, TIMER_CLASSES } from './clock.ts';
-import { compressionStreamsOf, webAssemblyOf, zlibOf } from './computing.ts';
 import { cryptoOf, webCryptoOf } from './crypto/module.ts';
 import { promisesOf } from './files/file-handle.ts';
 import { Files } from './files/files.ts';
@@ -18,6 +17,7 @@ import { interfacesOf } from './network/dns.ts';
 import { fetchOf } from './network/fetch.ts';
 import { networkModulesOf } from './network/modules.ts';
 import { webSocketOf } from './network/websocket.ts';
+import { type Exports, realModuleOf, refuse, withRefusals } from './not-simulated.ts';
 import { perfHooksOf } from './performance.ts';
 import { consoleOf, processOf, type Start, utilOf } from './process.ts';
 import { GlobalScope } from './realm/global-object.ts';
@@ -25,10 +25,10 @@ import { asyncHooksOf, diagnosticsChannelOf } from './realm/hooks.ts';
 import { INTRINSICS, interceptBuiltins, intrinsicsOf, overlayOf } from './realm/intrinsics.ts';
 import { Realm, watchBuiltins } from './realm/realm.ts';
 import { watch, watchMembers } from './realm/snapshots.ts';
-import { type Exports, realModuleOf, refuse, withRefusals } from './refusal.ts';
 import type { Simulator } from './simulator-global.ts';
 import { navigatorOf, osOf, v8Of } from './statistics.ts';
 import { ThreadPool } from './thread-pool.ts';
+import { compressionStreamsOf, webAssemblyOf, zlibOf } from './zlib-and-wasm.ts';
 
 /** Modules that only compute. All processes get the real ones, and their realms keep changes to them apart. */
 const PURE = new Set([

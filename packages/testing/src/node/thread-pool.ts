@@ -1,6 +1,6 @@
 /** Stands in for libuv's thread pool. Work is computed in the simulator's thread, and completes after a random virtual time. */
 import { AsyncResource } from 'node:async_hooks';
-import type { Host } from '../host.ts';
+import type { Host } from '../runtime/host.ts';
 
 /** Ranges in microseconds. Password hashes are slow by design, and leave time for whole requests. */
 const DURATIONS_US = { brief: [20, 500], passwordHash: [1_000, 50_000] } as const;

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { CLIENT, MS, PbftCluster } from '../../verification/protocols/pbft/by-hand.ts';
+import { CLIENT, MS, PbftCluster } from '../../verification/protocols/pbft/manual-cluster.ts';
 
 /** More than a member learns from the others within this time. */
 const REQUESTS = 120;

@@ -1,6 +1,6 @@
 /**
  * Lies for a member of a real cluster, on purpose: it executes the protocol, and changes what it sends. It signs with its own key only.
- * The simulator has members that lie worse, and together (`verification/protocols/pbft/liars.ts`).
+ * The simulator has members that lie worse, and together (`verification/protocols/pbft/byzantine.ts`).
  */
 import { ByteReader, encoded } from '../../base/bytes.ts';
 import { contentOf, encodeBatch } from '../../consensus/pbft/codec.ts';

@@ -45,7 +45,7 @@ export {
   ToldRevisions,
   type ToldRule,
   type ToldState,
-} from './revisions/told-revisions.ts';
+} from './revisions/reported-revisions.ts';
 export * from './sequential/index.ts';
 export * from './sessions/index.ts';
 export * from './transactions/index.ts';

@@ -12,8 +12,8 @@ import {
 } from './history.ts';
 import { type Columns, columnsOf } from './linearizable/columns.ts';
 import { EveryKey } from './linearizable/every-key.ts';
+import { sentenceOf, whyMaybeEarlier, whyUnknown } from './linearizable/explain.ts';
 import { KeyHistory } from './linearizable/key-history.ts';
-import { sentenceOf, whyMaybeEarlier, whyUnknown } from './linearizable/sentences.ts';
 import { assumedOf, type FirstValues, firstValueOf, modelByKey } from './models/first-value.ts';
 import { inWordsOf, isForeign, ModelInference, modelNamed } from './models/infer.ts';
 import type { Model } from './models/model.ts';

@@ -1,3 +1,4 @@
+export { type RaftSystemOptions, raftSystem } from '../protocols/raft/explorable-system.ts';
 export {
   type Exploration,
   type ExploreOptions,
@@ -9,6 +10,5 @@ export {
   type Walk,
 } from './explorer.ts';
 export type { Encoding, Goal, Model, Property } from './model.ts';
-export { type RaftSystemOptions, raftSystem } from './raft-system.ts';
 export type { ExplorableSystem, Fact, MemberView, SystemBounds, SystemView } from './system.ts';
 export { type SystemAction, SystemModel, type SystemState } from './system-model.ts';

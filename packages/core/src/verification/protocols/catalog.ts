@@ -2,21 +2,21 @@
 import { checkArgument, oneOf } from '../../base/argument-checks.ts';
 import type { ProtocolTypes } from '../simulation/protocol.ts';
 import type { Scenario } from '../simulation/search/scenario.ts';
-import { PAXOS_BUGS } from './paxos/mistakes/mistakes.ts';
+import { PAXOS_BUGS } from './paxos/bugs/bugs.ts';
 import { PAXOS_SEARCHES } from './paxos/searches.ts';
-import { PBFT_BUGS } from './pbft/mistakes/mistakes.ts';
+import { PBFT_BUGS } from './pbft/bugs/bugs.ts';
 import { PBFT_SEARCHES } from './pbft/searches.ts';
-import { BAD_DISK_BUGS } from './raft/mistakes/bad-disks.ts';
-import { DURABILITY_BUGS } from './raft/mistakes/durability.ts';
-import { ELECTION_BUGS } from './raft/mistakes/elections.ts';
-import { LEASE_BUGS } from './raft/mistakes/leases.ts';
-import { MEMBERSHIP_BUGS } from './raft/mistakes/membership.ts';
-import { REPLICATION_BUGS } from './raft/mistakes/replication.ts';
-import { SNAPSHOT_BUGS } from './raft/mistakes/snapshots.ts';
+import { BAD_DISK_BUGS } from './raft/bugs/bad-disks.ts';
+import { DURABILITY_BUGS } from './raft/bugs/durability.ts';
+import { ELECTION_BUGS } from './raft/bugs/elections.ts';
+import { LEASE_BUGS } from './raft/bugs/leases.ts';
+import { MEMBERSHIP_BUGS } from './raft/bugs/membership.ts';
+import { REPLICATION_BUGS } from './raft/bugs/replication.ts';
+import { SNAPSHOT_BUGS } from './raft/bugs/snapshots.ts';
 import { RAFT_SEARCHES } from './raft/searches.ts';
-import { REGISTER_BUGS } from './registers/mistakes/mistakes.ts';
+import { REGISTER_BUGS } from './registers/bugs/bugs.ts';
 import { REGISTER_SEARCHES } from './registers/searches.ts';
-import type { Bug } from './zoo/mistake.ts';
+import type { Bug } from './zoo/bug.ts';
 import { SEED_BUGS } from './zoo/seed/bugs.ts';
 
 /** The scenarios of `polder hunt`, by name. */

@@ -5,8 +5,8 @@
 import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import type { DiskResult, World } from '../../world/world.ts';
 import type { ExplorationBounds, ExplorationReport } from '../explore/exploration.ts';
-import type { Report } from './deed.ts';
 import type { Fault } from './faults/fault.ts';
+import type { Report } from './program-action.ts';
 import type { ResponseCounts } from './search/responses.ts';
 import type { SimulatedDisk } from './world/disk.ts';
 

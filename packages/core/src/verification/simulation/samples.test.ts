@@ -9,7 +9,7 @@ import { generalPbft } from '../protocols/pbft/searches.ts';
 import { generalRaft, raftLeases } from '../protocols/raft/searches.ts';
 import { generalRegisters } from '../protocols/registers/searches.ts';
 import { kv } from '../protocols/store/workloads/kv.ts';
-import { detect } from '../protocols/zoo/mistake.ts';
+import { detect } from '../protocols/zoo/bug.ts';
 import type { CampaignReport } from './search/search.ts';
 
 const range = { seeds: 2, from: 1_001 };

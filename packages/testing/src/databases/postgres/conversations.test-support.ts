@@ -1,7 +1,7 @@
 import { accountText, type FaultSource, scenario, seconds } from '@polder/core/simulation';
 import { program } from '../../node/program.ts';
-import { play } from '../../run.ts';
-import { tellRun } from '../../story.ts';
+import { play } from '../../runner/run.ts';
+import { tellRun } from '../../runner/story.ts';
 import type { Postgres } from './postgres.ts';
 
 export const CONVERSATIONS = new URL('conversations.fixture.mjs', import.meta.url);

@@ -5,9 +5,9 @@
  */
 import { scenario, seconds } from '@polder/core/simulation';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { Did } from '../../host.ts';
 import { program } from '../../node/program.ts';
-import { play } from '../../run.ts';
+import { play } from '../../runner/run.ts';
+import type { Did } from '../../runtime/host.ts';
 import { postgres } from './postgres.ts';
 import { hasRealServer, type RealServer, startRealServer } from './real-server.test-support.ts';
 

@@ -1,7 +1,7 @@
 import { type FaultSource, scenario, seconds } from '@polder/core/simulation';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { program } from '../../node/program.ts';
-import { run } from '../../run.ts';
+import { run } from '../../runner/run.ts';
 import { CONVERSATIONS, talking } from './conversations.test-support.ts';
 import { type Postgres, postgres } from './postgres.ts';
 

@@ -4,7 +4,7 @@
  * have another result. Its client may be waiting for one of those others, though, and clients have timeouts, so
  * every wait for the engine is bounded. In half of the runs, a short transaction of plain statements yields, too.
  */
-import type { Host } from '../../host.ts';
+import type { Host } from '../../runtime/host.ts';
 import { hasShortTimeout } from './locks.ts';
 import type { Multiplexer } from './multiplexer.ts';
 import { requiredKeys } from './plain-statements.ts';

@@ -3,8 +3,8 @@
  * engine at a time. `Scheduler` decides when another gets it, and `Multiplexer` exchanges them.
  */
 import type { Socket } from 'node:net';
-import type { Host } from '../../host.ts';
-import { NotSimulated } from '../../node/refusal.ts';
+import { NotSimulated } from '../../node/not-simulated.ts';
+import type { Host } from '../../runtime/host.ts';
 import type { Engine } from './engine.ts';
 import { advisoryHolders, CANCELLED, DEADLOCK, isDeadlocked, waitLimit } from './locks.ts';
 import { bytesOf, errorResponse, fatal, fieldsOf, identifier, type Message, message, textIn } from './messages.ts';

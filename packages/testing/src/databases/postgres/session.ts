@@ -1,6 +1,6 @@
 /** One connection: its socket, the messages that wait for the engine, and what PostgreSQL keeps for a session. */
 import type { Socket } from 'node:net';
-import type { Did } from '../../host.ts';
+import type { Did } from '../../runtime/host.ts';
 import { bytesOf, fieldsOf, type Message, message, messagesIn, textIn, valuesIn } from './messages.ts';
 import type { Settings } from './settings.ts';
 

@@ -1,5 +1,5 @@
 /** What a command is, and how commands read their arguments. Errors have the words that Redis 7.0 has. */
-import { NotSimulated } from '../../node/refusal.ts';
+import { NotSimulated } from '../../node/not-simulated.ts';
 import type { Database, Kind } from './database.ts';
 import { fail, type Reply } from './resp.ts';
 

@@ -2,7 +2,7 @@
  * The native addon of better-sqlite3. The package's own JavaScript runs unchanged on top of it: it checks options, and
  * has `transaction` and `pragma`.
  */
-import { NotSimulated } from '../../node/refusal.ts';
+import { NotSimulated } from '../../node/not-simulated.ts';
 import { Connection, leftOut, OPEN, type Opener, type Statement, storable, type Value } from './connection.ts';
 import { codeNameOf } from './result-codes.ts';
 

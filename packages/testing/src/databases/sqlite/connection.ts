@@ -1,9 +1,9 @@
 /** A connection to SQLite and its statements, as far as the drivers have them in common. */
 import { posix } from 'node:path';
-import type { Did, Host } from '../../host.ts';
 import type { Kernel } from '../../node/files/kernel.ts';
 import type { Context } from '../../node/network/context.ts';
-import { NotSimulated } from '../../node/refusal.ts';
+import { NotSimulated } from '../../node/not-simulated.ts';
+import type { Did, Host } from '../../runtime/host.ts';
 import type { Engine } from './engine.ts';
 import { type Caller, type User, Vfs } from './vfs.ts';
 

@@ -5,7 +5,7 @@
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { PolderError } from '@polder/core';
-import { NotSimulated } from '../../node/refusal.ts';
+import { NotSimulated } from '../../node/not-simulated.ts';
 
 const PACKAGE = '@sqlite.org/sqlite-wasm';
 /** The imports and exports of the binary are no public interface, so only this version fits. */

@@ -1,7 +1,7 @@
 /** The module `node:sqlite`. */
 import { fileURLToPath } from 'node:url';
 import { nodeError } from '../../node/errors.ts';
-import { type Exports, NotSimulated } from '../../node/refusal.ts';
+import { type Exports, NotSimulated } from '../../node/not-simulated.ts';
 import { Connection, type Definition, OPEN, type Opener, type Statement, storable, type Value } from './connection.ts';
 
 const ERROR_RANGE = 25;

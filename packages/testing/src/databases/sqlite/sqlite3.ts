@@ -4,9 +4,9 @@
  */
 import { AsyncResource } from 'node:async_hooks';
 import type { EventEmitter } from 'node:events';
-import type { Host } from '../../host.ts';
-import { NotSimulated } from '../../node/refusal.ts';
+import { NotSimulated } from '../../node/not-simulated.ts';
 import type { ThreadPool } from '../../node/thread-pool.ts';
+import type { Host } from '../../runtime/host.ts';
 import { type Statement as Compiled, Connection, OPEN, type Opener, type Value } from './connection.ts';
 import { codeNameOf, PRIMARY_CODES } from './result-codes.ts';
 

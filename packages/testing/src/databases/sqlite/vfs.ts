@@ -5,9 +5,9 @@
  */
 import { constants } from 'node:fs';
 import { posix } from 'node:path';
-import type { Host } from '../../host.ts';
 import type { Kernel } from '../../node/files/kernel.ts';
-import { NotSimulated } from '../../node/refusal.ts';
+import { NotSimulated } from '../../node/not-simulated.ts';
+import type { Host } from '../../runtime/host.ts';
 import { Engine } from './engine.ts';
 
 const [OK, BUSY, NOT_FOUND, FULL, CANNOT_OPEN] = [0, 5, 12, 13, 14];

@@ -9,7 +9,7 @@ import { promisify } from 'node:util';
 import { scenario, seconds } from '@polder/core/simulation';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { beforeAll, expect, it } from 'vitest';
-import { play } from '../../run.ts';
+import { play } from '../../runner/run.ts';
 import { program } from '../program.ts';
 
 /**

@@ -3,9 +3,9 @@
  * that use them are done here, with values from the seed. The results are valid, and offer no security.
  */
 import crypto, { KeyObject } from 'node:crypto';
-import type { Host } from '../../host.ts';
+import type { Host } from '../../runtime/host.ts';
 import { nodeError } from '../errors.ts';
-import { NotSimulated } from '../refusal.ts';
+import { NotSimulated } from '../not-simulated.ts';
 import { randomBuffer } from './random.ts';
 
 const { RSA_NO_PADDING, RSA_PKCS1_OAEP_PADDING, RSA_PKCS1_PADDING, RSA_PKCS1_PSS_PADDING } = crypto.constants;

@@ -2,9 +2,9 @@
 import real from 'node:crypto';
 import { Writable } from 'node:stream';
 import { promisify } from 'node:util';
-import type { Host } from '../../host.ts';
+import type { Host } from '../../runtime/host.ts';
 import { integerOf } from '../files/arguments.ts';
-import { type Exports, withRefusals } from '../refusal.ts';
+import { type Exports, withRefusals } from '../not-simulated.ts';
 import type { ThreadPool, WorkKind } from '../thread-pool.ts';
 import { generatePoint, generatePrivateKey, type KeyPairOptions, publicEncrypt, sign } from './asymmetric.ts';
 import { fillRandom, formatUuid, randomBuffer } from './random.ts';

@@ -1,4 +1,4 @@
-import type { Host } from '../../host.ts';
+import type { Host } from '../../runtime/host.ts';
 
 /** Fills a view with bytes that depend on the seed. */
 export function fillRandom<T extends ArrayBufferView>(host: Host, view: T): T {

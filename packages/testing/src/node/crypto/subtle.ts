@@ -1,9 +1,9 @@
 /** `crypto.subtle`. Node runs it on the real thread pool, so it is rebuilt here from the synchronous functions. */
 import crypto, { KeyObject, type webcrypto } from 'node:crypto';
 import { types } from 'node:util';
-import type { Host } from '../../host.ts';
+import type { Host } from '../../runtime/host.ts';
 import { wrongType } from '../errors.ts';
-import { type Exports, NotSimulated, refusalsOfMethods } from '../refusal.ts';
+import { type Exports, NotSimulated, refusalsOfMethods } from '../not-simulated.ts';
 import type { ThreadPool } from '../thread-pool.ts';
 import { digest, generatePrivateKey, publicEncrypt, sign, toBigInt, toBytes } from './asymmetric.ts';
 import { randomBuffer } from './random.ts';

@@ -3,7 +3,7 @@ import { isUtf8 } from 'node:buffer';
 import { constants } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { abortError, outOfRange, wrongType, wrongValue } from '../errors.ts';
-import { NotSimulated } from '../refusal.ts';
+import { NotSimulated } from '../not-simulated.ts';
 
 const { O_APPEND, O_CREAT, O_EXCL, O_RDWR, O_SYNC, O_TRUNC, O_WRONLY } = constants;
 const INT32_MAX = 2 ** 31 - 1;

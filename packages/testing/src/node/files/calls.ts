@@ -5,9 +5,9 @@
 import { constants, type Dirent } from 'node:fs';
 import { posix } from 'node:path';
 import type { DiskOperation, DiskResult } from '@polder/core';
-import type { Host } from '../../host.ts';
+import type { Host } from '../../runtime/host.ts';
 import { fileError, nodeError, wrongType, wrongValue } from '../errors.ts';
-import { NotSimulated } from '../refusal.ts';
+import { NotSimulated } from '../not-simulated.ts';
 import {
   booleanOf,
   bytesOf,

@@ -4,7 +4,7 @@ import { constants, ReadStream, WriteStream } from 'node:fs';
 import { createInterface, type Interface } from 'node:readline';
 import { Readable } from 'node:stream';
 import type { Context } from '../network/context.ts';
-import { type Exports, withRefusals } from '../refusal.ts';
+import { type Exports, withRefusals } from '../not-simulated.ts';
 import { checkSignal, optionsOf } from './arguments.ts';
 import { BY_PATH } from './calls.ts';
 import type { Files } from './files.ts';

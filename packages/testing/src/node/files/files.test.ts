@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { type Fault, scenario } from '@polder/core/simulation';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { describe, expect, it } from 'vitest';
-import { play } from '../../run.ts';
+import { play } from '../../runner/run.ts';
 import { linesOf } from '../lines.test-support.ts';
 import { program } from '../program.ts';
 

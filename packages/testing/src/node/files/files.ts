@@ -1,5 +1,5 @@
 import type { DiskOperation, DiskResult } from '@polder/core';
-import type { Did, Host } from '../../host.ts';
+import type { Did, Host } from '../../runtime/host.ts';
 import { CALLS, type Call, type Steps } from './calls.ts';
 import { Kernel } from './kernel.ts';
 import type { OwnFiles } from './own-files.ts';

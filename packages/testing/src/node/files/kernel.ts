@@ -2,9 +2,9 @@ import { constants } from 'node:fs';
 import { posix } from 'node:path';
 import type { DiskOperation, DiskResult } from '@polder/core';
 import type { SimulatedDisk } from '@polder/core/simulation';
-import type { Did, Host } from '../../host.ts';
+import type { Did, Host } from '../../runtime/host.ts';
 import { fileError } from '../errors.ts';
-import { NotSimulated } from '../refusal.ts';
+import { NotSimulated } from '../not-simulated.ts';
 import { isInside, type OwnFiles } from './own-files.ts';
 import { type Attributes, type Entry, Tree } from './tree.ts';
 

@@ -3,7 +3,7 @@ import * as real from 'node:fs';
 import { promisify } from 'node:util';
 import { nodeError, wrongType } from '../errors.ts';
 import type { Context } from '../network/context.ts';
-import { type Exports, withRefusals } from '../refusal.ts';
+import { type Exports, withRefusals } from '../not-simulated.ts';
 import { optionsOf, pathOf } from './arguments.ts';
 import { CALLS } from './calls.ts';
 import { FileHandle, withBuffer } from './file-handle.ts';

@@ -1,7 +1,7 @@
 /** The functions of `node:path` and `node:url` that ask for the working directory. */
 import path from 'node:path';
 import url from 'node:url';
-import type { Exports } from '../refusal.ts';
+import type { Exports } from '../not-simulated.ts';
 
 export function pathModuleOf(cwd: () => string): Exports {
   const resolve = (...parts: string[]): string => path.posix.resolve(cwd(), ...parts);

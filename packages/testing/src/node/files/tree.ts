@@ -1,6 +1,6 @@
 import { posix } from 'node:path';
 import type { DiskFile, SimulatedDisk } from '@polder/core/simulation';
-import type { Host } from '../../host.ts';
+import type { Host } from '../../runtime/host.ts';
 import { isInside, type OwnFiles } from './own-files.ts';
 
 /** A file or directory. */

@@ -5,7 +5,7 @@ import type { Stats } from 'node:fs';
 import { posix } from 'node:path';
 import { fileError, wrongType } from '../errors.ts';
 import type { Context, Handle } from '../network/context.ts';
-import type { Exports } from '../refusal.ts';
+import type { Exports } from '../not-simulated.ts';
 import { checkSignal, encoded, optionsOf, pathOf } from './arguments.ts';
 import type { ChangeListener, Kernel } from './kernel.ts';
 import { isInside } from './own-files.ts';

@@ -6,7 +6,7 @@ import { promisify } from 'node:util';
 import { scenario, seconds } from '@polder/core/simulation';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { describe, expect, it } from 'vitest';
-import { play } from '../../run.ts';
+import { play } from '../../runner/run.ts';
 import { type ProgramOptions, program } from '../program.ts';
 
 /** Runs the first file twice, and returns its lines and the violation. `options` gets the project's folder. */

@@ -4,7 +4,7 @@
  */
 import { builtinModules, isBuiltin } from 'node:module';
 import { dirname, join } from 'node:path';
-import { refuse, withRefusals } from '../refusal.ts';
+import { refuse, withRefusals } from '../not-simulated.ts';
 
 /** The `module` of CommonJS. */
 export interface Module {

@@ -1,6 +1,6 @@
 /** Decides what a specifier means, after the option `replace` and the simulator's own stand-ins. */
 import { isBuiltin } from 'node:module';
-import { addonStandIn } from '../stand-ins/addons.ts';
+import { addonStandIn } from '../stubs/addons.ts';
 import type { Loader } from './loader.ts';
 import type { ResolveKind, Sources } from './sources.ts';
 

@@ -1,5 +1,5 @@
 import { systemError } from './error.ts';
-import type { Endpoint } from './names.ts';
+import type { Endpoint } from './host-names.ts';
 import type { Segment } from './segment.ts';
 
 /** As on Linux: the first repetition, and how long an acknowledgement waits for data that can carry it. */

@@ -1,9 +1,9 @@
 /** The contract between a simulated process and the sockets, servers and channels that it opens. */
 import { AsyncResource } from 'node:async_hooks';
 import type { Server } from 'node:net';
-import type { Host } from '../../host.ts';
-import { NotSimulated } from '../refusal.ts';
-import type { Endpoint } from './names.ts';
+import type { Host } from '../../runtime/host.ts';
+import { NotSimulated } from '../not-simulated.ts';
+import type { Endpoint } from './host-names.ts';
 import type { Network } from './network.ts';
 
 /** Something that a process has open. It adds itself to `handles` when it opens, and removes itself when it closes. */

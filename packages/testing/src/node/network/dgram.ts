@@ -1,11 +1,11 @@
 /** `node:dgram`. Each datagram is one frame, which the network may lose, repeat and reorder. */
 import { EventEmitter } from 'node:events';
 import { nodeError } from '../errors.ts';
-import { NotSimulated } from '../refusal.ts';
+import { NotSimulated } from '../not-simulated.ts';
 import { type Context, callbackIn, type Handle, wakeOf } from './context.ts';
 import { soon } from './dns.ts';
 import { checkedPort, lookupError, refuseOptions, systemError } from './error.ts';
-import { described, type Endpoint } from './names.ts';
+import { described, type Endpoint } from './host-names.ts';
 import { isBroadcast, isMulticast, type Receiver } from './network.ts';
 import { standsFor } from './server.ts';
 

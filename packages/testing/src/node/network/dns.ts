@@ -2,7 +2,7 @@
 import { isIP } from 'node:net';
 import { promisify } from 'node:util';
 import { nodeError } from '../errors.ts';
-import { type Exports, withRefusals } from '../refusal.ts';
+import { type Exports, withRefusals } from '../not-simulated.ts';
 import { type Context, callbackIn, wakeOf } from './context.ts';
 import { lookupError } from './error.ts';
 

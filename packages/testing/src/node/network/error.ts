@@ -1,7 +1,7 @@
 /** Errors with the messages and fields that Node gives them on Linux. Programs decide by these what to do next. */
 import { nodeError } from '../errors.ts';
-import { NotSimulated } from '../refusal.ts';
-import type { Endpoint } from './names.ts';
+import { NotSimulated } from '../not-simulated.ts';
+import type { Endpoint } from './host-names.ts';
 
 const NUMBERS = {
   EACCES: -13,

@@ -3,11 +3,11 @@ import * as http from 'node:http';
 import { Readable } from 'node:stream';
 import * as zlib from 'node:zlib';
 import { nodeError } from '../errors.ts';
-import { NotSimulated } from '../refusal.ts';
-import { Answer } from './answer.ts';
+import { NotSimulated } from '../not-simulated.ts';
 import type { Context } from './context.ts';
 import { refuseOptions } from './error.ts';
 import { agentClassOf, type Scheme } from './http.ts';
+import { Answer } from './response.ts';
 
 const REDIRECTS = [301, 302, 303, 307, 308];
 const REDIRECTS_MAX = 20;

@@ -3,7 +3,7 @@ import * as http from 'node:http';
 import type { Server as NetServer } from 'node:net';
 import { urlToHttpOptions } from 'node:url';
 import { nodeError } from '../errors.ts';
-import { type Exports, withRefusals } from '../refusal.ts';
+import { type Exports, withRefusals } from '../not-simulated.ts';
 import { type Context, callbackIn, optionsIn } from './context.ts';
 import { refuseOptions } from './error.ts';
 import { serverClassOf, standsFor } from './server.ts';

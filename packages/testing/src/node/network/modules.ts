@@ -1,4 +1,4 @@
-import { type Exports, withRefusals } from '../refusal.ts';
+import { type Exports, withRefusals } from '../not-simulated.ts';
 import type { Context } from './context.ts';
 import { dgramOf } from './dgram.ts';
 import { dnsOf } from './dns.ts';

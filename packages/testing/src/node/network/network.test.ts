@@ -1,10 +1,10 @@
 /** What programs see of the network: byte streams and HTTP, while frames get lost, late, repeated and out of order. */
 import { type FaultSource, network, partition, seconds } from '@polder/core/simulation';
 import { describe, expect, it } from 'vitest';
-import type { Host } from '../../host.ts';
+import type { Host } from '../../runtime/host.ts';
 import { linesOf } from '../lines.test-support.ts';
 import type { Connection } from './connection.ts';
-import { Names } from './names.ts';
+import { Names } from './host-names.ts';
 import { Network } from './network.ts';
 
 const stormy = { members: 2, troubleUs: seconds(12), faults: [network.any(), partition()] };

@@ -1,8 +1,8 @@
 import { isIP } from 'node:net';
-import type { Host } from '../../host.ts';
+import type { Host } from '../../runtime/host.ts';
 import { Connection, type Ends, type Wire } from './connection.ts';
 import { systemError } from './error.ts';
-import { addressOf, type Endpoint, isLoopback, type Names, NO_PORT } from './names.ts';
+import { addressOf, type Endpoint, isLoopback, type Names, NO_PORT } from './host-names.ts';
 import { decodeSegment, encodeSegment, type Segment } from './segment.ts';
 
 export const LOOPBACK_US = 10;

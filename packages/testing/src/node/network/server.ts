@@ -7,7 +7,7 @@ import { nodeError } from '../errors.ts';
 import type { Connection } from './connection.ts';
 import { type Context, callable, callbackIn, type Handle, wakeOf } from './context.ts';
 import { checkedPort, lookupError, refuseOptions } from './error.ts';
-import { described, type Endpoint, NO_PORT } from './names.ts';
+import { described, type Endpoint, NO_PORT } from './host-names.ts';
 import { type ConnectOptions, connected, Socket, type SocketOptions, targetIn } from './socket.ts';
 
 const REFUSED = {

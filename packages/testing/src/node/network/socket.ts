@@ -1,11 +1,11 @@
 import { isIP, type LookupFunction } from 'node:net';
 import { addAbortSignal, Duplex } from 'node:stream';
 import { nodeError } from '../errors.ts';
-import { NotSimulated } from '../refusal.ts';
+import { NotSimulated } from '../not-simulated.ts';
 import type { Connection } from './connection.ts';
 import { type Context, callbackIn, type Handle, type Wake, wakeOf } from './context.ts';
 import { checkedPort, lookupError, refuseOptions, systemError } from './error.ts';
-import { described, type Endpoint, NO_PORT } from './names.ts';
+import { described, type Endpoint, NO_PORT } from './host-names.ts';
 import { LOOPBACK_US } from './network.ts';
 
 /** Linux's silence before the first probe, if the program names none. */

@@ -6,7 +6,7 @@
 import type { EventEmitter } from 'node:events';
 import * as net from 'node:net';
 import { nodeError } from '../errors.ts';
-import { NotSimulated } from '../refusal.ts';
+import { NotSimulated } from '../not-simulated.ts';
 import { type Context, callbackIn, optionsIn } from './context.ts';
 import { refuseOptions } from './error.ts';
 import { serverClassOf, standsFor } from './server.ts';

@@ -1,7 +1,7 @@
 /** `node:cluster`: workers are child processes whose servers share their ports, and get connections in turn. */
 import { EventEmitter } from 'node:events';
 import type { Server } from 'node:net';
-import { NO_PORT } from '../network/names.ts';
+import { NO_PORT } from '../network/host-names.ts';
 import { ChildProcess, envOf, type ForkOptions } from './fork.ts';
 import type { Running } from './machine.ts';
 

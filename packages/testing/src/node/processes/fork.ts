@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { nodeError } from '../errors.ts';
 import { callbackIn, type Handle, optionsIn, wakeOf } from '../network/context.ts';
 import { refuseOptions } from '../network/error.ts';
-import { type Exports, NotSimulated, withRefusals } from '../refusal.ts';
+import { type Exports, NotSimulated, withRefusals } from '../not-simulated.ts';
 import type { Code, Exit, Running } from './machine.ts';
 
 const STOPPING = ['SIGSTOP', 'SIGTSTP', 'SIGTTIN', 'SIGTTOU'];

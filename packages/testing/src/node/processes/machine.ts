@@ -4,13 +4,13 @@
  */
 import type { EventEmitter } from 'node:events';
 import { constants } from 'node:os';
-import type { Host, UncaughtEvent } from '../../host.ts';
+import type { Host, UncaughtEvent } from '../../runtime/host.ts';
 import { nodeError } from '../errors.ts';
 import type { Context, Handle } from '../network/context.ts';
 import type { Network } from '../network/network.ts';
+import { type Exports, NotSimulated } from '../not-simulated.ts';
 import type { Start } from '../process.ts';
 import { Realm } from '../realm/realm.ts';
-import { type Exports, NotSimulated } from '../refusal.ts';
 import { type System, systemOf } from '../system.ts';
 import { clusterOf } from './cluster.ts';
 import { childProcessOf, signalOf } from './fork.ts';

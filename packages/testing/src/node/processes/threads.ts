@@ -5,7 +5,7 @@
 import { EventEmitter } from 'node:events';
 import { type Handle, wakeOf } from '../network/context.ts';
 import { refuseOptions } from '../network/error.ts';
-import { type Exports, withRefusals } from '../refusal.ts';
+import { type Exports, withRefusals } from '../not-simulated.ts';
 import { codeAt, envOf, refuseFlags } from './fork.ts';
 import type { Running } from './machine.ts';
 

@@ -1,4 +1,4 @@
-import type { Exports } from '../refusal.ts';
+import type { Exports } from '../not-simulated.ts';
 import type { Realm } from './realm.ts';
 
 /** The enumerable globals of Node itself. All others were assigned by code of the real process. */

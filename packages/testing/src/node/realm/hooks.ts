@@ -2,7 +2,7 @@
 import asyncHooks from 'node:async_hooks';
 import channels from 'node:diagnostics_channel';
 import { wrongType } from '../errors.ts';
-import type { Exports } from '../refusal.ts';
+import type { Exports } from '../not-simulated.ts';
 import { currentRealm, type Realm } from './realm.ts';
 
 type Name = string | symbol;

@@ -1,7 +1,7 @@
 /** The parts of the language and of the web platform through which a program could reach real time or randomness. */
-import type { Host } from '../../host.ts';
+import type { Host } from '../../runtime/host.ts';
 import type { Clock } from '../clock.ts';
-import { type Exports, NotSimulated } from '../refusal.ts';
+import { type Exports, NotSimulated } from '../not-simulated.ts';
 import { COMPILERS, currentRealm, interceptDefinition, type Realm } from './realm.ts';
 import { isWatched } from './snapshots.ts';
 

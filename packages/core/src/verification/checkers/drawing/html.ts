@@ -4,11 +4,11 @@ import { type Chart, ChartBuilder, type ChartSpan, type ChartTone } from '../../
 import { chartSvg, escapeMarkup } from '../../../clocks/chart-drawing.ts';
 import { checkHistoryDrawing } from '../arguments.ts';
 import { clientOf } from '../history.ts';
+import { clientLabel, durationWords, millisecondsOf, plural, printable, sentenceOf } from './describe.ts';
 import { type Excerpt, excerptOf } from './excerpt.ts';
 import type { DrawnOperation, FaultKind, FaultSpan, HistoryDrawing } from './history-drawing.ts';
 import { drawSpaceTimeSvg } from './space-time.ts';
 import { drawText } from './text.ts';
-import { clientLabel, durationWords, millisecondsOf, plural, printable, sentenceOf } from './words.ts';
 
 const DEFAULT_MAX_OPERATIONS = 300;
 const LONGEST_LISTED_ORDER = 200;

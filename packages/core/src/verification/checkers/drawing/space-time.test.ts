@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { columnsOf } from './describe.ts';
 import {
   type DrawnMessage,
   drawSpaceTimeSvg,
@@ -6,7 +7,6 @@ import {
   type MemberChange,
   type SpaceTimeDrawing,
 } from './space-time.ts';
-import { columnsOf } from './words.ts';
 
 const message = (from: number, to: number, sentUs: number, receivedUs: number | null, label: string): DrawnMessage => {
   return { from, to, sentUs, receivedUs, label };

@@ -4,7 +4,7 @@ import { checkArgument } from '../../../base/argument-checks.ts';
 import { type Chart, ChartBuilder, type ChartSpan, type ChartTone } from '../../../clocks/chart.ts';
 import { chartSvg, chartText, type Strokes } from '../../../clocks/chart-drawing.ts';
 import { ARRAY, WIDTH } from '../arguments.ts';
-import { ascii, columnsOf, cut, durationWords, pad, plural, printable } from './words.ts';
+import { ascii, columnsOf, cut, durationWords, pad, plural, printable } from './describe.ts';
 
 /** How a member's lane looks. */
 export type MemberState = 'follower' | 'candidate' | 'leader' | 'down' | 'paused';

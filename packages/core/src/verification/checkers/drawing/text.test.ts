@@ -1,9 +1,9 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { columnsOf } from './describe.ts';
 import type { HistoryDrawing } from './history-drawing.ts';
 import { operation, sequence } from './operations.test-support.ts';
 import { drawText } from './text.ts';
-import { columnsOf } from './words.ts';
 
 const stale = operation(1, 'read', 1, 8, 9);
 

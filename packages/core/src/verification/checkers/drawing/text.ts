@@ -1,7 +1,5 @@
 import { checkArgument } from '../../../base/argument-checks.ts';
 import { checkHistoryDrawing, WIDTH } from '../arguments.ts';
-import { type Excerpt, excerptOf } from './excerpt.ts';
-import type { DrawnOperation, FaultSpan, HistoryDrawing, LeaderSpan } from './history-drawing.ts';
 import {
   ascii,
   clientLabel,
@@ -14,7 +12,9 @@ import {
   sentenceOf,
   wordsOf,
   wrap,
-} from './words.ts';
+} from './describe.ts';
+import { type Excerpt, excerptOf } from './excerpt.ts';
+import type { DrawnOperation, FaultSpan, HistoryDrawing, LeaderSpan } from './history-drawing.ts';
 
 /** A drawing of a history, with options for text. */
 export interface TextDrawing extends HistoryDrawing {

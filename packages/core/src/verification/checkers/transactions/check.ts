@@ -3,6 +3,7 @@ import { checkOperations, POSITIVE } from '../arguments.ts';
 import { inInvocationOrder, type RecordedOperation, shown, verdictOf } from '../recorded.ts';
 import { findCycles } from './cycles.ts';
 import { Dependencies } from './dependencies.ts';
+import { keyShown, nameOf } from './describe.ts';
 import { Findings } from './findings.ts';
 import { ListAnalysis } from './list-append.ts';
 import { findLostUpdates } from './lost-updates.ts';
@@ -11,7 +12,6 @@ import { INITIAL, parseTransactions, type TransactionHistory } from './parse.ts'
 import { RegisterAnalysis } from './register.ts';
 import { addProcessOrder, addRealtimeOrder } from './time-order.ts';
 import { addVersionOrder } from './version-order.ts';
-import { keyShown, nameOf } from './words.ts';
 
 /** Options of `checkTransactions`. */
 export interface TransactionOptions {

@@ -2,9 +2,9 @@ import { assert, defined } from '../../../base/assert.ts';
 import type { Edge } from '../graph/digraph.ts';
 import { canonical, clientOf } from '../history.ts';
 import { LABELS, RW_IN_TIME, WW_IN_TIME } from './dependencies.ts';
+import { elementShown, keyShown } from './describe.ts';
 import type { Anomaly, Dependency, DependencyType, Transaction, TransactionViolation } from './model.ts';
 import { INITIAL, type Interned, type TransactionHistory } from './parse.ts';
-import { elementShown, keyShown } from './words.ts';
 
 const DEPENDENCY_TYPES: readonly DependencyType[] = ['ww', 'wr', 'rw', 'process', 'realtime'];
 

@@ -1,8 +1,8 @@
 import type { Dependencies, Update } from './dependencies.ts';
+import { alone, elementShown, keyShown, listShown, nameOf, readShown, writeShown } from './describe.ts';
 import type { Findings } from './findings.ts';
 import type { Transaction } from './model.ts';
 import { INITIAL, type Interned, NOBODY, type TransactionHistory } from './parse.ts';
-import { alone, elementShown, keyShown, listShown, nameOf, readShown, writeShown } from './words.ts';
 
 interface ListRead {
   readonly transaction: Transaction;

@@ -1,8 +1,8 @@
 import type { Update } from './dependencies.ts';
+import { alone, elementShown, keyShown, nameOf } from './describe.ts';
 import type { Findings } from './findings.ts';
 import type { Transaction } from './model.ts';
 import { INITIAL, type Interned } from './parse.ts';
-import { alone, elementShown, keyShown, nameOf } from './words.ts';
 
 /** Finds lost updates: two committed transactions that read the same version of a key and both wrote the key. */
 export function findLostUpdates(updates: readonly Update[], interned: Interned, findings: Findings): void {

@@ -1,9 +1,9 @@
 import { addTo } from '../add-to.ts';
 import type { Dependencies, Update } from './dependencies.ts';
+import { alone, elementShown, keyShown, nameOf, readShown, writeShown } from './describe.ts';
 import type { Findings } from './findings.ts';
 import type { Transaction } from './model.ts';
 import { INITIAL, type Interned, NOBODY, type TransactionHistory } from './parse.ts';
-import { alone, elementShown, keyShown, nameOf, readShown, writeShown } from './words.ts';
 
 interface RegisterKey {
   readonly key: number;

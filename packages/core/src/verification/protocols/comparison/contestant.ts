@@ -3,10 +3,10 @@ import { utf8 } from '../../../base/bytes.ts';
 import { DEFAULT_TIMING } from '../../../consensus/timing.ts';
 import { pbftShape } from '../../../driver/pbft/driver.ts';
 import type { Protocol, ProtocolTypes } from '../../simulation/protocol.ts';
-import { paxos } from '../paxos/study.ts';
+import { paxos } from '../paxos/protocol.ts';
 import { pbftStore } from '../pbft/replicated-store.ts';
-import { raft } from '../raft/study.ts';
-import { registers } from '../registers/study.ts';
+import { raft } from '../raft/protocol.ts';
+import { registers } from '../registers/protocol.ts';
 import type { RegistersTypes } from '../registers/types.ts';
 import type { StoreRequest } from '../store/types.ts';
 

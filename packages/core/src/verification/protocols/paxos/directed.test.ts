@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { text, utf8 } from '../../../base/bytes.ts';
 import type { PaxosMessage } from '../../../consensus/paxos/index.ts';
 import { SMALL } from '../store/types.ts';
-import { PaxosCluster, type PaxosClusterOptions } from './study.ts';
+import { PaxosCluster, type PaxosClusterOptions } from './protocol.ts';
 
 const put = (value: string) => ({ type: 'put', key: utf8('k'), value: utf8(value) }) as const;
 const SLOW = { minLatencyUs: 2_000, maxLatencyUs: 6_000 };

@@ -23,7 +23,7 @@ import {
 } from '../store/searches.ts';
 import { SMALL, type StoreTypes } from '../store/types.ts';
 import { kv } from '../store/workloads/kv.ts';
-import { type PaxosSimulationOptions, paxos } from './study.ts';
+import { type PaxosSimulationOptions, paxos } from './protocol.ts';
 
 const membersOf =
   (options: PaxosSimulationOptions): Create =>

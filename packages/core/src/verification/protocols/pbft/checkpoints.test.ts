@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { Checkpoint, Vote } from '../../../consensus/pbft/index.ts';
-import { CLIENT, MS, PbftCluster } from './by-hand.ts';
+import { CLIENT, MS, PbftCluster } from './manual-cluster.ts';
 
 function writes(four: PbftCluster, from: number, to: number): void {
   for (let i = from; i <= to; i++) {

@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { text, utf8 } from '../../../base/bytes.ts';
 import { contentOf } from '../../../consensus/pbft/codec.ts';
 import { PbftClient, type Reply, type Request } from '../../../consensus/pbft/index.ts';
-import { CLIENT, MS } from './by-hand.ts';
 import { sealsOf } from './frames.ts';
+import { CLIENT, MS } from './manual-cluster.ts';
 
 function newClient() {
   const sent: { to: number; request: Request }[] = [];

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { Violation } from '../../simulation/errors.ts';
 import { Simulation } from '../../simulation/simulation.ts';
-import { pbft } from './study.ts';
+import { pbft } from './protocol.ts';
 import type { PbftTypes } from './types.ts';
 
 const SECOND = 1_000_000;

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { PbftMessage, Vote } from '../../../consensus/pbft/index.ts';
-import { CLIENT, MS, PbftCluster } from './by-hand.ts';
+import { CLIENT, MS, PbftCluster } from './manual-cluster.ts';
 
 /** What liar `member` proposes, truly signed. */
 function proposal(four: PbftCluster, member: number, view: number, sequence: number, values: readonly number[]) {

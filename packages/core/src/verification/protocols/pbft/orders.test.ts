@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { contentOf } from '../../../consensus/pbft/codec.ts';
 import type { PbftMessage } from '../../../consensus/pbft/index.ts';
-import { CLIENT, MS, PbftCluster } from './by-hand.ts';
 import { sealsOf } from './frames.ts';
+import { CLIENT, MS, PbftCluster } from './manual-cluster.ts';
 import { operationOf } from './register-store.ts';
 
 const isCommit = (_: number, __: number, { type }: PbftMessage): boolean => type === 'commit';

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { CLIENT, MS, PbftCluster } from './by-hand.ts';
+import { CLIENT, MS, PbftCluster } from './manual-cluster.ts';
 
 describe('PBFT, slow primaries', () => {
   let four: PbftCluster;

@@ -6,9 +6,9 @@ import type { DiskResult, World } from '../../../world/world.ts';
 import type { Answer, Control, Environment, Process } from '../../simulation/protocol.ts';
 import type { Intent } from '../../simulation/workloads/workload.ts';
 import type { DiskPath } from '../store/sabotage.ts';
+import { Equivocator, Liar } from './byzantine.ts';
 import { encodedMessage, replyIn, sealsOf } from './frames.ts';
 import type { PbftInvariants } from './invariants.ts';
-import { Equivocator, Liar } from './liars.ts';
 import { answerOf, intentOf, operationOf, RegisterStore } from './register-store.ts';
 import { type PbftSimulationOptions, type PbftStatusOfMember, QUICK_PBFT, SMALL_PBFT } from './types.ts';
 

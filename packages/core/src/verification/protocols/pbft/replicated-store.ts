@@ -16,14 +16,14 @@ import {
 import type { DiskResult, World } from '../../../world/world.ts';
 import { checkProtocolArguments } from '../../simulation/argument-kinds.ts';
 import type { Control, Environment, Process, Protocol } from '../../simulation/protocol.ts';
-import { LeasePromises } from '../store/lease-promises.ts';
+import { LeasePromises } from '../store/lease-invariants.ts';
 import { WrappedStateMachine } from '../store/observed.ts';
 import { answerOf, encodeStoreRequest, lost, StoreRequests } from '../store/requests.ts';
 import type { StoreOutcome, StoreRequest } from '../store/types.ts';
+import { Liar } from './byzantine.ts';
 import { PBFT_FRAMES, sealsOf } from './frames.ts';
 import type { PbftInvariants } from './invariants.ts';
-import { Liar } from './liars.ts';
-import { PbftRun, readablePbft } from './study.ts';
+import { PbftRun, readablePbft } from './protocol.ts';
 import { type PbftSimulationOptions, type PbftStatusOfMember, SMALL_PBFT } from './types.ts';
 
 /** The types of requests, outcomes and status of members that replicate the key-value store by PBFT. */

@@ -11,8 +11,8 @@ import { counted, milliseconds, type ScenarioOptions, seconds } from '../../simu
 import { direct, type Intent, type Workload } from '../../simulation/workloads/workload.ts';
 import { kv } from '../store/workloads/kv.ts';
 import { withLeases } from '../store/workloads/leases.ts';
+import { pbft } from './protocol.ts';
 import { type PbftStoreTypes, pbftStore } from './replicated-store.ts';
-import { pbft } from './study.ts';
 import type { PbftSimulationOptions, PbftTypes } from './types.ts';
 
 /** One of this many seeds has seven members, because the others catch five times as many mistakes with equal work. */

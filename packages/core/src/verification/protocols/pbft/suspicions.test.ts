@@ -3,7 +3,7 @@ import type { PbftMessage, Suspicion } from '../../../consensus/pbft/message.ts'
 import { scenario } from '../../simulation/search/scenario.ts';
 import { seconds } from '../../simulation/search/spec.ts';
 import { kv } from '../store/workloads/kv.ts';
-import { CLIENT, MS, PbftCluster } from './by-hand.ts';
+import { CLIENT, MS, PbftCluster } from './manual-cluster.ts';
 import { type PbftStoreTypes, pbftStore } from './replicated-store.ts';
 import { closedConnections } from './searches.ts';
 

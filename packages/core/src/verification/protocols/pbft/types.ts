@@ -3,7 +3,7 @@ import type { Timing } from '../../../consensus/timing.ts';
 import type { PbftHostStatus } from '../../../driver/pbft/host.ts';
 import type { Answer } from '../../simulation/protocol.ts';
 import type { Intent } from '../../simulation/workloads/workload.ts';
-import type { RaftSabotage } from '../raft/study.ts';
+import type { RaftSabotage } from '../raft/protocol.ts';
 
 /** Options of `pbft`. */
 export interface PbftSimulationOptions {

@@ -7,8 +7,8 @@ import {
   type ViewChange,
   type Vote,
 } from '../../../consensus/pbft/index.ts';
-import { CLIENT, MS, PbftCluster } from './by-hand.ts';
 import { scribble } from './frames.ts';
+import { CLIENT, MS, PbftCluster } from './manual-cluster.ts';
 
 /** What members have told liar `to` of leaving for a view, one of each. */
 function changesFor(four: PbftCluster, view: number): ViewChange[] {

@@ -1,7 +1,7 @@
 import type { Simulation } from '../../simulation/simulation.ts';
 import { Agent } from './agent.ts';
-import { Chance } from './chance.ts';
 import type { PlanTypes } from './member.ts';
+import { Chance } from './random.ts';
 import { type PlanSpec, placesOf } from './spec.ts';
 
 type Due =

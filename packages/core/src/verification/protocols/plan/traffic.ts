@@ -8,9 +8,9 @@ import type { Simulation } from '../../simulation/simulation.ts';
 import { type Latency, sampleUs } from '../../simulation/world/latency.ts';
 import { Acknowledged } from './acknowledged.ts';
 import { Agent } from './agent.ts';
-import { Chance, Choice, zipfWeights } from './chance.ts';
 import { BEHIND_MAX, type Kind, Measurements } from './measurements.ts';
 import type { PlanTypes } from './member.ts';
+import { Chance, Choice, zipfWeights } from './random.ts';
 import { type PlanSpec, placesOf } from './spec.ts';
 
 interface Session {

@@ -3,8 +3,8 @@ import { defined } from '../../../base/assert.ts';
 import { compareTags, LEVELS, type Level, type RegisterOutcome, type Tag } from '../../../registers/index.ts';
 import type { Simulation } from '../../simulation/simulation.ts';
 import { Agent } from './agent.ts';
-import { type Chance, Choice } from './chance.ts';
 import type { PlanTypes } from './member.ts';
+import { type Chance, Choice } from './random.ts';
 import { type PlanSpec, placesOf } from './spec.ts';
 
 /**

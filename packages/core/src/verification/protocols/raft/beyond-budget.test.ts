@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { disk, partition } from '../../simulation/faults/index.ts';
+import { raft } from './protocol.ts';
 import { generalRaft } from './searches.ts';
-import { raft } from './study.ts';
 
 /** Always the same members: one alone that loses its disk is a new cluster, and breaks more than these promises. */
 const replicas = (seed: number) => raft(seed % 2 === 0 ? 3 : 5, { snapshotEntries: 60, trailingEntries: 20 });

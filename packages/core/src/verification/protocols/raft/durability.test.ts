@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { text, utf8 } from '../../../base/bytes.ts';
-import { SimulatedCluster } from './study.ts';
+import { SimulatedCluster } from './protocol.ts';
 
 const SEEDS = Array.from({ length: 12 }, (_, i) => i + 1);
 const SLOW = { minLatencyUs: 2_000, maxLatencyUs: 6_000 };

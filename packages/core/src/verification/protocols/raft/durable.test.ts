@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { text, utf8 } from '../../../base/bytes.ts';
 import { unseen } from '../../simulation/search/search.ts';
+import { SimulatedCluster } from './protocol.ts';
 import { generalRaft } from './searches.ts';
-import { SimulatedCluster } from './study.ts';
 
 const put = (value: string) => ({ type: 'put', key: utf8('k'), value: utf8(value) }) as const;
 const DURABLE = { durable: true, checkpoints: { checkpointUs: 50_000 }, snapshotEntries: 10, trailingEntries: 2 };

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { noSabotage } from '../store/sabotage.ts';
-import { duplicatedVotes, figure8, lateVotes, oldLeaderReturns, type Schedule } from './mistakes/schedules.ts';
-import type { RaftSabotage } from './study.ts';
+import { duplicatedVotes, figure8, lateVotes, oldLeaderReturns, type Schedule } from './bugs/schedules.ts';
+import type { RaftSabotage } from './protocol.ts';
 
 const SEEDS = [1, 2, 3, 4, 5];
 /** Whether a broken rule does harm is up to chance, too: one of these shows it. */

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { cluster } from './study.ts';
+import { cluster } from './protocol.ts';
 
 const SECOND_US = 1_000_000;
 

@@ -13,7 +13,7 @@ import {
 import { SMALL } from '../store/types.ts';
 import { kv } from '../store/workloads/kv.ts';
 import { withLeases } from '../store/workloads/leases.ts';
-import { type RaftSimulationOptions, type RaftTypes, raft } from './study.ts';
+import { type RaftSimulationOptions, type RaftTypes, raft } from './protocol.ts';
 
 const membersOf =
   (options: RaftSimulationOptions): Create =>

@@ -4,8 +4,8 @@ import type { DiskOperation, World } from '../../../world/world.ts';
 import { CALM } from '../../simulation/world/network.ts';
 import type { DiskPath } from '../store/sabotage.ts';
 import { noSabotage } from '../store/sabotage.ts';
-import type { RaftSabotage } from './study.ts';
-import { type ClusterOptions, SimulatedCluster } from './study.ts';
+import type { RaftSabotage } from './protocol.ts';
+import { type ClusterOptions, SimulatedCluster } from './protocol.ts';
 
 const put = (key: string, value: string) => ({ type: 'put', key: utf8(key), value: utf8(value) }) as const;
 const STORAGES = [

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { equalBytes, utf8 } from '../../../base/bytes.ts';
 import { CALM } from '../../simulation/world/network.ts';
-import { SimulatedCluster } from './study.ts';
+import { SimulatedCluster } from './protocol.ts';
 
 const put = (key: string, bytes = 1) => ({ type: 'put', key: utf8(key), value: new Uint8Array(bytes) }) as const;
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { SimulatedCluster } from './study.ts';
+import { SimulatedCluster } from './protocol.ts';
 
 function led(seed: number): { cluster: SimulatedCluster; leader: number; followers: number[] } {
   const cluster = new SimulatedCluster({ seed, members: 3 });

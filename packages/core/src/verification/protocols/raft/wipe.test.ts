@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../../base/bytes.ts';
 import type { RaftMessage } from '../../../consensus/raft/message.ts';
-import { SimulatedCluster } from './study.ts';
+import { SimulatedCluster } from './protocol.ts';
 
 const put = (value: string) => ({ type: 'put', key: utf8('k'), value: utf8(value) }) as const;
 

@@ -1,7 +1,7 @@
+export { REGISTER_BUGS } from './bugs/bugs.ts';
 export { causalSessions, strongLinearizable } from './checks.ts';
-export { REGISTER_BUGS } from './mistakes/mistakes.ts';
+export { lostWith, registers } from './protocol.ts';
 export { generalRegisters, registersRaces } from './searches.ts';
-export { lostWith, registers } from './study.ts';
 export {
   type AskedOfRegisters,
   QUICK_REGISTERS,

@@ -6,7 +6,7 @@ import { blackout, clock, crash, disk, freeze, network, partition, pause } from 
 import { type Scenario, scenario, swarm } from '../../simulation/search/scenario.ts';
 import { counted, type ScenarioOptions, seconds } from '../../simulation/search/spec.ts';
 import { beginsWith, causalSessions, honestAnswers, strongLinearizable } from './checks.ts';
-import { registers } from './study.ts';
+import { registers } from './protocol.ts';
 import { QUICK_REGISTERS, type RegistersSimulationOptions, type RegistersTypes } from './types.ts';
 import { INITIAL, levels, SIBLINGS } from './workload.ts';
 

@@ -6,7 +6,7 @@ import { formatTrace, parseTrace } from '../../simulation/search/trace.ts';
 import { BUGS } from '../catalog.ts';
 import { paxosBadDisks } from '../paxos/searches.ts';
 import { generalRaft, raftBadDisks } from '../raft/searches.ts';
-import { detect } from '../zoo/mistake.ts';
+import { detect } from '../zoo/bug.ts';
 import { noSabotage } from './sabotage.ts';
 
 describe.each([

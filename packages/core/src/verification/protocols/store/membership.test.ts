@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../../base/bytes.ts';
+import { PaxosCluster } from '../paxos/protocol.ts';
 import { paxosMembershipStorm, paxosMembershipWalk } from '../paxos/searches.ts';
-import { PaxosCluster } from '../paxos/study.ts';
+import { SimulatedCluster } from '../raft/protocol.ts';
 import { raftMembershipStorm, raftMembershipWalk } from '../raft/searches.ts';
-import { SimulatedCluster } from '../raft/study.ts';
 
 const SECOND_US = 1_000_000;
 

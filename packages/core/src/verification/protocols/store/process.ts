@@ -25,7 +25,7 @@ import { definedOf } from '../../simulation/optional-fields.ts';
 import type { Control, Environment, Process } from '../../simulation/protocol.ts';
 import { FileStorage } from './file-storage.ts';
 import { LeaseHolder } from './held-lease.ts';
-import type { LeasePromises } from './lease-promises.ts';
+import type { LeasePromises } from './lease-invariants.ts';
 import { changesFor } from './membership.ts';
 import { intercept, ObservedDurableKv, ObservedStateMachine, type Observer, observed } from './observed.ts';
 import { StoreRequests } from './requests.ts';

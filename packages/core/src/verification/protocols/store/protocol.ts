@@ -30,7 +30,7 @@ import { LeaseLiveness } from './held-lease.ts';
 import { Identities } from './identities.ts';
 import type { StoreInvariants } from './invariants.ts';
 import { withLargeValues } from './large-values.ts';
-import { LeasePromises } from './lease-promises.ts';
+import { LeasePromises } from './lease-invariants.ts';
 import { hasWalked, takesPart, voters } from './membership.ts';
 import { StoreProcess } from './process.ts';
 import { MAX_MEMBER, ReplacingProcess, recoveryAfter } from './replacing-process.ts';

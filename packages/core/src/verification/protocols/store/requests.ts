@@ -3,7 +3,7 @@ import { ByteWriter, text } from '../../../base/bytes.ts';
 import { type Archive, Archived, map, record, varint } from '../../../consensus/codecs.ts';
 import { encodeKvRequest, type KvRequest, type KvResponse, type Lessor } from '../../../kv/index.ts';
 import type { Answer, Environment, Json } from '../../simulation/protocol.ts';
-import type { LeasePromises } from './lease-promises.ts';
+import type { LeasePromises } from './lease-invariants.ts';
 import type { StoreOutcome, StoreRequest } from './types.ts';
 
 export function answerOf(outcome: StoreOutcome): Answer {

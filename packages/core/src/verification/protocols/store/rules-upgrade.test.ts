@@ -1,8 +1,8 @@
 /** Members get a program with newer rules one by one, while clients write and the leader changes. */
 import { describe, expect, it } from 'vitest';
 import { equalBytes, utf8 } from '../../../base/bytes.ts';
-import { PaxosCluster } from '../paxos/study.ts';
-import { SimulatedCluster } from '../raft/study.ts';
+import { PaxosCluster } from '../paxos/protocol.ts';
+import { SimulatedCluster } from '../raft/protocol.ts';
 import { SMALL } from './types.ts';
 
 const SEEDS = [1, 2, 3];

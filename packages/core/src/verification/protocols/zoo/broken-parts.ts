@@ -5,7 +5,7 @@ import type { Effect, Entry, Outbox, ReplicaEvent, ReplicaStatus } from '../../.
 import type { StateMachine } from '../../../consensus/state-machine.ts';
 import type { KvRequest, KvResult } from '../../../kv/index.ts';
 import type { DiskOperation, World } from '../../../world/world.ts';
-import type { RaftSabotage } from '../raft/study.ts';
+import type { RaftSabotage } from '../raft/protocol.ts';
 import { intercept, WrappedStateMachine } from '../store/observed.ts';
 import type { DiskPath, SabotagedMember, Sabotage as StoreSabotage } from '../store/sabotage.ts';
 

@@ -1,12 +1,8 @@
 /** Records a hand-written schedule as the steps of an account, so that its story is told like that of a search. */
-import {
-  type AccountEvent,
-  type AccountMessage,
-  type AccountStep,
-  stateChanges,
-} from '../../simulation/account/step.ts';
+
 import type { Json } from '../../simulation/protocol.ts';
 import type { TracedViolation } from '../../simulation/search/trace.ts';
+import { type AccountEvent, type AccountMessage, type AccountStep, stateChanges } from '../../simulation/story/step.ts';
 
 /** The steps of one run of a schedule. Clusters without a `Simulation` add them one by one. */
 export class Recording {

@@ -1,10 +1,10 @@
 /** Lets an `Account` watch a cluster that a schedule drives by calling its methods, where a search would have a `Run`. */
 import { text } from '../../../base/bytes.ts';
 import type { HistoryEvent } from '../../checkers/index.ts';
-import { Account } from '../../simulation/account/account.ts';
 import type { Fault } from '../../simulation/faults/index.ts';
 import { betweenGroups } from '../../simulation/faults/partitions.ts';
 import type { Simulation } from '../../simulation/simulation.ts';
+import { Account } from '../../simulation/story/recorder.ts';
 import type { Intent } from '../../simulation/workloads/index.ts';
 import { answerOf, type KvAnswer } from '../store/requests.ts';
 import type { StoreOutcome, StoreRequest, StoreTypes } from '../store/types.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { BUGS } from '../catalog.ts';
-import { detect } from './mistake.ts';
+import { detect } from './bug.ts';
 
 /**
  * Those that the general campaign catches within a few seeds, one for each part of a member that may be broken; and from which

@@ -10,8 +10,8 @@ import type { ProtocolTypes } from '../protocol.ts';
 import type { Actor, Simulation } from '../simulation.ts';
 import { CONCERN } from '../world/random-streams.ts';
 import { type FaultBudget, withinBudget } from './budget.ts';
+import { Moments } from './crash-points.ts';
 import { applyFault, FAULTS, type Fault, isRepair } from './fault.ts';
-import { Moments } from './moments.ts';
 import { between } from './partitions.ts';
 import type { Act, Draw, FaultSource, PlannedStep, Scene } from './source.ts';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import { SimulatedCluster } from '../../protocols/raft/protocol.ts';
 import { generalRaft } from '../../protocols/raft/searches.ts';
-import { SimulatedCluster } from '../../protocols/raft/study.ts';
 import { EventQueue } from '../world/event-queue.ts';
 import { CONCERN, RandomStreams } from '../world/random-streams.ts';
 import { Run } from './run.ts';

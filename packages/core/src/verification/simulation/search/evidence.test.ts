@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { draw, scaled } from '../../../base/random.ts';
-import { raft } from '../../protocols/raft/study.ts';
+import { raft } from '../../protocols/raft/protocol.ts';
 import { crash } from '../faults/index.ts';
 import type { ParticipantTypes } from '../participants/index.ts';
 import { Recorder, recorders } from '../participants/recorder.test-support.ts';

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { RAFT_RULES } from '../../../consensus/raft/index.ts';
 import type { HistoryEvent } from '../../checkers/index.ts';
+import { raft } from '../../protocols/raft/protocol.ts';
 import { generalRaft } from '../../protocols/raft/searches.ts';
-import { raft } from '../../protocols/raft/study.ts';
 import { crash, pause } from '../faults/index.ts';
 import type { ParticipantTypes, Self } from '../participants/index.ts';
 import { Recorder, recorders, type Told } from '../participants/recorder.test-support.ts';

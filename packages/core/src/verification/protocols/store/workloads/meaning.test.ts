@@ -4,7 +4,7 @@ import { draw, scaled } from '../../../../base/random.ts';
 import { encodeKvRequest, KvStateMachine } from '../../../../kv/index.ts';
 import type { Completion, Json } from '../../../simulation/protocol.ts';
 import { direct, type Intent, type Workload } from '../../../simulation/workloads/workload.ts';
-import { raft } from '../../raft/study.ts';
+import { raft } from '../../raft/protocol.ts';
 import type { StoreRequest } from '../types.ts';
 import { kv, READ_HEAVY, WRITE_HEAVY } from './kv.ts';
 

@@ -4,9 +4,9 @@
  */
 import type { ParticipantTypes } from '../../../simulation/participants/index.ts';
 import type { Scenario } from '../../../simulation/search/scenario.ts';
-import { type Bug, type Known, mistakesOf } from '../mistake.ts';
-import { NO_MISTAKES, type SeedMistakes } from './mistakes.ts';
+import { type Bug, type Known, mistakesOf } from '../bug.ts';
 import { seedRaft, seedStore } from './scenarios.ts';
+import { NO_MISTAKES, type SeedMistakes } from './switches.ts';
 
 type Change = Partial<SeedMistakes>;
 

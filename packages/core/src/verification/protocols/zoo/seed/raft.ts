@@ -5,7 +5,7 @@
 import type { Participant, Self, StateInvariant } from '../../../simulation/participants/index.ts';
 import type { Json } from '../../../simulation/protocol.ts';
 import type { Intent } from '../../../simulation/workloads/index.ts';
-import type { SeedMistakes } from './mistakes.ts';
+import type { SeedMistakes } from './switches.ts';
 
 interface Entry extends Intent {
   readonly term: number;

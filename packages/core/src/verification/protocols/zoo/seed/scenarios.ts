@@ -6,7 +6,6 @@ import { check, linearizable } from '../../../simulation/search/check.ts';
 import { type Scenario, scenario, swarm } from '../../../simulation/search/scenario.ts';
 import { milliseconds, seconds } from '../../../simulation/search/spec.ts';
 import { type Choice, direct, type Intent } from '../../../simulation/workloads/index.ts';
-import { NO_MISTAKES, type SeedMistakes } from './mistakes.ts';
 import {
   ELECTION_US,
   electionSafety,
@@ -17,6 +16,7 @@ import {
   whatLags,
 } from './raft.ts';
 import { SeedStore, type StoreMessage, type StoreState, whatDiffers } from './store.ts';
+import { NO_MISTAKES, type SeedMistakes } from './switches.ts';
 
 const MEMBERS = 3;
 const LEVELS = ['strong', 'strong', 'eventual', 'weak'] as const;

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { Run, runOnce } from '../../../simulation/search/run.ts';
 import { unseen } from '../../../simulation/search/search.ts';
-import { detect } from '../mistake.ts';
+import { detect } from '../bug.ts';
 import { SEED_BUGS } from './bugs.ts';
-import { NO_MISTAKES } from './mistakes.ts';
 import { seedRaft, seedStore } from './scenarios.ts';
+import { NO_MISTAKES } from './switches.ts';
 
 const SEEDS = 25;
 const SAFETY = ['Election Safety', 'State Machine Safety', 'Linearizability'];

@@ -7,7 +7,7 @@
 import type { Participant, Self } from '../../../simulation/participants/index.ts';
 import type { Json } from '../../../simulation/protocol.ts';
 import type { Intent } from '../../../simulation/workloads/index.ts';
-import type { SeedMistakes } from './mistakes.ts';
+import type { SeedMistakes } from './switches.ts';
 
 export interface DataRecord {
   readonly value: Json;

@@ -1,0 +1,200 @@
+/** Mistakes in Multi-Paxos: those that break the zoo's rules M1 to M9, and others. */
+import { PAXOS_RULES, type PaxosMessage } from '../../../../consensus/paxos/index.ts';
+import { noSabotage } from '../../store/sabotage.ts';
+import { ZOO_SEARCH } from '../../store/searches.ts';
+import type { StoreTypes } from '../../store/types.ts';
+import { halfIsEnough, wrappersOf } from '../../zoo/broken-parts.ts';
+import { mistakesOf } from '../../zoo/bug.ts';
+import type { PaxosSabotage } from '../protocol.ts';
+import { generalPaxos, paxosMembershipStorm } from '../searches.ts';
+import {
+  askedBeforeTheOpening,
+  askedBehindAPartition,
+  campaignWithOldVoters,
+  duel,
+  lastVoterLeaves,
+  lateAccepts,
+  leases,
+  leftBehind,
+  lostBeforeTheLast,
+  wipedAcceptor,
+} from './schedules.ts';
+
+const { received, withoutMark } = wrappersOf<PaxosMessage>();
+
+const MADE_SIMPLE = 'Lamport, "Paxos Made Simple"';
+const RECONFIGURING = 'Lamport, Malkhi and Zhou, "Reconfiguring a State Machine" (2010)';
+const MASTER_LEASES = 'Chandra, Griesemer and Redstone, "Paxos Made Live" (2007), §5.2: master leases';
+
+export const PAXOS_BUGS = mistakesOf<Partial<PaxosSabotage>, PaxosSabotage, StoreTypes>(
+  {
+    breakWith: (change) => ({ ...noSabotage(), ...change }),
+    search: (sabotage) => generalPaxos({ sabotage }, ZOO_SEARCH),
+  },
+  {
+    'm1-promise-omits-the-chosen': {
+      breaks: 'a promise reports only entries that are not known to be chosen',
+      source: `${MADE_SIMPLE}, §2.2, phase 1 (b)`,
+      change: { rules: { tells: (index, commitIndex) => index > commitIndex } },
+    },
+    'm1-promise-omits-the-compacted': {
+      breaks: 'a member promises although it has compacted entries that it should report',
+      source: `${MADE_SIMPLE}, §2.2, phase 1 (b)`,
+      change: { rules: { canTell: () => true } },
+    },
+    'm2-gaps-stay-open': {
+      breaks: 'a new leader leaves gaps in the log open',
+      source: `${MADE_SIMPLE}, §3`,
+      change: {
+        replica: received('accept', (message) => {
+          const fills = message.entries.some(({ term }) => term === 0);
+          return fills ? { ...message, entries: message.entries.filter(({ term }) => term > 0) } : message;
+        }),
+      },
+      needs: {
+        why: 'an entry must be lost, the one behind it not, and the leader die before it tries again',
+        schedule: lostBeforeTheLast,
+      },
+    },
+    'm3-promise-before-it-is-durable': {
+      breaks: 'a promise is sent before it is durable',
+      source: `${MADE_SIMPLE}, §2.4`,
+      change: { outbox: withoutMark('promise') },
+    },
+    'm3-acceptance-before-it-is-durable': {
+      breaks: 'an acceptance is reported before it is durable',
+      source: `${MADE_SIMPLE}, §2.4`,
+      change: { outbox: withoutMark('accepted') },
+    },
+    'm4-last-answer-wins': {
+      breaks: 'a new leader proposes the value reported last, not that of the highest ballot',
+      source: `${MADE_SIMPLE}, §2.2, P2c`,
+      change: {
+        rules: { binds: () => true },
+      },
+      needs: { why: 'an older proposal must be told after a newer one, and by one member alone', schedule: leftBehind },
+    },
+    'm5-accepted-for-promised': {
+      breaks: 'an acceptor compares a ballot with the one that it accepted last, not with the one that it promised',
+      source: `${MADE_SIMPLE}, §2.2, P1a`,
+      change: { rules: { mayAccept: (ballot, _, accepted) => ballot >= accepted } },
+    },
+    'm6-wiped-member-accepts': {
+      breaks: 'a member that lost its disk takes part under its old name',
+      source: 'Chandra, Griesemer and Redstone, "Paxos Made Live" (2007), §5.1: disk corruption',
+      change: {
+        directory: () => 1,
+      },
+      needs: { why: 'the disk that is lost must be one that a choice depended on', schedule: wipedAcceptor },
+    },
+    'm7-duel': {
+      breaks: 'a candidate that was pre-empted tries again within a millisecond',
+      source: `${MADE_SIMPLE}, §2.4; van Renesse and Altinbuken, "Paxos Made Moderately Complex", §3`,
+      change: {
+        rules: { backOffUs: () => 1_000 },
+      },
+      needs: { why: 'the first proposer that is left alone for a moment wins', schedule: duel },
+    },
+    'm8-reads-without-a-majority': {
+      breaks: 'a leader answers reads although half of the members may follow another one',
+      source: MASTER_LEASES,
+      change: {
+        rules: { ...halfIsEnough(PAXOS_RULES, 'read'), checksQuorum: () => false },
+      },
+      needs: { why: 'clients must ask a leader in the moment between two', schedule: askedBehindAPartition },
+    },
+    'm8-reads-before-the-opening': {
+      breaks: 'a new leader answers reads before it knows every chosen entry',
+      source: `${MADE_SIMPLE}, §3: a new leader first learns what was chosen`,
+      change: {
+        rules: { mayServeReads: () => true },
+      },
+      needs: { why: 'clients must ask in the moment after an election', schedule: askedBeforeTheOpening },
+    },
+    'm9-chosen-is-overwritten': {
+      breaks: 'a member forgets its promises for chosen entries, and overwrites them',
+      source: `${MADE_SIMPLE}, §2.2, P2`,
+      change: {
+        rules: { mayReplace: () => true },
+        replica: received('accept', (message, { term, commitIndex }) => {
+          const isChosen = message.entries.some(({ index }) => index <= commitIndex);
+          return isChosen && message.ballot < term ? { ...message, ballot: term } : message;
+        }),
+      },
+      needs: { why: 'a proposal must be so late that another one is chosen in its place', schedule: lateAccepts },
+    },
+    'r10-paxos-lease-from-the-answer': {
+      breaks: 'a read lease starts when answers arrive, not when the round leaves',
+      source: MASTER_LEASES,
+      change: {
+        rules: { leaseFromUs: (_, confirmedUs) => confirmedUs },
+      },
+      needs: { why: 'an answer must be late by about a lease, and the last one', schedule: leases.lateAnswer },
+    },
+    'r13-paxos-changes-on-a-guess': {
+      breaks: 'a new leader changes the members before it knows whether an earlier change was chosen',
+      source: RECONFIGURING,
+      change: { rules: { mayChangeMembership: () => true } },
+      needs: {
+        why: 'a leader must die in the middle of a change, and its successor begin the next one at once',
+        search: (sabotage) => paxosMembershipStorm({ sabotage }),
+      },
+    },
+    'r14-paxos-asks-only-known-voters': {
+      breaks: 'a candidate does not ask the voters of a change that it is told of',
+      source: RECONFIGURING,
+      change: { rules: { asksToldVoters: () => false } },
+      needs: {
+        why: 'the candidate must have accepted the change and not know that it was chosen',
+        schedule: campaignWithOldVoters,
+      },
+    },
+    'r16-paxos-old-voters-leave-early': {
+      breaks: 'old voters leave before the new ones know that they vote',
+      source: RECONFIGURING,
+      change: {
+        rules: { mayLeave: () => true },
+      },
+      needs: {
+        why: 'the entry with the change must be lost on its way to the only new voter',
+        schedule: lastVoterLeaves,
+      },
+    },
+    'r25-paxos-promises-inside-a-lease': {
+      breaks: 'a restarted member promises at once, although its leader may hold a read lease',
+      source: MASTER_LEASES,
+      change: {
+        rules: { waitsOutLeases: () => false },
+      },
+      needs: {
+        why: 'a restart and a campaign must fall into what is left of one lease',
+        schedule: leases.restart,
+      },
+    },
+    'r25-paxos-lease-survives-a-hand-over': {
+      breaks: 'a leader keeps its read lease after it asked another member to take over',
+      source: MASTER_LEASES,
+      change: {
+        rules: { keepsLeaseInHandover: () => true },
+      },
+      needs: { why: 'the leader must be cut off before it hears of the campaign', schedule: leases.handOver },
+    },
+    's1-half-chooses': {
+      breaks: 'an entry counts as chosen when half of the members have accepted it',
+      source: `${MADE_SIMPLE}, §2.2`,
+      change: { rules: halfIsEnough(PAXOS_RULES, 'choose') },
+    },
+    'paxos-late-entries-apply': {
+      breaks: 'an entry that an older leader left at a minority is applied after those of a newer leader',
+      source:
+        'Junqueira, Reed and Serafini, "Zab: High-performance Broadcast for Primary-Backup Systems", DSN 2011, §2',
+      change: {
+        rules: { isLate: () => false },
+      },
+      needs: {
+        why: 'two leaders must follow one another, and the second not hear of the first one’s last entries',
+        schedule: leftBehind,
+      },
+    },
+  },
+);

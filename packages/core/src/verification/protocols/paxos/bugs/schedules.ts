@@ -1,0 +1,263 @@
+/** Schedules for Paxos, written by hand. Each throws a `Violation` if its promise is broken. */
+
+import { text, utf8 } from '../../../../base/bytes.ts';
+import type { PaxosMessage } from '../../../../consensus/paxos/index.ts';
+import { Violation } from '../../../simulation/errors.ts';
+import { leaseSchedules } from '../../store/lease-schedules.ts';
+import type { Recording } from '../../zoo/recording.ts';
+import { recorded } from '../../zoo/store-recording.ts';
+import { PaxosCluster, type PaxosClusterOptions, type PaxosSabotage } from '../protocol.ts';
+
+export type PaxosSchedule = (sabotage: PaxosSabotage, seed: number, recording?: Recording) => void;
+
+const put = (value: string) => ({ type: 'put', key: utf8('k'), value: utf8(value) }) as const;
+
+export function newCluster(options: PaxosClusterOptions, recording?: Recording): PaxosCluster {
+  const cluster = recorded(new PaxosCluster(options), recording);
+  cluster.runUntil(() => cluster.status().every((status) => status?.registered === true), 3_000_000);
+  return cluster;
+}
+
+/** Lets only `electable` ask for promises, and only `voters` hear it. */
+export function elect(cluster: PaxosCluster, electable: number, voters: readonly number[]): void {
+  cluster.filter = (from, to, message) => {
+    const asks = message.type === 'prepare' || message.type === 'accept';
+    return asks && (from !== electable || !voters.includes(to)) ? 'drop' : 'deliver';
+  };
+  cluster.runUntil(() => cluster.member(electable).status()?.role === 'leader', 3_000_000);
+}
+
+/** Writes until one write succeeds. Throws a `Violation` if none does in time. */
+function mustWrite(cluster: PaxosCluster, member: number, withinUs: number, why: string): void {
+  let id = cluster.propose(member, put('through'));
+  const succeeded = (): boolean => {
+    const { type } = cluster.outcome(id);
+    if (type === 'rejected') id = cluster.propose(member, put('through'));
+    return type === 'applied';
+  };
+  if (cluster.runUntil(succeeded, withinUs)) return;
+  throw new Violation('Liveness', `no write succeeded within ${withinUs / 1_000_000} s, ${why}`, cluster.nowUs);
+}
+
+/** The leader's next entry reaches nobody, but the one after it does. Then the leader dies (zoo rule M2). */
+export const lostBeforeTheLast: PaxosSchedule = (sabotage, seed, recording) => {
+  const cluster = newCluster({ seed, members: 3, sabotage }, recording);
+  elect(cluster, 1, [2, 3]);
+  cluster.run(100_000);
+  const gap = (cluster.member(1).status()?.lastIndex ?? 0) + 1;
+  cluster.filter = (from, _, message) => {
+    const carries = from === 1 && message.type === 'accept' && message.entries.some(({ index }) => index === gap);
+    return carries || (message.type === 'prepare' && from !== 2) ? 'drop' : 'deliver';
+  };
+  for (const value of ['lost', 'kept']) {
+    cluster.propose(1, put(value));
+    cluster.run(2_000);
+  }
+  cluster.crash(1);
+  mustWrite(cluster, 3, 3_000_000, 'though two of three members are connected');
+};
+
+/** All members want to lead at once, on disks that are slower than the network (zoo rule M7). */
+export const duel: PaxosSchedule = (sabotage, seed, recording) => {
+  const diskSpeed = { minLatencyUs: 2_000, maxLatencyUs: 6_000 };
+  const cluster = newCluster({ seed, members: 5, sabotage, diskSpeed }, recording);
+  mustWrite(cluster, 1, 1_500_000, 'though nothing has failed');
+};
+
+/**
+ * A leader's proposals reach nobody in time. They arrive when another leader's values have been chosen in their places
+ * (zoo rule M9).
+ */
+export const lateAccepts: PaxosSchedule = (sabotage, seed, recording) => {
+  const cluster = newCluster({ seed, members: 3, sabotage }, recording);
+  elect(cluster, 1, [2, 3]);
+  cluster.run(100_000);
+  cluster.filter = (from, _, message) =>
+    from === 1 && message.type === 'accept' && message.entries.length > 0 ? 'hold' : 'deliver';
+  cluster.propose(1, put('late'));
+  cluster.run(5_000);
+  cluster.crash(1);
+  cluster.runUntil(() => [2, 3].includes(cluster.leader()), 3_000_000);
+  mustWrite(cluster, cluster.leader(), 3_000_000, 'though two of three members are connected');
+  cluster.run(100_000);
+  // A third ballot has been promised, and has proposed nothing for that place.
+  cluster.transferLeadership(cluster.leader(), 5 - cluster.leader());
+  cluster.run(100_000);
+  cluster.releaseHeld();
+  cluster.run(100_000);
+  cluster.filter = null;
+  cluster.restart(1);
+  cluster.run(1_000_000);
+};
+
+/**
+ * An old leader left entries at one member, and a newer leader has led since. The next leader finds them
+ * (consensus/paxos/SPEC.md, "Order").
+ */
+export const leftBehind: PaxosSchedule = (sabotage, seed, recording) => {
+  const cluster = newCluster({ seed, members: 5, sabotage }, recording);
+  elect(cluster, 1, [2, 3, 4, 5]);
+  cluster.run(100_000);
+  // Only members 1 and 2 have these entries.
+  elect(cluster, 1, [2]);
+  for (let i = 0; i < 8; i++) cluster.propose(1, put(`left ${i}`));
+  cluster.run(10_000);
+  cluster.crash(1);
+  // Member 3 leads without asking member 2, and chooses fewer entries.
+  elect(cluster, 3, [4, 5]);
+  // Member 3 tells only its client that its write was chosen.
+  const opening = cluster.member(3).status()?.lastIndex ?? 0;
+  cluster.filter = (from, to, message) => {
+    if (message.type === 'prepare') return 'drop';
+    return message.type === 'accept' && (from !== 3 || to < 4 || message.chosenIndex > opening) ? 'drop' : 'deliver';
+  };
+  mustWrite(cluster, 3, 3_000_000, 'though three of five members are connected');
+  cluster.crash(3);
+  // Member 4 learns of the old entries.
+  elect(cluster, 4, [2, 5]);
+  mustWrite(cluster, 4, 3_000_000, 'though three of five members are connected');
+  if (cluster.invariants.counts()['late'] === 0) throw new Violation('Schedule', 'nothing came late', cluster.nowUs);
+};
+
+/** A member accepts a value that is then acknowledged. It loses its disk and continues (zoo rule M6). */
+export const wipedAcceptor: PaxosSchedule = (sabotage, seed, recording) => {
+  const cluster = newCluster({ seed, members: 3, sabotage }, recording);
+  elect(cluster, 1, [2]);
+  mustWrite(cluster, 1, 1_000_000, 'though two of three members are connected');
+  cluster.excuse(2);
+  cluster.crash(2);
+  cluster.wipe(2);
+  cluster.restart(2);
+  // The lost disk knew the other members. Each introduces itself again when it starts.
+  cluster.crash(3);
+  cluster.restart(3);
+  elect(cluster, 1, []);
+  cluster.run(300_000);
+  cluster.crash(1);
+  elect(cluster, 3, [2]);
+};
+
+/** Reads from a leader that is cut off, after another leader has changed the value (zoo rule M8). */
+export const askedBehindAPartition: PaxosSchedule = (sabotage, seed, recording) => {
+  const cluster = newCluster({ seed, members: 3, sabotage }, recording);
+  elect(cluster, 1, [2, 3]);
+  write(cluster, 1, 'old');
+  cluster.filter = null;
+  cluster.partition([1], [2, 3]);
+  cluster.runUntil(() => [2, 3].some((id) => cluster.member(id).status()?.role === 'leader'), 3_000_000);
+  write(cluster, cluster.leader(), 'new');
+  mustRead(cluster, 1, 'new');
+};
+
+/**
+ * Two of three members hold an acknowledged entry, and the next leader does not know yet that it was chosen (zoo rule
+ * M8).
+ */
+export const askedBeforeTheOpening: PaxosSchedule = (sabotage, seed, recording) => {
+  const cluster = newCluster({ seed, members: 3, sabotage }, recording);
+  elect(cluster, 1, [2, 3]);
+  write(cluster, 1, 'old');
+  cluster.run(100_000);
+  const carries = (message: PaxosMessage): boolean => message.type === 'accept' && message.entries.length > 0;
+  cluster.filter = (from, to, message) =>
+    message.type === 'prepare' || (from === 1 && !(to === 2 && carries(message))) ? 'drop' : 'deliver';
+  write(cluster, 1, 'new');
+  cluster.crash(1);
+  cluster.filter = (from, _, message) => {
+    if (message.type === 'prepare') return from === 2 ? 'deliver' : 'drop';
+    return carries(message) ? 'drop' : 'deliver';
+  };
+  cluster.runUntil(() => cluster.member(2).status()?.role === 'leader', 3_000_000);
+  mustRead(cluster, 2, 'new');
+};
+
+export function write(cluster: PaxosCluster, member: number, value: string): void {
+  const id = cluster.propose(member, put(value));
+  if (cluster.runUntil(() => cluster.outcome(id).type === 'applied', 2_000_000)) return;
+  throw new Violation('Schedule', `"${value}" was not written`, cluster.nowUs);
+}
+
+/** Reads from the member. It may give no answer, but no older value than `newest`. */
+export function mustRead(cluster: PaxosCluster, member: number, newest: string): void {
+  const id = cluster.read(member, { type: 'range', key: utf8('k') });
+  cluster.runUntil(() => cluster.outcome(id).type !== 'pending', 1_000_000);
+  const outcome = cluster.outcome(id);
+  if (outcome.type !== 'answer' || outcome.answer.type !== 'ok' || outcome.answer.response.type !== 'range') return;
+  const value = text(outcome.answer.response.kvs[0]?.value ?? utf8(''));
+  if (value === newest) return;
+  const sentence = `member ${member} answers a read with "${value}" after "${newest}" was acknowledged`;
+  throw new Violation('Linearizability', sentence, cluster.nowUs);
+}
+
+/** Returns a cluster of `members`, of which `initial` vote. Member 1 leads, and the others are learners. */
+function withLearners(
+  sabotage: PaxosSabotage,
+  seed: number,
+  initial: number,
+  members: number,
+  recording?: Recording,
+): PaxosCluster {
+  const founders = Array.from({ length: initial }, (_, i) => i + 1);
+  const cluster = newCluster({ seed, members, initial, sabotage }, recording);
+  elect(cluster, 1, founders);
+  cluster.filter = null;
+  cluster.run(100_000);
+  // The first request only gives the leader a ballot that allows changes.
+  for (const change of [
+    'remove 99',
+    ...Array.from({ length: members - initial }, (_, i) => `add ${initial + i + 1}`),
+  ]) {
+    cluster.changeMembership(1, change);
+    cluster.run(100_000);
+  }
+  return cluster;
+}
+
+const carries = (message: PaxosMessage, index: number): boolean =>
+  message.type === 'accept' && message.entries.some((entry) => entry.index === index);
+
+/**
+ * Members 4 and 5 vote in the place of 2 and 3, which have accepted that and do not know that it was chosen. Leader 1 writes once more with
+ * member 5, and dies. Then member 2 campaigns.
+ */
+export const campaignWithOldVoters: PaxosSchedule = (sabotage, seed, recording) => {
+  const cluster = withLearners(sabotage, seed, 3, 5, recording);
+  const changedAt = (cluster.member(1).status()?.lastIndex ?? 0) + 1;
+  cluster.filter = (from, to, message) => {
+    if (from !== 1 || message.type !== 'accept') return message.type === 'prepare' ? 'drop' : 'deliver';
+    const isNews = message.chosenIndex >= changedAt || message.entries.some(({ index }) => index > changedAt);
+    return isNews && to !== 5 ? 'drop' : 'deliver';
+  };
+  cluster.changeMembership(1, 'promote 4', 'promote 5', 'remove 2', 'remove 3');
+  cluster.runUntil(() => cluster.member(1).status()?.configuration.joint === true, 50_000);
+  write(cluster, 1, 'new');
+  cluster.crash(1);
+  cluster.filter = (from, _, message) => (message.type === 'prepare' && from !== 2 ? 'drop' : 'deliver');
+  cluster.run(1_000_000);
+};
+
+/** Leader 1 gives way to member 2, to which the entry that says so is lost. Then member 1 is gone for good. */
+export const lastVoterLeaves: PaxosSchedule = (sabotage, seed, recording) => {
+  const cluster = withLearners(sabotage, seed, 1, 2, recording);
+  const changedAt = (cluster.member(1).status()?.lastIndex ?? 0) + 1;
+  cluster.filter = (_, to, message) => (to === 2 && carries(message, changedAt) ? 'drop' : 'deliver');
+  cluster.changeMembership(1, 'promote 2', 'remove 1');
+  cluster.run(500_000);
+  cluster.filter = null;
+  const put = { type: 'put', key: utf8('k'), value: utf8('through') } as const;
+  let id = 0;
+  const succeeded = (): boolean => {
+    const { type } = cluster.outcome(id);
+    if (id === 0 || type === 'rejected') id = cluster.propose(2, put);
+    return type === 'applied';
+  };
+  if (cluster.runUntil(succeeded, 5_000_000)) return;
+  throw new Violation('Liveness', 'member 1 has left, member 2 has stayed alone, and nobody leads', cluster.nowUs);
+};
+
+/** Schedules against read leases. */
+export const leases = leaseSchedules<PaxosMessage, PaxosSabotage>({
+  newCluster: (sabotage, seed) => new PaxosCluster({ seed, members: 3, leaseReads: true, sabotage }),
+  request: 'prepare',
+  answer: 'accepted',
+});

@@ -1,0 +1,87 @@
+import { describe, expect, it } from 'vitest';
+import { draw, scaled } from '../../../base/random.ts';
+import type { PbftRules } from '../../../consensus/pbft/index.ts';
+import { Accomplices, type Below } from './collusion.test-support.ts';
+import { CLIENT, MS, PbftCluster } from './manual-cluster.ts';
+
+/** More of them by hand: POLDER_SCHEDULES=1000. */
+const SCHEDULES = Number(process.env['POLDER_SCHEDULES'] ?? 6);
+const STEPS = 40;
+
+/** Something breaks, is mended, or is asked for. */
+function disturb(cluster: PbftCluster, correct: readonly number[], some: () => number[], below: Below): void {
+  const id = correct[below(correct.length)] as number;
+  switch (below(7)) {
+    case 0: {
+      const lost = 1 + below(4);
+      cluster.cut = () => below(5) < lost;
+      return;
+    }
+    case 1:
+      cluster.cut = () => false;
+      return;
+    case 2: {
+      const side = some();
+      cluster.cut = (from, to) => side.includes(from) !== side.includes(to);
+      return;
+    }
+    case 3:
+      cluster.crash(id);
+      return cluster.start(id);
+    case 4:
+      if (cluster.slow.has(id)) cluster.sync(id);
+      else cluster.slow.add(id);
+      return;
+    default: {
+      const timestamp = 1 + Math.floor(cluster.nowUs);
+      return cluster.tell(cluster.request(CLIENT + 2 + below(3), timestamp, 'x', timestamp), some());
+    }
+  }
+}
+
+/** A sentence that says where two correct members part, or what is owed after all has been mended; null: nothing. */
+function schedule(seed: number, size: number, rules: Partial<PbftRules> = {}): string | null {
+  let draws = 0;
+  const below: Below = (bound) => scaled(draw(seed, 1, 0, draws++), bound);
+  const first = below(size);
+  const liars = Array.from({ length: Math.floor((size - 1) / 3) }, (_, i) => 1 + ((first + 2 * i) % size));
+  const cluster = new PbftCluster(size, { rules, liars });
+  const correct = cluster.ids.filter((id) => !liars.includes(id));
+  const accomplices = new Accomplices(cluster, liars, below);
+  const agreed = new Map<number, string>();
+  const parting = (): string | null => {
+    for (const id of correct) {
+      for (const [sequence, digest] of cluster.members.get(id)?.executed ?? []) {
+        if ((agreed.get(sequence) ?? digest) !== digest) return `schedule ${seed}: two batches at ${sequence}`;
+        agreed.set(sequence, digest);
+      }
+    }
+    return null;
+  };
+  for (let step = 0; step < STEPS; step++) {
+    disturb(cluster, correct, () => accomplices.some(), below);
+    accomplices.act();
+    cluster.run(([1, 20, 100, 500][below(4)] as number) * MS);
+    const parted = parting();
+    if (parted !== null) return parted;
+  }
+  cluster.cut = () => false;
+  for (const id of [...cluster.slow]) cluster.sync(id);
+  cluster.tell(cluster.request(CLIENT, 1, 'last', 1));
+  cluster.run(120_000 * MS);
+  const executed = new Set(correct.map((id) => cluster.status(id).executed));
+  const isServed = cluster.answers(CLIENT, 1).get('1') === correct.length && executed.size === 1;
+  return parting() ?? (isServed ? null : `schedule ${seed}: members do not come to rest`);
+}
+
+describe('PBFT among lying members that support every side', () => {
+  it('no two correct members ever differ, and all serve again when the network works (B1, B4, PB2, PB9, PB16)', () => {
+    for (let seed = 1; seed <= SCHEDULES; seed++) expect(schedule(seed, seed % 4 === 0 ? 7 : 4)).toBeNull();
+  });
+
+  it('if two quorums share only lying members, a few schedules show a disagreement (B4, PB2)', () => {
+    const quorum = (_: number, faults: number): number => 2 * faults;
+    const seeds = Array.from({ length: 40 }, (_, i) => i + 1);
+    expect(seeds.some((seed) => schedule(seed, 4, { quorum })?.includes('two batches'))).toBe(true);
+  });
+});

@@ -1,0 +1,46 @@
+/** Injected bugs in how members cope with disks that hang, rot or get lost. */
+import { STALL_RULES } from '../../../../driver/stall-detector.ts';
+import { disk } from '../../../simulation/faults/index.ts';
+import type { RaftSabotage } from '../protocol.ts';
+import { raftBadDisks } from '../searches.ts';
+import { inRaft } from './in-raft.ts';
+
+const needs = {
+  why: 'only one in eight seeds of the general search has both the newest rules and a store on disk that may be damaged',
+  search: (sabotage: RaftSabotage) => raftBadDisks({ sabotage }),
+};
+
+export const BAD_DISK_BUGS = inRaft({
+  'stalled-leader-revokes-leases': {
+    breaks: 'a leader whose disk hangs stays leader, and revokes the leases whose renewals it cannot serve',
+    source: 'core/src/driver/SPEC.md, "A stalled disk"',
+    change: {
+      stallRules: {
+        fitness: (_, isRepairing) => STALL_RULES.fitness({ log: false, checkpoint: false, apply: false }, isRepairing),
+        unservedUs: () => 0,
+      },
+    },
+    needs: {
+      why: 'a majority must stay healthy for a whole TTL, which is rare among other faults',
+      search: (sabotage) => raftBadDisks({ sabotage }).faults(disk.stall()),
+    },
+  },
+  'store-ignores-its-checksums': {
+    breaks: 'a store returns a record whose checksum is wrong',
+    source: 'Ganesan and others, "Redundancy Does Not Imply Fault Tolerance" (FAST 2017)',
+    change: { integrityRules: { isIntact: () => true } },
+    needs,
+  },
+  'damaged-store-is-never-repaired': {
+    breaks: 'a member that finds its store damaged stops, although its peers have the data',
+    source: 'Alagappan and others, "Protocol-Aware Recovery for Consensus-Based Storage" (FAST 2018)',
+    change: { repairRules: { canRepair: () => false } },
+    needs,
+  },
+  'replacement-keeps-its-number': {
+    breaks: 'a member that lost its log asks to return under its former number, and so is never admitted',
+    source: 'core/src/consensus/raft/SPEC.md, "Replacement"',
+    change: { replacementRules: { numberOf: (_, former) => former } },
+    needs,
+  },
+});

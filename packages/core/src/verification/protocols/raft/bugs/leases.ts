@@ -1,0 +1,158 @@
+/** Mistakes about when etcd's leases expire. */
+
+import { utf8 } from '../../../../base/bytes.ts';
+import { type QuorumPurpose, RAFT_RULES } from '../../../../consensus/raft/index.ts';
+import type { ReplicaStatus } from '../../../../consensus/replica.ts';
+import { type KvResult, type LeaseId, Lessor } from '../../../../kv/index.ts';
+import { LESSOR_RULES } from '../../../../kv/lease/lessor.ts';
+import type { Clock } from '../../../../world/world.ts';
+import type { Recording } from '../../zoo/recording.ts';
+import { recorded } from '../../zoo/store-recording.ts';
+import { type RaftSabotage, SimulatedCluster } from '../protocol.ts';
+import { inRaft } from './in-raft.ts';
+import type { Schedule } from './schedules.ts';
+
+type Turn = Parameters<Lessor['onTurn']>;
+
+class WallClockLessor extends Lessor {
+  readonly #clock: Clock;
+
+  constructor(clock: Clock) {
+    super();
+    this.#clock = clock;
+  }
+
+  get #wallUs(): number {
+    return this.#clock.wallMs() * 1_000;
+  }
+
+  override get dueUs(): number {
+    return this.#clock.monotonicUs() + Math.max(0, super.dueUs - this.#wallUs);
+  }
+
+  override onTurn(_: number, ...[status, state]: [Turn[1], Turn[2]]): readonly Uint8Array[] {
+    return super.onTurn(this.#wallUs, status, state);
+  }
+
+  override onApplied(_: number, result: KvResult): void {
+    super.onApplied(this.#wallUs, result);
+  }
+
+  override renew(_: number, id: LeaseId): boolean {
+    return super.renew(this.#wallUs, id);
+  }
+}
+
+/** Rules under which a revocation does not name its proposer, so it takes effect even if another member leads by then. */
+const unfenced = {
+  ...LESSOR_RULES,
+  revocation: ({ id }: { readonly id: LeaseId }) => ({ type: 'leaseRevoke', id }) as const,
+};
+
+/** Counts every lease from its grant, and knows only the keep-alives that this member answered. */
+class EverCountingLessor extends Lessor {
+  constructor() {
+    super(unfenced);
+  }
+
+  override onTurn(
+    nowUs: number,
+    { role }: Pick<ReplicaStatus, 'role' | 'term'>,
+    state: Turn[2],
+  ): readonly Uint8Array[] {
+    const commands = super.onTurn(nowUs, { role: 'leader', term: 1 }, state);
+    return role === 'leader' ? commands : [];
+  }
+}
+
+function unconfirmedReads(members: number, purpose: QuorumPurpose): number {
+  return purpose === 'read' ? 1 : RAFT_RULES.majority(members, purpose);
+}
+
+const LEASE = 2n ** 62n;
+const TTL_US = 1_000_000;
+/** Followers wait at least this long for their leader; see QUICK. */
+const ELECTION_US = 100_000;
+
+interface Holding {
+  readonly cluster: SimulatedCluster;
+  /** The leader, and the other members. */
+  readonly old: number;
+  readonly others: readonly number[];
+}
+
+/** Returns a cluster that has just granted a lease of one second and attached a key to it. */
+function holding(sabotage: RaftSabotage, seed: number, recording?: Recording): Holding {
+  const cluster = recorded(new SimulatedCluster({ seed, members: 3, sabotage }), recording);
+  cluster.runUntil(() => cluster.leader() !== 0, 3 * TTL_US);
+  const old = cluster.leader();
+  cluster.run(ELECTION_US);
+  cluster.propose(old, { type: 'leaseGrant', id: LEASE, ttlSeconds: 1 });
+  const put = cluster.propose(old, { type: 'put', key: utf8('k'), lease: LEASE });
+  cluster.runUntil(() => cluster.outcome(put).type === 'applied', ELECTION_US);
+  return { cluster, old, others: cluster.ids.filter((id) => id !== old) };
+}
+
+/**
+ * The leader is cut off just before the lease expires by its count. It proposes the revocation, which reaches nobody,
+ * and is replaced. The new leader keeps the lease alive. Then the old one is heard again and forwards its proposal.
+ */
+export const revocationComesLate: Schedule = (sabotage, seed, recording) => {
+  const { cluster, old, others } = holding(sabotage, seed, recording);
+  cluster.run(TTL_US - ELECTION_US);
+  cluster.partition([old], others);
+  cluster.runUntil(() => others.includes(cluster.leader()), TTL_US);
+  cluster.read(cluster.leader(), { type: 'leaseGet', id: LEASE });
+  cluster.run(ELECTION_US / 10);
+  cluster.heal();
+  cluster.run(TTL_US / 2);
+};
+
+/**
+ * The leader asks another member to take over and is cut off before it hears of the election. Then it is asked to keep
+ * the lease alive.
+ */
+export const keptAliveInVain: Schedule = (sabotage, seed, recording) => {
+  const { cluster, old, others } = holding(sabotage, seed, recording);
+  const [next = 0] = others;
+  cluster.filter = (_, to, message) => (message.type === 'requestVote' && to === old ? 'drop' : 'deliver');
+  cluster.transferLeadership(old, next);
+  cluster.runUntil(() => cluster.member(next).status()?.role === 'candidate', ELECTION_US);
+  cluster.partition([old], others);
+  cluster.runUntil(() => cluster.member(next).status()?.role === 'leader', ELECTION_US);
+  cluster.run(ELECTION_US / 4);
+  cluster.read(old, { type: 'leaseGet', id: LEASE });
+  cluster.run(2 * TTL_US);
+};
+
+export const LEASE_BUGS = inRaft({
+  'r10-lease-on-the-wall-clock': {
+    breaks: 'leases expire by the wall clock, which jumps',
+    source: 'etcd issue 12291',
+    change: { lessor: (clock) => new WallClockLessor(clock) },
+  },
+  'lease-counts-from-its-grant': {
+    breaks: 'a new leader counts a lease from its grant and ignores later keep-alives',
+    source: 'etcd pull request 4778',
+    change: { lessor: () => new EverCountingLessor() },
+  },
+  'lease-revoked-by-a-former-leader': {
+    breaks: "a former leader's revocation takes effect although its successor has renewed the lease",
+    source: 'etcd issues 12528 and 15247',
+    change: {
+      lessor: () => new Lessor(unfenced),
+    },
+    needs: { why: 'a leader must be cut off in the moment in which a lease runs out', schedule: revocationComesLate },
+  },
+  'lease-kept-alive-by-a-former-leader': {
+    breaks: 'a leader answers a keep-alive without confirming that it still leads',
+    source: 'etcd issue 15247',
+    change: {
+      rules: { majority: unconfirmedReads },
+    },
+    needs: {
+      why: 'the keep-alive must fall into the moment in which another already leads',
+      schedule: keptAliveInVain,
+    },
+  },
+});

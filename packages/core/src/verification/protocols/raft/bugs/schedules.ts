@@ -1,0 +1,268 @@
+/**
+ * Schedules written by hand, for mistakes that random faults seldom reveal. Each throws a `Violation` if its promise is
+ * broken.
+ */
+
+import { utf8 } from '../../../../base/bytes.ts';
+import type { RaftMessage } from '../../../../consensus/raft/message.ts';
+import { Violation } from '../../../simulation/errors.ts';
+import { leaseSchedules } from '../../store/lease-schedules.ts';
+import type { Recording } from '../../zoo/recording.ts';
+import { recorded } from '../../zoo/store-recording.ts';
+import { type RaftSabotage, SimulatedCluster } from '../protocol.ts';
+
+/** Runs a cluster with the mistake switched on. */
+export type Schedule = (sabotage: RaftSabotage, seed: number, recording?: Recording) => void;
+
+const put = (value: string) => ({ type: 'put', key: utf8('k'), value: utf8(value) }) as const;
+
+function newCluster(
+  members: number,
+  sabotage: RaftSabotage,
+  seed: number,
+  recording?: Recording,
+  initial = members,
+): SimulatedCluster {
+  const cluster = recorded(new SimulatedCluster({ seed, members, sabotage, initial }), recording);
+  cluster.runUntil(() => cluster.status().every((status) => status?.registered === true), 3_000_000);
+  return cluster;
+}
+
+/** Lets only `electable` become leader, and only `followers` receive its entries. */
+function steer(cluster: SimulatedCluster, electable: number, followers: readonly number[]): void {
+  cluster.filter = (from, to, message: RaftMessage) => {
+    if (message.type === 'requestVote' && from !== electable) return 'drop';
+    const appends = message.type === 'append' && message.entries.length > 0;
+    return appends && !followers.includes(to) ? 'drop' : 'deliver';
+  };
+}
+
+/** Waits until the member leads. Returns false if it is not elected, which is correct in some of these schedules. */
+function elect(cluster: SimulatedCluster, member: number, followers: readonly number[]): boolean {
+  steer(cluster, member, followers);
+  return cluster.runUntil(() => cluster.member(member).status()?.role === 'leader', 3_000_000);
+}
+
+/** Figure 8 of the Raft paper: entry X of an earlier term reaches a majority, then a log with a later term wins. */
+export const figure8: Schedule = (sabotage, seed, recording) => {
+  const cluster = newCluster(5, sabotage, seed, recording);
+  elect(cluster, 1, [2, 3, 4, 5]);
+  cluster.run(100_000);
+  // (a) Only member 2 receives X. The entry fills a message, so nothing travels with it in (c).
+  steer(cluster, 1, [2]);
+  cluster.propose(1, put('x'.repeat(1 << 20)));
+  cluster.run(20_000);
+  cluster.crash(1);
+  // (b) Member 5 starts a later term, and no other member receives its entry.
+  elect(cluster, 5, []);
+  cluster.run(20_000);
+  cluster.crash(5);
+  // (c) Member 1 leads again. Member 3 receives X, but nothing of the new term.
+  cluster.restart(1);
+  elect(cluster, 1, []);
+  cluster.filter = (_, to, message) => {
+    if (message.type === 'requestVote') return 'drop';
+    if (message.type !== 'append' || message.entries.length === 0) return 'deliver';
+    // Member 2 may have everything, as two of five are no majority. Member 3 receives only X and the probe that it
+    // rejects.
+    const rejected = message.previousIndex > (cluster.member(3).status()?.lastIndex ?? 0);
+    const old = message.entries.every((entry) => entry.term < message.term);
+    return to === 2 || (to === 3 && (rejected || old)) ? 'deliver' : 'drop';
+  };
+  cluster.run(80_000);
+  cluster.crash(1);
+  // (d) Member 5 wins with its later term, and its log replaces X.
+  cluster.restart(5);
+  elect(cluster, 5, [3, 4]);
+  cluster.run(200_000);
+};
+
+/**
+ * An old leader returns. Its log is longer but ends in an earlier term than the shorter log that holds a committed
+ * entry.
+ */
+export const oldLeaderReturns: Schedule = (sabotage, seed, recording) => {
+  const cluster = newCluster(3, sabotage, seed, recording);
+  elect(cluster, 1, [2, 3]);
+  cluster.run(100_000);
+  steer(cluster, 1, []);
+  for (let i = 0; i < 8; i++) cluster.propose(1, put(`lost ${i}`));
+  cluster.run(5_000);
+  cluster.crash(1);
+  elect(cluster, 2, [1, 3]);
+  const kept = cluster.propose(2, put('kept'));
+  cluster.runUntil(() => cluster.outcome(kept).type === 'applied', 1_000_000);
+  cluster.crash(2);
+  cluster.restart(1);
+  steer(cluster, 1, [2, 3]);
+  cluster.run(2_000_000);
+  cluster.filter = null;
+  cluster.restart(2);
+  cluster.run(2_000_000);
+};
+
+/**
+ * Two members are candidates in the same term. One of them is heard by a single voter, whose reply arrives twice (R4).
+ */
+export const duplicatedVotes: Schedule = (sabotage, seed, recording) => {
+  const cluster = newCluster(5, sabotage, seed, recording);
+  elect(cluster, 1, [2, 3, 4, 5]);
+  cluster.run(200_000);
+  // Members 2 and 4 may be candidates. Member 3 hears only member 2; members 1 and 5 hear only member 4.
+  const voters = new Map([
+    [2, [3]],
+    [4, [1, 5]],
+  ]);
+  cluster.filter = (from, to, message) => {
+    if (message.type === 'requestVote') {
+      const stands = voters.get(from)?.includes(to) ?? false;
+      return stands || (message.preVote && voters.has(from) && to !== 2 && to !== 4) ? 'deliver' : 'drop';
+    }
+    if (message.type !== 'voteReply') return 'drop';
+    return from === 3 && to === 2 && !message.preVote ? 'hold' : message.preVote || to !== 2 ? 'deliver' : 'drop';
+  };
+  cluster.crash(1);
+  cluster.restart(1);
+  for (let i = 0; i < 100; i++) {
+    cluster.run(10_000);
+    // The messages that the network held arrive a second time.
+    cluster.releaseHeld(2);
+  }
+};
+
+/** A vote for an earlier term arrives when the same member is a candidate again (R4). */
+export const lateVotes: Schedule = (sabotage, seed, recording) => {
+  const cluster = newCluster(5, sabotage, seed, recording);
+  elect(cluster, 1, [2, 3, 4, 5]);
+  cluster.run(200_000);
+  cluster.crash(1);
+  // Member 2 becomes a candidate, and every vote for it is held back.
+  cluster.filter = (from, to, message) => {
+    if (message.type === 'requestVote') return from === 2 ? 'deliver' : 'drop';
+    return message.type === 'voteReply' && !message.preVote && to === 2 ? 'hold' : 'deliver';
+  };
+  cluster.runUntil(() => cluster.network.heldCount >= 3, 2_000_000);
+  // Member 2 becomes a candidate again, and nobody hears of it. The others elect member 3 in the same term.
+  cluster.filter = (from, to, message) => {
+    const asks = message.type === 'requestVote';
+    if (asks && from === 2) return message.preVote ? 'deliver' : 'drop';
+    if (asks) return from === 3 && to !== 2 ? 'deliver' : 'drop';
+    return from === 3 && to === 2 ? 'drop' : 'deliver';
+  };
+  for (let i = 0; i < 30; i++) {
+    cluster.run(50_000);
+    if (cluster.member(3).status()?.role !== 'leader' || cluster.member(2).status()?.role !== 'candidate') continue;
+    if (cluster.member(2).status()?.term === cluster.member(3).status()?.term) break;
+  }
+  cluster.releaseHeld();
+  cluster.run(20_000);
+};
+
+/**
+ * A member that was cut off for 3 seconds returns to a healthy cluster, which should keep its leader and term (R12).
+ */
+export const longAbsence: Schedule = (sabotage, seed, recording) => {
+  const cluster = newCluster(5, sabotage, seed, recording);
+  cluster.runUntil(() => cluster.leader() !== 0, 3_000_000);
+  cluster.run(500_000);
+  const leader = cluster.leader();
+  const term = cluster.member(leader).status()?.term ?? 0;
+  const absent = cluster.ids.find((id) => id !== leader) ?? 0;
+  cluster.partition(
+    [absent],
+    cluster.ids.filter((id) => id !== absent),
+  );
+  cluster.run(3_000_000);
+  cluster.heal();
+  cluster.run(1_000_000);
+  const now = cluster.member(cluster.leader()).status()?.term ?? 0;
+  if (cluster.leader() === leader && now === term) return;
+  const sentence = `member ${absent} came back after 3 s, and the term rose from ${term} to ${now} though the leader was well`;
+  throw new Violation('Stability', sentence, cluster.nowUs);
+};
+
+/** A leader that everyone hears but that hears nobody must step down, because it cannot commit anything (R11). */
+export const deafLeader: Schedule = (sabotage, seed, recording) => {
+  const cluster = newCluster(5, sabotage, seed, recording);
+  cluster.runUntil(() => cluster.leader() !== 0, 3_000_000);
+  cluster.run(500_000);
+  const deaf = cluster.leader();
+  for (const id of cluster.ids) if (id !== deaf) cluster.blockOneWay(id, deaf);
+  const asked = cluster.ids.find((id) => id !== deaf) ?? 0;
+  let id = cluster.propose(asked, put('through'));
+  const accepted = (): boolean => {
+    const { type } = cluster.outcome(id);
+    if (type === 'rejected') id = cluster.propose(asked, put('through'));
+    return type === 'applied';
+  };
+  if (cluster.runUntil(accepted, 5_000_000)) return;
+  const sentence = `no write succeeded within 5 s, though only member ${deaf}, which leads, hears nobody`;
+  throw new Violation('Availability', sentence, cluster.nowUs);
+};
+
+/**
+ * Two of three old voters are cut off together, while the third replaces both by two learners. The other three are a
+ * majority of all five members, but not of the old three.
+ */
+export const exchangeBehindAPartition: Schedule = (sabotage, seed, recording) => {
+  const cluster = newCluster(5, sabotage, seed, recording, 3);
+  elect(cluster, 1, [2, 3, 4, 5]);
+  cluster.run(100_000);
+  for (const learner of ['add 4', 'add 5']) {
+    cluster.changeMembership(1, learner);
+    cluster.run(100_000);
+  }
+  cluster.partition([1, 4, 5], [2, 3]);
+  cluster.changeMembership(1, 'promote 4', 'promote 5', 'remove 2', 'remove 3');
+  cluster.run(60_000);
+  cluster.filter = null;
+  cluster.run(1_000_000);
+};
+
+/** The leader of two members removes itself. It dies when only it has the entry that leaves the joint configuration. */
+export const lastVoterDies: Schedule = (sabotage, seed, recording) => {
+  const cluster = newCluster(2, sabotage, seed, recording, 2);
+  elect(cluster, 1, [2]);
+  cluster.run(100_000);
+  cluster.filter = (_, to, message) => {
+    const joint = cluster.member(1).status()?.configuration.joint === true;
+    return to === 2 && message.type === 'append' && message.entries.length > 0 && !joint ? 'drop' : 'deliver';
+  };
+  cluster.changeMembership(1, 'remove 1');
+  cluster.runUntil(() => cluster.member(1).status()?.configuration.members.length === 1, 1_000_000);
+  cluster.run(5_000);
+  cluster.crash(1);
+  cluster.filter = null;
+  cluster.restart(1);
+  if (cluster.runUntil(() => cluster.member(2).status()?.role === 'leader', 5_000_000)) return;
+  const sentence = 'member 1 has left, member 2 has stayed alone, and nobody leads';
+  throw new Violation('Liveness', sentence, cluster.nowUs);
+};
+
+/**
+ * A member loses power right after a sync has failed. If it reported those writes as durable, it has now forgotten
+ * them.
+ */
+export const powerAfterFailedSync: Schedule = (sabotage, seed, recording) => {
+  const cluster = newCluster(3, sabotage, seed, recording);
+  elect(cluster, 1, [2, 3]);
+  cluster.run(100_000);
+  const before = cluster.member(2).status()?.lastIndex ?? 0;
+  cluster.member(2).world.files.failNext('sync', 'EIO');
+  // The member may stop after the failed sync, as it should.
+  cluster.excuse(2);
+  cluster.propose(1, put('x'));
+  cluster.runUntil(() => (cluster.member(2).status()?.lastIndex ?? 0) > before, 100_000);
+  cluster.run(5_000);
+  cluster.crash(2);
+  cluster.restart(2);
+  cluster.run(100_000);
+};
+
+/** Schedules against read leases. */
+export const leases = leaseSchedules<RaftMessage, RaftSabotage>({
+  newCluster: (sabotage, seed) => new SimulatedCluster({ seed, members: 3, leaseReads: true, sabotage }),
+  request: 'requestVote',
+  begins: (message) => message.type === 'requestVote' && message.preVote,
+  answer: 'appended',
+});

@@ -1,0 +1,170 @@
+/** Mistakes about writing, sending and installing snapshots in pieces (Raft paper §7). */
+
+import { utf8 } from '../../../../base/bytes.ts';
+import { Violation } from '../../../simulation/errors.ts';
+import { CALM } from '../../../simulation/world/network.ts';
+import type { Recording } from '../../zoo/recording.ts';
+import { recorded } from '../../zoo/store-recording.ts';
+import { type ClusterOptions, SimulatedCluster } from '../protocol.ts';
+import { inRaft } from './in-raft.ts';
+import type { Schedule } from './schedules.ts';
+
+const REFUSED =
+  'the checksum of the snapshot notices the damage, and the snapshot is sent again; this schedule counts that as a failure';
+
+const put = (key: number, bytes: number) =>
+  ({ type: 'put', key: utf8(`${key}`), value: new Uint8Array(bytes) }) as const;
+
+/**
+ * Returns a cluster in which member 3 was down while the others wrote and compacted their logs. Member 3 has just
+ * restarted, and its snapshot has not been sent yet.
+ */
+function withOneBehind(
+  options: Omit<ClusterOptions, 'members'>,
+  keys: number,
+  valueBytes: number,
+  recording?: Recording,
+): SimulatedCluster {
+  const cluster = new SimulatedCluster({
+    members: 3,
+    snapshotEntries: 20,
+    trailingEntries: 2,
+    checkpoints: { checkpointUs: 50_000 },
+    ...options,
+  });
+  recorded(cluster, recording);
+  cluster.runUntil(() => cluster.status().every((status) => status?.registered === true), 3_000_000);
+  cluster.run(300_000);
+  cluster.crash(3);
+  cluster.runUntil(() => cluster.leader() !== 0, 3_000_000);
+  for (let i = 0; i < 50; i++) {
+    cluster.propose(cluster.leader(), put(i % keys, valueBytes));
+    cluster.run(3_000);
+  }
+  cluster.restart(3);
+  return cluster;
+}
+
+function isBehind(cluster: SimulatedCluster): boolean {
+  const applied = cluster.invariants.appliedIndex;
+  return cluster.status().some((status) => status === null || status.appliedIndex !== applied);
+}
+
+/**
+ * Disturbs the transfer of a snapshot with lost and repeated messages and a change of leader. The disks are sound, so a
+ * complete snapshot is what was sent. If the member asks for it again from the start, the pieces were put together
+ * wrongly.
+ */
+export const snapshotThroughWeather: Schedule = (sabotage, seed, recording) => {
+  const cluster = withOneBehind(
+    { seed, sabotage, durable: seed % 2 === 0, snapshotChunkBytes: 512 },
+    40,
+    200,
+    recording,
+  );
+  cluster.setWeather({
+    ...CALM,
+    lossPerMillion: 50_000,
+    duplicatePerMillion: 200_000,
+    spikePerMillion: 100_000,
+    spikeUs: 5_000,
+  });
+  const sizes = new Set<number>();
+  let whole = false;
+  let refused = 0;
+  let chunks = 0;
+  let chunksMax = 6;
+  cluster.filter = (from, to, message) => {
+    if (message.type === 'snapshotChunk' && to === 3) {
+      if (chunks++ >= chunksMax) return 'drop';
+      if (message.done) sizes.add(message.offset + message.data.length);
+    }
+    if (message.type === 'snapshotReply' && from === 3 && !message.installed) {
+      if (whole && message.nextOffset === 0) refused = message.index;
+      whole = sizes.has(message.nextOffset);
+    }
+    return 'deliver';
+  };
+  cluster.runUntil(() => chunks >= chunksMax, 3_000_000);
+  const leader = cluster.leader();
+  if (leader === 1 || leader === 2) {
+    // The next leader's latest snapshot is a different one.
+    for (let i = 0; i < 25; i++) cluster.propose(leader, put(i, 200));
+    cluster.run(50_000);
+    cluster.crash(leader);
+    cluster.run(1_000);
+    cluster.restart(leader);
+  }
+  chunksMax = Number.POSITIVE_INFINITY;
+  cluster.runUntil(() => refused > 0 || !isBehind(cluster), 10_000_000);
+  if (refused === 0) return;
+  const sentence = `member 3 received the snapshot at index ${refused} whole, on a sound disk, and it did not hold`;
+  throw new Violation('Snapshot transfer', sentence, cluster.nowUs);
+};
+
+/**
+ * The link to member 3 is slower than snapshots are created, but faster than entries are written. The member must catch
+ * up.
+ */
+export const snapshotsUnderLoad: Schedule = (sabotage, seed, recording) => {
+  const cluster = withOneBehind({ seed, sabotage, snapshotChunkBytes: 4_096 }, 20, 4_000, recording);
+  cluster.setWeather({ ...CALM, bytesPerSecond: 500_000 });
+  while (cluster.invariants.snapshotsInstalled < 5) {
+    const leader = cluster.leader();
+    if (leader !== 0) for (let i = 0; i < 2; i++) cluster.propose(leader, put(i, 20));
+    cluster.run(10_000);
+    const behind = cluster.invariants.appliedIndex - (cluster.member(3).status()?.appliedIndex ?? 0);
+    if (cluster.invariants.snapshotsInstalled > 0 && behind < 10) return;
+  }
+  const sentence = `member 3 installed ${cluster.invariants.snapshotsInstalled} snapshots in a row, each too old to go on from`;
+  throw new Violation('Liveness', sentence, cluster.nowUs);
+};
+
+export const SNAPSHOT_BUGS = inRaft({
+  'r17-chunk-at-any-offset': {
+    breaks: "a snapshot's chunk is appended wherever it belongs, so a repeated one is stored twice",
+    source: 'Raft paper, Figure 13: "write data into snapshot file at given offset"',
+    change: { snapshotRules: { fits: () => true } },
+    needs: { why: REFUSED, schedule: snapshotThroughWeather },
+  },
+  'r17-goes-on-with-another-snapshot': {
+    breaks: 'a new leader continues a transfer with its own, different snapshot',
+    source: 'Raft paper, Figure 13: "if existing snapshot with a smaller index, discard it"',
+    change: { snapshotRules: { continues: () => true } },
+    needs: { why: REFUSED, schedule: snapshotThroughWeather },
+  },
+  'r17-named-before-it-is-synced': {
+    also: ['R24'],
+    breaks: 'the log refers to a received snapshot before its bytes are durable',
+    source: 'zoo rule R17; Pillai and others, "All File Systems Are Not Created Equal", OSDI 2014',
+    change: { snapshotRules: { syncsArrived: () => false } },
+  },
+  'r17-named-before-its-name-is-durable': {
+    also: ['R24'],
+    breaks: 'the log refers to a snapshot whose file name is not yet durable',
+    source: 'Pillai and others, "All File Systems Are Not Created Equal", OSDI 2014',
+    change: { snapshotRules: { syncsName: () => false } },
+  },
+  'r17-takes-the-state-back': {
+    breaks: 'a member installs a snapshot that is older than its own state',
+    source: 'Raft paper §7: "the follower may receive a snapshot that describes a prefix of its log"',
+    change: { rules: { mayInstall: () => true } },
+  },
+  'r17-watches-miss-a-snapshot': {
+    breaks: "watches miss the changes that arrived with a peer's snapshot",
+    source:
+      'etcd-io/etcd, server/storage/mvcc/watchable_store.go: "Restore" puts every watcher among those that are behind',
+    change: { watchRules: { hasGap: () => false } },
+  },
+  'r18-compaction-outruns-transfer': {
+    breaks: 'the log drops the entries after a snapshot while it is being sent, so another snapshot is needed at once',
+    source: 'zoo rule R18; etcd-io/raft, "MaxSizePerMsg" and the snapshot catch-up entries',
+    change: {
+      rules: { mayForget: (through) => through },
+    },
+    needs: {
+      why: 'it needs writes that go on, and a link slower than snapshots are made',
+      schedule: snapshotsUnderLoad,
+    },
+  },
+});

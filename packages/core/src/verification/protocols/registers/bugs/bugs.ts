@@ -1,0 +1,257 @@
+/** Mistakes in leaderless registers. Each breaks one rule in every member. */
+
+import type { RegisterRules } from '../../../../registers/rules.ts';
+import { mistakesOf, showing } from '../../zoo/bug.ts';
+import { generalRegisters, registersRaces } from '../searches.ts';
+import type { RegistersTypes } from '../types.ts';
+import {
+  blindWriter,
+  clockAhead,
+  effectBeforeCause,
+  lateAnswerOfALostDisk,
+  lateCopyOfADeletedValue,
+  lostDiskThenMajority,
+  oldContextAfterCollection,
+  readAmongEarlierMembers,
+  repeatAfterASuccessor,
+  tagFromTheFuture,
+  weakerWriteUnderARead,
+} from './schedules.ts';
+
+const DVVS = 'Almeida and others, "Scalable and accurate causality tracking for eventually consistent stores" (2014)';
+const ABD = 'Attiya, Bar-Noy and Dolev, "Sharing memory robustly in message-passing systems" (1995)';
+
+export const REGISTER_BUGS = mistakesOf<Partial<RegisterRules>, Partial<RegisterRules>, RegistersTypes>(
+  { breakWith: (change) => change, search: (rules) => generalRegisters({ rules }) },
+  {
+    'g1-counts-only-the-reached': {
+      also: ['S1'],
+      breaks: 'a majority is taken of the members that answered, so one alone is a majority',
+      source: ABD,
+      change: { majority: (_configured, reached) => Math.floor(reached / 2) + 1 },
+    },
+    'g1-half-is-a-majority': {
+      breaks: 'half of the members is a quorum, so two quorums need not overlap',
+      source: ABD,
+      change: { majority: (configured) => Math.floor(configured / 2) },
+    },
+    'g1-counts-hints': {
+      breaks: 'a stored hint counts as the answer of an absent member',
+      source: 'DeCandia and others, "Dynamo" (2007), §4.6: the sloppy quorum',
+      change: { countsHints: true },
+    },
+    'g2-reads-without-write-back': {
+      also: ['S5'],
+      breaks: 'a strong read does not write the newest version back',
+      source: ABD,
+      change: { writesBack: false },
+    },
+    'g3-writes-without-asking': {
+      also: ['S4'],
+      breaks: 'a strong write takes its tag from its own clock, without asking a majority',
+      source: 'Lynch and Shvartsman, "Robust emulation of shared memory" (1997)',
+      change: { asksForTags: false },
+      needs: {
+        why: 'in the general campaign clocks are kept together by what members tell one another',
+        search: (rules) => registersRaces({ rules }),
+      },
+    },
+    'g4-writes-back-once': {
+      breaks: 'a strong read returns although its write-back met a newer version',
+      source: `${ABD}, with weaker writes on the same keys`,
+      change: {
+        confirms: false,
+      },
+      needs: {
+        why: 'a read, a strong and a weaker write must interleave in one way',
+        schedule: showing('Registers', weakerWriteUnderARead),
+      },
+    },
+    'g5-unknown-reported-as-failed': {
+      also: ['S3'],
+      breaks: 'a write with too few confirmations is reported as not applied',
+      source: 'zoo rule G5',
+      change: { reportsUnknown: false },
+    },
+    'g5-repeats-under-a-new-tag': {
+      breaks: 'a repeated write gets a new tag, above the writes that followed it',
+      source: 'zoo rule G5',
+      change: {
+        keepsTag: false,
+      },
+      needs: {
+        why: 'an unknown write must be seen, overwritten and then repeated',
+        schedule: showing('Registers', repeatAfterASuccessor),
+      },
+    },
+    'g6-votes-after-a-lost-disk': {
+      breaks: 'a member with an empty disk counts in majorities at once',
+      source: 'Chandra, Griesemer and Redstone, "Paxos made live" (2007), §5.1: disk corruption',
+      change: {
+        joinsFirst: false,
+      },
+      needs: {
+        why: 'the only other copy must be out of reach right after a disk is lost',
+        schedule: showing('Registers', lostDiskThenMajority),
+      },
+    },
+    'g6-believes-gone-directories': {
+      breaks: 'answers of a lost data directory count for the one that replaced it',
+      source: 'Michael and others, "Recovering shared objects without stable storage" (2017)',
+      change: {
+        knowsGoneDirectories: false,
+      },
+      needs: {
+        why: 'an answer must be under way while its disk is lost and replaced',
+        schedule: showing('Registers', lateAnswerOfALostDisk),
+      },
+    },
+    'g7-sends-before-it-is-durable': {
+      breaks: 'versions are sent before they are durable, so their dots are issued again after a loss of power',
+      source: 'zoo rule G7',
+      change: { logsFirst: false },
+    },
+    'g8-collects-tombstones-at-once': {
+      breaks: 'a member drops a tombstone before the others have it',
+      source: 'Cassandra: gc_grace_seconds, CASSANDRA-2434',
+      change: { collectsOnStableCut: false },
+    },
+    'g9-replaces-the-unseen': {
+      breaks: 'a write also replaces siblings that its client has not seen',
+      source: DVVS,
+      change: { replacesOnlySeen: false },
+    },
+    'g9-one-dot-for-two-values': {
+      breaks: 'two writes in one sync get the same dot, and one value disappears',
+      source: DVVS,
+      change: { givesDotsOnce: false },
+    },
+    'g6-dots-of-a-lost-disk': {
+      also: ['G9'],
+      breaks: 'a new data directory issues the dots of the lost one again',
+      source: 'Preguiça and others, "Dotted version vectors" (2010); Riak: actor epochs',
+      change: { dotsOfIncarnation: false },
+    },
+    'g9-dots-begin-anew': {
+      also: ['G13'],
+      breaks: 'after its tombstone was collected, a key counts its dots from one again',
+      source: 'Riak: the doomsday of a deleted key, riak_kv #679',
+      change: {
+        dotsGoOn: false,
+      },
+      needs: {
+        why: 'a key must be collected between a read and a write of one client',
+        schedule: showing('Registers', oldContextAfterCollection),
+      },
+    },
+    'g9-siblings-without-end': {
+      breaks: 'a key accepts any number of siblings',
+      source: 'Riak: sibling explosion',
+      change: {
+        boundsSiblings: false,
+      },
+      needs: {
+        why: 'too many siblings break no order, only what a key may cost',
+        schedule: showing('Registers', blindWriter),
+      },
+    },
+    'g2-ranges-without-write-back': {
+      also: ['S5'],
+      breaks: 'a strong range does not write the newest versions back',
+      source: ABD,
+      change: { confirmsRanges: false },
+    },
+    'g1-pages-without-end': {
+      breaks: "a strong range takes the end of one member's page for the end of all keys",
+      source: `${ABD}, for every key of a range`,
+      change: { pagesEnd: false },
+    },
+    'g8-collects-initial-tombstones': {
+      breaks: 'tombstones of initial keys are collected, so a wiped member brings the keys back',
+      source: 'zoo rule G8',
+      change: { keepsInitialTombstones: false },
+    },
+    'g10-follows-any-clock': {
+      breaks: 'a hybrid clock follows every timestamp, however far ahead',
+      source: 'Kulkarni and others, "Logical physical clocks" (2014), §4',
+      change: {
+        boundsDrift: false,
+      },
+      needs: {
+        why: 'a clock in the future breaks no order, only what clocks are worth',
+        schedule: showing('Registers', clockAhead),
+      },
+    },
+    'g11-causal-reads-the-newest': {
+      breaks: 'a causal read returns the newest version although its causes are missing',
+      source: 'Lloyd and others, "Don’t settle for eventual" (2011), §4',
+      change: {
+        readsVisible: false,
+      },
+      needs: {
+        why: 'between a write and what it depends on there is seldom time for a read',
+        schedule: showing('Registers', effectBeforeCause),
+      },
+    },
+    'g11-sessions-do-not-wait': {
+      breaks: 'a member serves a session before it has seen what the session saw',
+      source: 'Terry and others, "Session guarantees for weakly consistent replicated data" (1994)',
+      change: { waitsForToken: false },
+    },
+    'g13-resurrects': {
+      breaks: 'an old version is accepted as new after its tombstone was collected',
+      source: 'DeCandia and others, "Dynamo" (2007); CASSANDRA-2434',
+      change: {
+        guardsResurrection: false,
+      },
+      needs: {
+        why: 'a copy must be under way until every member has forgotten',
+        schedule: showing('Registers', lateCopyOfADeletedValue),
+      },
+    },
+    'g14-refuses-successors': {
+      breaks: 'a key with a tag ahead of the clock accepts no writes until the clock has caught up',
+      source: 'zoo rule G14',
+      change: {
+        allowsSuccessors: false,
+      },
+      needs: {
+        why: 'no member that keeps the other rules gives out such a tag',
+        schedule: showing('Registers', tagFromTheFuture),
+      },
+    },
+    'g16-votes-right-after-a-change': {
+      breaks: 'new members count in majorities before they have caught up',
+      source: 'Lynch and Shvartsman, "RAMBO" (2002): a new configuration must first get the state of the old one',
+      change: { fetchesAfterMove: false },
+    },
+    'g16-answers-earlier-members': {
+      breaks: 'members answer one that knows only the earlier members, and whose majorities are too small',
+      source: 'Lynch and Shvartsman, "RAMBO" (2002): old configurations are retired',
+      change: {
+        separatesEpochs: false,
+      },
+      needs: {
+        why: 'a member must lag behind a change and ask one that missed a write',
+        schedule: showing('Registers', readAmongEarlierMembers),
+      },
+    },
+    'r29-forgets-before-the-checkpoint': {
+      breaks: 'the log is dropped after the first part of a checkpoint, so a crash loses the rest',
+      source: 'zoo rule R29',
+      change: { finishesCheckpoints: false },
+    },
+    's2-never-exchanges': {
+      also: ['S7'],
+      breaks: 'members never exchange the writes that they missed',
+      source: 'Demers and others, "Epidemic algorithms for replicated database maintenance" (1987): anti-entropy',
+      change: { exchanges: false },
+    },
+    's4-orders-by-wall-clock': {
+      breaks:
+        'versions are ordered by milliseconds alone; of two with the same time each member keeps the first that it saw',
+      source: 'Lamport, "Time, clocks, and the ordering of events in a distributed system" (1978)',
+      change: { compare: (a, b) => (a?.time.physicalMs ?? 0) - (b?.time.physicalMs ?? 0) },
+    },
+  },
+);

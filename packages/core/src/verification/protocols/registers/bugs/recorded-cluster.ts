@@ -1,0 +1,114 @@
+import { text } from '../../../../base/bytes.ts';
+import type { RegisterMessage } from '../../../../registers/message.ts';
+import type { Registers } from '../../../../registers/replica.ts';
+import type { RegisterRequest } from '../../../../registers/request.ts';
+import type { Fault } from '../../../simulation/faults/index.ts';
+import type { AccountMessage } from '../../../simulation/story/step.ts';
+import type { Intent } from '../../../simulation/workloads/index.ts';
+import type { Recording } from '../../zoo/recording.ts';
+import { type ClusterSettings, MS, RegistersCluster, type RegistersTracer } from '../manual-cluster.ts';
+import { contentOf, stateOf } from '../protocol.ts';
+
+type Event = Parameters<Registers['step']>[1];
+
+/** Returns three members. With a recording, all that happens after they have joined is added to that. */
+export function newCluster(settings: ClusterSettings, recording: Recording | undefined): RegistersCluster {
+  const cluster = new RegistersCluster(3, settings);
+  if (recording !== undefined) cluster.tracer = new RecordingTracer(cluster, recording);
+  return cluster;
+}
+
+class RecordingTracer implements RegistersTracer {
+  readonly #cluster: RegistersCluster;
+  readonly #recording: Recording;
+  /** The requests without an answer, by ID, which is also the number of their client. */
+  readonly #pending = new Map<number, Intent>();
+  /** The step in which each member last received a version. Its state changes only once that is durable. */
+  readonly #lastVersions = new Map<number, number>();
+  /** Each member's wall clock minus the virtual time. */
+  readonly #offsetsMs = new Map<number, number>();
+
+  constructor(cluster: RegistersCluster, recording: Recording) {
+    this.#cluster = cluster;
+    this.#recording = recording;
+    for (const member of cluster.ids) {
+      this.#noteClock(member);
+      this.#noteState(member, -1);
+    }
+  }
+
+  onFault(member: number, fault: Fault): void {
+    this.#recording.add(this.#cluster.nowUs, member, { type: 'fault', fault });
+  }
+
+  onLost(from: number, to: number, message: RegisterMessage): void {
+    // Heartbeats and digests are lost on every cut link, and say nothing about a key.
+    if (contentOf(message) === null) return;
+    const sent = { type: 'sent', to, message: readable(message), arrivesUs: [], cut: false } as const;
+    this.#recording.add(this.#cluster.nowUs, from, sent);
+  }
+
+  onStep(member: number, event: Event, sentUs: number, step: () => void): void {
+    this.#noteClock(member);
+    const cause = this.#noteEvent(member, event, sentUs);
+    step();
+    this.#noteState(member, cause);
+    for (const [client, operation] of this.#pending) {
+      const outcome = this.#cluster.answers.get(client);
+      if (outcome === undefined) continue;
+      this.#pending.delete(client);
+      const completion = outcome.type === 'NotApplied' ? 'fail' : outcome.type === 'Unknown' ? 'info' : 'ok';
+      const answered = { type: 'answered', client, operation, completion, value: this.#cluster.told(client) } as const;
+      this.#recording.add(this.#cluster.nowUs, member, answered, cause);
+    }
+  }
+
+  /** Returns the ID of the event's step, or -1 if it has none. */
+  #noteEvent(member: number, event: Event, sentUs: number): number {
+    const { nowUs } = this.#cluster;
+    if (event.type === 'start') this.onFault(member, { type: 'restart', member });
+    if (event.type === 'move') {
+      const command = { type: `the voters are ${event.membership.voters.join(', ')}` };
+      this.onFault(member, { type: 'control', member, command });
+    }
+    if (event.type === 'request') {
+      const operation = intentOf(event.request);
+      this.#pending.set(event.id, operation);
+      this.#lastVersions.delete(member);
+      return this.#recording.add(nowUs, member, { type: 'asked', client: event.id, operation });
+    }
+    if (event.type === 'persisted') return this.#lastVersions.get(member) ?? -1;
+    if (event.type !== 'receive') return -1;
+    const received = { type: 'received', from: event.from, message: readable(event.message), sentUs } as const;
+    const id = this.#recording.add(nowUs, member, received);
+    if (carriesVersions(event.message) && received.message.content !== null) this.#lastVersions.set(member, id);
+    return id;
+  }
+
+  #noteState(member: number, cause: number): void {
+    this.#recording.addState(this.#cluster.nowUs, member, stateOf(this.#cluster.replica(member).status()), cause);
+  }
+
+  #noteClock(member: number): void {
+    const offsetMs = this.#cluster.member(member).wallMs - this.#cluster.nowUs / MS;
+    const stepMs = Math.round(offsetMs - (this.#offsetsMs.get(member) ?? offsetMs));
+    this.#offsetsMs.set(member, offsetMs);
+    if (stepMs !== 0) this.onFault(member, { type: 'clock', member, driftPpm: 0, stepMs });
+  }
+}
+
+export function carriesVersions({ type }: RegisterMessage): boolean {
+  return type === 'store' || type === 'push' || type === 'delta' || type === 'repair';
+}
+
+function readable(message: RegisterMessage): AccountMessage {
+  return { kind: message.type, content: contentOf(message) };
+}
+
+function intentOf(request: RegisterRequest): Intent {
+  const key = request.type === 'range' ? request.prefix : request.key;
+  if (!('value' in request)) return { f: `${request.level} read`, key, value: null };
+  if (request.value === null) return { f: `${request.level} delete`, key, value: null };
+  const isRetry = request.type === 'write' && request.tag !== null;
+  return { f: `${isRetry ? 'retry of ' : ''}${request.level} write`, key, value: text(request.value) };
+}

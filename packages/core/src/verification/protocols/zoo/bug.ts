@@ -1,0 +1,170 @@
+/** A known mistake that tests can switch on, and the runs that catch it. Each protocol has a table of its own mistakes. */
+
+import { Violation } from '../../simulation/errors.ts';
+import type { ProtocolTypes } from '../../simulation/protocol.ts';
+import { runOnce } from '../../simulation/search/run.ts';
+import type { Scenario } from '../../simulation/search/scenario.ts';
+import type { TracedViolation } from '../../simulation/search/trace.ts';
+import type { AccountStep } from '../../simulation/story/step.ts';
+import type { RaftSabotage } from '../raft/protocol.ts';
+import { Recording } from './recording.ts';
+
+/** A known mistake that tests can switch on. */
+export interface Bug {
+  /** Stable ID: the number of the rule in the zoo's README and a few words, such as `r1-commits-by-counting`. */
+  readonly id: string;
+  /** The rules of the zoo's README that the mistake breaks. Empty if none covers it; then `source` states the rule. */
+  readonly pitfalls: readonly string[];
+  /** What the broken code does, in one sentence. */
+  readonly breaks: string;
+  /** Where the rule or the mistake is described, if possible in the protocol's paper. */
+  readonly source: string;
+  /** What catches the mistake. `general`: the protocol's general campaign of random faults. */
+  readonly caughtBy:
+    | {
+        readonly type: 'general';
+        readonly seeds: SeedRunner;
+        /** What the mistake changes in members that run Raft, so that it can be switched on in other scenarios. */
+        readonly raft?: Partial<RaftSabotage>;
+      }
+    /** A scenario written for this mistake. `why` says why random faults seldom find it. */
+    | {
+        readonly type: 'directed';
+        readonly why: string;
+        readonly seeds: SeedRunner;
+        /** As above. */
+        readonly raft?: Partial<RaftSabotage>;
+      }
+    /**
+     * The mistake is in a small system of its own (`zoo/seed/`), not in the code that real members run, so the general
+     * campaign cannot find it.
+     */
+    | { readonly type: 'seed'; readonly seeds: SeedRunner };
+  /** What `caughtBy.seeds` runs, for telling the story of a failing seed. */
+  readonly reproduction?: Reproduction;
+}
+
+export type Reproduction =
+  /** A search with the mistake switched on. Its runs can be recorded and shrunk like any other. */
+  | { readonly type: 'search'; readonly scenario: Scenario<ProtocolTypes> }
+  /** A hand-written schedule. `tell` runs a seed and returns its story, which is empty if no rule is broken. */
+  | { readonly type: 'schedule'; readonly tell: (seed: number) => readonly AccountStep[] };
+
+/** Runs one seed with the mistake switched on. Returns the violation that it causes, or null. */
+export type SeedRunner = (seed: number) => TracedViolation | null;
+
+/** How the mistakes of a protocol are switched on and looked for. */
+export interface Cage<Change, Broken, Types extends ProtocolTypes> {
+  /** Returns all that can be broken in a member, with this change. */
+  readonly breakWith: (change: Change) => Broken;
+  /** The general search. Its faults are the same for all mistakes. */
+  readonly search: (broken: Broken) => Scenario<Types>;
+}
+
+/** What is known about a mistake. Its ID begins with the rule that it breaks; `also` names further ones. */
+export interface Known<Change, Broken, Types extends ProtocolTypes> extends Pick<Bug, 'breaks' | 'source'> {
+  readonly also?: readonly string[];
+  /** What the mistake changes in every member. */
+  readonly change: Change;
+  /** What shows the mistake, if random faults seldom do. `why` says why. A schedule throws a `Violation`. */
+  readonly needs?: { readonly why: string } & (
+    | { readonly schedule: (broken: Broken, seed: number, recording?: Recording) => void }
+    | { readonly search: (broken: Broken) => Scenario<Types> }
+  );
+}
+
+/** Returns the mistakes of a table. */
+export function mistakesOf<Change, Broken, Types extends ProtocolTypes>(
+  { breakWith, search }: Cage<Change, Broken, Types>,
+  table: Readonly<Record<string, Known<Change, Broken, Types>>>,
+): readonly (Bug & { readonly change: Change })[] {
+  return Object.entries(table).map(([id, { also = [], breaks, source, change, needs }]) => {
+    const broken = breakWith(change);
+    const { seeds, reproduction } =
+      needs !== undefined && 'schedule' in needs
+        ? bySchedule((seed, recording) => needs.schedule(broken, seed, recording))
+        : bySearch((needs?.search ?? search)(broken));
+    const caughtBy: Bug['caughtBy'] =
+      needs === undefined ? { type: 'general', seeds } : { type: 'directed', why: needs.why, seeds };
+    return { id, pitfalls: pitfallsOf(id, also), breaks, source, change, caughtBy, reproduction };
+  });
+}
+
+export function pitfallsOf(id: string, also: readonly string[]): readonly string[] {
+  const [rule] = /^[a-z]\d+(?=-)/.exec(id) ?? [];
+  return rule === undefined ? also : [rule.toUpperCase(), ...also];
+}
+
+interface Runner {
+  readonly seeds: SeedRunner;
+  readonly reproduction: Reproduction;
+}
+
+function bySearch<Types extends ProtocolTypes>(scenario: Scenario<Types>): Runner {
+  return {
+    seeds: (seed) => runOnce(scenario.spec, seed).violation,
+    reproduction: { type: 'search', scenario: scenario as unknown as Scenario<ProtocolTypes> },
+  };
+}
+
+function bySchedule(play: (seed: number, recording?: Recording) => void): Runner {
+  const violationOf = (seed: number, recording?: Recording): TracedViolation | null => {
+    try {
+      play(seed, recording);
+    } catch (error) {
+      if (!(error instanceof Violation)) throw error;
+      return { rule: error.rule, sentence: error.sentence, atUs: error.atUs };
+    }
+    return null;
+  };
+  const tell = (seed: number): readonly AccountStep[] => {
+    const recording = new Recording();
+    const violation = violationOf(seed, recording);
+    return violation === null ? [] : recording.finish(violation);
+  };
+  return { seeds: (seed) => violationOf(seed), reproduction: { type: 'schedule', tell } };
+}
+
+/** Turns a schedule that returns a sentence about a broken promise, or null, into one that throws. */
+export function showing<Broken>(
+  rule: string,
+  schedule: (broken: Broken, recording?: Recording) => string | null,
+): (broken: Broken, seed: number, recording?: Recording) => void {
+  return (broken, _, recording) => {
+    const sentence = schedule(broken, recording);
+    if (sentence !== null) throw new Violation(rule, sentence, 0);
+  };
+}
+
+/** The result of looking for a mistake. */
+export interface Detection {
+  readonly bug: Bug;
+  readonly caught: boolean;
+  /** Number of seeds that were run, including the one that caught the mistake. */
+  readonly seeds: number;
+  /** The seed that caught the mistake, or 0. */
+  readonly seed: number;
+  readonly violation: TracedViolation | null;
+}
+
+/** Options of `detect`. */
+export interface DetectOptions {
+  /** The first seed. Default: 1. */
+  readonly from?: number;
+  /** Maximum number of seeds to run. Default: 1,000. */
+  readonly seeds?: number;
+  /** Called after each seed. Return `false` to give up. */
+  readonly onSeed?: (tried: number) => boolean | undefined;
+}
+
+/** Runs seeds until one catches the mistake. */
+export function detect(bug: Bug, options: DetectOptions = {}): Detection {
+  const { from = 1, seeds = 1_000, onSeed } = options;
+  for (let tried = 1; tried <= seeds; tried++) {
+    const seed = from + tried - 1;
+    const violation = bug.caughtBy.seeds(seed);
+    if (violation !== null) return { bug, caught: true, seeds: tried, seed, violation };
+    if (onSeed?.(tried) === false) return { bug, caught: false, seeds: tried, seed: 0, violation: null };
+  }
+  return { bug, caught: false, seeds, seed: 0, violation: null };
+}

@@ -1,0 +1,209 @@
+/** Finds the part of an account that its violation depends on. */
+import { plural } from '../../checkers/drawing/describe.ts';
+import type { HistoryEvent } from '../../checkers/index.ts';
+import type { Check } from '../search/check.ts';
+import type { ToldMoment } from './format.ts';
+import { hasDeeds, programEssence } from './program-slice.ts';
+import type { AccountStep } from './step.ts';
+
+/**
+ * Returns the steps without which the violation cannot be understood, in order: its causal past, with everything that
+ * members did there, and what broke. Returns all steps if there is no violation.
+ */
+export function essenceOf(steps: readonly AccountStep[]): readonly AccountStep[] {
+  const violation = steps.find(({ event }) => event.type === 'violation');
+  if (violation === undefined) return steps;
+  if (hasDeeds(steps)) return programEssence(steps, violation, successfulProbes(steps));
+  const past = pastOf(steps, violation);
+  const idle = idleStarts(steps, past);
+  const probes = successfulProbes(steps);
+  const rest = steps.filter(({ id, causes, asked }) => {
+    const isIdle = idle.has(id) || causes.some((cause) => idle.has(cause));
+    return !isIdle && !probes.has(asked);
+  });
+  return relevant(steps, rest, past);
+}
+
+function relevant(
+  steps: readonly AccountStep[],
+  rest: readonly AccountStep[],
+  past: ReadonlySet<number>,
+): readonly AccountStep[] {
+  const handled = new Set([...past].filter((id) => isHandling(steps[id])));
+  const isEffect = ({ causes }: AccountStep): boolean => causes.some((cause) => handled.has(cause));
+  const arrived = new Set(steps.flatMap(({ event, causes }) => (event.type === 'received' ? causes.slice(0, 1) : [])));
+  let partitions = 0;
+  return rest.filter((step) => {
+    const { id, event, causes } = step;
+    switch (event.type) {
+      case 'changed':
+      case 'leads':
+      case 'storing':
+        return past.has(id) || isEffect(step);
+      // Messages that arrive matter only if their effect does. One that nobody received may be missing.
+      case 'sent':
+        return past.has(id) || (isEffect(step) && !arrived.has(id));
+      case 'missed':
+        return causes.some((sent) => past.has(sent) || isEffect(steps[sent] as AccountStep));
+      case 'started':
+        return past.has(id) || Object.keys(event.lost).length > 0;
+      case 'fault':
+        if (event.fault.type === 'partition') partitions++;
+        // Without a partition, a heal repairs nothing.
+        return event.fault.type !== 'heal' || partitions > 0;
+      case 'healed':
+        return true;
+      default:
+        return past.has(id);
+    }
+  });
+}
+
+/** Returns the IDs of everything that led to a step, and of the step itself. */
+function pastOf(steps: readonly AccountStep[], end: AccountStep): Set<number> {
+  const past = new Set<number>();
+  const open = [end.id];
+  for (let id = open.pop(); id !== undefined; id = open.pop()) {
+    if (past.has(id)) continue;
+    past.add(id);
+    open.push(...(steps[id]?.causes ?? []));
+  }
+  return past;
+}
+
+/** Returns the first starts of members, except those that led to something at once. */
+function idleStarts(steps: readonly AccountStep[], past: ReadonlySet<number>): ReadonlySet<number> {
+  const members = new Set<number>();
+  const first = new Set<number>();
+  for (const { id, member, event } of steps) {
+    if (event.type !== 'started' || members.has(member)) continue;
+    members.add(member);
+    first.add(id);
+  }
+  for (const { id, event, causes } of steps) {
+    const isEffective = event.type === 'leads' || (event.type === 'sent' && past.has(id));
+    if (isEffective) for (const cause of causes) first.delete(cause);
+  }
+  return first;
+}
+
+/**
+ * Returns the operations that clients began and finished after the faults had ended. When progress is missing, it is
+ * not because of them.
+ */
+function successfulProbes(steps: readonly AccountStep[]): ReadonlySet<number> {
+  const last = steps.at(-1)?.event;
+  const healed = steps.findIndex(({ event }) => event.type === 'healed');
+  if (last?.type !== 'violation' || last.rule !== 'Liveness' || healed < 0) return new Set();
+  const answered = steps.slice(healed).filter(({ event }) => event.type === 'answered' && event.completion === 'ok');
+  return new Set(answered.map(({ asked }) => asked).filter((asked) => asked > healed));
+}
+
+/** Whether a member handled something in this step. Its effects are steps of their own. */
+function isHandling(step: AccountStep | undefined): boolean {
+  return step !== undefined && ['asked', 'received', 'timer', 'stored', 'started'].includes(step.event.type);
+}
+
+/** Finds the operations that a broken rule about the clients' history needs. */
+
+/** Checks take longer and longer, so only histories up to this length are searched. */
+const MAX_EVENTS = 400;
+
+/**
+ * Returns the positions of the operations' first events. An operation is not needed if the check says the same without
+ * it. Returns null if no check finds the history invalid.
+ */
+export function neededOperations(
+  history: readonly HistoryEvent[],
+  checks: readonly Check[],
+  model: string,
+): ReadonlySet<number> | null {
+  const operations = pair(history);
+  const check = checks.find((each) => complaint(history, each, model) !== null);
+  if (check === undefined) return null;
+  if (history.length > MAX_EVENTS) return new Set(operations.map(([invoked]) => invoked));
+  const wanted = complaint(history, check, model);
+  let kept = operations;
+  // From many at once to single ones.
+  for (let size = kept.length >> 1; size >= 1; size >>= 1) {
+    for (let end = kept.length; end > 0; end -= size) {
+      const fewer = [...kept.slice(0, Math.max(0, end - size)), ...kept.slice(end)];
+      const positions = new Set(fewer.flat());
+      const rest = history.filter((_, position) => positions.has(position));
+      if (complaint(rest, check, model) === wanted) kept = fewer;
+    }
+  }
+  return new Set(kept.map(([invoked]) => invoked));
+}
+
+/** Returns the positions of the first events of the operations that have one of these events, by `index`. */
+export function operationsWith(history: readonly HistoryEvent[], indexes: readonly number[]): ReadonlySet<number> {
+  const wanted = new Set(indexes);
+  const found = pair(history).filter((positions) => positions.some((at) => wanted.has(history[at]?.index ?? -1)));
+  return new Set(found.map(([invoked]) => invoked));
+}
+
+/** Returns what a check has against a history, without positions of events, or null. */
+function complaint(history: readonly HistoryEvent[], check: Check, model: string): string | null {
+  const judge = check.begin(model);
+  let sentence: string | null = null;
+  try {
+    for (const event of history) sentence ??= judge.add(event);
+    const judgement = sentence === null ? judge.judge() : null;
+    if (judgement?.result === 'invalid') sentence = judgement.sentence;
+  } catch {
+    // A user's check may rely on operations that were left out, or on the members' states.
+    return null;
+  }
+  return sentence === null ? null : sentence.replace(/\bevents? \d+( to \d+)?/g, 'event');
+}
+
+/** Returns the positions of each operation's events. */
+function pair(history: readonly HistoryEvent[]): (readonly [number, ...number[]])[] {
+  const open = new Map<number, number>();
+  const operations: [number, ...number[]][] = [];
+  for (const [position, { process, type }] of history.entries()) {
+    if (type === 'invoke') {
+      open.set(process, operations.length);
+      operations.push([position]);
+      continue;
+    }
+    operations[open.get(process) ?? -1]?.push(position);
+    open.delete(process);
+  }
+  return operations;
+}
+
+/** How often the same happens before it is only counted. */
+const MAX_REPEATS = 3;
+/** The last moments are always told. */
+const LAST_MOMENTS = 6;
+
+/** Counts moments that repeat earlier ones, except for their numbers, instead of telling them. */
+export function abridge(moments: readonly ToldMoment[]): ToldMoment[] {
+  const seen = new Map<string, number>();
+  const abridged: ToldMoment[] = [];
+  let skipped: ToldMoment[] = [];
+  const count = (): void => {
+    const last = skipped.at(-1);
+    if (last !== undefined)
+      abridged.push({
+        atUs: last.atUs,
+        text: `Until here, ${plural(skipped.length, 'more moment')} like those before.`,
+      });
+    skipped = [];
+  };
+  for (const [i, moment] of moments.entries()) {
+    const pattern = moment.text.replace(/\d+/g, '#');
+    const times = (seen.get(pattern) ?? 0) + 1;
+    seen.set(pattern, times);
+    if (times > MAX_REPEATS && i < moments.length - LAST_MOMENTS) {
+      skipped.push(moment);
+      continue;
+    }
+    count();
+    abridged.push(moment);
+  }
+  count();
+  return abridged;
+}

@@ -1,0 +1,157 @@
+/** Turns an account into a space-time diagram, which `drawSpaceTimeText` and `drawSpaceTimeSvg` draw. */
+
+import { millisecondsOf, printable, wrap } from '../../checkers/drawing/describe.ts';
+import {
+  type DrawnMessage,
+  drawSpaceTimeText,
+  type MemberChange,
+  type MemberState,
+  type SpaceTimeDrawing,
+} from '../../checkers/drawing/index.ts';
+import type { SourceLine } from '../program-action.ts';
+import { faultText, messageText, operationText, valueText } from './format.ts';
+import { linesNamedIn, placeOf, tell } from './format-program.ts';
+import { hasDeeds } from './program-slice.ts';
+import type { AccountStep } from './step.ts';
+
+/** Draws these steps with a lane for each member, from 1 to `members`. */
+export function drawingOf(steps: readonly AccountStep[], members: number): SpaceTimeDrawing {
+  const received = new Map<number, number[]>();
+  for (const { atUs, event, causes } of steps) {
+    const [sent] = causes;
+    if (event.type === 'received' && sent !== undefined) received.set(sent, [...(received.get(sent) ?? []), atUs]);
+  }
+  const missed = new Set(steps.flatMap(({ event, causes }) => (event.type === 'missed' ? causes : [])));
+  const lanes = new Map<number, MemberState>();
+  const changes: MemberChange[] = [];
+  for (const step of steps) {
+    const label = labelOf(step);
+    for (const member of label === null ? [] : membersOf(step)) {
+      const state = stateAfter(step, lanes.get(member) ?? 'follower');
+      lanes.set(member, state);
+      changes.push({ member, atUs: step.atUs, state, label: label ?? '' });
+    }
+  }
+  return {
+    members: Array.from({ length: members }, (_, i) => i + 1),
+    messages: steps.flatMap((step) => messagesOf(step, received.get(step.id) ?? [], missed.has(step.id))),
+    changes,
+  };
+}
+
+function messagesOf(
+  { atUs, member, event }: AccountStep,
+  received: readonly number[],
+  isMissed: boolean,
+): DrawnMessage[] {
+  if (event.type !== 'sent') return [];
+  const message = { from: member, to: event.to, sentUs: atUs, label: messageText(event.message) };
+  const arrivals = isMissed ? [] : received.length > 0 ? received : event.arrivesUs;
+  return arrivals.length === 0
+    ? [{ ...message, receivedUs: null }]
+    : arrivals.map((receivedUs) => ({ ...message, receivedUs }));
+}
+
+/** A partition belongs to the members that can reach the fewest others. */
+function membersOf({ member, event }: AccountStep): readonly number[] {
+  if (member !== 0) return [member];
+  if (event.type !== 'fault' || event.fault.type !== 'partition') return [];
+  const { links } = event.fault;
+  const cut = (from: number): number => links.filter((link) => link[0] === from).length;
+  const senders = [...new Set(links.map(([from]) => from))];
+  const most = Math.max(...senders.map(cut));
+  return senders.filter((from) => cut(from) === most).slice(0, 1);
+}
+
+function stateAfter({ event }: AccountStep, before: MemberState): MemberState {
+  if (event.type === 'leads') return event.leads ? 'leader' : 'follower';
+  if (event.type === 'stopped') return 'down';
+  if (event.type !== 'fault') return before;
+  switch (event.fault.type) {
+    case 'crash':
+    case 'wipe':
+      return 'down';
+    case 'pause':
+      return 'paused';
+    case 'restart':
+    case 'resume':
+      return 'follower';
+    default:
+      return before;
+  }
+}
+
+/** Returns the text beside the diagram, or null for steps without a line of their own. */
+function labelOf({ event }: AccountStep): string | null {
+  switch (event.type) {
+    case 'asked':
+      return `← client p${event.client}: ${operationText(event.operation)}`;
+    case 'answered':
+      return `→ client p${event.client}: ${event.completion === 'ok' ? valueText(event.value) : event.completion}`;
+    case 'timer':
+      return `timer ${event.name}`;
+    case 'leads':
+      if (!event.leads) return 'stops leading';
+      return event.term === undefined ? 'leads' : `leads, term ${event.term}`;
+    case 'stopped':
+      return 'stops by itself';
+    case 'fault':
+      if (event.fault.type === 'partition') return `partition: ${faultText(event.fault)}`;
+      return faultText(event.fault).replace(/^member \d+('s)? /, '');
+    default:
+      return null;
+  }
+}
+
+export interface AccountTextOptions {
+  readonly members: number;
+  /** Default: 120. */
+  readonly widthColumns?: number;
+  /** Maximum number of moments, and of lines in the diagram. The last ones are shown. Default: 40, and 60 for a program. */
+  readonly maxMoments?: number;
+}
+
+/**
+ * Writes steps of an account as text: a sentence or two for each moment, and a diagram of the messages. For a
+ * program, the lines that the sentences name take the place of the diagram.
+ */
+export function accountText(steps: readonly AccountStep[], options: AccountTextOptions): string {
+  const isProgram = hasDeeds(steps);
+  const { members, widthColumns = 120, maxMoments = isProgram ? 60 : 40 } = options;
+  const told = tell(steps, maxMoments);
+  const times = told.map(({ atUs }) => millisecondsOf(atUs));
+  const timeColumns = Math.max(...times.map((time) => time.length), 0);
+  const indent = ' '.repeat(timeColumns + 4);
+  const lines = told.flatMap(({ text }, i) =>
+    wrap(broken(text, widthColumns - indent.length), widthColumns - indent.length).map((line, j) =>
+      j === 0 ? `  ${(times[i] ?? '').padStart(timeColumns)}  ${line}` : indent + line,
+    ),
+  );
+  if (isProgram) return [...lines, ...listing(linesNamedIn(steps, maxMoments))].join('\n');
+  const diagram = drawSpaceTimeText({ ...drawingOf(steps, members), widthColumns: widthColumns - 2, maxMoments });
+  return [
+    ...lines,
+    '',
+    ...diagram
+      .trimEnd()
+      .split('\n')
+      .map((line) => `  ${line}`.trimEnd()),
+  ].join('\n');
+}
+
+/** Splits words that are longer than a line, such as JSON, because `wrap` would cut off their ends. */
+function broken(text: string, columns: number): string {
+  return text.replace(new RegExp(`\\S{${Math.max(1, columns)}}(?=\\S)`, 'gu'), '$& ');
+}
+
+function listing(named: readonly SourceLine[]): string[] {
+  const columns = Math.max(...named.map((line) => placeOf(line).length));
+  const lines = named.flatMap((line) =>
+    line.code
+      .split('\n')
+      .map(
+        (code, i) => `  ${(i === 0 ? placeOf(line) : '').padEnd(columns)}  ${printable(code.replaceAll('\t', '  '))}`,
+      ),
+  );
+  return lines.length === 0 ? [] : ['', 'These lines of the program:', '', ...lines];
+}

@@ -1,0 +1,297 @@
+/** Writes the account of a program in the program's terms: requests, files, timers, and the lines that caused them. */
+import { durationWords, millisecondsOf, plural, printable } from '../../checkers/drawing/describe.ts';
+import type { Deed, SourceLine } from '../program-action.ts';
+import type { Json } from '../protocol.ts';
+import { capital, changeTexts, listed, operationText, type ToldMoment, tellPlainly } from './format.ts';
+import { hasDeeds } from './program-slice.ts';
+import type { AccountEvent, AccountStep } from './step.ts';
+
+type Did = Extract<AccountEvent, { type: 'did' }>;
+type Of<Type extends Deed['type']> = Extract<Deed, { type: Type }>;
+
+/** A message that takes longer has waited for something, such as a lost frame or a paused member. */
+const LATE_US = 20_000;
+const LONGEST_JSON_CHARACTERS = 400;
+
+interface Moment extends ToldMoment {
+  /** The text without durations, which differ between repetitions. null if the moment is always told. */
+  readonly pattern: string | null;
+  readonly isFault: boolean;
+  readonly lines: readonly SourceLine[];
+}
+
+/**
+ * Tells the steps in order. What a member did in one go becomes one moment. If there are more than `maxMoments`, it
+ * counts repetitions instead of telling each. If that is not enough, it leaves moments out, but not the last ones.
+ */
+export function tell(steps: readonly AccountStep[], maxMoments: number = Number.POSITIVE_INFINITY): ToldMoment[] {
+  if (!hasDeeds(steps)) return tellPlainly(steps, maxMoments);
+  return tellProgram(steps, maxMoments).map(({ atUs, text }) => ({ atUs, text }));
+}
+
+/** Programs repeat much that says nothing new, so their repetitions are counted whenever there is a limit. */
+function tellProgram(steps: readonly AccountStep[], maxMoments: number): Moment[] {
+  const all = momentsOf(steps);
+  const same = (pattern: string): string => pattern;
+  let told = maxMoments === Number.POSITIVE_INFINITY ? all : counted(all, (pattern, faults) => `${faults} ${pattern}`);
+  if (told.length > maxMoments) told = counted(all, same);
+  if (told.length > maxMoments) told = counted(all, withoutValues);
+  if (told.length > maxMoments) {
+    const [first, last] = [told.slice(0, maxMoments >> 2), told.slice((maxMoments >> 2) - maxMoments)];
+    const text = `Until here, ${plural(told.length - maxMoments, 'moment')} left out.`;
+    told = [...first, { atUs: last[0]?.atUs ?? 0, text, pattern: null, isFault: false, lines: [] }, ...last];
+  }
+  return told;
+}
+
+/** Returns the lines of the program that `tell` names, in the order of the files. */
+export function linesNamedIn(steps: readonly AccountStep[], maxMoments: number): SourceLine[] {
+  const named = tellProgram(steps, maxMoments).flatMap(({ lines }) => lines);
+  const distinct = [...new Map(named.map((line) => [placeOf(line), line])).values()];
+  return distinct.sort((a, b) => (a.file === b.file ? a.line - b.line : a.file < b.file ? -1 : 1));
+}
+
+export function placeOf({ file, line }: SourceLine): string {
+  return `${printable(file)}:${line}`;
+}
+
+// ── Moments ───────────────────────────────────────────────────────────────────────────────────────────────────────
+
+function momentsOf(steps: readonly AccountStep[]): Moment[] {
+  const groups: [AccountStep, ...AccountStep[]][] = [];
+  for (const step of steps) {
+    if (step.event.type === 'did' && isSaidElsewhere(step.event)) continue;
+    const group = groups.at(-1);
+    if (group !== undefined && belongs(group, step)) group.push(step);
+    else groups.push([step]);
+  }
+  return groups.map((group) => {
+    const [first] = group;
+    const text = isOwn(first) ? ownText(group) : (otherText(first) ?? tellPlainly(group)[0]?.text ?? '');
+    const pattern = isOwn(first) ? text.replace(/[\d.]+ [µm]?s (?:earlier|later)/g, '') : null;
+    const lines = group.flatMap(({ event }) => ('lines' in event ? event.lines : []));
+    return { atUs: first.atUs, text, pattern, lines, isFault: ['fault', 'healed'].includes(first.event.type) };
+  });
+}
+
+/** What a client sends is told when it arrives, and what it receives is its result. Statements stand for their writes. */
+function isSaidElsewhere({ deed, byClient, tookUs }: Did): boolean {
+  if (deed.type === 'file') return deed.isInternal === true;
+  if (!byClient) return false;
+  if (deed.type === 'request') return tookUs !== null;
+  return deed.type === 'response' && deed.error === undefined;
+}
+
+/** Whether the step is something that a program or a client does. */
+function isOwn({ event }: AccountStep): boolean {
+  return event.type === 'did' || event.type === 'changed' || event.type === 'leads';
+}
+
+function belongs(group: readonly [AccountStep, ...AccountStep[]], next: AccountStep): boolean {
+  const [first] = group;
+  if (next.atUs !== first.atUs) return false;
+  if (first.event.type === 'healed') return next.event.type === 'fault';
+  if (!isOwn(first) || !isOwn(next) || next.member !== first.member) return false;
+  const did = group.find(({ event }) => event.type === 'did');
+  if (next.event.type !== 'did') return did?.event.type !== 'did' || !did.event.byClient;
+  if (isExpiry(next.event.deed)) return false;
+  return did === undefined ? !next.event.byClient : subjectOf(did) === subjectOf(next);
+}
+
+function isExpiry(deed: Deed): boolean {
+  return deed.type === 'timer' && deed.action === 'expire';
+}
+
+function subjectOf({ member, event }: AccountStep): string {
+  if (event.type !== 'did') return `Member ${member}`;
+  const name = printable(event.name);
+  if (event.forClient === undefined) return capital(name);
+  return event.byClient ? `Client p${event.forClient}` : `For p${event.forClient}, ${name}`;
+}
+
+function ownText(steps: readonly AccountStep[]): string {
+  let [received, lastLines]: string[] = [];
+  const parts = steps.flatMap(({ event }) => {
+    if (event.type === 'leads') return event.leads ? 'becomes the leader' : 'stops leading';
+    if (event.type === 'changed') {
+      const first = event.changes.find(({ field, before }) => field === '' && before === null);
+      return first === undefined ? changeTexts(event.changes, jsonText) : `has the state ${jsonText(first.after)}`;
+    }
+    if (event.type !== 'did') return [];
+    // A request that is answered at once is named only once, and so is a line that does several things.
+    if (event.deed.type === 'request' && event.deed.action === 'receive') received = event.deed.line;
+    const lines = linesText(event.lines);
+    const isNew = lines !== lastLines;
+    lastLines = lines;
+    return deedText(event, received) + (isNew ? lines : '');
+  });
+  const subject = steps.find(({ event }) => event.type === 'did') ?? (steps[0] as AccountStep);
+  return `${subjectOf(subject)} ${listed(parts)}.`;
+}
+
+/** Returns null for steps that are told as for every protocol. */
+function otherText({ member, event }: AccountStep): string | null {
+  switch (event.type) {
+    case 'asked':
+      return `Client p${event.client}, at member ${member}, begins: ${operationText(event.operation, jsonText)}.`;
+    case 'answered': {
+      const value = jsonText(event.value);
+      if (event.completion === 'ok') return `Client p${event.client} has its result: ${value}.`;
+      const outcome = event.completion === 'fail' ? 'has failed' : 'may or may not have happened';
+      return `The operation of client p${event.client} ${outcome}: ${value}.`;
+    }
+    case 'lost':
+      return lossText(member, event);
+    default:
+      return null;
+  }
+}
+
+function lossText(member: number, event: Extract<AccountEvent, { type: 'lost' }>): string {
+  const { path, before, after, sync, lines } = event;
+  const had = before === null ? 'did not exist' : `held ${dataText(before)}`;
+  const has = after === null ? 'is gone' : `holds ${dataText(after)}`;
+  const change = `Its last change${linesText(lines)}`;
+  const why = {
+    none: `${change} was not synced`,
+    begun: `${change} was being synced at that moment`,
+    done: `${change} was synced, but its directory was not`,
+  }[sync];
+  return `Member ${member}'s file ${printable(path)} ${had}, and now ${has}. ${why}.`;
+}
+
+/** Keeps the first of the moments that have the same key, and says how often they happen. */
+function counted(moments: readonly Moment[], keyOf: (pattern: string, faultsBefore: number) => string): Moment[] {
+  const groups = new Map<string, Moment[]>();
+  let faults = 0;
+  const groupsInOrder = moments.map((moment) => {
+    if (moment.isFault) faults++;
+    if (moment.pattern === null) return [moment];
+    const key = keyOf(moment.pattern, faults);
+    const group = groups.get(key) ?? [];
+    groups.set(key, group);
+    group.push(moment);
+    return group;
+  });
+  return moments.flatMap((moment, i) => {
+    const group = groupsInOrder[i] as Moment[];
+    const [first, last] = [group[0], group.at(-1)] as [Moment, Moment];
+    if (group.length <= 2) return moment;
+    if (moment !== first && moment !== last) return [];
+    const isSame = group.every(({ pattern }) => pattern === first.pattern);
+    // The last one has the latest values.
+    if (moment === last) return isSame ? [] : moment;
+    const more = `${isSame ? 'The same' : 'With other values'} ${group.length - 1} more times`;
+    return { ...moment, text: `${moment.text} ${more}, until ${millisecondsOf(last.atUs)}.` };
+  });
+}
+
+/** Removes data, and all numbers except those of members, lines and statuses. */
+function withoutValues(pattern: string): string {
+  return pattern.replace(/`[^`]*`/g, '').replace(/(?<!ember[ -]|:|line |with |gets |\d)\d+/g, '');
+}
+
+// ── Deeds ─────────────────────────────────────────────────────────────────────────────────────────────────────────
+
+/** Returns what the member or client does, to follow its name. */
+function deedText(did: Did, received: string | undefined): string {
+  const { deed } = did;
+  switch (deed.type) {
+    case 'file':
+      return fileText(deed);
+    case 'request':
+    case 'response':
+    case 'socket':
+      return messageText(deed, did, received);
+    case 'timer': {
+      const timer = `timer of ${durationWords(Math.round(deed.afterMs * 1_000))}`;
+      return { set: `sets a ${timer}`, clear: `clears a ${timer}`, expire: `is woken by its ${timer}` }[deed.action];
+    }
+    case 'print':
+      return `prints ${dataText(deed.data)}`;
+    case 'exit': {
+      const how = deed.signal === null ? `exits with code ${deed.code}` : `is ended by ${deed.signal}`;
+      return deed.child === null ? how : `loses its process ${deed.child}, which ${how}`;
+    }
+    case 'throw':
+      return `throws ${dataText(deed.data)}`;
+    case 'command': {
+      if (deed.cutBefore !== undefined) {
+        return `begins ${dataText(deed.data)} on ${printable(deed.target)}, which is about to ${printable(deed.cutBefore)}`;
+      }
+      const result = deed.error ?? deed.result;
+      const outcome = result === undefined ? '' : `, which ${deed.error === undefined ? 'returns' : 'fails with'} `;
+      return `runs ${dataText(deed.data)} on ${printable(deed.target)}${outcome}${result === undefined ? '' : dataText(result)}`;
+    }
+    case 'mark':
+      return `reaches ${dataText(deed.name)}`;
+    default:
+      return deed satisfies never;
+  }
+}
+
+function fileText({ action, data, offset, error, ...names }: Of<'file'>): string {
+  const [path, to] = [printable(names.path), printable(names.to ?? '')];
+  if (error === 'ENOENT' && action === 'read') return `finds no file ${path}`;
+  if (error !== undefined)
+    return `fails to ${action === 'append' ? 'append to' : action} ${path} with ${printable(error)}`;
+  const content = dataText(data ?? '');
+  const at = offset === undefined ? '' : ` at byte ${offset}`;
+  return {
+    read: `reads ${content} from ${path}${at}`,
+    write: `writes ${content} to ${path}${at}`,
+    append: `appends ${content} to ${path}`,
+    truncate: offset === undefined || offset === 0 ? `empties ${path}` : `cuts ${path} to ${plural(offset, 'byte')}`,
+    sync: path.endsWith('/') ? `syncs the directory ${path}` : `syncs ${path}`,
+    'begin to sync': `begins to sync ${path}`,
+    rename: `renames ${path} to ${to}`,
+    remove: `removes ${path}`,
+  }[action];
+}
+
+function messageText(
+  deed: Of<'request' | 'response' | 'socket'>,
+  { tookUs }: Did,
+  received: string | undefined,
+): string {
+  const peer = printable(deed.peer);
+  const data = deed.data === undefined || deed.data === '' ? '' : ` ${dataText(deed.data)}`;
+  const line = deed.type === 'socket' ? '' : printable(deed.line);
+  const error = 'error' in deed && deed.error !== undefined ? printable(deed.error) : null;
+  if (deed.action === 'close') return `${error === null ? 'closes' : `loses (${error})`} its connection to ${peer}`;
+  if (error !== null) return `gets no answer to ${line} from ${peer}: ${error}`;
+  const late = tookUs === null || tookUs < LATE_US ? null : durationWords(tookUs);
+  const what = deed.type === 'response' ? `${deed.status}${data}` : `${line}${data}`.trim();
+  if (deed.action === 'receive') {
+    const got = deed.type === 'response' ? `gets ${what} for ${line}` : `receives ${what}`;
+    return `${got} from ${peer}${late === null ? '' : ` (sent ${late} earlier)`}`;
+  }
+  const sent =
+    deed.type === 'response'
+      ? `answers ${deed.line === received ? '' : `${line} `}with ${what}`
+      : `sends ${what} to ${peer}`;
+  if (tookUs === null)
+    return `${sent}, which ${deed.type === 'request' ? 'has not arrived by the end' : 'nobody receives'}`;
+  return late === null ? sent : `${sent}, which arrives ${late} later`;
+}
+
+/** Returns ` (store.js:8, called in line 30, called in service.js:21)`. */
+function linesText(lines: readonly SourceLine[]): string {
+  const places = lines.map((line, i) => (line.file === lines[i - 1]?.file ? `line ${line.line}` : placeOf(line)));
+  return lines.length === 0 ? '' : ` (${places.join(', called in ')})`;
+}
+
+/** Quotes data so that line ends and the bytes of a torn write show. */
+function dataText(data: string): string {
+  if (data === '') return 'nothing';
+  const marked = data.replaceAll('\n', '\\n').replaceAll('\r', '\\r').replaceAll('`', "'");
+  const zeros = (run: string): string => (run.length < 4 ? '\\0'.repeat(run.length) : `[${run.length} zero bytes]`);
+  // biome-ignore lint/suspicious/noControlCharactersInRegex: a torn write leaves zeros.
+  return `\`${printable(marked.replace(/\0+/g, zeros).replace(/[\p{Cc}\ufffd]/gu, '·'))}\``;
+}
+
+function jsonText(value: Json): string {
+  const text = printable(JSON.stringify(value));
+  const half = LONGEST_JSON_CHARACTERS >> 1;
+  return text.length <= LONGEST_JSON_CHARACTERS ? text : `${text.slice(0, half)}…${text.slice(-half)}`;
+}

@@ -1,0 +1,263 @@
+/** Writes an account in plain sentences. */
+import { cut, durationWords, printable, sentenceOf } from '../../checkers/drawing/describe.ts';
+import { describeFault, type Fault } from '../faults/index.ts';
+import type { Json } from '../protocol.ts';
+import type { Intent } from '../workloads/index.ts';
+import { abridge } from './causal-slice.ts';
+import type { AccountMessage, AccountStep, StateChange } from './step.ts';
+
+/** Sentences about one moment. */
+export interface ToldMoment {
+  readonly atUs: number;
+  readonly text: string;
+}
+
+/** What a member does because of something else. In sentences, its state comes first. */
+const EFFECTS = ['changed', 'leads', 'storing', 'sent', 'answered'] as const;
+/** The longest time in which a member handles a request. After a longer wait, its reaction gets a line of its own. */
+const SOON_US = 100;
+
+/** Does what `tell` does, for steps that are no deeds of a program. */
+export function tellPlainly(
+  steps: readonly AccountStep[],
+  maxMoments: number = Number.POSITIVE_INFINITY,
+): ToldMoment[] {
+  const moments = tellAll(steps);
+  if (moments.length <= maxMoments) return moments;
+  const abridged = abridge(moments);
+  if (abridged.length <= maxMoments) return abridged;
+  const last = abridged.slice(-maxMoments);
+  return [{ atUs: last[0]?.atUs ?? 0, text: 'Earlier moments are left out.' }, ...last];
+}
+
+function tellAll(steps: readonly AccountStep[]): ToldMoment[] {
+  const moments: ToldMoment[] = [];
+  const lateUs = lateFrom(steps);
+  for (let start = 0; start < steps.length; ) {
+    const first = steps[start] as AccountStep;
+    let end = start + 1;
+    while (end < steps.length && belongs(first, steps[end] as AccountStep)) end++;
+    moments.push({ atUs: first.atUs, text: momentText(steps.slice(start, end), lateUs) });
+    start = end;
+  }
+  return moments;
+}
+
+/** Returns how long a message takes that is worth mentioning: several times as long as most. */
+function lateFrom(steps: readonly AccountStep[]): number {
+  const took = steps.flatMap(({ atUs, event }) => (event.type === 'received' ? atUs - event.sentUs : []));
+  const usual = took.sort((a, b) => a - b)[took.length >> 1] ?? 0;
+  return 5 * usual;
+}
+
+function belongs(first: AccountStep, { atUs, member, event }: AccountStep): boolean {
+  if (first.event.type === 'healed') return event.type === 'fault' && atUs === first.atUs;
+  const latestUs = first.atUs + (first.event.type === 'asked' ? SOON_US : 0);
+  return isEffect(event.type) && member === first.member && atUs <= latestUs && first.event.type !== 'fault';
+}
+
+function isEffect(type: AccountStep['event']['type']): boolean {
+  return EFFECTS.some((effect) => effect === type);
+}
+
+function momentText(steps: readonly AccountStep[], lateUs: number): string {
+  const [first, ...rest] = steps as [AccountStep, ...AccountStep[]];
+  if (first.event.type === 'healed') return healedText(rest);
+  const effects = isEffect(first.event.type) ? steps : rest;
+  const deeds = EFFECTS.flatMap((type) => deedsOf(effects.filter(({ event }) => event.type === type)));
+  const opening = openingOf(first, lateUs);
+  if (deeds.length === 0) return `${opening}.`;
+  const subject = opening === '' || first.event.type === 'asked' ? `Member ${first.member}` : 'It';
+  return `${opening === '' ? '' : `${opening}. `}${subject} ${listed(deeds)}.`;
+}
+
+function healedText(repairs: readonly AccountStep[]): string {
+  const told = repairs.flatMap(({ event }) => (event.type === 'fault' ? faultText(event.fault) : []));
+  return told.length === 0 ? 'The faults end.' : `The faults end: ${listed(told)}.`;
+}
+
+/** Returns the first sentence of a moment without its full stop. Empty if the moment consists of effects only. */
+function openingOf({ atUs, member, event }: AccountStep, lateUs: number): string {
+  switch (event.type) {
+    case 'asked':
+      return `Client p${event.client} asks member ${member}: ${operationText(event.operation)}`;
+    case 'unanswered': {
+      const why = event.reason === 'down' ? `member ${member} is down` : 'it has waited too long';
+      const then = event.completion === 'fail' ? '' : ', and does not know whether it happened';
+      return `Client p${event.client} gives up "${operationText(event.operation)}": ${why}${then}`;
+    }
+    case 'received': {
+      const tookUs = atUs - event.sentUs;
+      const late = tookUs === 0 || tookUs < lateUs ? '' : `, sent ${durationWords(tookUs)} earlier`;
+      return `Member ${member} receives ${messageText(event.message)} from member ${event.from}${late}`;
+    }
+    case 'missed':
+      return `Member ${member} is not running, so it misses ${messageText(event.message)} from member ${event.from}`;
+    case 'timer':
+      return `Member ${member}'s timer "${printable(event.name)}" expires`;
+    case 'stored':
+      return `Member ${member}'s disk has stored ${printable(event.name)} = ${valueText(event.value)}`;
+    case 'started': {
+      const lost = listed(
+        Object.entries(event.lost).map(([name, value]) => `${printable(name)} = ${valueText(value)}`),
+      );
+      const stored = valueText(event.stored);
+      const found = stored === 'nothing' ? 'finds nothing on its disk' : `reads ${stored} from its disk`;
+      return `Member ${member} ${found}${lost === '' ? '' : `. It had not finished storing ${lost}`}`;
+    }
+    case 'stopped':
+      return `Member ${member} stops by itself: ${printable(event.reason)}`;
+    case 'fault':
+      return capital(faultText(event.fault));
+    case 'violation':
+      return `This breaks ${printable(event.rule)}`;
+    default:
+      return '';
+  }
+}
+
+/** Returns what a member does, to follow its name. All steps have the same type. */
+function deedsOf(steps: readonly AccountStep[]): string[] {
+  const deeds = new Map<string, number[]>();
+  for (const step of steps) {
+    const { event } = step;
+    if (event.type === 'changed') return changeTexts(event.changes);
+    const deed = deedOf(step);
+    deeds.set(deed, [...(deeds.get(deed) ?? []), event.type === 'sent' ? event.to : 0]);
+  }
+  return [...deeds].map(([deed, to]) => deed.replace('\u0000', () => membersText(to)));
+}
+
+function deedOf({ atUs, event }: AccountStep): string {
+  switch (event.type) {
+    case 'sent': {
+      // The receivers of the same message are filled in together.
+      const sends = `sends ${messageText(event.message)} to \u0000`;
+      const delays = event.arrivesUs.map((us) => durationWords(us - atUs));
+      if (delays.length === 0) return `${sends} (lost${event.cut ? ', because the link is cut' : ''})`;
+      return delays.length === 1 ? sends : `${sends} (it arrives ${delays.length} times, after ${listed(delays)})`;
+    }
+    case 'answered': {
+      const { client, completion, value, operation } = event;
+      if (completion === 'ok') return `answers client p${client}: ${valueText(value)}`;
+      return `tells client p${client} that "${operationText(operation)}" ${completion === 'fail' ? 'has failed' : 'may have happened'}`;
+    }
+    case 'storing':
+      return `begins to store ${printable(event.name)} = ${valueText(event.value)}`;
+    case 'leads':
+      if (!event.leads) return 'stops leading';
+      return event.term === undefined ? 'becomes the leader' : `becomes the leader of term ${event.term}`;
+    default:
+      return event.type;
+  }
+}
+
+export function capital(text: string): string {
+  return text.charAt(0).toUpperCase() + text.slice(1);
+}
+
+/** Short texts for the parts of an account. All of them are safe to print: control characters are escaped. */
+
+const LONGEST_VALUE_COLUMNS = 100;
+/** Longer ones are mostly for machines, such as tokens. */
+const LONGEST_WORD_COLUMNS = 40;
+
+export function operationText({ f, key, value }: Intent, textOf: (value: Json) => string = valueText): string {
+  const operation = { f, key, value, process: 0, outcome: 'info', invokedAt: 0, completedAt: 0 } as const;
+  // Objects are easier to read without quotation marks.
+  if (isObject(value)) return `${printable(f)} ${printable(key)} ${textOf(setFieldsOf(value))}`;
+  return sentenceOf(operation).replace(/ \? unknown$/, '');
+}
+
+export function messageText({ kind, content }: AccountMessage): string {
+  const text = valueText(content);
+  return text === 'nothing' ? printable(kind) : `${printable(kind)} ${text}`;
+}
+
+/** Returns what a member does to its state, such as `changes role from backup to primary`. */
+export function changeTexts(changes: readonly StateChange[], textOf: (value: Json) => string = valueText): string[] {
+  const texts = changes.map((change) => changeText(change, textOf));
+  const verb = 'changes ';
+  const plain = texts.filter((text) => text.startsWith(verb)).map((text) => text.slice(verb.length));
+  return [...(plain.length === 0 ? [] : [verb + listed(plain)]), ...texts.filter((text) => !text.startsWith(verb))];
+}
+
+function changeText({ field, before, after }: StateChange, textOf: (value: Json) => string): string {
+  const name = field === '' ? 'its state' : printable(field);
+  if (Array.isArray(before) && Array.isArray(after)) {
+    const [old, now] = [before, after].map((list: readonly Json[]) => list.map((item) => JSON.stringify(item)));
+    const added = after.filter((_, i) => !old?.includes(now?.[i] ?? ''));
+    const removed = before.filter((_, i) => !now?.includes(old?.[i] ?? ''));
+    if (removed.length === 0 && added.length > 0) return `adds ${added.map(textOf).join(', ')} to ${name}`;
+    if (added.length === 0 && removed.length > 0) return `removes ${removed.map(textOf).join(', ')} from ${name}`;
+  }
+  if (before === null && isObject(after)) return `adds ${name} ${textOf(setFieldsOf(after))}`.replace(/ nothing$/, '');
+  return `changes ${name} from ${textOf(before)} to ${textOf(after)}`;
+}
+
+function isObject(value: Json): value is { readonly [name: string]: Json } {
+  return typeof value === 'object' && value !== null && !Array.isArray(value);
+}
+
+/** A new object mostly has fields that say nothing yet. */
+function setFieldsOf(value: { readonly [name: string]: Json }): Json {
+  return Object.fromEntries(
+    Object.entries(value).filter(([, field]) => (Array.isArray(field) ? field.length > 0 : field)),
+  );
+}
+
+/** Writes a value like JSON, but without quotation marks, and with `nothing` for null and empty values. */
+export function valueText(value: Json): string {
+  if (value === null) return 'nothing';
+  if (typeof value !== 'object') return cut(printable(String(value)), LONGEST_WORD_COLUMNS);
+  const isList = Array.isArray(value);
+  const parts = isList
+    ? value.map(valueText)
+    : Object.entries(value).map(([name, part]) => `${printable(name)}: ${valueText(part)}`);
+  if (parts.length === 0) return 'nothing';
+  return cut(isList ? `[${parts.join(', ')}]` : `{${parts.join(', ')}}`, LONGEST_VALUE_COLUMNS);
+}
+
+/** Returns `a, b and c`. */
+export function listed(parts: readonly string[]): string {
+  return parts.length < 2 ? parts.join('') : `${parts.slice(0, -1).join(', ')} and ${parts.at(-1)}`;
+}
+
+export function membersText(members: readonly number[]): string {
+  const names = [...new Set(members)].map(String);
+  return `${names.length === 1 ? 'member' : 'members'} ${listed(names)}`;
+}
+
+export function faultText(fault: Fault): string {
+  return fault.type === 'partition' ? cutText(fault.links) : describeFault(fault);
+}
+
+/** Says which members no longer reach which others. */
+function cutText(links: readonly (readonly [number, number])[]): string {
+  const isCut = (from: number, to: number): boolean => links.some(([a, b]) => a === from && b === to);
+  const isMutual = ([from, to]: readonly [number, number]): boolean => isCut(to, from);
+  const apart = grouped(links.filter((link) => isMutual(link)));
+  const told = apart
+    .filter(([these, those], i) => !apart.slice(0, i).some(([a, b]) => `${a}` === `${those}` && `${b}` === `${these}`))
+    .map(
+      ([these, those]) =>
+        `${membersText(these)} ${these.length === 1 ? 'is' : 'are'} cut off from ${membersText(those)}`,
+    );
+  const deaf = grouped(links.filter((link) => !isMutual(link)));
+  return [
+    ...told,
+    ...deaf.map(([these, those]) => `messages from ${membersText(these)} no longer reach ${membersText(those)}`),
+  ].join('; ');
+}
+
+/** Joins the members whose links lead to the same others. */
+function grouped(links: readonly (readonly [number, number])[]): (readonly [number[], number[]])[] {
+  const groups = new Map<string, readonly [number[], number[]]>();
+  for (const from of [...new Set(links.map(([member]) => member))].sort((a, b) => a - b)) {
+    const to = links.flatMap((link) => (link[0] === from ? link[1] : [])).sort((a, b) => a - b);
+    const group = groups.get(`${to}`) ?? [[], to];
+    group[0].push(from);
+    groups.set(`${to}`, group);
+  }
+  return [...groups.values()];
+}

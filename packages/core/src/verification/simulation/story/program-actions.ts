@@ -1,0 +1,133 @@
+/** Turns what programs say about their deeds into events of an account, and finds out what a crash does to files. */
+import type { Deed, SourceLine } from '../program-action.ts';
+import type { Intent } from '../workloads/index.ts';
+import type { AccountEvent } from './step.ts';
+
+type Data = string | Uint8Array;
+type FileDeed = Extract<Deed<Data>, { type: 'file' }>;
+type Contents = (path: string) => Uint8Array | null;
+
+/** Data up to this length is kept whole. */
+const WHOLE_CHARACTERS = 240;
+/** Of longer data, this much is kept of each end, and on each side of a position that matters. */
+const AROUND_CHARACTERS = 40;
+const MAX_EXCERPTS = 4;
+/** How many of the latest operations name the values that matter. */
+const RECENT_OPERATIONS = 6;
+
+/** What is known of a file that a program has changed. */
+interface Changed {
+  /** The lines of its last change. */
+  lines: readonly SourceLine[];
+  /** Whether it belongs to a database, so that only its size means something to people. */
+  readonly isInternal: boolean;
+  sync: Extract<AccountEvent, { type: 'lost' }>['sync'];
+}
+
+/** The deeds of all members of one run. */
+export class Deeds {
+  /** The keys and values of the latest operations, newest first. */
+  #wanted: readonly (readonly string[])[] = [];
+  /** The data that was seen last, for each member and file or request. */
+  readonly #latest = new Map<string, string>();
+  readonly #changed = new Map<number, Map<string, Changed>>();
+  /** What the changed files of a member contained just before its crash. */
+  readonly #before = new Map<number, ReadonlyMap<string, Uint8Array | null>>();
+
+  onOperation({ key, value }: Intent): void {
+    const words = JSON.stringify([key, value]).match(/[\p{L}\p{N}_-]+/gu) ?? [];
+    this.#wanted = [words.filter((word) => word !== 'null'), ...this.#wanted].slice(0, RECENT_OPERATIONS);
+  }
+
+  /** Returns the deed with its data as text that is short enough for a story. */
+  add(member: number, deed: Deed<Data>, lines: readonly SourceLine[]): Deed {
+    if (deed.type === 'file' && deed.error === undefined) this.#onFile(member, deed, lines);
+    if (!('data' in deed) || deed.data === undefined) return deed as Deed;
+    const whole = deed.type === 'file' ? textOf(deed.data) : readable(deed.data);
+    const subject = `${member} ${deed.type} ${'path' in deed ? deed.path : 'line' in deed ? deed.line : ''}`;
+    const data = this.#shortened(whole, this.#latest.get(subject));
+    this.#latest.set(subject, whole);
+    return { ...deed, data };
+  }
+
+  /** Call it just before a member crashes, and `lossesOf` afterwards. */
+  beforeCrash(member: number, contents: Contents): void {
+    const paths = [...(this.#changed.get(member)?.keys() ?? [])];
+    this.#before.set(member, new Map(paths.map((path) => [path, contents(path)])));
+  }
+
+  /** Returns an event for each file that the crash has changed. */
+  lossesOf(member: number, contents: Contents): AccountEvent[] {
+    const losses: AccountEvent[] = [];
+    for (const [path, { lines, sync, isInternal }] of this.#changed.get(member) ?? []) {
+      const [old, now] = [this.#before.get(member)?.get(path) ?? null, contents(path)];
+      if (!this.#before.has(member) || isSame(old, now)) continue;
+      const shown = (bytes: Uint8Array): string => (isInternal ? `[${bytes.length} bytes]` : textOf(bytes));
+      const [had, has] = [old, now].map((bytes) => (bytes === null ? undefined : shown(bytes)));
+      const before = had === undefined ? null : this.#shortened(had, has);
+      const after = has === undefined ? null : this.#shortened(has, had);
+      losses.push({ type: 'lost', path, before, after, sync, lines });
+    }
+    this.#before.delete(member);
+    return losses;
+  }
+
+  #onFile(member: number, { action, path, to, isInternal = false }: FileDeed, lines: readonly SourceLine[]): void {
+    const files = this.#changed.get(member) ?? new Map<string, Changed>();
+    this.#changed.set(member, files);
+    const known = files.get(path);
+    if (action === 'read') return;
+    if (action === 'sync' || action === 'begin to sync') {
+      if (known !== undefined && known.sync !== 'done') known.sync = action === 'sync' ? 'done' : 'begun';
+    } else if (action === 'rename' && to !== undefined) {
+      files.set(to, known === undefined || known.sync === 'done' ? { lines, isInternal, sync: 'done' } : known);
+      files.delete(path);
+    } else {
+      files.set(path, { lines, isInternal, sync: action === 'remove' ? 'done' : 'none' });
+    }
+  }
+
+  /** Keeps both ends of a long text, the place where it departs from `other`, and the values of recent operations. */
+  #shortened(text: string, other: string | undefined): string {
+    if (text.length <= WHOLE_CHARACTERS) return text;
+    let same = 0;
+    while (other !== undefined && same < text.length && text[same] === other[same]) same++;
+    const found = this.#wanted.flat().map((word) => text.search(new RegExp(`(?<!\\w)${word}(?!\\w)`, 'u')));
+    const positions = [...new Set([same, ...found])].filter((at) => at > 0 && at < text.length).slice(0, MAX_EXCERPTS);
+    let [kept, end] = ['', 0];
+    for (const at of [0, ...positions.sort((a, b) => a - b), text.length]) {
+      const start = Math.max(end, at - AROUND_CHARACTERS);
+      kept += (start > end ? '…' : '') + text.slice(start, at + AROUND_CHARACTERS);
+      end = at + AROUND_CHARACTERS;
+    }
+    return kept;
+  }
+}
+
+/** Reads bytes as UTF-8 if they are that. Otherwise each byte beyond ASCII becomes U+FFFD. */
+function textOf(data: Data): string {
+  if (typeof data === 'string') return data;
+  const escaped = Array.from(data, (byte) => `%${byte.toString(16).padStart(2, '0')}`).join('');
+  try {
+    return decodeURIComponent(escaped);
+  } catch {
+    return Array.from(data, (byte) => (byte < 128 ? String.fromCharCode(byte) : '\ufffd')).join('');
+  }
+}
+
+/**
+ * Returns only the size of data that is mostly no text. It also removes colours and indentation.
+ * Files are shown as they are, because of what a crash does to them.
+ */
+function readable(data: Data): string {
+  const text = textOf(data)
+    .replace(/\p{Cc}\[[\d;]*m/gu, '')
+    .replace(/\n +/g, ' ');
+  const strange = text.match(/[^\P{Cc}\n\r\t]|\ufffd/gu)?.length ?? 0;
+  return strange > 8 && strange * 3 > text.length ? `[${data.length} bytes]` : text;
+}
+
+function isSame(a: Uint8Array | null, b: Uint8Array | null): boolean {
+  if (a === null || b === null) return a === b;
+  return a.length === b.length && a.every((byte, i) => byte === b[i]);
+}

@@ -1,0 +1,134 @@
+/** The data of an account: what happened in a run, in order. */
+
+import type { Fault } from '../faults/index.ts';
+import type { Deed, SourceLine } from '../program-action.ts';
+import type { Completion, Json } from '../protocol.ts';
+import type { Intent } from '../workloads/index.ts';
+
+/** A message between members. */
+export interface AccountMessage {
+  /** Its kind, as in traces. */
+  readonly kind: string;
+  /** Its content without the kind, or null if the protocol has no readable form. */
+  readonly content: Json;
+}
+
+/** A part of a member's state that changed. */
+export interface StateChange {
+  /** Where it is, such as `role` or `transactions.5.decision`. Empty for a state that is no object. */
+  readonly field: string;
+  /** null also stands for a field that did not exist, or no longer does. */
+  readonly before: Json;
+  readonly after: Json;
+}
+
+export type AccountEvent =
+  /** A client asked the member. Clients have the numbers of their processes in the history. */
+  | { readonly type: 'asked'; readonly client: number; readonly operation: Intent }
+  /** The member answered a client. */
+  | {
+      readonly type: 'answered';
+      readonly client: number;
+      readonly operation: Intent;
+      readonly completion: Completion;
+      readonly value: Json;
+    }
+  /** A client has no answer: it stopped waiting, or the member was down. */
+  | {
+      readonly type: 'unanswered';
+      readonly client: number;
+      readonly operation: Intent;
+      readonly reason: 'timeout' | 'down';
+      /** `fail` if the operation certainly did not happen. */
+      readonly completion: Completion;
+    }
+  | {
+      readonly type: 'sent';
+      readonly to: number;
+      readonly message: AccountMessage;
+      /** When each copy arrives. Empty if the message was lost. */
+      readonly arrivesUs: readonly number[];
+      /** Whether it was lost because the link was cut. */
+      readonly cut: boolean;
+    }
+  /** The member handled a message. */
+  | { readonly type: 'received'; readonly from: number; readonly message: AccountMessage; readonly sentUs: number }
+  /** A message arrived while the member was down or starting. */
+  | { readonly type: 'missed'; readonly from: number; readonly message: AccountMessage }
+  /** A timer of the member expired. */
+  | { readonly type: 'timer'; readonly name: string }
+  /** The member started to write a value. */
+  | { readonly type: 'storing'; readonly name: string; readonly value: Json }
+  /** The value survives a crash from now on. */
+  | { readonly type: 'stored'; readonly name: string; readonly value: Json }
+  | { readonly type: 'changed'; readonly changes: readonly StateChange[] }
+  /** `term`: that of a new leader, if its state has one. */
+  | { readonly type: 'leads'; readonly leads: boolean; readonly term?: number }
+  /** The member has read what it had stored. `lost`: what it was writing when it crashed, and that is gone. */
+  | { readonly type: 'started'; readonly stored: Json; readonly lost: { readonly [name: string]: Json } }
+  /** The member's program, or the code of a client at the member, did something. Long data is shortened with `…`. */
+  | {
+      readonly type: 'did';
+      /** What stories call the member, such as `member 4 (redis)`. */
+      readonly name: string;
+      readonly deed: Deed;
+      /** The line that caused it, and the lines that called that one. */
+      readonly lines: readonly SourceLine[];
+      /** The client for whose operation it was done, if any. */
+      readonly forClient?: number;
+      readonly byClient: boolean;
+      /** How long a message was underway; null if it never arrived. 0 if it is not known, and for other deeds. */
+      readonly tookUs: number | null;
+      /** The ID of the step that sent what this one receives, or -1. */
+      readonly sent: number;
+    }
+  /** A crash changed a file of the program. null: the file does not exist. */
+  | {
+      readonly type: 'lost';
+      readonly path: string;
+      readonly before: string | null;
+      readonly after: string | null;
+      /** How far the sync of the file's bytes had come. With `done`, only its name was not durable. */
+      readonly sync: 'none' | 'begun' | 'done';
+      /** The lines of the program's last change of the file. */
+      readonly lines: readonly SourceLine[];
+    }
+  /** The member stopped by itself. */
+  | { readonly type: 'stopped'; readonly reason: string }
+  /** Something broke, was repaired, or was done by an operator. */
+  | { readonly type: 'fault'; readonly fault: Fault }
+  /** All faults ended. The members owe progress from here on. */
+  | { readonly type: 'healed' }
+  /** `isExact`: the check itself has named the operations whose ends are the causes. */
+  | { readonly type: 'violation'; readonly rule: string; readonly sentence: string; readonly isExact?: true };
+
+/** Something that happened in a run. */
+export interface AccountStep {
+  /** Its position in the account, from 0. */
+  readonly id: number;
+  readonly atUs: number;
+  /** The member that did it, or to which it happened. 0: the network, or all members. */
+  readonly member: number;
+  /** IDs of the earlier steps that led directly to this one. */
+  readonly causes: readonly number[];
+  /** ID of the step in which a client asked for this, directly or indirectly. -1: no client did. */
+  readonly asked: number;
+  readonly event: AccountEvent;
+}
+
+type Fields = { readonly [name: string]: Json };
+
+/** Returns the smallest parts of a state that differ. Lists are compared as a whole. */
+export function stateChanges(before: Json, after: Json, field = ''): StateChange[] {
+  if (!isFields(before) || !isFields(after)) {
+    return JSON.stringify(before) === JSON.stringify(after) ? [] : [{ field, before, after }];
+  }
+  const names = [...new Set([...Object.keys(before), ...Object.keys(after)])];
+  return names.flatMap((name) =>
+    stateChanges(before[name] ?? null, after[name] ?? null, field === '' ? name : `${field}.${name}`),
+  );
+}
+
+function isFields(value: Json): value is Fields {
+  return typeof value === 'object' && value !== null && !Array.isArray(value);
+}

@@ -1,0 +1,31 @@
+import type { StandIn } from '../modules/resolver.ts';
+import { NotSimulated } from '../not-simulated.ts';
+import { threadStreamOf } from './thread-stream.ts';
+
+/** Packages that cannot work in the simulator, and what every program gets instead. */
+export const STAND_INS: Readonly<Record<string, StandIn>> = {
+  // Synchronous calls take no virtual time.
+  'atomic-sleep': () => () => {},
+  nock: nockOf,
+  'thread-stream': threadStreamOf,
+};
+
+/** nock hooks into parts of Node that simulated connections do not use, so requests would silently pass it. */
+function nockOf(): unknown {
+  const nock = (): never => {
+    throw new NotSimulated(
+      'nock',
+      'it cannot intercept simulated connections',
+      'Play the foreign API with the option `hosts`',
+    );
+  };
+  const nothing = (): void => {};
+  // Hooks call these for the other tests of a file.
+  return Object.assign(nock, {
+    activate: nothing,
+    cleanAll: nothing,
+    disableNetConnect: nothing,
+    enableNetConnect: nothing,
+    restore: nothing,
+  });
+}

@@ -1,0 +1,114 @@
+import { spawnSync } from 'node:child_process';
+import { fileURLToPath } from 'node:url';
+import {
+  Account,
+  check,
+  direct,
+  essenceOf,
+  generalRaft,
+  type ProtocolTypes,
+  type Run,
+  scenario,
+} from '@polder/core/simulation';
+import { describe, expect, test } from 'vitest';
+import type { NodeProgram } from '../maelstrom/index.ts';
+import { nodes } from '../runtime/nodes.ts';
+import { play, record, replay, run, shrink } from './run.ts';
+import { seats, theatre } from './ticket-shop.test-support.ts';
+
+const hasty = theatre(seats(true));
+const right = theatre(seats(false));
+
+describe('asynchronous members', () => {
+  test('keep their promise in many seeds, and break it when they check a state before an await and change it after', async () => {
+    const good = await run(right, { seeds: 20 });
+    expect(good.violations).toEqual([]);
+    expect(good.operations.ok).toBeGreaterThan(500);
+    const bad = await run(hasty, { seeds: 20, onSeed: ({ violation }) => violation === null });
+    expect(bad.violations).toMatchObject([{ rule: 'Once' }]);
+  });
+
+  test('do the same again in the same process and in a new one', async () => {
+    const hashes = [(await record(right, 7)).hash, (await record(right, 7)).hash];
+    const module = (name: string): string => JSON.stringify(fileURLToPath(new URL(name, import.meta.url)));
+    const program = `
+      import { record } from ${module('./run.ts')};
+      import { seats, theatre } from ${module('./ticket-shop.test-support.ts')};
+      process.stdout.write((await record(theatre(seats(false)), 7)).hash);
+    `;
+    const flags = ['--disable-warning=ExperimentalWarning', '--experimental-strip-types', '--input-type=module', '-e'];
+    const child = spawnSync(process.execPath, [...flags, program], { encoding: 'utf8' });
+    expect(child.stderr).toBe('');
+    expect([...hashes, child.stdout]).toEqual(Array(3).fill(hashes[0]));
+  });
+
+  test('repeat a recorded run, and a trace of it that is shrunk to a few operations', async () => {
+    const { trace, hash, violation } = await record(hasty, 1);
+    if (trace === null) throw new Error('a recorded run has a trace');
+    expect(await replay(hasty, trace)).toMatchObject({ hash, violation });
+    const shrunk = await shrink(hasty, trace);
+    expect(shrunk.trace.script.length).toBeLessThan(8);
+    expect((await replay(hasty, shrunk.trace)).violation).toEqual(shrunk.trace.violation);
+    expect((await replay(right, shrunk.trace)).violation).toBeNull();
+  });
+
+  test('are found not to be deterministic if seeds share a variable', async () => {
+    let sold = 0;
+    const sharing = theatre((node) => {
+      node.on('book', async () => {
+        await node.sleep(++sold % 7);
+        return { value: sold };
+      });
+    });
+    const { violations } = await run(sharing, { seeds: 1 });
+    expect(violations.find(({ ofScenario }) => ofScenario)).toMatchObject({ rule: 'Determinism', seed: 1 });
+  });
+
+  test('show no state, so the story of a violation contains all that a member had handled before', async () => {
+    const counter: NodeProgram = (node) => {
+      let notes = 0;
+      node.on('note', () => ({ value: ++notes }));
+      node.on('add', () => {
+        node.send('n1', { type: 'note' });
+        return {};
+      });
+      node.on('read', () => ({ value: notes }));
+    };
+    const few = check('Few', (history) => {
+      const found = history.some(({ f, type, value }) => f === 'read' && type === 'ok' && Number(value) >= 4);
+      return found ? { result: 'invalid', sentence: 'there are four notes' } : { result: 'valid', sentence: '' };
+    });
+    const counting = scenario({ replicas: nodes({ name: 'notes', members: 2, program: counter }), troubleUs: 100_000 })
+      .workload(direct('notes', 'none', ({ draw }) => ({ f: draw(2) === 0 ? 'add' : 'read', key: '', value: null })))
+      .check(few);
+    let account: Account<ProtocolTypes> | null = null;
+    const onBegin = (begun: unknown): void => void (account = new Account(begun as Run<ProtocolTypes>));
+    expect((await play(counting, 1, { onBegin })).violation?.rule).toBe('Few');
+    const told = account as unknown as Account<ProtocolTypes>;
+    told.observe();
+    const kinds = essenceOf(told.steps).flatMap(({ event }) => (event.type === 'received' ? event.message.kind : []));
+    expect(kinds.filter((kind) => kind === 'note').length).toBeGreaterThan(1);
+  });
+
+  test('run one after the other, if several runs begin at once', async () => {
+    const [a, b, alone] = [record(right, 3), record(right, 4), record(right, 3)];
+    expect((await a).hash).toBe((await alone).hash);
+    expect((await b).hash).not.toBe((await a).hash);
+  });
+
+  test.each(['run', 'record', 'timeline', 'explore'] as const)(
+    'are refused by %s of core, which names what to use',
+    (method) => {
+      const arguments_ = { run: { seeds: 1 }, record: 1, timeline: 1, explore: {} };
+      const call = (): unknown => (right[method] as (argument: unknown) => unknown)(arguments_[method]);
+      expect(call).toThrow('await run(scenario, { seeds })');
+    },
+  );
+});
+
+test('ordinary scenarios run as with their own methods', async () => {
+  const raft = generalRaft();
+  const recorded = await record(raft, 2);
+  expect(recorded).toEqual(raft.record(2));
+  expect(await run(raft, { seeds: 1, from: 2 })).toEqual(raft.run({ seeds: 1, from: 2 }));
+});

@@ -1,0 +1,122 @@
+/** Runs scenarios of every kind, also those whose members run asynchronous code. */
+import {
+  type CampaignOptions,
+  type CampaignReport,
+  campaign,
+  type Protocol,
+  type ProtocolTypes,
+  type ReplayOptions,
+  Run,
+  type RunOptions,
+  type RunReport,
+  type Scenario,
+  type ShrinkOptions,
+  type Shrunk,
+  type Spec,
+  shrinking,
+  type Trace,
+} from '@polder/core/simulation';
+import { drive } from '../runtime/drive.ts';
+import type { AsyncProtocol } from '../runtime/protocol.ts';
+
+/** Runs many seeds, one after the other. */
+export async function run<Types extends ProtocolTypes>(
+  scenario: Scenario<Types>,
+  options: CampaignOptions,
+): Promise<CampaignReport> {
+  if (!isAsynchronous(scenario)) return scenario.run(options);
+  const trials = campaign(driven(scenario.spec), options);
+  let next = trials.next();
+  while (next.done !== true) {
+    next = await drive(next.value).then(
+      (played) => trials.next(played),
+      (error) => trials.throw(error),
+    );
+  }
+  return next.value;
+}
+
+/** Runs one seed and records it. The report contains the trace. */
+export function record<Types extends ProtocolTypes>(scenario: Scenario<Types>, seed: number): Promise<RunReport> {
+  return play(scenario, seed, { record: true });
+}
+
+/**
+ * Replays a trace. Throws `TraceDoesNotFit` if the trace needs members or clients that this scenario does not have.
+ * Asynchronous members replay no variations.
+ */
+export async function replay<Types extends ProtocolTypes>(
+  scenario: Scenario<Types>,
+  trace: Trace,
+  options: ReplayOptions = {},
+): Promise<RunReport> {
+  return isAsynchronous(scenario) ? play(scenario, trace.seed, { trace }) : scenario.replay(trace, options);
+}
+
+/** Makes a failing trace as small as possible. Throws `NothingToShrink` if it no longer fails. */
+export async function shrink<Types extends ProtocolTypes>(
+  scenario: Scenario<Types>,
+  trace: Trace,
+  options: ShrinkOptions = {},
+): Promise<Shrunk> {
+  const search = shrinking(trace, options);
+  let step = search.next();
+  while (step.done !== true) {
+    let report: RunReport;
+    try {
+      report = await replay(scenario, step.value);
+    } catch (error) {
+      step = search.throw(error);
+      continue;
+    }
+    step = search.next(report);
+  }
+  return step.value;
+}
+
+/** Options of `play`. */
+export interface PlayOptions<Types extends ProtocolTypes> extends RunOptions {
+  /** Called with the run before its first event, for example to set `run.simulation.trace`. */
+  readonly onBegin?: (run: Run<Types>) => void;
+}
+
+/** Runs one seed, or one trace. It never throws a `Violation`; the report contains it. */
+export async function play<Types extends ProtocolTypes>(
+  scenario: Scenario<Types>,
+  seed: number,
+  { onBegin, ...options }: PlayOptions<Types> = {},
+): Promise<RunReport> {
+  const { spec } = scenario;
+  if (!isAsynchronous(scenario)) {
+    const begun = new Run(spec, seed, options);
+    onBegin?.(begun);
+    return begun.play();
+  }
+  const begin = (): Run<Types> => {
+    const begun = new Run(driven(spec, options.trace), seed, options);
+    onBegin?.(begun);
+    return begun;
+  };
+  return (await drive({ begin })).report();
+}
+
+/** Returns the scenario with members that `drive` can run. */
+function driven<Types extends ProtocolTypes>(spec: Spec<Types>, trace?: Trace): Spec<Types> {
+  const kinds = trace?.frames.map(({ kind }) => kind) ?? [];
+  const replicas = (seed: number, members?: number): Protocol<Types> =>
+    (protocolOf(spec.options.replicas, seed, members) as AsyncProtocol<Types>).asynchronous(kinds);
+  return { ...spec, options: { ...spec.options, replicas } };
+}
+
+/** Whether the members run asynchronous code. It does not use `instanceof`, because there may be several copies. */
+function isAsynchronous<Types extends ProtocolTypes>({ spec }: Scenario<Types>): boolean {
+  return 'asynchronous' in protocolOf(spec.options.replicas, 1);
+}
+
+function protocolOf<Types extends ProtocolTypes>(
+  replicas: Scenario<Types>['spec']['options']['replicas'],
+  seed: number,
+  members?: number,
+): Protocol<Types> {
+  return typeof replicas === 'function' ? replicas(seed, members) : replicas;
+}

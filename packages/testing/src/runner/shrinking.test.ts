@@ -1,0 +1,47 @@
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { check, direct, type RunReport, scenario, seconds, type Trace } from '@polder/core/simulation';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { expect, test } from 'vitest';
+import { program } from '../node/program.ts';
+import { record, shrink } from './run.ts';
+
+const TOGGLE = `
+  import { createServer } from 'node:http';
+  import { setTimeout as sleep } from 'node:timers/promises';
+  let flag = false;
+  const connected = sleep(3);
+  createServer(async (_, response) => {
+    await connected;
+    const before = flag;
+    await sleep(1);
+    flag = !before;
+    await sleep(1);
+    response.end(String(!before));
+  }).listen(80);`;
+
+/** Overlooks unknown outcomes, so a client that gives up breaks it although the service is correct. */
+const alternating = check('Toggles alternate', (history) => {
+  const surplus = history.filter(({ type }) => type === 'ok').reduce((sum, { value }) => sum + (value ? 1 : -1), 0);
+  return { result: surplus === 0 || surplus === 1 ? 'valid' : 'invalid', sentence: 'the responses do not alternate' };
+});
+
+test('shrinking leaves no operation unanswered that the original run answered', async () => {
+  const file = join(temporaryDirectory(), 'toggle.mjs');
+  await writeFile(file, TOGGLE);
+  const replicas = await program(file, {
+    members: 1,
+    operation: async (_, { fetch }) => (await (await fetch('http://localhost/')).json()) as boolean,
+  });
+  const toggles = scenario({ replicas, troubleUs: seconds(0.15) })
+    .workload(direct('toggles', 'none', () => ({ f: 'toggle', key: '', value: null })))
+    .check(alternating);
+  const found: RunReport[] = [];
+  for (let seed = 1; seed <= 12; seed++) found.push(await record(toggles, seed));
+  const races = found.filter(({ violation, operations }) => violation !== null && operations.info === 0);
+  expect(races.length).toBeGreaterThan(2);
+  for (const { seed, trace } of races) {
+    const { report } = await shrink(toggles, trace as Trace, { maxRuns: 100 });
+    expect(report.operations.info, `seed ${seed}`).toBe(0);
+  }
+});

@@ -1,0 +1,133 @@
+import { readdirSync, rmSync } from 'node:fs';
+import { Session } from 'node:inspector';
+import { resolve } from 'node:path';
+import { check, leaderChurn } from '@polder/core/simulation';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { afterEach, beforeEach, expect, type MockInstance, test, vi } from 'vitest';
+import { run } from './run.ts';
+import { simulate } from './simulate.ts';
+import { seats, theatre } from './ticket-shop.test-support.ts';
+
+const hasty = theatre(seats(true));
+const right = theatre(seats(false));
+const IN_VITEST = { task: { name: "one's seat (1)", file: { filepath: resolve('seats.test.ts') } } };
+
+let out: string;
+let said: MockInstance;
+
+beforeEach(() => {
+  out = temporaryDirectory();
+  said = vi.spyOn(console, 'error').mockImplementation(() => {});
+});
+
+afterEach(() => {
+  vi.restoreAllMocks();
+  vi.unstubAllEnvs();
+});
+
+function messageOf(tested: Promise<void>): Promise<string> {
+  return tested.then(
+    () => 'passed',
+    ({ code, message }) => `${code}: ${message}`,
+  );
+}
+
+test('is the function of a test, which passes if no seed breaks a rule', simulate({ scenario: right, seeds: 2 }));
+
+test('fails with the seed, the story and the command of the runner, and says what broke before it shrinks', async () => {
+  const message = await messageOf(simulate({ scenario: hasty, out })(IN_VITEST));
+  const [, seed] = /^RuleBroken: Once is broken, by seed (\d+): /.exec(message) ?? [];
+  expect(message).toContain('This breaks Once.');
+  expect(message).toContain(`POLDER_SEED=${seed} npx vitest run seats.test.ts -t 'one'\\''s seat \\(1\\)$'`);
+  expect(readdirSync(out)).toEqual([`seats-one-s-seat-1-${seed}.trace.json`]);
+  expect(said).toHaveBeenCalledWith(expect.stringContaining(`Once is broken, by seed ${seed}`));
+  const inNode = simulate({ scenario: hasty, out, shrinkForMs: 0 })({ name: 'once', filePath: resolve('a b.mjs') });
+  expect(await messageOf(inNode)).toMatch(/POLDER_SEED=\d+ node .*--test-name-pattern='\^once\$' 'a b.mjs'/);
+});
+
+test('POLDER_SEED repeats the failure with and without its trace, and passes once the code is right', async () => {
+  const failing = simulate({ scenario: hasty, out, shrinkForMs: Number.POSITIVE_INFINITY });
+  const first = await messageOf(failing(IN_VITEST));
+  vi.stubEnv('POLDER_SEED', /by seed (\d+)/.exec(first)?.[1]);
+  expect(await messageOf(failing(IN_VITEST))).toBe(first);
+  rmSync(out, { recursive: true });
+  expect(await messageOf(failing(IN_VITEST))).toBe(first);
+  await simulate({ scenario: right, out })(IN_VITEST);
+});
+
+test('a repeated run stops in the debugger before the last step of the story, or at POLDER_STOP', async () => {
+  let nowUs = 0;
+  const watched = hasty.always({
+    name: 'Clock',
+    holds: ({ simulation }) => {
+      nowUs = simulation.nowUs;
+      return true;
+    },
+  });
+  const failing = simulate({ scenario: watched, out });
+  const message = await messageOf(failing(IN_VITEST));
+  const times = [...message.matchAll(/^ *([\d.]+) ms {2}(?:Member|Client)/gm)].map(([, ms]) => Number(ms));
+  vi.stubEnv('POLDER_SEED', /by seed (\d+)/.exec(message)?.[1]);
+  const stops: { stepMs: number; isBefore: boolean }[] = [];
+  const session = new Session();
+  session.connect();
+  session.on('Debugger.paused', ({ params }) => {
+    const callFrameId = params.callFrames[0]?.callFrameId ?? '';
+    session.post('Debugger.evaluateOnCallFrame', { callFrameId, expression: '_step.atUs' }, (_, { result }) => {
+      stops.push({ stepMs: Number((result.value / 1_000).toFixed(1)), isBefore: nowUs < result.value });
+    });
+  });
+  session.post('Debugger.enable');
+  try {
+    await messageOf(failing(IN_VITEST));
+    vi.stubEnv('POLDER_STOP', String(times.at(-2)));
+    await messageOf(failing(IN_VITEST));
+  } finally {
+    session.disconnect();
+  }
+  expect(stops).toEqual([times.at(-1), times.at(-2)].map((stepMs) => ({ stepMs, isBefore: true })));
+});
+
+test('does not pass if time was up, or if no seed could be decided', async () => {
+  const late = simulate({ scenario: right })({ signal: AbortSignal.abort() });
+  expect(await messageOf(late)).toMatch(/^OutOfTime: .* after 1 of 10 seeds.*timeout: \d+/);
+  const unsure = right.check(check('Unsure', () => ({ result: 'unknown', sentence: 'too hard' })));
+  expect(await messageOf(simulate({ scenario: unsure, seeds: 1 })())).toMatch(/^NothingShown: .*Unsure: too hard/);
+});
+
+test('warns of faults that never happened', async () => {
+  const warned = vi.spyOn(console, 'warn').mockImplementation(() => {});
+  await simulate({ scenario: right.faults(leaderChurn()), seeds: 1 })();
+  expect(warned).toHaveBeenCalledWith(expect.stringContaining('never happened in 1 seeds: leader churn'));
+});
+
+test('refuses wrong options by name', async () => {
+  expect(() => simulate(right as never)).toThrow('needs a scenario');
+  expect(() => simulate({ scenario: right, seed: 3 } as never)).toThrow('no option "seed"');
+  expect(() => simulate({ scenario: right, seeds: 0 })).toThrow('`seeds` is 0');
+  vi.stubEnv('POLDER_SEED', 'x');
+  await expect(simulate({ scenario: right })()).rejects.toThrow('POLDER_SEED is "x"');
+});
+
+test('`run` names an earlier violation if a later seed cannot run', async () => {
+  const failing = hasty.always({
+    name: 'Throws',
+    holds: ({ simulation }) => {
+      if (simulation.seed === 4) throw new Error('a mistake of the scenario');
+      return true;
+    },
+  });
+  await expect(run(failing, { seeds: 5 })).rejects.toThrow(/scenario\nBefore that, seed \d broke Once: /);
+});
+
+test("reports a violation first, although Vitest's limit ended the test before its story was ready", async () => {
+  const onTestFailed = vi.fn();
+  const outcome = messageOf(simulate({ scenario: hasty, out })({ ...IN_VITEST, onTestFailed }));
+  const result = { errors: [{ message: 'Test timed out in 5000ms.' }] };
+  const [hook] = onTestFailed.mock.lastCall ?? [];
+  for (let calls = 0; calls < 2; calls++) await hook({ task: { result } });
+  expect(result.errors.map(({ message }) => message)).toEqual([
+    (await outcome).replace('RuleBroken: ', ''),
+    'Test timed out in 5000ms.',
+  ]);
+});

@@ -1,0 +1,160 @@
+/**
+ * Makes a scenario of a test body. A closure cannot move into the simulator, so each run loads the test's own file as
+ * a program, and calls the body that this copy declares under the same title.
+ */
+import { pathToFileURL } from 'node:url';
+import { PolderError } from '@polder/core';
+import { counted, type ProtocolTypes, type Scenario, scenario, seconds } from '@polder/core/simulation';
+import type { Harness, LoadOptions } from '../../node/modules/application.ts';
+import type { Loader } from '../../node/modules/loader.ts';
+import { loadToolchain } from '../../node/modules/toolchain.ts';
+import type { Exports } from '../../node/not-simulated.ts';
+import { type ProgramOptions, programWith } from '../../node/program.ts';
+import { play } from '../run.ts';
+import { type TestBody, TestCollector } from './runner-stand-ins.ts';
+
+/** What a test body runs with. */
+export interface BodyOptions extends Omit<LoadOptions, 'starts'>, Pick<ProgramOptions, 'hosts' | 'print'> {
+  /** The body's `process.env`. */
+  readonly env?: Readonly<Record<string, string>>;
+  /** Virtual time within which the body must end. Default: 60 s. */
+  readonly timeoutUs?: number;
+}
+
+export const BODY_OPTIONS = ['hosts', 'env', 'replace', 'preload', 'cwd', 'print', 'timeoutUs'] as const;
+
+/** Where a test is declared. */
+export interface TestLocation {
+  readonly path: string;
+  readonly fullName: string;
+  readonly isVitest: boolean;
+}
+
+const RULE = 'The test';
+const ENDED = 'the end of the test';
+/** The time that hosts with programs of their own have to start before the body does. */
+const HEAD_START_US = seconds(1);
+/** How long work that a body has not awaited may go on, so that its errors count. */
+const GRACE_US = seconds(1);
+
+/** Rejects with `InvalidOptions` if the simulator cannot find the body. */
+export async function bodyScenario(test: TestLocation, options: BodyOptions): Promise<Scenario<ProtocolTypes>> {
+  const { env = {}, timeoutUs = seconds(60), ...others } = options;
+  const hasPrograms = Object.values(options.hosts ?? {}).some((host) => !('start' in Object(host)));
+  const delayUs = hasPrograms ? HEAD_START_US : 0;
+  const harness = new BodyHarness(
+    test.fullName,
+    test.isVitest ? await importVitest(test.path) : null,
+    delayUs,
+    timeoutUs,
+  );
+  const replicas = await programWith(harness, test.path, {
+    ...others,
+    members: 1,
+    env: () => env,
+    operation: () => null,
+  });
+  // The harness reports a body that takes too long before this limit does.
+  const ends = { withinUs: timeoutUs + 2 * GRACE_US, holds: counted(ENDED) };
+  const built = scenario({ replicas, troubleUs: delayUs }).eventually('the test ends', ends);
+  await harness.verify(() => play(built, 1));
+  return built as never;
+}
+
+class BodyHarness implements Harness {
+  readonly standIns: Harness['standIns'] = {
+    '@polder/testing': (loader) => this.#collectorOf(loader).polderExports(),
+    'node:test': (loader) => this.#collectorOf(loader).nodeTestExports(),
+    vitest: (loader) => this.#collectorOf(loader).vitestExports(this.#vitest ?? {}),
+  };
+  readonly #fullName: string;
+  readonly #vitest: Exports | null;
+  readonly #delayUs: number;
+  readonly #timeoutUs: number;
+  readonly #collectors = new WeakMap<object, TestCollector>();
+  /** Set during `verify`, which runs no body. It gets the number of tests with the wanted name. */
+  #onCollected: ((count: number) => void) | null = null;
+
+  constructor(fullName: string, vitest: Exports | null, delayUs: number, timeoutUs: number) {
+    this.#fullName = fullName;
+    this.#vitest = vitest;
+    this.#delayUs = delayUs;
+    this.#timeoutUs = timeoutUs;
+  }
+
+  /** Plays a run that only loads the file. If that throws, the search will say so with a story. */
+  async verify(playOnce: () => Promise<unknown>): Promise<void> {
+    let count = 1;
+    this.#onCollected = (found) => void (count = found);
+    await playOnce().finally(() => (this.#onCollected = null));
+    if (count === 1) return;
+    const problem = `Loading the test file in the simulator declares ${count === 0 ? 'no test' : 'several tests'} "${this.#fullName}"`;
+    const remedy =
+      'Give the test a unique and constant title, pass it `simulate(body)` itself, and use no subtest or `each`';
+    throw new PolderError('InvalidOptions', `${problem}. ${remedy}.`);
+  }
+
+  readonly around: Harness['around'] = async (load, loader, host) => {
+    const sleep = (us: number): Promise<void> => new Promise((done) => void host.setTimer(us, done));
+    const timedOut = `The test has not ended after ${this.#timeoutUs / 1_000} ms of virtual time. If it is only slow, raise timeoutUs.`;
+    const fail = (error: unknown): void => host.fail(error, RULE);
+    const cancelTimeout = host.setTimer(this.#delayUs + this.#timeoutUs, () =>
+      fail(new PolderError('OutOfTime', timedOut)),
+    );
+    try {
+      if (this.#delayUs > 0) await sleep(this.#delayUs);
+      const collector = this.#collectorOf(loader);
+      if (this.#vitest !== null && 'describe' in globalThis)
+        declareGlobals(loader, collector.vitestExports(this.#vitest));
+      // As under a test runner, a listener of the tested code does not hide an uncaught error.
+      loader.system.process.on('uncaughtException', fail).on('unhandledRejection', fail);
+      await load();
+      await collector.collect();
+      const tests = collector.tests.filter(({ fullName }) => fullName === this.#fullName);
+      this.#onCollected?.(tests.length);
+      if (this.#onCollected === null) {
+        await countingAssertions(this.#vitest, () => tests[0]?.run());
+        cancelTimeout();
+        await sleep(GRACE_US);
+      }
+      host.mark(ENDED);
+    } catch (error) {
+      fail(error);
+    }
+  };
+
+  #collectorOf({ system }: Pick<Loader, 'system'>): TestCollector {
+    if (!this.#collectors.has(system)) this.#collectors.set(system, new TestCollector());
+    return this.#collectors.get(system) as TestCollector;
+  }
+}
+
+/** Runs a test, and checks `expect.assertions` for this run alone. Vitest would add up all runs. */
+async function countingAssertions(vitest: Exports | null, run: TestBody): Promise<void> {
+  const expect = Object(vitest?.['expect']);
+  const unconstrained = { expectedAssertionsNumber: null, isExpectingAssertions: false };
+  expect.setState?.({ ...unconstrained, assertionCalls: 0 });
+  try {
+    await run();
+    const { assertionCalls, expectedAssertionsNumber: expected = null, ...state } = expect.getState?.() ?? {};
+    if (expected !== null && expected !== assertionCalls) throw state.expectedAssertionsNumberErrorGen();
+    if (state.isExpectingAssertions && assertionCalls === 0) throw state.isExpectingAssertionsError;
+  } finally {
+    expect.setState?.(unconstrained);
+  }
+}
+
+/** Vitest's option `globals` has put the real functions on the global object. */
+function declareGlobals({ system }: Loader, exports: object): void {
+  // From here on, definitions on the real global object are private to the process.
+  system.realm.onLoad();
+  for (const [name, value] of Object.entries(exports)) {
+    if (name in globalThis) Object.defineProperty(globalThis, name, { value, configurable: true, writable: true });
+  }
+}
+
+/** Imports the copy of Vitest that the test file uses, whose `expect` knows the running test. */
+async function importVitest(path: string): Promise<Exports> {
+  const file = (await loadToolchain()).resolve(path, 'vitest', 'import');
+  return file === null ? {} : import(/* @vite-ignore */ pathToFileURL(file).href);
+}

@@ -1,0 +1,185 @@
+/**
+ * What a test file gets in the simulator instead of its test runner and `@polder/testing`. Loading the file only
+ * collects its tests and hooks.
+ */
+import { milliseconds, seconds } from '@polder/core/simulation';
+import { NotSimulated } from '../../node/not-simulated.ts';
+
+export type TestBody = () => unknown;
+type Hook = (context: object, done: (error?: unknown) => void) => unknown;
+
+interface Suite {
+  readonly parent: Suite | null;
+  readonly title: string;
+  readonly before: Hook[];
+  readonly after: Hook[];
+  /** The suites in it whose functions have not run yet. */
+  readonly pending: (readonly [title: string, declare: TestBody])[];
+}
+
+export interface CollectedTest {
+  /** The titles of its suites and its own, joined as in `fullName` of `node:test`. */
+  readonly fullName: string;
+  /** Runs the body between its hooks. */
+  readonly run: () => Promise<void>;
+}
+
+/** The functions of `vi` that use no timer and no module loader. */
+const MOCK_FUNCTIONS = ['fn', 'spyOn', 'mocked', 'isMockFunction', 'clearAllMocks', 'resetAllMocks', 'restoreAllMocks'];
+
+/** Collects the tests of one process. */
+export class TestCollector {
+  readonly tests: CollectedTest[] = [];
+  readonly #bodies = new WeakSet<object>();
+  /** What the body has passed to `onTestFinished`. */
+  readonly #finishers: TestBody[] = [];
+  #isVitest = false;
+  #suite: Suite = { parent: null, title: '', before: [], after: [], pending: [] };
+
+  /** Runs the functions of the suites that the file has declared. They may be asynchronous. */
+  async collect(): Promise<void> {
+    const parent = this.#suite;
+    for (const [title, declare] of parent.pending) {
+      this.#suite = { parent, title, before: [], after: [], pending: [] };
+      await declare();
+      await this.collect();
+    }
+    this.#suite = parent;
+  }
+
+  /** Returns the exports of `@polder/testing`. Scenarios and hosts exist only outside, so most do nothing. */
+  polderExports(): object {
+    const simulate = (body: unknown): unknown => {
+      if (typeof body === 'function') this.#bodies.add(body);
+      return body;
+    };
+    const own = { milliseconds, postgres: INERT, redis: INERT, seconds, simulate };
+    return new Proxy(own, { get: (_, name) => Reflect.get(own, name) ?? Reflect.get(INERT, name) });
+  }
+
+  nodeTestExports(): object {
+    const test = declarer((title, body) => this.#addTest(title, body));
+    const [before, after] = [this.#hook('before'), this.#hook('after')];
+    return Object.assign(test, this.#declarations(), { before, after, mock: rejecting('mock', {}, []) });
+  }
+
+  /** `real` is the module of the running Vitest. */
+  vitestExports(real: Readonly<Record<string, unknown>>): object {
+    const [beforeAll, afterAll] = [this.#hook('before'), this.#hook('after')];
+    this.#isVitest = true;
+    const onTestFinished = (finisher: TestBody): void => void this.#finishers.push(finisher);
+    const vi = rejecting('vi', Object(real['vi']), MOCK_FUNCTIONS);
+    return {
+      ...real,
+      ...this.#declarations(),
+      beforeAll,
+      afterAll,
+      onTestFinished,
+      vi,
+      vitest: vi,
+      expect: expectOf(real['expect']),
+    };
+  }
+
+  #declarations(): object {
+    const test = declarer((title, body) => this.#addTest(title, body));
+    const describe = declarer((title, body) => void this.#suite.pending.push([title, body]));
+    return {
+      test,
+      it: test,
+      describe,
+      suite: describe,
+      beforeEach: this.#hook('before'),
+      afterEach: this.#hook('after'),
+    };
+  }
+
+  #hook(kind: 'before' | 'after'): (hook: Hook) => void {
+    return (hook) => void this.#suite[kind].push(hook);
+  }
+
+  #addTest(title: string, body: TestBody): void {
+    if (!this.#bodies.has(body)) return;
+    const suites: Suite[] = [];
+    for (let suite: Suite | null = this.#suite; suite !== null; suite = suite.parent) suites.unshift(suite);
+    const fullName = [...suites.slice(1).map((suite) => suite.title), title].join(' > ');
+    const context = rejecting('context', { name: title, fullName, task: { name: title } }, [
+      'name',
+      'fullName',
+      'task',
+    ]);
+    const run = async (): Promise<void> => {
+      const teardowns: unknown[] = [];
+      for (const hook of suites.flatMap(({ before }) => before)) teardowns.unshift(await callHook(hook, context));
+      await body();
+      for (const hook of suites.toReversed().flatMap(({ after }) => after)) await callHook(hook, context);
+      // A hook of Vitest may return its own teardown.
+      for (const teardown of [...(this.#isVitest ? teardowns : []), ...this.#finishers.toReversed()]) {
+        if (typeof teardown === 'function') await teardown();
+      }
+    };
+    this.tests.push({ fullName, run });
+  }
+}
+
+/** A hook of `node:test` with a second parameter ends when it calls that. */
+function callHook(hook: Hook, context: object): unknown {
+  if (hook.length < 2) return hook(context, () => {});
+  return new Promise<void>((done, fail) => void hook(context, (error) => (error ? fail(error) : done())));
+}
+
+/** Can be called and has every property, and each gives itself again. It is no promise. */
+const INERT: object = new Proxy(() => {}, {
+  apply: () => INERT,
+  get: (_, name) => (name === 'then' || typeof name === 'symbol' ? undefined : INERT),
+});
+
+/** Returns a function such as `test`, with modifiers such as `test.only` and `test.skipIf(…)`. */
+function declarer(add: (title: string, body: TestBody) => void): object {
+  const declare = (title: unknown, ...rest: unknown[]): object => {
+    const body = rest.find((each) => typeof each === 'function');
+    if (body !== undefined) add(typeof title === 'function' ? title.name : String(title), body as TestBody);
+    return self;
+  };
+  const self: object = new Proxy(declare, {
+    get: (own, name) => {
+      if (name in own || name === 'then' || typeof name === 'symbol') return Reflect.get(own, name);
+      // Only the runner knows how it formats the titles of a table.
+      return name === 'each' || name === 'for' ? INERT : self;
+    },
+  });
+  return self;
+}
+
+/** Vitest would report a soft assertion without seed and story, would poll in real time, and would store a snapshot for each run. */
+function expectOf(real: unknown): unknown {
+  if (typeof real !== 'function') return real;
+  const own: Record<PropertyKey, unknown> = { poll: Reflect.get(rejecting('expect', {}, []), 'poll') };
+  const guarded = new Proxy(real, {
+    apply: (_, self, args) => withoutSnapshots(Reflect.apply(real, self, args)),
+    get: (_, name): unknown => (name === 'soft' ? guarded : Reflect.get(Object.hasOwn(own, name) ? own : real, name)),
+  });
+  return guarded;
+}
+
+function withoutSnapshots(assertion: object): object {
+  const get = (_: object, name: string | symbol): unknown => {
+    if (name === 'toMatchSnapshot' || name === 'toThrowErrorMatchingSnapshot') {
+      throw new NotSimulated(name, 'each run would store its own', 'Use `toEqual`');
+    }
+    const value = Reflect.get(assertion, name);
+    return name === 'resolves' || name === 'rejects' ? withoutSnapshots(value) : value;
+  };
+  return new Proxy(assertion, { get });
+}
+
+/** Returns an object that has the allowed members of `real`. Its other methods throw. */
+function rejecting(owner: string, real: object, allowed: readonly string[]): object {
+  const rejected = (name: string) => (): never => {
+    const remedy = 'Use the options `replace` and `env`, and wait with ordinary timers, which take no real time';
+    throw new NotSimulated(`${owner}.${name}`, 'it would act on the test runner', remedy);
+  };
+  const get = (_: object, name: string | symbol): unknown =>
+    typeof name === 'symbol' || allowed.includes(name) ? Reflect.get(real, name) : rejected(name);
+  return new Proxy({}, { get });
+}

@@ -1,0 +1,48 @@
+import {
+  check,
+  crash,
+  direct,
+  disk,
+  network,
+  type ProtocolTypes,
+  partition,
+  type Scenario,
+  scenario,
+  swarm,
+} from '@polder/core/simulation';
+import { type Node, RpcError } from '../maelstrom/index.ts';
+import { nodes } from '../runtime/nodes.ts';
+
+/** Sells each seat once, unless `hasty`: then two customers may get a seat while its first sale is being saved. */
+export function seats(hasty: boolean): (node: Node) => void {
+  return (node) => {
+    const owners = new Map(Object.entries(node.stored));
+    node.on('book', async ({ key: seat, value: customer }) => {
+      if (node.id !== 'n1') return node.rpc('n1', { type: 'book', key: seat, value: customer });
+      if (owners.has(seat)) throw new RpcError(22, `${seat} is taken`);
+      if (!hasty) owners.set(seat, customer);
+      await node.save(seat, customer);
+      owners.set(seat, customer);
+      return { value: customer };
+    });
+  };
+}
+
+const once = check('Once', (history) => {
+  const sold = history.filter(({ type }) => type === 'ok').map(({ key }) => key);
+  const twice = sold.find((key, i) => sold.indexOf(key) !== i);
+  return twice === undefined
+    ? { result: 'valid', sentence: '' }
+    : { result: 'invalid', sentence: `${twice} was sold twice` };
+});
+
+export function theatre(program: (node: Node) => void): Scenario<ProtocolTypes> {
+  const booking = direct('seats', 'none', ({ fresh }) => {
+    const customer = fresh();
+    return { f: 'book', key: `seat ${customer >> 2}`, value: customer };
+  });
+  return scenario({ replicas: nodes({ name: 'seats', members: 3, program }) })
+    .workload(booking)
+    .faults(swarm(partition(), network.any(), crash(), disk.slow()))
+    .check(once) as unknown as Scenario<ProtocolTypes>;
+}

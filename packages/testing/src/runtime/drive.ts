@@ -1,0 +1,142 @@
+/**
+ * Drives runs whose members run asynchronous code. After each event it waits until all promises have settled, and then
+ * lets their effects happen at the same virtual moment.
+ */
+import { createHook } from 'node:async_hooks';
+import { PolderError } from '@polder/core';
+import type { ProtocolTypes, Run } from '@polder/core/simulation';
+import type { UncaughtEvent } from './host.ts';
+import type { Shared } from './incarnation.ts';
+import type { AsyncRun } from './protocol.ts';
+
+const ADVICE = 'Replace it in the simulator, for example by `node.sleep` or `node.save`, or compute it at once.';
+
+/** Where `polder hunt` finds the simulation whose members never let go of the thread. */
+export const PRESENT = Symbol.for('polder.simulation');
+
+type Settle = () => Promise<void>;
+
+// Tests may replace the timers of Node.
+const { setImmediate: nextTurn } = globalThis;
+
+/** Waits until everything has settled that needs no time. Errors that nobody handles come to light, too. */
+const patiently: Settle = () => new Promise((settled) => void nextTurn(settled));
+
+/**
+ * Waits until promises have settled. It takes a fifth of the time. Errors that nobody handles appear only after a turn of
+ * the event loop, so a run with such an error is repeated `patiently`.
+ */
+const quickly: Settle = () => new Promise((settled) => process.nextTick(settled));
+
+/** Runs wait for each other, because an unhandled rejection does not tell to which run it belongs. */
+let latest: Promise<unknown> = Promise.resolve();
+
+/** What to play; see `Trial` of core. `begin` is called again if the run turns out to need more patience. */
+interface Plan<Types extends ProtocolTypes> {
+  readonly begin: () => Run<Types>;
+  readonly events?: number;
+}
+
+/** Plays a run to its end, or until it has had this number of events. */
+export function drive<Types extends ProtocolTypes>({ begin, events }: Plan<Types>): Promise<Run<Types>> {
+  const played = latest.then(async () => {
+    const run = begin();
+    if (!sharedOf(run).onlyPromises) return play(run, events);
+    return (await isDoneQuickly(run, events)) ? run : explain(begin(), events);
+  });
+  latest = played.catch(() => {});
+  return played;
+}
+
+/** Returns false if something happened that only a patient run can place or name. */
+async function isDoneQuickly<Types extends ProtocolTypes>(run: Run<Types>, events?: number): Promise<boolean> {
+  let unhandled = false;
+  const release = catchErrors(() => {
+    unhandled = true;
+  });
+  try {
+    await steps(run, quickly, events);
+    await patiently();
+    return !unhandled && sharedOf(run).stray === null && run.report().violation?.rule !== 'Liveness';
+  } finally {
+    sharedOf(run).witness?.end();
+    release();
+  }
+}
+
+/** Repeats a run that went wrong, and looks whether its members wait for something real. */
+async function explain<Types extends ProtocolTypes>(run: Run<Types>, events?: number): Promise<Run<Types>> {
+  let awaited: string | null = null;
+  const init = (_id: number, type: string): void => {
+    if (sharedOf(run).active !== null && /REQ|ZLIB|PROCESS|WORKER/.test(type)) awaited ??= type;
+  };
+  const hook = createHook({ init }).enable();
+  try {
+    await play(run, events);
+  } finally {
+    hook.disable();
+  }
+  if (awaited === null || run.report().violation?.rule !== 'Liveness') return run;
+  const sentence = `The members wait for something real (${awaited}), which takes no virtual time`;
+  throw new PolderError('NotSimulated', `${sentence}. ${ADVICE}`);
+}
+
+async function play<Types extends ProtocolTypes>(run: Run<Types>, events?: number): Promise<Run<Types>> {
+  const shared = sharedOf(run);
+  const release = catchErrors((error, event) => shared.active?.fail(error, event));
+  try {
+    await steps(run, patiently, events);
+  } finally {
+    shared.witness?.end();
+    release();
+  }
+  if (shared.stray !== null) throw new PolderError('NotSimulated', `${shared.stray}. ${ADVICE}`);
+  return run;
+}
+
+async function steps<Types extends ProtocolTypes>(
+  run: Run<Types>,
+  settle: Settle,
+  events = Number.POSITIVE_INFINITY,
+): Promise<void> {
+  const shared = sharedOf(run);
+  Reflect.set(globalThis, PRESENT, run.simulation);
+  try {
+    while (shared.stray === null && run.simulation.events < events && run.step()) {
+      for (let life = shared.waiting.shift(); life !== undefined; life = shared.waiting.shift()) {
+        shared.active = life;
+        while (life.next()) {
+          for (let quiet = 0; quiet < life.turns; quiet++) {
+            const { acts } = shared;
+            await settle();
+            if (shared.acts !== acts) quiet = 0;
+          }
+          if (!run.complete(() => life?.flush(run as unknown as Run<never>))) break;
+        }
+        shared.active = null;
+      }
+    }
+  } finally {
+    for (const life of shared.lives) life?.end();
+    Reflect.deleteProperty(globalThis, PRESENT);
+  }
+}
+
+function sharedOf<Types extends ProtocolTypes>({ simulation }: Run<Types>): Shared {
+  return (simulation.protocolRun as AsyncRun<Types>).shared;
+}
+
+/** Sends errors that nobody handles to this function, instead of to the program's own listeners. */
+function catchErrors(caught: (error: unknown, event: UncaughtEvent) => void): () => void {
+  const events = ['unhandledRejection', 'uncaughtException'] as const;
+  const others = events.map((event) => ({ event, listeners: process.rawListeners(event as 'exit') }));
+  for (const event of events) {
+    process.removeAllListeners(event).on(event as 'uncaughtException', (error) => caught(error, event));
+  }
+  return () => {
+    for (const { event, listeners } of others) {
+      process.removeAllListeners(event);
+      for (const listener of listeners) process.on(event as 'exit', listener as () => void);
+    }
+  };
+}

@@ -1,0 +1,140 @@
+/**
+ * Gives members virtual timers, clocks and random numbers under the names that Node has for them. So code that waits
+ * with `setTimeout` or asks for `Date.now()` runs unchanged, and its runs can be repeated. Files, sockets and processes
+ * refuse. All other code of the process keeps the real functions.
+ */
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { syncBuiltinESMExports } from 'node:module';
+import { Clock } from '../node/clock.ts';
+import { cryptoOf } from '../node/crypto/module.ts';
+import { refuse } from '../node/not-simulated.ts';
+import { ThreadPool } from '../node/thread-pool.ts';
+import { PRESENT } from './drive.ts';
+import type { Host } from './host.ts';
+
+type Functions = Readonly<Record<string, unknown>>;
+type Simulated = ReturnType<typeof simulatedFor> & { readonly fetch: unknown };
+
+const current = new AsyncLocalStorage<Simulated | undefined>();
+let installed = false;
+
+/**
+ * Returns a function that runs code of this member with the member's own timers, clocks and random numbers. Without a
+ * `fetch` of its own, the code has none.
+ */
+export function globalsOf(host: Host, fetch: unknown = refuse('fetch')): (code: () => void) => void {
+  routeGlobals();
+  const run = (code: () => void): void => current.run(simulated, code);
+  // The simulator calls back from outside of the member's code.
+  const setTimer: Host['setTimer'] = (afterUs, expired) => host.setTimer(afterUs, () => run(expired));
+  const simulated = { ...simulatedFor({ ...host, setTimer }), fetch };
+  return run;
+}
+
+/** Runs code of the simulator that a member's code calls, and that needs the real functions. */
+export function withRealGlobals<T>(code: () => T): T {
+  return current.run(undefined, code);
+}
+
+function simulatedFor(host: Host) {
+  const clock = new Clock(host);
+  let crypto: Functions | null = null;
+  return {
+    timers: clock.globals(),
+    promises: clock.promises(),
+    now: () => clock.now(),
+    wallMs: () => clock.wallMs(),
+    hrtime: clock.hrtime.bind(clock),
+    hrtimeBigint: () => clock.hrtimeBigint(),
+    uptime: () => clock.now() / 1_000,
+    abortAfter: (ms: number) => clock.abortAfter(ms),
+    random: () => host.draw(2 ** 32) / 2 ** 32,
+    // Few members need it, and it takes a while to create.
+    crypto: () => (crypto ??= cryptoOf(host, new ThreadPool(host))),
+  };
+}
+
+const RANDOM = ['randomBytes', 'randomFill', 'randomFillSync', 'randomInt', 'randomUUID'];
+const REAL = ['child_process', 'dns', 'dns/promises', 'fs', 'fs/promises', 'http', 'https', 'net', 'tls'];
+
+/** Replaces functions of Node by ones that look who calls them. It happens once, and stays. */
+export function routeGlobals(): void {
+  if (installed) return;
+  installed = true;
+  const timers = process.getBuiltinModule('node:timers');
+  const promises = process.getBuiltinModule('node:timers/promises');
+  const crypto = process.getBuiltinModule('node:crypto');
+  for (const name of ['Timeout', 'Interval', 'Immediate'].flatMap((kind) => [`set${kind}`, `clear${kind}`])) {
+    for (const target of [globalThis, timers]) route(target, name, ({ timers: own }) => own[name]);
+  }
+  for (const name of Object.keys(promises)) {
+    if (name !== 'scheduler') route(promises, name, ({ promises: own }) => own[name]);
+  }
+  for (const name of ['wait', 'yield']) {
+    route(promises.scheduler, name, ({ promises: own }) => (own['scheduler'] as Functions)[name]);
+  }
+  for (const name of RANDOM) route(crypto, name, ({ crypto: own }) => own()[name]);
+  for (const name of ['getRandomValues', 'randomUUID'])
+    route(globalThis.crypto, name, ({ crypto: own }) => own()[name]);
+  const { subtle } = globalThis.crypto;
+  for (const name of Object.getOwnPropertyNames(Object.getPrototypeOf(subtle))) {
+    if (name !== 'constructor') route(subtle, name, ({ crypto: own }) => (own()['subtle'] as Functions)[name]);
+  }
+  route(AbortSignal, 'timeout', ({ abortAfter }) => abortAfter);
+  route(process.hrtime, 'bigint', ({ hrtimeBigint }) => hrtimeBigint);
+  route(process, 'hrtime', ({ hrtime }) => hrtime);
+  route(process, 'uptime', ({ uptime }) => uptime);
+  route(performance, 'now', ({ now }) => now);
+  route(Math, 'random', ({ random }) => random);
+  route(Date, 'now', ({ wallMs }) => wallMs);
+  const RealDate = Date;
+  globalThis.Date = new Proxy(RealDate, {
+    construct: (_, args, target) => Reflect.construct(RealDate, args.length === 0 ? [RealDate.now()] : args, target),
+    apply: () => new Date().toString(),
+  });
+  RealDate.prototype.constructor = Date;
+  route(globalThis, 'fetch', ({ fetch }) => fetch);
+  for (const name of REAL) refuseAll(name);
+  streamBlobsAtOnce();
+  syncBuiltinESMExports();
+}
+
+/**
+ * Node's stream of a blob waits for a real turn of the event loop after each part, and bodies of `fetch` use it. This
+ * one gives the same bytes in one part. It serves all blobs during a run, as Node creates them in many places.
+ */
+function streamBlobsAtOnce(): void {
+  const { stream: real } = Object.getOwnPropertyDescriptors(Blob.prototype);
+  function stream(this: Blob): ReadableStream {
+    if (!(PRESENT in globalThis)) return Reflect.apply(real.value as () => ReadableStream, this, []);
+    const pull = async (controller: ReadableByteStreamController): Promise<void> => {
+      if (this.size > 0) controller.enqueue(await this.bytes());
+      controller.close();
+      controller.byobRequest?.respond(0);
+    };
+    return new ReadableStream({ type: 'bytes', pull });
+  }
+  Object.defineProperty(Blob.prototype, 'stream', { ...real, value: stream });
+}
+
+/** Refuses what would wait for the real system. Functions that answer at once may still read files. */
+function refuseAll(module: string): void {
+  const exports = process.getBuiltinModule(`node:${module}`) as object;
+  for (const [name, value] of Object.entries(exports)) {
+    // Classes, and functions such as `isIP` that only compute.
+    const isHarmless = /^[A-Z]|^(?:get|is|set|validate)[A-Z]|Sync$/.test(name);
+    if (typeof value !== 'function' || isHarmless) continue;
+    route(exports, name, () => refuse(`${module}.${name}`));
+  }
+}
+
+/** Lets members call their own function under this name. Everybody else calls the real one. */
+function route(target: object, name: string, own: (simulated: Simulated) => unknown): void {
+  const real = Reflect.get(target, name) as (...args: unknown[]) => unknown;
+  function routed(this: unknown, ...args: unknown[]): unknown {
+    const simulated = current.getStore();
+    return Reflect.apply(simulated === undefined ? real : (own(simulated) as typeof real), this, args);
+  }
+  Object.defineProperties(routed, Object.getOwnPropertyDescriptors(real));
+  Object.defineProperty(target, name, { value: routed, configurable: true, enumerable: true, writable: true });
+}

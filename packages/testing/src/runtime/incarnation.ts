@@ -1,0 +1,378 @@
+import { assert, type DiskResult, text, utf8 } from '@polder/core';
+import {
+  type Answer,
+  addResponses,
+  type Control,
+  type Environment,
+  type Json,
+  type Process,
+  REJECTED_CALL,
+  type ResponseCounts,
+  type Run,
+  Violation,
+} from '@polder/core/simulation';
+import { Witness, type Witnessed } from '../tracer/tracer.ts';
+import type { Host, Program, ProgramsOptions, UncaughtEvent } from './host.ts';
+import { type Kinds } from './message-kinds.ts';
+
+/** The status of a member that runs asynchronous code. */
+export interface ProgramStatus {
+  readonly member: number;
+  readonly leads: boolean;
+  /** False while the member is being replaced after SIGTERM. */
+  readonly ready?: boolean;
+  /** What the program shows of itself, or null. */
+  readonly state: Json;
+}
+
+interface Timer {
+  readonly id: number;
+  readonly atUs: number;
+  readonly expired: () => void;
+}
+
+/** What the lives of one run share. */
+export interface Shared {
+  readonly kinds: Kinds;
+  /** Whether the members schedule nothing but promises. */
+  readonly onlyPromises: boolean;
+  /** How many turns of the event loop must pass without an act before an event is over. */
+  readonly turns: number;
+  /** Returns the file and line of the program from which an error came, or null. */
+  readonly whereOf: (error: Error) => string | null;
+  /** How often the code has used its host. */
+  acts: number;
+  /** The latest life of each member, by its number. */
+  readonly lives: Life<never, never>[];
+  /** The lives that have tasks waiting, in the order in which the events came. */
+  readonly waiting: Life<never, never>[];
+  /** The life whose code may act now. */
+  active: Life<never, never> | null;
+  /** What a member did outside of any event, as a sentence. It ends the run. */
+  stray: string | null;
+  /** How often the members have reached each situation that they mark. */
+  readonly marks: Map<string, number>;
+  /** The HTTP responses that clients got. Missing until there is one. */
+  responses?: ResponseCounts;
+  /** Watches the programs if the story of the run is told. The driver must end it. */
+  witness?: Witness;
+}
+
+const DRAW = 1;
+/** V8 keeps arrays up to this size in its heap, where a copy is much cheaper than a view. */
+const SMALL_BYTES = 64;
+/** Reports list every mark, so names must not contain values. */
+const MAX_MARKS = 200;
+
+/**
+ * One life of a member that runs asynchronous code. The simulation only hands over events. The code itself runs between
+ * two steps of the simulation, one event after the other, so that its promises can settle.
+ */
+export class Life<Request, State> implements Process<ProgramStatus> {
+  readonly #environment: Environment<Answer>;
+  readonly #options: ProgramsOptions<Request, State>;
+  readonly #shared: Shared;
+  readonly #witnessed: Witnessed;
+  #program: Program<Request> | null = null;
+  #ended = false;
+  #tasks: (() => void)[] = [];
+  #timers = new Map<number, Timer>();
+  #lastTimer = 0;
+  #lastToken = 0;
+  /** The calls of `Host.step` in the present event. */
+  #steps = 0;
+  readonly #submitted = new Map<number, (result: DiskResult) => void>();
+  #answers: { readonly id: number; readonly answer: Answer }[] = [];
+  #failure: { readonly error: unknown; readonly rule: string } | null = null;
+  #stopped: Error | null = null;
+  /** Set with `#stopped` if a fault, and not the code, has ended this life. */
+  #interruption: { readonly power: boolean } | null = null;
+
+  constructor(environment: Environment<Answer>, options: ProgramsOptions<Request, State>, shared: Shared) {
+    this.#environment = environment;
+    this.#options = options;
+    this.#shared = shared;
+    const hostname = options.hostname?.(environment.member);
+    this.#witnessed = {
+      name: `member ${environment.member}${hostname === undefined ? '' : ` (${hostname})`}`,
+      tell: (activity) => {
+        if (!this.#ended && this.#stopped === null) environment.onActivity?.(activity);
+      },
+    };
+  }
+
+  // ── Called by the simulation, while promises cannot settle ──────────────────────────────────────────────────────
+
+  start(): void {
+    this.#tasks.push(() => {
+      const started = this.#options.start(this.#host());
+      if (!(started instanceof Promise)) this.#program = started;
+      else void started.then((program) => (this.#program = program));
+    });
+  }
+
+  /** The number of idle iterations of the event loop after which an event is over. */
+  get turns(): number {
+    return Math.max(this.#shared.turns, this.#program?.turns?.() ?? 0);
+  }
+
+  onFrame(from: number, frame: Uint8Array): void {
+    this.#tasks.push(() => {
+      if (this.#program === null) return;
+      this.#environment.onActivity?.({ type: 'callback', name: 'onMessage', args: [from] });
+      this.#program.onFrame(from, untagged(frame));
+    });
+  }
+
+  onDisk(token: number, result: DiskResult): void {
+    this.#tasks.push(() => {
+      const done = this.#submitted.get(token);
+      this.#submitted.delete(token);
+      done?.(result);
+    });
+  }
+
+  onWake(): void {
+    const nowUs = this.#environment.world.clock.monotonicUs();
+    const due = [...this.#timers.values()].filter(({ atUs }) => atUs <= nowUs).sort((a, b) => a.atUs - b.atUs);
+    for (const { id } of due) {
+      this.#tasks.push(() => {
+        const timer = this.#timers.get(id);
+        this.#timers.delete(id);
+        timer?.expired();
+      });
+    }
+  }
+
+  onRequest(id: number, request: Uint8Array): void {
+    this.#tasks.push(() => {
+      const operation = JSON.parse(text(request));
+      this.#environment.onActivity?.({ type: 'callback', name: 'onOperation', args: [id, operation] });
+      const { witness } = this.#shared;
+      witness?.strands.enterWith(witness.newStrand(id, true));
+      if (this.#program === null) this.#answers.push({ id, answer: { completion: 'fail', value: 'starting' } });
+      else this.#program.onOperation(id, operation);
+    });
+  }
+
+  onControl(command: Control): void {
+    const { type, graceMs } = command;
+    if (type === 'terminate') this.#tasks.push(() => this.#program?.onTerminate?.(Number(graceMs)));
+    else this.#tasks.push(() => this.#program?.onControl?.(command));
+  }
+
+  turn(): void {
+    if (this.#tasks.length > 0) this.#shared.waiting.push(this);
+    this.#wantWake();
+  }
+
+  status(): ProgramStatus {
+    const state: Json = JSON.parse(JSON.stringify(this.#program?.state?.() ?? null));
+    const leads = state !== null && (this.#options.leads?.(state as State) ?? false);
+    return {
+      member: this.#environment.member,
+      leads,
+      state,
+      ...(this.#program?.isReady?.() === false && { ready: false }),
+    };
+  }
+
+  stateBytes(): Uint8Array {
+    return utf8(JSON.stringify(this.status().state));
+  }
+
+  save(): void {
+    throw new Error('Asynchronous code cannot be saved.');
+  }
+
+  load(): void {
+    this.save();
+  }
+
+  // ── Called by the driver, between two steps ─────────────────────────────────────────────────────────────────────
+
+  /** Hands the next event to the code. Returns false if there is none. */
+  next(): boolean {
+    const task = this.#ended ? undefined : this.#tasks.shift();
+    if (task === undefined) return false;
+    this.#steps = 0;
+    const { whereOf } = this.#options;
+    if (whereOf !== undefined && this.#environment.isTold?.() === true) this.#shared.witness ??= new Witness(whereOf);
+    try {
+      if (this.#shared.witness === undefined) task();
+      else this.#shared.witness.onEvent(this.#witnessed, task);
+    } catch (error) {
+      this.fail(error);
+    }
+    return true;
+  }
+
+  /** Notes an error that the code did not handle. After `stop` nothing counts. */
+  fail(error: unknown, event: UncaughtEvent = 'uncaughtException'): void {
+    if (this.#stopped !== null || this.#program?.onError?.(error, event) === true) return;
+    this.#violate(error, 'No crash');
+  }
+
+  #violate(error: unknown, rule: string): void {
+    if (this.#failure === null) this.#shared.witness?.onThrown(error);
+    this.#failure ??= { error, rule };
+  }
+
+  /** Lets what the code has done take effect. Throws `Violation`. */
+  flush(run: Run<never>): void {
+    const { simulation } = run;
+    const { member, answer, stop } = this.#environment;
+    this.#shared.witness?.onEventOver();
+    if (this.#failure !== null) {
+      const { error, rule } = this.#failure;
+      const where = (error instanceof Error && this.#options.whereOf?.(error)) || null;
+      const what = error instanceof Error ? `${error.name}: ${error.message}`.trimEnd() : String(error);
+      throw new Violation(
+        rule,
+        `member ${member}: ${what}${where === null ? '' : ` (${where})`}`,
+        simulation.nowUs,
+        error,
+      );
+    }
+    this.#environment.onActivity?.(null);
+    const answers = this.#answers;
+    this.#answers = [];
+    for (const given of answers) answer(given.id, given.answer);
+    this.#wantWake();
+    if (this.#stopped === null) return;
+    if (this.#interruption !== null) return run.interrupt(member, this.#interruption.power);
+    stop(this.#stopped);
+    // A machine that outlives its process keeps what the process has written.
+    simulation.crash(member, this.#program?.abandon === undefined);
+  }
+
+  /** Lets the machine run on without the process. Returns what then gets the member's frames, or null. */
+  abandon(): ((from: number, frame: Uint8Array) => void) | null {
+    const program = this.#program;
+    if (program?.abandon === undefined) return null;
+    program.abandon((to, frame, kind) => this.#send(to, frame, kind));
+    return (from, frame) => program.onFrame(from, untagged(frame));
+  }
+
+  /** Ends this life. Its promises stay pending, and nothing that it does has an effect. */
+  end(): void {
+    this.#ended = true;
+    this.#tasks = [];
+    this.#timers.clear();
+    this.#submitted.clear();
+    this.#program?.end?.();
+  }
+
+  #step(last: () => void, release?: () => void): void {
+    const interruption = this.#mayAct('used its disk')
+      ? (this.#environment.files?.onStep(++this.#steps) ?? null)
+      : null;
+    if (interruption === null) return;
+    last();
+    if (!interruption.power) release?.();
+    this.#interruption = interruption;
+    this.#stopped = new Error('The process has ended.');
+    if (interruption.power) release?.();
+    throw this.#stopped;
+  }
+
+  #mark(name: string): void {
+    const { marks, witness } = this.#shared;
+    if (!marks.has(name) && marks.size === MAX_MARKS) {
+      return this.fail(
+        new RangeError(`a run marks at most ${MAX_MARKS} situations; leave values out of names such as "${name}"`),
+      );
+    }
+    marks.set(name, (marks.get(name) ?? 0) + 1);
+    witness?.here()?.({ type: 'mark', name });
+  }
+
+  #wantWake(): void {
+    let nextUs = Number.POSITIVE_INFINITY;
+    for (const { atUs } of this.#timers.values()) nextUs = Math.min(nextUs, atUs);
+    this.#environment.world.clock.wakeAt(nextUs);
+  }
+
+  /** Whether this life may act now. Reports code that something other than the simulator has woken. */
+  #mayAct(what: string): boolean {
+    if (this.#ended || this.#stopped !== null) return false;
+    this.#shared.acts++;
+    if (this.#shared.active === (this as Life<never, never>)) return true;
+    const sentence = `Member ${this.#environment.member} ${what} while it had no event to handle`;
+    this.#shared.stray ??= `${sentence}, so it waits for something real or shares a promise with another member`;
+    return false;
+  }
+
+  #send(to: number, frame: Uint8Array, kind = 'frame'): void {
+    const tagged = new Uint8Array(1 + frame.length);
+    tagged[0] = this.#shared.kinds.add(kind);
+    tagged.set(frame, 1);
+    this.#environment.world.network.send(to, tagged);
+  }
+
+  #host(): Host {
+    const { member, members, world } = this.#environment;
+    const { clock, random } = world;
+    return {
+      member,
+      members,
+      nowUs: () => clock.monotonicUs(),
+      wallMs: () => clock.wallMs(),
+      draw: (bound) => (this.#mayAct('drew a random number') ? random.below(DRAW, bound) : 0),
+      setTimer: (afterUs, expired) => {
+        assert(Number.isSafeInteger(afterUs) && afterUs >= 0, 'a timer is set for an integer number of microseconds');
+        const id = ++this.#lastTimer;
+        if (this.#mayAct('set a timer')) this.#timers.set(id, { id, atUs: clock.monotonicUs() + afterUs, expired });
+        return () => this.#timers.delete(id);
+      },
+      send: (to, frame, kind) => {
+        if (this.#mayAct('sent a message')) this.#send(to, frame, kind);
+      },
+      submit: (operation) =>
+        new Promise((done) => {
+          if (!this.#mayAct('used its disk')) return;
+          if (operation.type === 'sync') {
+            this.#shared.witness?.here()?.({ type: 'file', action: 'begin to sync', path: operation.file });
+          }
+          const token = ++this.#lastToken;
+          this.#submitted.set(token, done);
+          world.disk.submit(token, operation);
+        }),
+      disk: () => {
+        const { files } = this.#environment;
+        if (files === undefined || !this.#mayAct('used its disk')) throw new Error('The member has no disk now.');
+        return files;
+      },
+      step: (last, release) => this.#step(last, release),
+      answer: (id, answer) => {
+        if (!this.#mayAct('answered a client')) return;
+        // The code may go on changing the original, and the history must not change with it.
+        this.#answers.push({ id, answer: { ...answer, value: JSON.parse(JSON.stringify(answer.value ?? null)) } });
+      },
+      note: (activity) => {
+        if (this.#mayAct('did something')) this.#environment.onActivity?.(activity);
+      },
+      here: () => this.#shared.witness?.here() ?? null,
+      mark: (name) => {
+        if (!this.#ended && this.#interruption === null) this.#mark(name);
+      },
+      countRejection: (what) => {
+        const [{ marks }, name] = [this.#shared, REJECTED_CALL + what];
+        // Half of the marks stay for the program.
+        if (marks.has(name) || marks.size < MAX_MARKS / 2) marks.set(name, (marks.get(name) ?? 0) + 1);
+      },
+      countResponse: (route, status) => {
+        this.#shared.responses = addResponses(this.#shared.responses ?? {}, { [route]: { [status]: 1 } });
+      },
+      fail: (error, rule) => (rule === undefined ? this.fail(error) : this.#violate(error, rule)),
+      stop: (error) => {
+        if (this.#mayAct('stopped')) this.#stopped ??= error;
+      },
+    };
+  }
+}
+
+/** Returns a frame without its kind. */
+function untagged(frame: Uint8Array): Uint8Array {
+  return frame.length <= SMALL_BYTES ? frame.slice(1) : frame.subarray(1);
+}

@@ -1,0 +1,278 @@
+import { randomFill, randomInt, randomUUID } from 'node:crypto';
+import { readFile } from 'node:fs/promises';
+import { scheduler, setTimeout as wait } from 'node:timers/promises';
+import { promisify } from 'node:util';
+import { deflate } from 'node:zlib';
+import {
+  check,
+  crash,
+  direct,
+  done,
+  type FaultSource,
+  type Intent,
+  type Json,
+  network,
+  type ProtocolTypes,
+  type RunReport,
+  type Scenario,
+  scenario,
+  seconds,
+  type Workload,
+} from '@polder/core/simulation';
+import { describe, expect, test } from 'vitest';
+import broadcast from '../../../../examples/maelstrom/broadcast.ts';
+import growOnlySet from '../../../../examples/maelstrom/g-set.ts';
+import uniqueIds from '../../../../examples/maelstrom/unique-ids.ts';
+import { type Body, type Node, type NodeProgram, RpcError } from '../maelstrom/index.ts';
+import { record, run } from '../runner/run.ts';
+import { nodes } from './nodes.ts';
+
+/** A set that grows, in the words of one of Maelstrom's workloads. */
+function growing(request: string, element: string, elements: string): Workload<Body> {
+  return {
+    name: request,
+    model: 'none',
+    begin: ({ draw, fresh }) => {
+      return draw(2) === 0 ? { f: 'read', key: '', value: null } : { f: 'add', key: '', value: fresh() };
+    },
+    next: ({ f, value }, [answer]) => {
+      if (answer === undefined) {
+        return {
+          type: 'ask',
+          changes: f === 'add',
+          request: f === 'add' ? { type: request, [element]: value } : { type: 'read' },
+        };
+      }
+      return done(
+        f === 'add' ? value : Array.isArray(answer) ? answer : ((answer as Record<string, Json>)[elements] as Json),
+      );
+    },
+  };
+}
+
+/** What was added 3 s before a read is in it, whichever node was asked. */
+const known = check('Known', (history) => {
+  const added = history.filter(({ f, type }) => f === 'add' && type === 'ok');
+  const reads = history.filter(({ f, type }) => f === 'read' && type === 'ok');
+  for (const { time, value } of reads.slice(-20)) {
+    const missing = added.find((one) => one.time < time - seconds(3) && !(value as unknown[]).includes(one.value));
+    if (missing !== undefined) return { result: 'invalid', sentence: `${missing.value} is missing` };
+  }
+  return { result: 'valid', sentence: '' };
+});
+
+const generated = check('Unique', (history) => {
+  const ids = history.filter(({ type }) => type === 'ok').map(({ value }) => JSON.stringify(value));
+  const [sentence = ''] = ids.filter((id, i) => ids.indexOf(id) !== i);
+  return { result: sentence === '' ? 'valid' : 'invalid', sentence };
+});
+
+function threeNodes(
+  program: NodeProgram,
+  workload: Workload<Intent | Body>,
+  ...faults: FaultSource[]
+): Scenario<ProtocolTypes> {
+  const three = scenario({ replicas: nodes({ name: 'three', members: 3, program }), troubleUs: seconds(6) });
+  return three.workload(workload).faults(...faults) as unknown as Scenario<ProtocolTypes>;
+}
+
+const asking = direct('asking', 'none', () => ({ f: 'ask', key: 'k', value: 7 }));
+
+/** Runs a seed in which clients only send `ask`. */
+function ask(program: NodeProgram, ...faults: FaultSource[]): Promise<RunReport> {
+  return record(threeNodes(program, asking, ...faults), 1);
+}
+
+describe('the examples for Maelstrom run unchanged', () => {
+  test.each([
+    ['broadcast', broadcast, growing('broadcast', 'message', 'messages')],
+    ['g-set', growOnlySet, growing('add', 'element', 'value')],
+  ])('%s reaches everyone although messages are lost', async (_name, program, workload) => {
+    const report = await run(threeNodes(program, workload, network.lossy()).check(known), { seeds: 2 });
+    expect(report.violations).toEqual([]);
+    expect(report.operations.ok).toBeGreaterThan(1_000);
+    expect(report.frames.lost).toBeGreaterThan(0);
+  });
+
+  test('unique-ids gives no id twice, unless a node crashes and forgets its count', async () => {
+    const ids = threeNodes(
+      uniqueIds,
+      direct('ids', 'none', () => ({ f: 'generate', key: '', value: null })),
+    );
+    expect((await run(ids.check(generated), { seeds: 2 })).violations).toEqual([]);
+    const { violations } = await run(ids.faults(crash()).check(generated), { seeds: 1 });
+    expect(violations).toMatchObject([{ rule: 'Unique' }]);
+  });
+});
+
+describe('a simulated node', () => {
+  test('answers with its value, and errors say whether the operation happened', async () => {
+    const errors = [22, 0, 13, 999].map((code) => new RpcError(code, 'no'));
+    const report = await ask((node) => {
+      let asked = 0;
+      node.on('ask', ({ key, value }) => {
+        const error = [...errors, new Error('no'), undefined][asked++ % 6];
+        if (error !== undefined) throw error;
+        return { value: [key, value, node.id, node.peers.length] };
+      });
+    });
+    const completions = report.history.filter(({ type }) => type !== 'invoke');
+    expect(new Set(completions.map(({ type }) => type))).toEqual(new Set(['ok', 'fail', 'info']));
+    const { ok, fail, info } = report.operations;
+    expect([fail / ok, info / ok].map(Math.round)).toEqual([1, 4]);
+    expect(completions.find(({ type }) => type === 'ok')?.value).toEqual([
+      'k',
+      7,
+      expect.stringMatching(/^n[123]$/),
+      2,
+    ]);
+  });
+
+  test('asks others and itself, and hears with code 0 that somebody does not answer in time', async () => {
+    const report = await ask((node) => {
+      node.on('name', async () => {
+        if (node.id === 'n3') await node.sleep(500);
+        return { value: node.id };
+      });
+      node.on('ask', async () => {
+        const names = node.ids.map(async (id) => (await node.rpc(id, { type: 'name' }, 20))['value']);
+        return {
+          value: (await Promise.allSettled(names)).map((name) => ('value' in name ? name.value : name.reason.code)),
+        };
+      });
+    });
+    expect(report.operations).toMatchObject({ fail: 0, info: 0 });
+    const values = report.history.filter(({ type }) => type === 'ok').map(({ value }) => JSON.stringify(value));
+    expect(new Set(values)).toEqual(new Set(['["n1","n2",0]']));
+  });
+
+  test('can refuse an operation and name the node to ask, which the client then asks', async () => {
+    const program: NodeProgram = (node) =>
+      node.on('ask', () => {
+        if (node.id !== 'n2') throw new RpcError(11, 'n2 leads', 'n2');
+        return {};
+      });
+    const { ok, fail } = (await ask(program)).operations;
+    expect(ok).toBeGreaterThan(1_000);
+    expect(fail).toBe(0);
+  });
+
+  test('forgets everything in a crash except what it has saved, and its earlier lives never act again', async () => {
+    const acts: { readonly node: string; readonly start: number; readonly life: number }[] = [];
+    let starts = 0;
+    await ask((node) => {
+      const start = ++starts;
+      const life = Number(node.stored['life'] ?? 0) + 1;
+      node.on('ask', () => ({}));
+      void (async () => {
+        await node.save('life', life);
+        for (;;) {
+          await node.sleep(5);
+          acts.push({ node: node.id, start, life });
+        }
+      })();
+    }, crash());
+    expect(starts).toBeGreaterThan(6);
+    for (const id of ['n1', 'n2', 'n3']) {
+      const own = acts.filter(({ node }) => node === id);
+      expect(own.map(({ start }) => start)).toEqual(own.map(({ start }) => start).toSorted((a, b) => a - b));
+      // A node saves its number before it acts, so it has a higher one after a restart.
+      const lives = [...new Map(own.map(({ start, life }) => [start, life])).values()];
+      expect(lives.length).toBeGreaterThan(1);
+      expect(lives).toEqual([...new Set(lives)].toSorted((a, b) => a - b));
+    }
+  });
+
+  test.each<[string, (node: Node) => Promise<never>]>([
+    ['a handler throws', () => Promise.reject(new TypeError('oops'))],
+    [
+      'nobody handles a rejected promise',
+      () => {
+        void Promise.reject(new TypeError('oops'));
+        return new Promise(() => {});
+      },
+    ],
+    [
+      'nobody catches an exception of a timer',
+      () => {
+        setTimeout(() => {
+          throw new TypeError('oops');
+        }, 1);
+        return new Promise(() => {});
+      },
+    ],
+  ])('breaks the rule "No crash" if %s', async (_what, fails) => {
+    const { violation, simulatedUs } = await ask((node) => node.on('ask', () => fails(node)));
+    expect(violation?.rule).toBe('No crash');
+    expect(violation?.sentence).toMatch(/^member \d: TypeError: oops/);
+    expect(simulatedUs).toBeLessThan(50_000);
+  });
+
+  test('has virtual timers, clocks and random numbers under the names of Node, but the test has real ones', async () => {
+    const seen: unknown[] = [];
+    const program: NodeProgram = (node) =>
+      node.on('ask', async () => {
+        const [start, startMs, earlier] = [new Date(), performance.now(), process.hrtime()];
+        await wait(1_000);
+        await promisify(setTimeout)(500);
+        await scheduler.wait(250);
+        await new Promise((aborted) => AbortSignal.timeout(250).addEventListener('abort', aborted));
+        const passed = [performance.now() - startMs, process.hrtime(earlier)[0]];
+        const [hash] = new Uint8Array(await crypto.subtle.digest('SHA-256', Buffer.from('a')));
+        const random = [
+          Math.random(),
+          randomUUID(),
+          await promisify(randomInt)(99),
+          await promisify(randomFill)(Buffer.alloc(4)),
+        ];
+        seen.push([start.getUTCFullYear(), ...passed, hash, Date.now(), process.uptime(), ...random]);
+        return {};
+      });
+    const started = Date.now();
+    await ask(program);
+    const first = seen.splice(0);
+    await ask(program);
+    expect(first.length).toBeGreaterThan(0);
+    expect(seen).toEqual(first);
+    expect((first[0] as unknown[]).slice(0, 4)).toEqual([2024, expect.closeTo(2_000, -1), 2, 0xca]);
+    expect(Date.now() - started).toBeLessThan(60_000);
+    expect([new Date() instanceof Date, new Date().constructor]).toEqual([true, Date]);
+  });
+
+  test('cannot use files, and a promise that something real fulfils ends the run with an error that says so', async () => {
+    const { violation } = await ask((node) =>
+      node.on('ask', async () => ({ value: (await readFile('/dev/null')).length })),
+    );
+    expect(violation?.sentence).toContain('fs/promises.readFile is not simulated');
+    const compressing = ask((node) =>
+      node.on('ask', async () => {
+        await promisify(deflate)(Buffer.alloc(1_000));
+        return {};
+      }),
+    );
+    await expect(compressing).rejects.toThrow(/something real/);
+  });
+
+  test('cannot send to a node that does not exist', async () => {
+    const { violation } = await ask((node) => node.on('ask', (body) => node.rpc('lin-kv', body)));
+    expect(violation?.sentence).toContain('there is no node lin-kv: the simulator has n1, n2, n3');
+  });
+
+  test('shows a part of its state to invariants, and says when all nodes agree', async () => {
+    const program: NodeProgram = (node) => {
+      let count = 0;
+      node.expose(() => ({ count }));
+      node.on('ask', () => ({ value: ++count }));
+    };
+    const few = {
+      name: 'Few',
+      holds: (states: readonly ({ count: number } | null)[]) =>
+        states.every((state) => (state?.count ?? 0) < 9) || 'nine',
+    };
+    const replicas = nodes({ name: 'counting', members: 3, program, always: [few] });
+    expect((await record(scenario({ replicas }).workload(asking), 1)).violation).toMatchObject({
+      rule: 'Few',
+      sentence: 'nine',
+    });
+  });
+});

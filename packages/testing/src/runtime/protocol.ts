@@ -1,0 +1,131 @@
+import { argumentChecks, PolderError, utf8 } from '@polder/core';
+import type { Answer, Intent, Process, Protocol, ProtocolRun, ProtocolTypes } from '@polder/core/simulation';
+import type { ProgramsOptions, States } from './host.ts';
+import { Life, type ProgramStatus, type Shared } from './incarnation.ts';
+import { Kinds } from './message-kinds.ts';
+
+const { checkArgument, FUNCTION, openFields, POSITIVE } = argumentChecks;
+
+/** Throws `InvalidArgument` unless the options have a number of members and the function `code`. */
+export function checkProtocolOptions(options: unknown, code: string, usage: string): void {
+  checkArgument(openFields({ members: POSITIVE, [code]: FUNCTION }, 'members', code), options, 'options', usage);
+}
+
+/** The types of requests, outcomes and status of asynchronous members. */
+export interface ProgramTypes<Request = Intent> {
+  readonly request: Request;
+  readonly outcome: Answer;
+  readonly status: ProgramStatus;
+}
+
+/** A protocol whose members run asynchronous code. Core's own functions refuse it. */
+export interface AsyncProtocol<Types extends ProtocolTypes> extends Protocol<Types> {
+  /** Returns the protocol for one run, which `drive` must drive. `kinds` are the kinds of frames known before. */
+  readonly asynchronous: (kinds: readonly string[]) => Protocol<Types>;
+}
+
+/** The state of one run, with what its members share. */
+export interface AsyncRun<Types extends ProtocolTypes> extends ProtocolRun<Types> {
+  readonly shared: Shared;
+}
+
+/** Creates a protocol whose members run asynchronous code, for `scenario`. */
+export function programs<Request = Intent, State = unknown>(
+  options: ProgramsOptions<Request, State>,
+): AsyncProtocol<ProgramTypes<Request>> {
+  checkProtocolOptions(options, 'start', "programs({ name: 'echo', members: 3, start: async (host) => … })");
+  const { name, members, askedMembers = members, reliable = [] } = options;
+  const refuse = (): never => {
+    const sentence = `"${name}" runs asynchronous code, and this function cannot wait for promises`;
+    const advice =
+      'use `run`, `record`, `replay` or `shrink` of @polder/testing, such as `await run(scenario, { seeds })`';
+    throw new PolderError(
+      'AsynchronousCode',
+      `${sentence}: ${advice}; only state machines have \`timeline\` and \`explore\``,
+    );
+  };
+  const protocol: Protocol<ProgramTypes<Request>> = {
+    name,
+    members,
+    askedMembers,
+    reliable,
+    blindSpots: options.blindSpots ?? [],
+    stopsGracefully: options.stopsGracefully ?? false,
+    faultRules: 2,
+    answersAll: true,
+    canBeSaved: false,
+    frameKinds: [],
+    kindOf: (frame) => frame[0] ?? 0,
+    encodeRequest: (request) => utf8(JSON.stringify(request)),
+    answerOf: (answer) => answer,
+    always: (options.always ?? []).map(({ name: rule, holds }) => ({
+      name: rule,
+      holds: (statuses) => holds(statesOf(members, statuses)),
+    })),
+    finalState: ({ state }) => state,
+    readable: {
+      message: (frame) => options.readable?.(frame.subarray(1)) ?? null,
+      state: ({ state }) => state,
+    },
+    explore: refuse,
+    begin: refuse,
+  };
+  return {
+    ...protocol,
+    asynchronous: (known) => {
+      const kinds = new Kinds(known);
+      const { onlyPromises = false, turns = 1, whereOf = () => null } = options;
+      const shared: Shared = {
+        kinds,
+        onlyPromises,
+        turns,
+        whereOf,
+        acts: 0,
+        lives: [],
+        waiting: [],
+        active: null,
+        stray: null,
+        marks: new Map(),
+      };
+      return { ...protocol, frameKinds: kinds.names, begin: () => newRun(options, shared) };
+    },
+  };
+}
+
+function statesOf<State>(members: number, statuses: readonly (ProgramStatus | null)[]): States<State> {
+  const states: (State | null)[] = Array.from({ length: members }, () => null);
+  for (const status of statuses) if (status !== null) states[status.member - 1] = status.state as State;
+  return states;
+}
+
+function newRun<Request, State>(
+  options: ProgramsOptions<Request, State>,
+  shared: Shared,
+): AsyncRun<ProgramTypes<Request>> {
+  /** What answers for each member whose process is dead while its machine runs. */
+  const kernels: ReturnType<Life<never, never>['abandon']>[] = [];
+  return {
+    shared,
+    createProcess: (environment) => {
+      const life = new Life(environment, options, shared);
+      shared.lives[environment.member] = life as Life<never, never>;
+      return life;
+    },
+    // The member may have performed the operation before it died.
+    lost: () => ({ completion: 'info', value: 'the member died' }),
+    onAnswered: () => {},
+    onCrashed: (member, power) => {
+      kernels[member] = power ? null : (shared.lives[member]?.abandon() ?? null);
+      shared.lives[member]?.end();
+    },
+    onUnreceived: (member, from, frame) => kernels[member]?.(from, frame),
+    onWiped: () => {},
+    responses: () => shared.responses,
+    counts: () => Object.fromEntries(shared.marks),
+    settled: (members) => options.settled?.(statesOf(options.members, members)) ?? null,
+    stateOf: (process: Process<ProgramStatus>) => (process instanceof Life ? process.stateBytes() : null),
+    sweep: () => {},
+    save: () => {},
+    load: () => {},
+  };
+}

@@ -1,0 +1,86 @@
+/** What stories say of a service's SQL statements. */
+import { writeFile } from 'node:fs/promises';
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
+import { type AccountStep, check, direct, type Judgement, scenario, seconds } from '@polder/core/simulation';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { beforeAll, expect, it } from 'vitest';
+import { postgres } from '../databases/postgres/postgres.ts';
+import { program } from '../node/program.ts';
+import { tellRun } from '../runner/story.ts';
+
+const { resolve } = createRequire(import.meta.url);
+const [drizzle, pgCore] = ['drizzle-orm/node-postgres', 'drizzle-orm/pg-core'].map((name) =>
+  JSON.stringify(resolve(name)),
+);
+const SERVICE = `import { createServer } from 'node:http'; import { drizzle } from ${drizzle}; import { integer, pgTable } from ${pgCore};
+  const db = drizzle({ connection: { host: 'db', user: 'shop', max: 1 } });
+  for (const sql of ['select version()', 'begin', 'create table t (n int)', 'commit', 'insert into t values (0)']) await db.execute(sql);
+  const t = pgTable('t', { n: integer() });
+  createServer(async ({ url }, response) => {
+    await db.insert(t).values({ n: Number(url.slice(1)) });
+    await db.select({ n: t.n }).from(t).limit(Number(url.slice(1)));
+    response.end();
+  }).listen(80);`;
+
+let storyOf: (
+  operations?: (history: readonly { index: number; type: string }[]) => Judgement['operations'],
+) => Promise<readonly AccountStep[]>;
+
+beforeAll(async () => {
+  const file = join(temporaryDirectory(), 'service.mjs');
+  await writeFile(file, SERVICE);
+  const replicas = await program(file, {
+    members: 1,
+    hosts: { db: postgres() },
+    operation: async ({ value }, { fetch }) => (await fetch(`http://localhost/${Number(value)}`)).status,
+  });
+  const busy = scenario({ replicas, clients: 4, thinkUs: 2_000, troubleUs: seconds(0.04) }).workload(
+    direct('adding', 'none', ({ fresh }) => ({ f: 'add', key: '', value: fresh() })),
+  );
+  storyOf = async (operations = () => []) => {
+    const few = check('Few', (history) => {
+      const done = history.filter(({ type }) => type === 'ok');
+      return { result: done.length > 10 ? 'invalid' : 'valid', sentence: '', operations: operations(done) ?? [] };
+    });
+    return (await tellRun(busy.check(few), 1)).story;
+  };
+}, 120_000);
+
+function statementsIn(story: readonly AccountStep[]) {
+  return story.flatMap(({ asked, event }) => {
+    if (event.type !== 'did' || event.deed.type !== 'command') return [];
+    const begun = story.find(({ id }) => id === asked)?.event;
+    return {
+      sql: event.deed.data,
+      line: event.lines[0]?.line,
+      value: begun?.type === 'asked' ? begun.operation.value : null,
+    };
+  });
+}
+
+it('attributes a statement that waited in a pool to its own request and line', async () => {
+  const statements = statementsIn(await storyOf()).slice(1);
+  expect(statements.length).toBeGreaterThan(20);
+  for (const { sql, ...origin } of statements) {
+    expect(origin, sql).toEqual({ line: sql.startsWith('insert') ? 6 : 7, value: Number(/\d+$/.exec(sql)?.[0]) });
+  }
+});
+
+it('leaves out the set-up of the database and requests before the start, but not rows that the start has written', async () => {
+  const story = await storyOf();
+  expect(statementsIn(story).filter(({ value }) => value === null)).toMatchObject([
+    { sql: 'insert into t values (0)' },
+  ]);
+  expect(story.filter(({ event }) => event.type === 'answered' && event.completion === 'fail')).toEqual([]);
+});
+
+it('tells only the operations at which the check points', async () => {
+  const story = await storyOf((done) => done.filter((_, i) => i === 3 || i === 7));
+  expect(story.filter(({ event }) => event.type === 'asked')).toHaveLength(2);
+  expect(statementsIn(story).filter(({ value }) => value !== null)).toHaveLength(4);
+});
+
+it('rejects operations that are no events', async () => {
+  await expect(storyOf(() => [3] as never)).rejects.toThrow('`operations` that are a list of events');
+});

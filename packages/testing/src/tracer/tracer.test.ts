@@ -1,0 +1,238 @@
+/** Stories of small programs. test/stories.test.ts has whole services. */
+import { execFileSync } from 'node:child_process';
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import {
+  Account,
+  accountText,
+  check,
+  counted,
+  crash,
+  direct,
+  essenceOf,
+  network,
+  type ProtocolTypes,
+  type Scenario,
+  scenario,
+  seconds,
+  unseen,
+} from '@polder/core/simulation';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { describe, expect, it, vi } from 'vitest';
+import { type ProgramOptions, program } from '../node/program.ts';
+import { play, run } from '../runner/run.ts';
+import { tellRun } from '../runner/story.ts';
+import { Lines } from './source-lines.ts';
+
+const folder = temporaryDirectory();
+let programs = 0;
+
+/** The first line of `source` is empty, so the code begins in line 2. */
+async function scenarioOf<State>(source: string, options: Partial<ProgramOptions<State>> = {}) {
+  const file = join(folder, `${++programs}.mjs`);
+  await writeFile(file, source);
+  const replicas = await program<State>(file, { members: 1, operation: () => null, ...options });
+  const built = scenario({ replicas, clients: 1, troubleUs: seconds(0.2), thinkUs: 30_000 });
+  const asking = direct('asking', 'none', ({ fresh }) => ({ f: 'ask', key: '', value: `needle-${fresh()}` }));
+  return (options.operation === undefined ? built : built.workload(asking)) as unknown as Scenario<ProtocolTypes>;
+}
+
+/** Tells the first seed that breaks a rule, with each moment in one line and `p` as the name of the program. */
+async function storyOf(broken: Scenario<ProtocolTypes>, widthColumns = 2_000): Promise<string> {
+  const [found] = (await run(broken, { seeds: 50, onSeed: ({ violation }) => violation === null })).violations;
+  const { story } = await tellRun(broken, found?.seed ?? 0);
+  return `seed ${found?.seed}\n${accountText(story, { members: 2, widthColumns })}`.replace(/[^\s(]*\/\d+\.mjs/g, 'p');
+}
+
+const never = check('Never', (history) => ({
+  result: history.some(({ type }) => type === 'ok') ? 'invalid' : 'valid',
+  sentence: 'somebody has a result',
+}));
+
+const TICKETS = `
+  import { readFile, writeFile } from 'node:fs/promises';
+  import { createServer } from 'node:http';
+  let last = Number(await readFile('last', 'utf8').catch(() => 0)) || 0;
+  createServer(async (_request, response) => {
+    const ticket = String(++last);
+    await writeFile('last', ticket);
+    console.log('gave', ticket);
+    setTimeout(() => response.end(ticket), 5);
+  }).listen(80);`;
+
+const tickets = (members: number) =>
+  scenarioOf(TICKETS, { members, operation: async (_, { fetch }) => (await fetch('http://member-1/next')).text() });
+
+describe('the story of a program', () => {
+  it('names requests, files, timers, printed lines and losses, each with its line', async () => {
+    const unique = check('Unique', (history) => {
+      const given = history.filter(({ type }) => type === 'ok').map(({ value }) => value);
+      return { result: new Set(given).size < given.length ? 'invalid' : 'valid', sentence: 'twice' };
+    });
+    const story = await storyOf((await tickets(1)).faults(crash()).check(unique));
+    expect(story).toContain('Member 1 finds no file last (p:4).');
+    expect(story).toMatch(/For p\d, member 1 receives GET \/next from the client/);
+    expect(story).toContain('writes `1` to last (p:7)');
+    expect(story).toContain('prints `gave 1` (p:8)');
+    expect(story).toContain('is woken by its timer of 5 ms (p:9) and answers GET /next with 200 `1`');
+    expect(story).toMatch(/file last held .*, and now .*\. Its last change \(p:7\) was not synced\./);
+    expect(story).toMatch(/p:7 +await writeFile\('last', ticket\);/);
+  });
+
+  it('changes nothing in the run, and a run without a story looks at no stack', async () => {
+    const troubled = (await tickets(2)).faults(crash(), network.any());
+    const looks = vi.spyOn(Lines.prototype, 'here');
+    for (const seed of [1, 2, 3]) {
+      looks.mockClear();
+      const plain = await play(troubled, seed);
+      expect(looks, `seed ${seed}`).not.toHaveBeenCalled();
+      const told = await play(troubled, seed, { onBegin: (begun) => new Account(begun) });
+      expect(looks, `seed ${seed}`).toHaveBeenCalled();
+      expect(told, `seed ${seed}`).toEqual(plain);
+    }
+    looks.mockRestore();
+  });
+
+  it('keeps the value of an operation in the middle of long data, also in narrow lines', async () => {
+    const source = `
+      import { createServer } from 'node:http';
+      const filler = Array.from({ length: 900 }, (_, i) => 'x' + i);
+      createServer(({ url }, response) => response.end(JSON.stringify([filler, url.slice(1), filler]))).listen(80);`;
+    const broken = await scenarioOf(source, {
+      operation: async ({ value }, { fetch }) =>
+        (await (await fetch(`http://localhost/${value as string}`)).text()).length,
+    });
+    const story = (await storyOf(broken.check(never), 60)).replace(/\s/g, '');
+    expect(story).toMatch(/`\[\["x0",[^`]*…[^`]*"x899"\],"needle-\d+",\["x0"[^`]*…[^`]*"x899"\]\]`/);
+    expect(story).not.toContain('x450');
+  });
+
+  it('follows bytes over a socket, counts what repeats, and ends with the line that throws', async () => {
+    const story = await storyOf(
+      await scenarioOf(
+        `
+        import { connect, createServer } from 'node:net';
+        let beats = 0;
+        createServer((socket) => socket.on('data', () => {
+          if (++beats === 9) throw new Error('enough');
+        })).listen(7000);
+        const socket = process.env.MEMBER === '2' && connect(7000, 'member-1');
+        if (socket) setInterval(() => socket.write('beat\\n'), 10);`,
+        { members: 2 },
+      ),
+    );
+    expect(story).toMatch(/timer of 10 ms \(p:8\) and sends `beat\\n` to member 1\. The same 8 more times/);
+    expect(story).toContain('Member 1 receives `beat\\n` from member 2 and throws `Error: enough` (p:5).');
+    expect(story.split('\n').length, story).toBeLessThan(15);
+  });
+
+  it('pairs what is read with what was written after HTTP has handed over its socket', async () => {
+    const story = await storyOf(
+      await scenarioOf(
+        `
+        import { createServer, get } from 'node:http';
+        createServer().on('upgrade', (_, socket) => {
+          socket.write('HTTP/1.1 101 Switching Protocols\\r\\nConnection: upgrade\\r\\nUpgrade: x\\r\\n\\r\\n');
+          setTimeout(() => socket.write('news'), 100);
+        }).listen(80);
+        if (process.env.MEMBER === '2') {
+          get('http://member-1/', { headers: { connection: 'upgrade', upgrade: 'x' } })
+            .on('upgrade', (_, socket) => socket.on('data', () => { throw new Error('enough'); }));
+        }`,
+        { members: 2 },
+      ),
+    );
+    expect(story).toContain('sends `news` to member 2');
+    expect(story).toContain('Member 2 receives `news` from member 1 and throws');
+  });
+
+  it('names a timer that has not expired, but not one that was cleared', async () => {
+    const source = `
+      import { createServer } from 'node:http';
+      createServer((_, response) => {
+        clearTimeout(setTimeout(() => {}, 70_000));
+        setTimeout(() => console.log('saved'), 60_000);
+        response.end();
+      }).listen(80);`;
+    const broken = await scenarioOf(source, {
+      operation: async (_, { fetch }) => (await fetch('http://localhost/')).status,
+    });
+    const story = await storyOf(broken.check(never));
+    expect(story).toContain('from the client, sets a timer of 60 s (p:5) and answers with 200 (p:6).');
+  });
+
+  it('leaves out members that the violation does not depend on', async () => {
+    const source = `
+      import { createServer } from 'node:http';
+      console.log('I am', process.env.MEMBER);
+      createServer((_, response) => response.end()).listen(80);`;
+    const broken = await scenarioOf(source, {
+      members: 1,
+      hosts: { idle: join(folder, `${programs + 1}.mjs`) },
+      operation: async (_, { fetch }) => (await fetch('http://localhost/')).status,
+    });
+    let account: Account<ProtocolTypes> | undefined;
+    await play(broken.check(never), 1, { onBegin: (begun) => (account = new Account(begun)) });
+    account?.observe();
+    const [all, story] = [account?.steps ?? [], essenceOf(account?.steps ?? [])];
+    expect(accountText(all, { members: 2 })).toContain('Member 2 (idle) prints `I am 2`');
+    expect(accountText(story, { members: 2 }).match(/I am \d/g)).toEqual(['I am 1']);
+  });
+});
+
+describe('a program that shows its state and marks situations', () => {
+  const GOSSIP = `
+    import { createServer } from 'node:http';
+    const { MEMBER = '1', FORGETS, REAL } = process.env;
+    const known = new Set([MEMBER]);
+    globalThis.polder?.expose(() => [...known].sort());
+    globalThis.polder?.reached('a start');
+    if (REAL) process.exit(console.log(typeof globalThis.polder));
+    createServer(({ url }, response) => {
+      if (MEMBER !== FORGETS) known.add(url.slice(1));
+      response.end();
+    }).listen(80);
+    setTimeout(() => fetch('http://member-' + (3 - MEMBER) + '/' + MEMBER), 10);`;
+
+  const gossip = async (options: Partial<ProgramOptions<string[]>>) =>
+    (
+      await scenarioOf<string[]>(GOSSIP, {
+        members: 2,
+        settled: ([a, b]) => (`${a}` === `${b}` ? null : `member 1 knows ${a}, and member 2 ${b}`),
+        ...options,
+      })
+    ).eventually('all agree', { withinUs: seconds(1) });
+
+  it('must agree in the end, and checks see what it has', async () => {
+    const seen: unknown[] = [];
+    const looking = check('Looking', (_history, _model, states) => {
+      seen.push(states);
+      return { result: 'valid', sentence: '' };
+    });
+    expect((await play((await gossip({})).check(looking), 1)).violation).toBeNull();
+    expect(JSON.stringify(seen.at(-1))).toBe('[["1","2"],["1","2"]]');
+    const { violation } = await play(await gossip({ env: () => ({ FORGETS: '2' }) }), 1);
+    expect(violation?.sentence).toContain('member 1 knows 1,2, and member 2 2');
+  });
+
+  it('breaks an invariant at the step that changes the state', async () => {
+    const always = [{ name: 'Alone', holds: ([a]: readonly (string[] | null)[]) => a?.length !== 2 || 'two' }];
+    expect(await storyOf(await gossip({ always }))).toMatch(/receives GET \/2 from member 2, adds "2" to its state/);
+  });
+
+  it('lets a search report the situations that it never reached', async () => {
+    const wanting = (await gossip({})).sometimes('start', counted('a start')).sometimes('end', counted('an end'));
+    const report = await run(wanting, { seeds: 2 });
+    expect([report.counts, unseen(report)]).toEqual([{ 'a start': 4 }, ['end']]);
+  });
+
+  it('refuses names of situations that contain ever new values', async () => {
+    const { violation } = await play(await scenarioOf('for (let i = 0; i < 201; i++) polder.reached("n" + i);'), 1);
+    expect(violation?.sentence).toContain('a run marks at most 200 situations');
+  });
+
+  it('runs in real Node', () => {
+    const options = { env: { REAL: '1' }, encoding: 'utf8', timeout: 60_000 } as const;
+    expect(execFileSync(process.execPath, ['--input-type=module', '-e', GOSSIP], options)).toBe('undefined\n');
+  });
+});
