@@ -37,7 +37,7 @@ const long = [
   'packages/server/src/api/etcd/alarm-board.test.ts',
   'packages/server/src/api/grpc/http2/h2spec.test.ts',
   'packages/server/src/host/membership/{membership,self-replacement}.test.ts',
-  'packages/server/src/embed/large-state.test.ts',
+  'packages/server/src/embed/state-machine/large-state.test.ts',
   'packages/server/src/storage/store-damage.test.ts',
   'packages/server/src/**/{integrity,bit-rot}.test.ts',
   'packages/server/src/api/etcd/robustness/{crashes,snapshots}.test.ts',

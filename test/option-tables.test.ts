@@ -11,9 +11,9 @@ const TABLES: readonly (readonly [page: string, head: string, source: string, de
     ['QUEUES', 'option of `work`', 'client/src/store', 'WorkOptions'],
     ['QUEUE-PAGE', 'option of `queuePage`', 'client/src/queue-page/page', 'QueuePageOptions'],
     ['EMBEDDING', 'option', 'server/src/host/options', 'EmbeddedOptions'],
-    ['EMBEDDING', 'option', 'server/src/embed/replicated', 'MachineOptions'],
-    ['EMBEDDING', 'option', 'server/src/embed/replicated', 'ReplicatedOptions'],
-    ['EMBEDDING', 'option', 'server/src/embed/replicated', 'SnapshotOptions', 'snapshots.'],
+    ['EMBEDDING', 'option', 'server/src/embed/state-machine/replicated', 'MachineOptions'],
+    ['EMBEDDING', 'option', 'server/src/embed/state-machine/replicated', 'ReplicatedOptions'],
+    ['EMBEDDING', 'option', 'server/src/embed/state-machine/replicated', 'SnapshotOptions', 'snapshots.'],
   ];
 
 /** Returns the default of each option that the table names. An option with fields may have a row for each. */

@@ -13,9 +13,9 @@ const runtimes = [
   { name: 'deno', version: '2.9.6', before: ['run', '--allow-all'], after: [] },
 ];
 const files = [
-  'embed/replicated',
-  'embed/misuse',
-  'embed/whole-snapshot',
+  'embed/state-machine/replicated',
+  'embed/state-machine/disk/replicated',
+  'embed/state-machine/misuse',
   'host/membership-client',
   'host/session',
   'store/lease/',

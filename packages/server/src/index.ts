@@ -16,10 +16,19 @@ export {
   logEvent,
 } from './causality/causal-service.ts';
 export { type EventLogOptions, MemberEventLog } from './causality/member-event-log.ts';
-export { type RestoreReplicatedOptions, restoreReplicated } from './embed/backup.ts';
-export { jsonCodec } from './embed/codec.ts';
-export type { Health } from './embed/health.ts';
-export { Member, type MemberConfig, type MemberOptions, type MemberStatus, startMember } from './embed/member.ts';
+export {
+  Member,
+  type MemberConfig,
+  type MemberOptions,
+  type MemberStatus,
+  startMember,
+} from './embed/member/member.ts';
+export { resetPassword } from './embed/member/reset-password.ts';
+export type { ReplicatedSession } from './embed/sessions/replicated-session.ts';
+export { type RestoreReplicatedOptions, restoreReplicated } from './embed/state-machine/backup.ts';
+export { jsonCodec } from './embed/state-machine/codec/codec.ts';
+export { type OnDiskOptions, startReplicatedOnDisk } from './embed/state-machine/disk/replicated-on-disk.ts';
+export type { Health } from './embed/state-machine/health.ts';
 export {
   type CommandOptions,
   type Proposed,
@@ -28,17 +37,14 @@ export {
   type ReplicatedOptions,
   type SnapshotOptions,
   startReplicated,
-} from './embed/replicated.ts';
-export { type OnDiskOptions, startReplicatedOnDisk } from './embed/replicated-on-disk.ts';
-export type { ReplicatedSession } from './embed/replicated-session.ts';
-export { resetPassword } from './embed/reset-password.ts';
+} from './embed/state-machine/replicated.ts';
 export type {
   ApplyContext,
   DiskStateMachine,
   ReadOnly,
   ReplicatedStateMachine,
   ValueCodec,
-} from './embed/state-machine.ts';
+} from './embed/state-machine/state-machine.ts';
 export type { CallOptions } from './host/calls.ts';
 export type { ProposeOptions } from './host/host.ts';
 export type { CloseOptions } from './host/leadership.ts';

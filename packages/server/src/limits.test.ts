@@ -3,8 +3,8 @@ import { utf8 } from '@polder/core';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { parseLinkRules } from './api/http/faults.ts';
 import { JsonSplitter } from './api/http/gateway/json-objects.ts';
-import { ArrivingCopy, CopySource } from './embed/disk-copy.ts';
-import { SessionRecords } from './embed/session-records.ts';
+import { SessionRecords } from './embed/sessions/session-records.ts';
+import { ArrivingCopy, CopySource } from './embed/state-machine/disk/disk-copy.ts';
 import { Calls } from './sqlite/write/calls.ts';
 import { FaultyLink } from './transport/link-faults.ts';
 

@@ -6,7 +6,7 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { loopbackMembers } from '@polder/test-support/ports';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { MemberAddresses } from '../base/member-addresses.ts';
-import { type Member, type MemberConfig, startMember } from '../embed/member.ts';
+import { type Member, type MemberConfig, startMember } from '../embed/member/member.ts';
 
 let directory: string;
 let running: Member[];

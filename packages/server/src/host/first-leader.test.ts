@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { startMember } from '../embed/member.ts';
+import { startMember } from '../embed/member/member.ts';
 import { LocalNetwork } from './local-network.ts';
 
 const HOUR_US = 3_600_000_000;

@@ -6,8 +6,8 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { closeMembers, startTrackedMember, track } from '@polder/test-support/in-process-cluster';
 import { untilKnown } from '@polder/test-support/waiting';
 import { afterEach, describe, expect, test } from 'vitest';
-import { type Member } from '../embed/member.ts';
-import { type Replicated, startReplicated } from '../embed/replicated.ts';
+import { type Member } from '../embed/member/member.ts';
+import { type Replicated, startReplicated } from '../embed/state-machine/replicated.ts';
 import { LocalNetwork } from './local-network.ts';
 
 const TIMING = { electionTimeoutUs: 200_000, heartbeatUs: 20_000 };

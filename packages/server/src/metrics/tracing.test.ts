@@ -12,7 +12,7 @@ import {
   withElections,
 } from '@polder/test-support/in-process-cluster';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { type Member, startMember } from '../embed/member.ts';
+import { type Member, startMember } from '../embed/member/member.ts';
 import { Client } from '../testing/client.ts';
 import { startProposalSpan } from './tracing.ts';
 

@@ -7,7 +7,7 @@ import { freePort } from '@polder/test-support/ports';
 import { retryOn, waitFor } from '@polder/test-support/waiting';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { CHANNELS } from '../base/channels.ts';
-import { type Member, startMember } from '../embed/member.ts';
+import { type Member, startMember } from '../embed/member/member.ts';
 import { LocalNetwork } from '../host/local-network.ts';
 import { startRegistersCluster, startRegistersMember } from '../testing/registers.ts';
 

@@ -1,6 +1,6 @@
 import { text } from '@polder/core';
 import { afterEach, describe, expect, it } from 'vitest';
-import { type Member, type MemberOptions, startMember } from '../embed/member.ts';
+import { type Member, type MemberOptions, startMember } from '../embed/member/member.ts';
 import { LocalNetwork } from '../host/local-network.ts';
 
 const members = ['a', 'b', 'c'].map((name, at) => ({ name, id: at + 1 }));

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { PolderError } from '@polder/core';
 import { stopped } from '../base/errors.ts';
-import type { HostedOnDisk } from '../embed/replicated-on-disk.ts';
+import type { HostedOnDisk } from '../embed/state-machine/disk/replicated-on-disk.ts';
 import type { CallOptions } from '../host/calls.ts';
 import { repairing } from '../host/not-serving.ts';
 import { PAGES_VERSION } from './machine/commands.ts';

@@ -1,11 +1,11 @@
 /** Starts a member of a replicated SQLite database in the caller's process. */
 
 import { accept, FLAG, FUNCTION, fields, kind, listOf, TEXT, WAITING } from '../base/accepted.ts';
-import type { Health } from '../embed/health.ts';
-import type { ReplicaStatus } from '../embed/replicated.ts';
-import { answerOf } from '../embed/replicated-machine.ts';
-import { hostOnDisk, type OnDiskOptions } from '../embed/replicated-on-disk.ts';
-import type { NotAsync } from '../embed/state-machine.ts';
+import { hostOnDisk, type OnDiskOptions } from '../embed/state-machine/disk/replicated-on-disk.ts';
+import type { Health } from '../embed/state-machine/health.ts';
+import type { ReplicaStatus } from '../embed/state-machine/replicated.ts';
+import { answerOf } from '../embed/state-machine/replicated-machine.ts';
+import type { NotAsync } from '../embed/state-machine/state-machine.ts';
 import type { CallOptions } from '../host/calls.ts';
 import { HostedMember } from '../host/hosted-member.ts';
 import type { MemberEnvironment } from '../host/options.ts';

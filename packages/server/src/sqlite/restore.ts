@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { PolderError, SessionTable } from '@polder/core';
 import { accept, fields, TEXT, WAITING } from '../base/accepted.ts';
-import { firstRecord, newDirectory } from '../embed/backup.ts';
+import { firstRecord, newDirectory } from '../embed/state-machine/backup.ts';
 import type { CallOptions } from '../host/calls.ts';
 import { machineKind } from '../storage/disk/state-kind.ts';
 import { syncFile } from '../storage/disk/sync-directory.ts';

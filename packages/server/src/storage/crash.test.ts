@@ -45,7 +45,9 @@ let processes: ChildProcess[] = [];
 
 // Node writes the cache at exit, which a killed child never reaches.
 beforeAll(async () => {
-  await promisify(execFile)(process.execPath, [fileURLToPath(new URL('../embed/member.ts', import.meta.url))], { env });
+  await promisify(execFile)(process.execPath, [fileURLToPath(new URL('../embed/member/member.ts', import.meta.url))], {
+    env,
+  });
 });
 
 beforeEach(() => {

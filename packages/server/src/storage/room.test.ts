@@ -17,7 +17,7 @@ import type { KvRequest } from '@polder/core/kv';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { freePort } from '@polder/test-support/ports';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { type Member, type MemberConfig, startMember } from '../embed/member.ts';
+import { type Member, type MemberConfig, startMember } from '../embed/member/member.ts';
 import type { MemberEnvironment } from '../host/options.ts';
 import { LmdbStorage, type LmdbStorageOptions, type MemberStorage } from './lmdb-storage.ts';
 import type { DiskSpace } from './space-monitor.ts';

@@ -1,5 +1,5 @@
 import { afterEach, expect, test } from 'vitest';
-import { type Member, startMember } from '../embed/member.ts';
+import { type Member, startMember } from '../embed/member/member.ts';
 
 let member: Member | null = null;
 

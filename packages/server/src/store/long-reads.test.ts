@@ -1,7 +1,7 @@
 /** Requests of an embedded member that are too large for one step. */
 import { text, utf8 } from '@polder/core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { type Member, startMember } from '../embed/member.ts';
+import { type Member, startMember } from '../embed/member/member.ts';
 
 const KEYS = Array.from({ length: 5_000 }, (_, index) => `k${String(index).padStart(4, '0')}`);
 const ALL = { prefix: 'k' };

@@ -1,7 +1,7 @@
 /** Mistakes of JavaScript callers, which a compiler would find. They must never stop the member. */
 import { text } from '@polder/core';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { type Member, startMember } from '../embed/member.ts';
+import { type Member, startMember } from '../embed/member/member.ts';
 
 let member: Member;
 

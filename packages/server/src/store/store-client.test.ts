@@ -1,6 +1,6 @@
 import { text } from '@polder/core';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { type Member, startMember } from '../embed/member.ts';
+import { type Member, startMember } from '../embed/member/member.ts';
 import { SESSION_PREFIX } from './store-session.ts';
 
 let member: Member;

@@ -6,8 +6,8 @@ import { closeMembers, STABLE_TIMING, startCluster } from '@polder/test-support/
 import { freePort } from '@polder/test-support/ports';
 import { Etcd3 } from 'etcd3';
 import { afterEach, beforeAll, expect, test } from 'vitest';
-import { startMember } from '../embed/member.ts';
-import { startReplicated } from '../embed/replicated.ts';
+import { startMember } from '../embed/member/member.ts';
+import { startReplicated } from '../embed/state-machine/replicated.ts';
 
 let directory: string;
 let authority: TestAuthority;

@@ -5,7 +5,7 @@ import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
 import { LockRequest } from '@polder/client/generated/v3lockpb/v3lock';
 import { type ClientCredentials, GrpcClient } from '@polder/client/grpc/client';
 import { text, utf8 } from '@polder/core';
-import type { Member } from '../embed/member.ts';
+import type { Member } from '../embed/member/member.ts';
 
 const TIMEOUT_MS = 30_000;
 const NONE = new Uint8Array(0);

@@ -3,7 +3,7 @@
  * how often to pass it before. Only tests run this.
  */
 
-import { startMember } from '../embed/member.ts';
+import { startMember } from '../embed/member/member.ts';
 import { type FileSystem, realFileSystem } from '../storage/disk/file-system.ts';
 import { LmdbStorage, type LmdbStorageOptions, type MemberStorage } from '../storage/lmdb-storage.ts';
 

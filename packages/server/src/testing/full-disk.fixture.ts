@@ -6,7 +6,7 @@ import { randomBytes } from 'node:crypto';
 import { rm, statfs, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { DiskResult } from '@polder/core';
-import { type Member, startMember } from '../embed/member.ts';
+import { type Member, startMember } from '../embed/member/member.ts';
 import { LmdbStorage } from '../storage/lmdb-storage.ts';
 
 const [disk = ''] = process.argv.slice(2);

@@ -5,8 +5,8 @@ import { GrpcCode } from '@polder/client/grpc/status';
 import { utf8 } from '@polder/core';
 import { loopbackMembers } from '@polder/test-support/ports';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { type Member, startMember } from '../../embed/member.ts';
-import { resetPassword } from '../../embed/reset-password.ts';
+import { type Member, startMember } from '../../embed/member/member.ts';
+import { resetPassword } from '../../embed/member/reset-password.ts';
 import { Client } from '../../testing/client.ts';
 
 let member: Member;

@@ -13,7 +13,7 @@ import { utf8 } from '@polder/core';
 import { TestAuthority } from '@polder/test-support/certificates';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { type Member, startMember } from '../../embed/member.ts';
+import { type Member, startMember } from '../../embed/member/member.ts';
 import { Client, guard } from '../../testing/client.ts';
 
 const SELF = { name: 'm1', members: [{ name: 'm1', id: 1, clientPort: 0 }] };

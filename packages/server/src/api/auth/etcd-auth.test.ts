@@ -1,6 +1,6 @@
 import { askEtcd, hasEtcd } from '@polder/test-support/etcd-process';
 import { expect, test } from 'vitest';
-import { startMember } from '../../embed/member.ts';
+import { startMember } from '../../embed/member/member.ts';
 import { authFacts } from '../../testing/auth-facts.ts';
 
 /** The answers of etcd 3.4.23. */

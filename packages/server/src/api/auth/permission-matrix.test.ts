@@ -9,7 +9,7 @@ import { GrpcClient } from '@polder/client/grpc/client';
 import { utf8 } from '@polder/core';
 import { loopbackMembers } from '@polder/test-support/ports';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { type Member, startMember } from '../../embed/member.ts';
+import { type Member, startMember } from '../../embed/member/member.ts';
 import { Client, guard } from '../../testing/client.ts';
 
 const PROTO_DIRECTORY = join(import.meta.dirname, '../../../proto');

@@ -4,7 +4,7 @@ import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
 import { utf8 } from '@polder/core';
 import { loopbackMembers } from '@polder/test-support/ports';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { type Member, startMember } from '../../embed/member.ts';
+import { type Member, startMember } from '../../embed/member/member.ts';
 import { Client, guard } from '../../testing/client.ts';
 
 const TIMEOUT_MS = 60_000;

@@ -6,7 +6,7 @@ import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { loopbackMembers } from '@polder/test-support/ports';
 import { afterEach, expect, test } from 'vitest';
-import { type Member, startMember } from '../../embed/member.ts';
+import { type Member, startMember } from '../../embed/member/member.ts';
 import { Client, guard } from '../../testing/client.ts';
 import { readAuthToken } from './json-web-tokens.ts';
 

@@ -7,7 +7,7 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { loopbackMembers } from '@polder/test-support/ports';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import type { MemberAddresses } from '../../base/member-addresses.ts';
-import { type Member, type MemberOptions, startMember } from '../../embed/member.ts';
+import { type Member, type MemberOptions, startMember } from '../../embed/member/member.ts';
 import { Client, guard } from '../../testing/client.ts';
 import { type GuardedHost, StartGuard } from './start-guard.ts';
 

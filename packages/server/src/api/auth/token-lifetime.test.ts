@@ -1,6 +1,6 @@
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { type Member, startMember } from '../../embed/member.ts';
+import { type Member, startMember } from '../../embed/member/member.ts';
 import { Client, guard } from '../../testing/client.ts';
 
 const INVALID_TOKEN = { code: 16, message: 'etcdserver: invalid auth token' };

@@ -1,6 +1,6 @@
 import { utf8 } from '@polder/core';
 import { expect, test } from 'vitest';
-import { startMember } from '../../embed/member.ts';
+import { startMember } from '../../embed/member/member.ts';
 import { MemoryStore } from '../../testing/memory-store.ts';
 import { HistoryWarning } from './history-warning.ts';
 

@@ -17,7 +17,7 @@ import { LockRequest, LockResponse, UnlockRequest } from '@polder/client/generat
 import { GrpcClient } from '@polder/client/grpc/client';
 import { text, utf8 } from '@polder/core';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { type Member, startMember } from '../../embed/member.ts';
+import { type Member, startMember } from '../../embed/member/member.ts';
 
 const PROTOS = fileURLToPath(new URL('../../../proto', import.meta.url));
 const timeoutMs = 20_000;

@@ -4,7 +4,7 @@ import { GrpcClient } from '@polder/client/grpc/client';
 import { text, utf8 } from '@polder/core';
 import { loopbackMembers } from '@polder/test-support/ports';
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
-import { type Member, startMember } from '../../embed/member.ts';
+import { type Member, startMember } from '../../embed/member/member.ts';
 
 const NONE = new Uint8Array(0);
 const KEYS = Array.from({ length: 2_100 }, (_, index) => `k${String(index).padStart(4, '0')}`);

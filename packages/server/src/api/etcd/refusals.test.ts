@@ -3,7 +3,7 @@ import { GrpcClient } from '@polder/client/grpc/client';
 import { askEtcd, hasEtcd } from '@polder/test-support/etcd-process';
 import { freePort } from '@polder/test-support/ports';
 import { expect, test } from 'vitest';
-import { startMember } from '../../embed/member.ts';
+import { startMember } from '../../embed/member/member.ts';
 import { Client, guard } from '../../testing/client.ts';
 import { operationFacts } from '../../testing/operation-facts.ts';
 

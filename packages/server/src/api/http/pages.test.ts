@@ -3,7 +3,7 @@ import { connect } from 'node:http2';
 import { connect as connectTo } from 'node:net';
 import { freePort } from '@polder/test-support/ports';
 import { afterEach, expect, test } from 'vitest';
-import { type Member, startMember } from '../../embed/member.ts';
+import { type Member, startMember } from '../../embed/member/member.ts';
 
 const ALLOWED = { 'access-control-allow-headers': 'accept, content-type, authorization' };
 let member: Member | undefined;

@@ -1,6 +1,6 @@
 import { loopbackMembers } from '@polder/test-support/ports';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { type Member, startMember } from '../../embed/member.ts';
+import { type Member, startMember } from '../../embed/member/member.ts';
 
 let member: Member;
 

@@ -4,7 +4,7 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { loopbackMembers } from '@polder/test-support/ports';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { MemberAddresses } from '../../base/member-addresses.ts';
-import { type Member, type MemberOptions, startMember } from '../../embed/member.ts';
+import { type Member, type MemberOptions, startMember } from '../../embed/member/member.ts';
 import { encodeMemberContext } from '../../transport/member-context.ts';
 import { LocalNetwork } from '../local-network.ts';
 import { ClusterMembers } from './cluster-members.ts';

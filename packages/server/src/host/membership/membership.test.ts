@@ -22,7 +22,7 @@ import { closeMembers, STABLE_TIMING, startTrackedMember } from '@polder/test-su
 import { freePort } from '@polder/test-support/ports';
 import { untilKnown } from '@polder/test-support/waiting';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { type Member } from '../../embed/member.ts';
+import { type Member } from '../../embed/member/member.ts';
 import type { NumberedMember } from './cluster-members.ts';
 import { MEMBERSHIP_PATH, type MembershipRequest } from './request.ts';
 

@@ -1,7 +1,7 @@
 /** Runs calls on the shadow's connection, each as a transaction of SQLite. */
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import { PolderError } from '@polder/core';
-import { isThenable } from '../../embed/execution.ts';
+import { isThenable } from '../../embed/state-machine/execution.ts';
 import type { Outcome } from '../machine/commands.ts';
 import { Connection, Scope } from '../sql/connection.ts';
 import { isCorruption, isInTransaction, SQLITE, sqliteCodeOf } from '../sql/database.ts';

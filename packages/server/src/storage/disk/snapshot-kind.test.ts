@@ -3,8 +3,8 @@ import { copyFileSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, test } from 'vitest';
-import { startMember } from '../../embed/member.ts';
-import { startReplicated } from '../../embed/replicated.ts';
+import { startMember } from '../../embed/member/member.ts';
+import { startReplicated } from '../../embed/state-machine/replicated.ts';
 import { realFileSystem } from './file-system.ts';
 import { findStateKind } from './state-kind.ts';
 

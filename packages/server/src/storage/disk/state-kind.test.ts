@@ -2,8 +2,8 @@ import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { startMember } from '../../embed/member.ts';
-import { startReplicated } from '../../embed/replicated.ts';
+import { startMember } from '../../embed/member/member.ts';
+import { startReplicated } from '../../embed/state-machine/replicated.ts';
 import { LocalNetwork } from '../../host/local-network.ts';
 import { FileDisk } from './file-disk.ts';
 

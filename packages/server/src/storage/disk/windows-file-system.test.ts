@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { type DiskOperation, type DiskResult, text, utf8 } from '@polder/core';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { beforeEach, expect, test } from 'vitest';
-import { startMember } from '../../embed/member.ts';
+import { startMember } from '../../embed/member/member.ts';
 import { WindowsCalls } from '../../testing/windows-calls.test-support.ts';
 import { FileDisk } from './file-disk.ts';
 import { windowsFileSystem } from './windows-file-system.ts';

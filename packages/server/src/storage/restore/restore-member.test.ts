@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { utf8 } from '@polder/core';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { type Member, startMember } from '../../embed/member.ts';
+import { type Member, startMember } from '../../embed/member/member.ts';
 import { LocalNetwork } from '../../host/local-network.ts';
 import { restoreMember } from './restore-member.ts';
 

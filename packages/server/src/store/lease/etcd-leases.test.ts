@@ -4,7 +4,7 @@ import { GrpcClient } from '@polder/client/grpc/client';
 import { FrameReader, frameMessage } from '@polder/client/grpc/frame';
 import { Etcd3 } from 'etcd3';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { type Member, startMember } from '../../embed/member.ts';
+import { type Member, startMember } from '../../embed/member/member.ts';
 import { rpc } from '../../index.ts';
 
 const ID = 0x694d_7a5f_1c3b_2a04n;

@@ -4,7 +4,7 @@ import { utf8 } from '@polder/core';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { closeMembers, STABLE_TIMING, startClusterOf } from '@polder/test-support/in-process-cluster';
 import { afterEach, expect, test } from 'vitest';
-import { type Member, startMember } from '../../../embed/member.ts';
+import { type Member, startMember } from '../../../embed/member/member.ts';
 import { LmdbStorage, type LmdbStorageOptions } from '../../../storage/lmdb-storage.ts';
 import { guard } from '../../../testing/client.ts';
 import { ALL_KEYS, clientOf, openWatch, revisionsThrough, sequence, stateOf } from './calls.test-support.ts';

@@ -1,6 +1,6 @@
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, onTestFinished, test } from 'vitest';
-import { type Member, type MemberOptions, startMember } from '../../../embed/member.ts';
+import { type Member, type MemberOptions, startMember } from '../../../embed/member/member.ts';
 import { ALL_KEYS, openWatch, revisionsThrough, sequence } from './calls.test-support.ts';
 
 /** Far more than the recent changes in memory and the windows of a connection hold together. */

@@ -4,7 +4,7 @@ import { WatchResponse } from '@polder/client/generated/etcdserverpb/rpc';
 import { utf8 } from '@polder/core';
 import { askEtcd, hasEtcd } from '@polder/test-support/etcd-process';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { startMember } from '../../../embed/member.ts';
+import { startMember } from '../../../embed/member/member.ts';
 import { ETCD_GATEWAY_FACTS, gatewayFacts } from '../../../testing/gateway-facts.ts';
 import { MemoryStore } from '../../../testing/memory-store.ts';
 import { etcdMethods } from '../../etcd/service.ts';

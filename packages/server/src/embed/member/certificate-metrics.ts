@@ -1,0 +1,22 @@
+import type { Exposition } from '../../metrics/exposition.ts';
+import type { Certificates } from '../../transport/tls/certificates.ts';
+
+/** null: the port does not use TLS. */
+export function writeCertificateMetrics(
+  ports: Readonly<Record<'clients' | 'peers', Certificates | null>>,
+  out: Exposition,
+): void {
+  const write = (name: string, help: string, expiry: (certificates: Certificates) => number | null): void => {
+    const known = Object.entries(ports).flatMap(([port, certificates]) => {
+      const seconds = certificates === null ? null : expiry(certificates);
+      return seconds === null ? [] : [[{ port }, seconds] as const];
+    });
+    if (known.length > 0) out.gauge(name, help, known);
+  };
+  write('polder_certificate_expires_seconds', 'Expiry of the current certificate, in seconds since 1970.', (each) =>
+    each.expiresSeconds(),
+  );
+  write('polder_revocation_list_expires_seconds', 'Expiry of the revocation lists, in seconds since 1970.', (each) =>
+    each.listsExpireSeconds(),
+  );
+}

@@ -1,0 +1,55 @@
+import { HIGHEST_LIMITS } from '@polder/core/kv';
+import { originOf } from '../../api/http/pages.ts';
+import { ANYTHING, BYTE_COUNT, FLAG, type Kind, type KindsOf, kind, listOf, oneOf, TEXT } from '../../base/accepted.ts';
+import { goDurationMs } from '../../base/go-duration.ts';
+import { LISTEN_URLS, listenAddress } from '../../base/listen-url.ts';
+import type { EmbeddedOptions, Placement } from '../../host/options.ts';
+import type { MemberOptions } from './member.ts';
+
+/** Options of a member with a store, in addition to those of every member. */
+export const MEMBER_OPTIONS: KindsOf<Omit<MemberOptions, keyof (EmbeddedOptions & Placement)>> = {
+  breakable: FLAG,
+  storage: oneOf('lmdb', 'memory'),
+  quotaBytes: BYTE_COUNT,
+  maxTxnOps: positive('a number of operations'),
+  maxConnections: positive('a number of connections'),
+  cors: listOf(
+    kind(
+      (value) => typeof value === 'string' && originOf(value) !== null,
+      'an origin like https://console.example, or *',
+    ),
+  ),
+  listenClientUrls: LISTEN_URLS,
+  listenMetricsUrls: listOf(
+    kind(
+      (value) => typeof value === 'string' && listenAddress(value)?.scheme === 'http',
+      'a URL like http://0.0.0.0:2381, without TLS',
+    ),
+  ),
+  watchProgressNotifyInterval: kind(
+    (value) => typeof value === 'string' && (goDurationMs(value) ?? 0) >= 100,
+    'a duration such as 1m, at least 100ms',
+  ),
+  // `readAuthToken` checks it.
+  authToken: TEXT,
+  authTokenTtl: positive('a number of seconds'),
+  maxConcurrentStreams: kind(
+    (value) => Number.isSafeInteger(value) && Number(value) > 0 && Number(value) < 2 ** 32,
+    'a number of calls',
+  ),
+  hostWhitelist: listOf(TEXT),
+  maxWatches: positive('a number of watches'),
+  maxRequestBytes: kind(
+    (value) => BYTE_COUNT(value, '') === null && Number(value) <= HIGHEST_LIMITS.requestBytes,
+    `a number of bytes up to ${HIGHEST_LIMITS.requestBytes}`,
+  ),
+  autoCompactionMode: oneOf('periodic', 'revision'),
+  // `checkAutoCompaction` checks it.
+  autoCompactionRetention: ANYTHING,
+  // `checkRegistersSettings` checks them.
+  registers: ANYTHING,
+};
+
+function positive(wanted: string): Kind {
+  return kind((value) => Number.isSafeInteger(value) && Number(value) > 0, wanted);
+}

@@ -1,0 +1,279 @@
+/** Complete members in one process, with real sockets and files. */
+import { rm } from 'node:fs/promises';
+import { createServer, connect as dial } from 'node:net';
+import { join } from 'node:path';
+import { pipeline } from 'node:stream';
+import { PutRequest, RangeRequest, RangeResponse } from '@polder/client/generated/etcdserverpb/rpc';
+import { GrpcClient } from '@polder/client/grpc/client';
+import { utf8 } from '@polder/core';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { freePort, loopbackMembers } from '@polder/test-support/ports';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import type { MemberAddresses } from '../../base/member-addresses.ts';
+import type { MemberEnvironment } from '../../host/options.ts';
+import { type FileSystem, realFileSystem } from '../../storage/disk/file-system.ts';
+import { LmdbStorage, type LmdbStorageOptions } from '../../storage/lmdb-storage.ts';
+import { startReplicated } from '../state-machine/replicated.ts';
+import { type Member, startMember } from './member.ts';
+
+const QUICK = { electionTimeoutUs: 200_000, heartbeatUs: 20_000, proposalTimeoutUs: 30_000_000 };
+
+let directory = '';
+let running: Member[] = [];
+let clients: GrpcClient[] = [];
+
+beforeEach(() => {
+  directory = temporaryDirectory();
+});
+
+afterEach(async () => {
+  await Promise.all(clients.map((client) => client.close()));
+  await Promise.all(running.map((member) => member.close()));
+  running = [];
+  clients = [];
+});
+
+async function start(members: MemberAddresses[], name: string, environment?: MemberEnvironment): Promise<Member> {
+  const config = { name, cluster: 'test', members, breakable: false, logLevel: 'silent', timing: QUICK };
+  const member = await startMember({ ...config, dataDirectory: join(directory, name) }, environment);
+  running.push(member);
+  return member;
+}
+
+async function stop(member: Member): Promise<void> {
+  running = running.filter((other) => other !== member);
+  await member.close();
+}
+
+async function connect(member: Member): Promise<GrpcClient> {
+  const { hostname, port } = new URL(member.clientUrl ?? '');
+  const client = await GrpcClient.connect(hostname, Number(port), 40_000);
+  clients.push(client);
+  return client;
+}
+
+async function put(client: GrpcClient, key: string, value: string): Promise<void> {
+  const request = PutRequest.encode({
+    ...PutRequest.decode(new Uint8Array(0)),
+    key: utf8(key),
+    value: utf8(value),
+  }).finish();
+  await client.call('/etcdserverpb.KV/Put', request, { timeoutMs: 40_000 });
+}
+
+async function get(client: GrpcClient, key: string): Promise<string | undefined> {
+  const request = RangeRequest.encode({ ...RangeRequest.decode(new Uint8Array(0)), key: utf8(key) }).finish();
+  const answer = await client.call('/etcdserverpb.KV/Range', request, { timeoutMs: 40_000 });
+  const [found] = RangeResponse.decode(answer).kvs;
+  return found === undefined ? undefined : Buffer.from(found.value).toString();
+}
+
+/** A file system whose fdatasync can be delayed. */
+function gated(): { fileSystem: FileSystem; hold: () => Promise<() => void> } {
+  let onSync: ((release: () => void) => void) | null = null;
+  const fileSystem: FileSystem = {
+    ...realFileSystem,
+    open: async (path, mode) => {
+      const file = await realFileSystem.open(path, mode);
+      return {
+        write: (...write) => file.write(...write),
+        read: (...read) => file.read(...read),
+        datasync: async () => {
+          const heard = onSync;
+          onSync = null;
+          if (heard !== null) await new Promise<void>((resolve) => heard(resolve));
+          await file.datasync();
+        },
+        sync: () => file.sync(),
+        stat: () => file.stat(),
+        truncate: (length) => file.truncate(length),
+        close: () => file.close(),
+      };
+    },
+  };
+  const hold = (): Promise<() => void> =>
+    new Promise((resolve) => {
+      onSync = resolve;
+    });
+  return { fileSystem, hold };
+}
+
+describe('a member', () => {
+  it('confirms no write before its fdatasync has finished (R2, R28)', async () => {
+    const { fileSystem, hold } = gated();
+    const member = await start(await loopbackMembers(1), 'm1', { fileSystem });
+    const client = await connect(member);
+    await put(client, 'before', '1');
+    const held = hold();
+    let answered = false;
+    const write = put(client, 'key', 'value').then(() => {
+      answered = true;
+    });
+    const release = await held;
+    for (let turn = 0; turn < 200; turn++) await new Promise((resolve) => setImmediate(resolve));
+    expect(answered).toBe(false);
+    release();
+    await write;
+    expect(await get(client, 'key')).toBe('value');
+  });
+
+  it('keeps all confirmed writes over a restart', async () => {
+    const members = await loopbackMembers(1);
+    const first = await start(members, 'm1');
+    await put(await connect(first), 'key', 'value');
+    await stop(first);
+    expect(await get(await connect(await start(members, 'm1')), 'key')).toBe('value');
+  });
+
+  it('stops with DirectoryReplaced if its directory was emptied, while the others continue (R26)', async () => {
+    const members = await loopbackMembers(3);
+    const [one, two, three] = await Promise.all(['m1', 'm2', 'm3'].map((name) => start(members, name)));
+    if (one === undefined || two === undefined || three === undefined) throw new Error('three members were started');
+    const client = await connect(one);
+    await put(client, 'key', 'value');
+    // Each member must have taken part before one may be missing.
+    for (const other of [two, three]) expect(await get(await connect(other), 'key')).toBe('value');
+    await stop(three);
+    await rm(join(directory, 'm3'), { recursive: true });
+    // The member may learn this before it has started.
+    const why = await start(members, 'm3').then(
+      (wiped) => wiped.stopped,
+      (error: unknown) => error,
+    );
+    expect(why).toMatchObject({ code: 'DirectoryReplaced' });
+    await put(client, 'key', 'later');
+    expect(await get(client, 'key')).toBe('later');
+  });
+
+  it('fails to start if the list of members lacks it', async () => {
+    await expect(start(await loopbackMembers(1), 'm9')).rejects.toMatchObject({ code: 'UnknownMember' });
+  });
+
+  it('stops and releases its directory even if its store cannot be closed, and says why', async () => {
+    const createStorage = (options: LmdbStorageOptions): LmdbStorage => {
+      const storage = new LmdbStorage(options);
+      const close = storage.close.bind(storage);
+      storage.close = async () => {
+        await close();
+        throw new Error('as the test asked');
+      };
+      return storage;
+    };
+    const options = { dataDirectory: join(directory, 'alone') };
+    const member = await startMember(options, { createStorage });
+    await member.close();
+    expect(await member.stopped).toMatchObject({ message: 'as the test asked' });
+    await (await startMember(options)).close();
+  });
+
+  it('leaves no lock and no timer behind if it cannot start', async () => {
+    const members = await loopbackMembers(1);
+    await start(members, 'm1');
+    const [made, cleared] = [vi.spyOn(globalThis, 'setInterval'), vi.spyOn(globalThis, 'clearInterval')];
+    const left = () => made.mock.results.filter(({ value }) => !cleared.mock.calls.some(([timer]) => timer === value));
+    await expect(start(members, 'm1')).rejects.toMatchObject({ code: 'DirectoryLocked' });
+    expect(made).toHaveBeenCalled();
+    expect(left()).toEqual([]);
+    const unmade = startMember(
+      { dataDirectory: join(directory, 'unmade') },
+      {
+        createStorage: () => {
+          throw new Error('as the test asked');
+        },
+      },
+    );
+    await expect(unmade).rejects.toThrow('as the test asked');
+    expect(left()).toEqual([]);
+    vi.restoreAllMocks();
+    await (await startMember({ dataDirectory: join(directory, 'unmade') })).close();
+  });
+
+  it('starts although peers are probed while its disk is still being opened', async () => {
+    vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
+    const mkdir = (path: string) => {
+      vi.advanceTimersByTime(10_000);
+      return realFileSystem.mkdir(path);
+    };
+    try {
+      await start(await loopbackMembers(1), 'm1', { fileSystem: { ...realFileSystem, mkdir } });
+    } finally {
+      vi.useRealTimers();
+    }
+  });
+
+  it('releases its directory if its client port is in use', async () => {
+    const members = await loopbackMembers(1);
+    const [self] = members;
+    if (self === undefined) throw new Error('one address was made');
+    const blocker = createServer();
+    await new Promise<void>((resolve) => blocker.listen(self.clientPort, self.clientHost, resolve));
+    await expect(start(members, 'm1')).rejects.toMatchObject({ code: 'PortInUse' });
+    await new Promise((resolve) => blocker.close(resolve));
+    await put(await connect(await start(members, 'm1')), 'key', 'value');
+  });
+});
+
+describe('a member that listens on another address than it announces, as behind NAT', () => {
+  it('is reached by members and clients at the announced one', async () => {
+    const inside = await Promise.all(Array.from({ length: 4 }, () => freePort()));
+    const members = await loopbackMembers(2);
+    const outside = members.flatMap(({ peerPort, clientPort }) => [peerPort, clientPort]);
+    // Forwards each announced port to the one on which its member listens.
+    const forwarders = outside.map((port, at) =>
+      createServer((socket) => {
+        const target = dial(inside[at] ?? 0, '127.0.0.1');
+        pipeline(socket, target, () => undefined);
+        pipeline(target, socket, () => undefined);
+      }).listen(port, '127.0.0.1'),
+    );
+    const started = await Promise.all(
+      members.map(({ name }, at) =>
+        startMember({
+          name,
+          members,
+          listenPeerUrls: [`http://0.0.0.0:${inside[2 * at]}`],
+          listenClientUrls: [`http://0.0.0.0:${inside[2 * at + 1]}`],
+        }),
+      ),
+    );
+    const [first] = started;
+    await first?.put('a', '1', { timeoutMs: 60_000 });
+    expect(first?.clientUrl).toBe(`http://127.0.0.1:${outside[1]}`);
+    expect((await fetch(`${first?.clientUrl}/readyz`)).status).toBe(200);
+    await Promise.all(started.map((member) => member.close()));
+    for (const forwarder of forwarders) forwarder.close();
+  });
+
+  it('is refused if the scheme does not say whether the port uses TLS', async () => {
+    const [member] = await loopbackMembers(1);
+    const listenClientUrls = ['https://0.0.0.0:2379'];
+    await expect(
+      startMember({ name: 'm1', members: [member as MemberAddresses], listenClientUrls }),
+    ).rejects.toMatchObject({
+      code: 'InvalidOptions',
+      message: expect.stringContaining('listenClientUrls must begin with http://'),
+    });
+  });
+});
+
+describe('certificates for clients', () => {
+  const clientTls = { certFile: 'none.pem', keyFile: 'none.key' };
+
+  it('are refused by a member that opens no port for them', async () => {
+    await expect(startMember({ clientTls })).rejects.toMatchObject({
+      code: 'InvalidOptions',
+      message: expect.stringContaining('member m1 has none'),
+    });
+    const members = [{ name: 'm1', id: 1, clientPort: 0 }];
+    const stateMachine = () => ({
+      apply: (add: number) => add,
+      snapshot: () => 0,
+      restore: () => undefined,
+      view: () => 0,
+    });
+    await expect(startReplicated({ name: 'm1', members, stateMachine, clientTls })).rejects.toMatchObject({
+      code: 'InvalidOptions',
+      message: expect.stringContaining('startReplicated opens none'),
+    });
+  });
+});

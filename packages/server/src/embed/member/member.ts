@@ -1,0 +1,416 @@
+/**
+ * Starts a member of a replicated store in the caller's process. It connects the store, the registers and, if
+ * requested, the port for clients.
+ */
+import { PolderError, protocolOf } from '@polder/core';
+import { DurableKvStateMachine, type KvRequest, type KvResult, KvStateMachine } from '@polder/core/kv';
+import { Access, type MemberServices } from '../../api/auth/access.ts';
+import { type JsonWebTokens, readAuthToken } from '../../api/auth/json-web-tokens.ts';
+import { LessorWithTokens } from '../../api/auth/tokens.ts';
+import { AlarmBoard } from '../../api/etcd/alarm-board.ts';
+import { type AutoCompactionOptions, checkAutoCompaction, compactByItself } from '../../api/etcd/auto-compaction.ts';
+import { raiseFailedStartAlarm } from '../../api/etcd/failed-start-alarm.ts';
+import { startClientListener } from '../../api/http/listener.ts';
+import { originOf, type PageRules } from '../../api/http/pages.ts';
+import { writeOperationMetrics } from '../../api/store-metrics.ts';
+import { goDurationMs } from '../../base/go-duration.ts';
+import type { MemberAddresses } from '../../base/member-addresses.ts';
+import type { CallOptions } from '../../host/calls.ts';
+import { Host } from '../../host/host.ts';
+import type { Hosted, Place } from '../../host/hosted.ts';
+import { linkFaults } from '../../host/links.ts';
+import { hostAndPort } from '../../host/membership/cluster-members.ts';
+import { startReplacing } from '../../host/membership/self-replacement.ts';
+import {
+  clientHost,
+  type EmbeddedOptions,
+  listenOn,
+  type MemberEnvironment,
+  type Placement,
+  resolveOptions,
+  schemeOf,
+} from '../../host/options.ts';
+import type { SessionToken } from '../../host/session.ts';
+import type { Exposition, MetricSource } from '../../metrics/exposition.ts';
+import { RegistersClient } from '../../registers/registers-client.ts';
+import { firstMembers, RegistersService } from '../../registers/registers-service.ts';
+import { checkRegistersSettings, type RegistersSettings } from '../../registers/settings.ts';
+import { LmdbStorage } from '../../storage/lmdb-storage.ts';
+import { QUOTA_BYTES, SpaceMonitor } from '../../storage/space-monitor.ts';
+import { DAMAGED_STORE } from '../../storage/store-name.ts';
+import { IntegrityMonitor, isDamaged } from '../../store/integrity/integrity-monitor.ts';
+import { LeaseKeeper } from '../../store/lease/lease-keeper.ts';
+import { writeLeaseMetrics } from '../../store/lease/metrics.ts';
+import { ClientLimits, type LimitOptions } from '../../store/limits.ts';
+import { type KvHost, type KvMachine, MemberStore } from '../../store/member-store.ts';
+import { MemberWatches } from '../../store/member-watches.ts';
+import { StoreClient } from '../../store/store-client.ts';
+import { openStoreSession, type StoreSession } from '../../store/store-session.ts';
+import { writeCertificateMetrics } from './certificate-metrics.ts';
+import { MEMBER_OPTIONS } from './member-options.ts';
+
+export type MemberOptions = EmbeddedOptions &
+  Placement &
+  LimitOptions &
+  AutoCompactionOptions & {
+    /** Allow clients to inject faults into this member's links. */
+    readonly breakable?: boolean;
+    /**
+     * Storage in a data directory. `lmdb` (default): a store on disk, which may be larger than memory. `memory`: all
+     * data in memory, with snapshots in files.
+     */
+    readonly storage?: 'lmdb' | 'memory';
+    /**
+     * When keys, values, their history and the registers' log reach this size, writes fail with `NoSpace`. Default: 2
+     * GiB.
+     */
+    readonly quotaBytes?: number;
+    /**
+     * Maximum number of client connections. Default: 32,768, or three quarters of the files that the process may open.
+     */
+    readonly maxConnections?: number;
+    /**
+     * Origins of web pages that may use the store, such as `https://console.example`; `*` allows all pages. Default: none.
+     */
+    readonly cors?: readonly string[];
+    /**
+     * Where to listen for clients, such as `['http://0.0.0.0:2379']`, if that differs from the `clientHost` and
+     * `clientPort` that they use. With `clientTls` write https.
+     */
+    readonly listenClientUrls?: readonly string[];
+    /**
+     * Further addresses for health and metrics, such as `http://0.0.0.0:2381`. They need no certificate, and answer
+     * nothing else. Needs a `clientPort`.
+     */
+    readonly listenMetricsUrls?: readonly string[];
+    /**
+     * How often idle watches report their progress to clients that ask for it, such as `1m`; at least `100ms`. Default:
+     * `10m`.
+     */
+    readonly watchProgressNotifyInterval?: string;
+    /**
+     * Kind of the tokens that clients get when they log in, as in etcd: `simple` (default), or
+     * `jwt,sign-method=RS256,priv-key=FILE,pub-key=FILE,ttl=5m` for signed ones. It must be the same at all members.
+     */
+    readonly authToken?: string;
+    /** Time without use after which the tokens of `simple` expire, in seconds. Default: 300. */
+    readonly authTokenTtl?: number;
+    /** Maximum number of gRPC calls and streams at once on one client connection. Default: no limit. */
+    readonly maxConcurrentStreams?: number;
+    /**
+     * Host names by which HTTP clients may call this member if it does not use TLS; `*` allows all. This does not apply to
+     * gRPC. Default: all.
+     */
+    readonly hostWhitelist?: readonly string[];
+    /** Maximum number of watches, of clients and of this process. Default: 100,000. */
+    readonly maxWatches?: number;
+    /** Settings of the registers, which must be the same at every member. */
+    readonly registers?: RegistersSettings;
+  };
+
+/** Options of a cluster's member with a data directory, as `polder serve` uses them. */
+export type MemberConfig = Extract<MemberOptions, { members: readonly MemberAddresses[] }> & {
+  readonly dataDirectory: string;
+};
+
+export interface MemberStatus {
+  readonly role: 'follower' | 'precandidate' | 'candidate' | 'leader';
+  readonly term: number;
+  readonly commitIndex: number;
+  readonly appliedIndex: number;
+  readonly revision: number;
+}
+
+/** Each checkpoint of PBFT writes the whole state, so large states make it slow. */
+export const PBFT_QUOTA_BYTES = 32 * 1024 * 1024;
+
+/** A member of a replicated store. Created by `startMember`. */
+export class Member extends StoreClient {
+  readonly #host: KvHost;
+  /** URL for etcd's clients and browsers; null: the member serves only its own process. */
+  readonly clientUrl: string | null;
+  /** A separate keyspace without a leader, in which each request chooses its consistency (docs/REGISTERS.md). */
+  readonly registers: RegistersClient;
+
+  constructor(
+    host: KvHost,
+    store: MemberStore,
+    leases: LeaseKeeper,
+    registers: RegistersClient,
+    clientUrl: string | null,
+  ) {
+    super(host, store, leases);
+    this.#host = host;
+    this.registers = registers;
+    this.clientUrl = clientUrl;
+  }
+
+  status(): MemberStatus {
+    const { role, term, commitIndex, appliedIndex } = this.#host.status();
+    return { role, term, commitIndex, appliedIndex, revision: this.#host.machine.revision() };
+  }
+
+  /**
+   * Opens a session, whose operations are each executed exactly once, however often they are tried. A token continues
+   * an earlier session.
+   */
+  async session(token?: SessionToken, options: CallOptions = {}): Promise<StoreSession> {
+    return openStoreSession(this, token, options);
+  }
+}
+
+/**
+ * Starts a member. `startMember()` runs alone and in memory, `startMember({ dataDirectory })` alone on disk. With
+ * `members` and `name` it belongs to a cluster.
+ *
+ * Resolves when the member has applied everything that was committed when it started. A new member, and one that reaches
+ * no majority, starts at once; there may be no leader yet. One that has much to fetch starts after ten seconds.
+ *
+ * Throws `InvalidOptions`, `UnknownMember`, `InvalidMembers`, `InvalidRegisters`, `NoPeerAddress`, `NotBreakable`,
+ * `InvalidCertificate`, `PortInUse`, `ListenFailed`, `CannotListen`, the errors of `FileDisk.open`, `CorruptLog`,
+ * `CorruptSnapshot`, `CorruptStore`, `DiskError`, and any error that stops the member immediately.
+ */
+export async function startMember(options: MemberOptions = {}, environment: MemberEnvironment = {}): Promise<Member> {
+  return startReplacing(options, (current) => startOnce(current, environment));
+}
+
+async function startOnce(options: MemberOptions, environment: MemberEnvironment): Promise<Member> {
+  const resolved = resolveOptions(options, MEMBER_OPTIONS);
+  checkRegistersSettings(options.registers ?? {});
+  checkAutoCompaction(options);
+  const webTokens = readAuthToken(options.authToken, (message) => resolved.logger.warn(message));
+  const limits = new ClientLimits(options, () => host.machine.rules);
+  const { logger, certificates } = resolved;
+  const lessor = new LessorWithTokens(options.authTokenTtl);
+  const host: KvHost = await Host.start(
+    { ...resolved, state: 'store' },
+    (place) => ({ ...hosted(place, options, environment), timekeeper: lessor }),
+    environment,
+    raiseFailedStartAlarm,
+  );
+  const leases = new LeaseKeeper(host, lessor);
+  let service: RegistersService | null = null;
+  const alarms: AlarmBoard = new AlarmBoard(host, {
+    lacksRoom: () => space.shortage !== null,
+    isDamaged: () => isDamaged(host),
+  });
+  const integrity = new IntegrityMonitor(host, alarms.corruption);
+  const space: SpaceMonitor = spaceMonitorOf(host, options, environment, {
+    registersBytes: () => service?.sizeBytes ?? 0,
+    isAlarmed: () => alarms.isRaised,
+  });
+  try {
+    await space.check();
+    service = await registersOf(host, space, options, environment);
+    const registers = new RegistersClient(service, (id) => host.addressesOf(id), host.options.self.id);
+    const watches = new MemberWatches(host.machine, host.notifications, {
+      max: options.maxWatches,
+      onFull: (message) => logger.warn(message),
+    });
+    host.onClose(async () => watches.stop(), true);
+    const store = new MemberStore(host, { space, watches, alarms, limits });
+    compactByItself(host, store, options);
+    const clientUrl = await listen(host, {
+      store,
+      leases,
+      registers,
+      tokens: lessor.tokens,
+      webTokens,
+      metrics: [
+        (out) => writeLeaseMetrics(host.machine.leaseCount(), lessor.counts, out),
+        (out) => service?.write(out),
+        (out) => writeCertificateMetrics(certificates, out),
+        (out) => writeMachineMetrics(host.machine, out),
+        (out) => integrity.write(out),
+      ],
+      breakable: options.breakable ?? false,
+      maxConnections: options.maxConnections,
+      maxConcurrentStreams: options.maxConcurrentStreams,
+      listenClientUrls: options.listenClientUrls,
+      healthUrls: options.listenMetricsUrls ?? [],
+      watchProgressMs: goDurationMs(options.watchProgressNotifyInterval ?? '') ?? undefined,
+      pages: pageRulesOf(options),
+    });
+    await finishStart(host, clientUrl, environment.signal);
+    return new Member(host, store, leases, registers, clientUrl);
+  } catch (error) {
+    await host.close({ handOver: false });
+    // Components fail when their member stops, so its error is the cause.
+    throw (await host.stopped) ?? error;
+  }
+}
+
+/** Waits for the leader's verdict on the directory, and for the catch-up. Throws `Stopped` if the member stops before the verdict. */
+async function finishStart(host: KvHost, clientUrl: string | null, signal: AbortSignal | undefined): Promise<void> {
+  const { logger } = host.options;
+  const close = (): void => void host.close({ handOver: false });
+  if (signal?.aborted === true) close();
+  signal?.addEventListener('abort', close);
+  try {
+    await host.replacement.untilSettled();
+    logger.info({ clientUrl, peerPort: host.tcp?.port ?? null }, 'started');
+    host.notifications.on('leader', ({ leader, term }) =>
+      logger.info({ term, leader: leader?.name ?? null }, 'leader changed'),
+    );
+    await host.begin();
+  } finally {
+    signal?.removeEventListener('abort', close);
+  }
+}
+
+function writeMachineMetrics({ versions, rules }: KvMachine, out: Exposition): void {
+  writeOperationMetrics(versions.operations, out);
+  out.gauge('polder_rules_version', 'The version of the rules that the cluster has agreed on.', rules.agreed);
+}
+
+/** Starts the registers. A member that joined the cluster later has them once the cluster has agreed on that. */
+async function registersOf(
+  host: KvHost,
+  space: SpaceMonitor,
+  { registers = {} }: MemberOptions,
+  { fileSystem }: MemberEnvironment,
+): Promise<RegistersService> {
+  const first = firstMembers(host);
+  const watched = fileSystem === undefined ? {} : { fileSystem };
+  const service = await RegistersService.start(host, { ...registers, ...watched, first, isFull: () => space.isFull });
+  host.changes.guardWith((next) => service.refusalOfMembers(next));
+  host.replacement.watchRegisters(() => service.failure);
+  return service;
+}
+
+function spaceMonitorOf(
+  host: KvHost,
+  { consensus, quotaBytes = protocolOf(consensus).signs ? PBFT_QUOTA_BYTES : QUOTA_BYTES }: MemberOptions,
+  { space: given }: MemberEnvironment,
+  { registersBytes, isAlarmed }: { readonly registersBytes: () => number; readonly isAlarmed: () => boolean },
+): SpaceMonitor {
+  const { dataDirectory = null, logger } = host.options;
+  let storeBytes = 0;
+  const space = new SpaceMonitor({
+    directory: dataDirectory,
+    usedBytes: () => {
+      // The machine is empty during a repair, but its data comes back.
+      if (!host.status().isRepairing) storeBytes = host.machine.sizeBytes();
+      return storeBytes + registersBytes();
+    },
+    unwrittenBytes: () => (host.machine instanceof DurableKvStateMachine ? host.machine.overlayBytes : 0),
+    quotaBytes,
+    storeIsFull: () => host.status().storeIsFull,
+    isAlarmed,
+    onFull: (why) =>
+      why === null ? logger.info('writes are accepted again') : logger.warn(`this member refuses writes: ${why}`),
+    isRepairing: () => host.status().isRepairing,
+    onRepairShort: () =>
+      logger.warn(
+        { directory: dataDirectory },
+        `the repair needs disk space for about twice the data, and waits if it has less; free some, or delete ${DAMAGED_STORE} in the data directory, which is kept only for diagnosis`,
+      ),
+    onDisk: (isShort) => {
+      if (!isShort) return logger.info('the disk has free space again');
+      logger.warn('the disk is nearly full; this member refuses writes until there is free space');
+      // Another member may have space, and all members must write what a leader accepts.
+      if (host.status().role === 'leader') host.transferLeadership().catch(() => undefined);
+    },
+    ...given,
+  });
+  host.onClose(async () => space.stop());
+  return space;
+}
+
+function hosted(
+  place: Place,
+  { storage = 'lmdb' }: MemberOptions,
+  { createStorage = (options) => new LmdbStorage(options) }: MemberEnvironment,
+): Hosted<KvResult, KvRequest, KvResult, KvMachine> {
+  if (place === null || storage === 'memory') {
+    const machine = new KvStateMachine();
+    return { machine, revision: () => machine.revision() };
+  }
+  const store = createStorage(place);
+  const durable = new DurableKvStateMachine({ storage: store, onDamage: place.onDamage });
+  const revision = (): number => durable.revision();
+  return { machine: durable, durable, revision, usage: () => store.usage(), close: () => store.close() };
+}
+
+function pageRulesOf({ cors, hostWhitelist }: MemberOptions): PageRules {
+  const origins = new Set(cors?.map((origin) => originOf(origin) ?? origin));
+  return { origins, hosts: hostWhitelist && new Set(hostWhitelist) };
+}
+
+/** What the client port serves. */
+interface Served {
+  readonly store: MemberStore;
+  readonly leases: LeaseKeeper;
+  readonly registers: RegistersClient;
+  readonly tokens: LessorWithTokens['tokens'];
+  readonly webTokens: JsonWebTokens | null;
+  readonly metrics: readonly MetricSource[];
+  readonly breakable: boolean;
+  readonly maxConnections: number | undefined;
+  readonly maxConcurrentStreams: number | undefined;
+  readonly listenClientUrls: readonly string[] | undefined;
+  readonly healthUrls: readonly string[];
+  readonly watchProgressMs: number | undefined;
+  readonly pages: PageRules;
+}
+
+async function listen(
+  host: KvHost,
+  {
+    tokens,
+    webTokens,
+    metrics,
+    breakable,
+    maxConnections,
+    maxConcurrentStreams,
+    listenClientUrls,
+    healthUrls,
+    watchProgressMs,
+    pages,
+    ...served
+  }: Served,
+): Promise<string | null> {
+  const { self, logger, certificates } = host.options;
+  if (breakable && (host.tcp === null || self.clientPort === undefined)) {
+    throw new PolderError('NotBreakable', 'Only a member with a peerPort and a clientPort can be breakable.');
+  }
+  if (self.clientPort === undefined) {
+    if (healthUrls.length === 0) return null;
+    throw new PolderError(
+      'InvalidOptions',
+      'listenMetricsUrls needs a clientPort. Give this member one, or omit the option.',
+    );
+  }
+  const address = clientHost(self);
+  const on = listenOn('listenClientUrls', listenClientUrls, certificates.clients) ?? {
+    host: address,
+    port: self.clientPort,
+  };
+  const faults =
+    breakable && host.tcp !== null ? linkFaults(host.clusterMembers, self, host.tcp, (lie) => host.corrupt(lie)) : null;
+  const services: MemberServices = { ...served, membership: host.changes, faults };
+  const listener = await startClientListener({
+    ...services,
+    host: on.host,
+    port: on.port,
+    access: new Access(host, services, tokens, webTokens),
+    certificates: certificates.clients,
+    healthUrls,
+    watchProgressMs,
+    maxConcurrentStreams,
+    pages,
+    usage: () => host.usage(),
+    metrics: [
+      (out) => host.telemetry.write(out),
+      (out) => host.telemetry.writePeers(out, host.tcp),
+      (out) => host.replacement.write(out),
+      ...metrics,
+    ],
+    ...(maxConnections === undefined ? {} : { maxConnections }),
+    onFull: (message) => logger.warn(message),
+    onBug: (error) => logger.error({ err: error }, 'internal error while serving a request'),
+  });
+  host.onClose(() => listener.close(), true);
+  if (self.clientPort === 0) host.clusterMembers.servesClientsOn(listener.port);
+  return `${schemeOf(certificates.clients)}://${hostAndPort(address, self.clientPort === 0 ? listener.port : self.clientPort)}`;
+}

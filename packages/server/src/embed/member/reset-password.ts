@@ -1,0 +1,74 @@
+/** Creates a user with the role root, or changes a user's password, when nobody can log in to do that. */
+
+import { setTimeout as sleep } from 'node:timers/promises';
+import { GrpcError } from '@polder/client/grpc/status';
+import { type AuthAnswer, type AuthCommand, KV_ERRORS, type KvErrorCode, type KvResult, ROOT } from '@polder/core/kv';
+import { Passwords } from '../../api/auth/passwords.ts';
+import { accept, type Kind, objectWith, SIGNAL, TEXT } from '../../base/accepted.ts';
+import { OperationError } from '../../base/errors.ts';
+import { responseOf } from '../../store/kv-errors.ts';
+import type { Member } from './member.ts';
+
+const RETRY_MS = 100;
+/** Unlike other validators, it does not show the value. */
+const PASSWORD: Kind = (value, name) => (typeof value === 'string' ? null : `${name} must be a string`);
+
+/**
+ * The change goes through the log, so all members end with the same users. `member` runs in this process, which may do
+ * everything. Throws an OperationError if no majority answers before the signal fires. It can be repeated safely.
+ * Throws `InvalidRequest` for a user that was created without a password.
+ */
+export async function resetPassword(
+  member: Pick<Member, 'propose'>,
+  user: string,
+  password: string,
+  signal: AbortSignal,
+): Promise<void> {
+  const usage = "resetPassword(member, 'root', password, AbortSignal.timeout(10_000))";
+  accept(objectWith('the result of startMember()', 'propose'), member, 'member', usage);
+  accept(TEXT, user, 'user', usage);
+  accept(PASSWORD, password, 'password', usage);
+  accept(SIGNAL, signal, 'signal', usage);
+  const hash = await new Passwords().hash(password, signal);
+  const added = await propose(member, { do: 'addUser', user, password: hash }, signal);
+  if (added.type === 'error') {
+    if (added.code !== 'userExists') throw refused(added.code);
+    const found = await execute(member, { do: 'getUser', user }, signal);
+    if (found.type === 'names' && found.hasPassword === false) throw hasNoPassword(user);
+    await execute(member, { do: 'changePassword', user, password: hash }, signal);
+  }
+  await execute(member, { do: 'grantRole', user, role: ROOT }, signal);
+}
+
+async function execute(
+  member: Pick<Member, 'propose'>,
+  command: AuthCommand,
+  signal: AbortSignal,
+): Promise<AuthAnswer> {
+  const result = await propose(member, command, signal);
+  if (result.type === 'error') throw refused(result.code);
+  return responseOf(result, 'auth').answer;
+}
+
+/** Retries, because a member that has just started knows no leader yet. */
+async function propose(member: Pick<Member, 'propose'>, command: AuthCommand, signal: AbortSignal): Promise<KvResult> {
+  for (;;) {
+    try {
+      return await member.propose({ type: 'auth', command }, { signal });
+    } catch (error) {
+      if (!(error instanceof OperationError) || error.code === 'Stopped' || signal.aborted) throw error;
+      await sleep(RETRY_MS);
+    }
+  }
+}
+
+function refused(code: KvErrorCode): GrpcError {
+  const { grpc, text } = KV_ERRORS[code];
+  return new GrpcError(grpc, text);
+}
+
+/** As in etcd, such a user logs in only by certificate, and the store ignores a new password. */
+function hasNoPassword(user: string): OperationError {
+  const message = `The user "${user}" was created without a password and cannot get one, so nothing was changed. Name a new user (--user), who gets the role root.`;
+  return new OperationError('InvalidRequest', 'notApplied', message);
+}

@@ -1,0 +1,223 @@
+/** What callers see right after a member's restart, whichever way they ask it. */
+import { join } from 'node:path';
+import { text, utf8 } from '@polder/core';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { freePort } from '@polder/test-support/ports';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import type { MemberAddresses } from '../../base/member-addresses.ts';
+import { LocalNetwork, type Replicated, startReplicated } from '../../index.ts';
+import { Client } from '../../testing/client.ts';
+import { NAMES, optionsOf } from '../../testing/pbft.test-support.ts';
+import { type Member, type MemberOptions, startMember } from './member.ts';
+
+const QUICK = { electionTimeoutUs: 150_000, heartbeatUs: 15_000, proposalTimeoutUs: 30_000_000 };
+/** Never looks for a leader itself, so a test decides when the member has one. */
+const PATIENT = { ...QUICK, electionTimeoutUs: 600_000_000 };
+
+let directory = '';
+let network: LocalNetwork;
+let running: { close(options: { handOver: boolean }): Promise<void> }[] = [];
+let clients: Client[] = [];
+
+beforeEach(() => {
+  directory = temporaryDirectory();
+  network = new LocalNetwork();
+});
+
+afterEach(async () => {
+  await Promise.all(clients.map((client) => client.close()));
+  await Promise.all(running.map((member) => member.close({ handOver: false })));
+  [clients, running] = [[], []];
+});
+
+async function start(options: Partial<MemberOptions> & { readonly name: string }): Promise<Member> {
+  const member = await startMember({
+    timing: QUICK,
+    dataDirectory: join(directory, options.name),
+    ...options,
+  } as MemberOptions);
+  running.push(member);
+  return member;
+}
+
+async function clientOf(member: Member): Promise<Client> {
+  const client = await Client.of(member);
+  clients.push(client);
+  return client;
+}
+
+const threeMembers = async (): Promise<MemberAddresses[]> => [
+  { name: 'a', id: 1 },
+  { name: 'b', id: 2 },
+  { name: 'c', id: 3, clientPort: await freePort() },
+];
+
+describe.each([
+  { consensus: 'raft', storage: 'lmdb' },
+  { consensus: 'raft', storage: 'memory' },
+  { consensus: 'paxos', storage: 'lmdb' },
+] as const)('a member of a cluster with $consensus and its storage in $storage', (kind) => {
+  it('answers nobody from the state in which it stopped, once there is a newer one', async () => {
+    const members = await threeMembers();
+    const startC = () => start({ name: 'c', members, network, timing: PATIENT, ...kind });
+    const others = ['a', 'b'].map((name) => start({ name, members, network, ...kind }));
+    const [c, a] = await Promise.all([startC(), ...others]);
+    await a?.put('job', 'old');
+    expect(text((await c.get('job'))?.value ?? utf8(''))).toBe('old');
+    await c.close({ handOver: false });
+    await a?.put('job', 'new');
+
+    network.cut('c');
+    const again = await startC();
+    const client = await clientOf(again);
+    const watched = client.watch('job');
+    const created = watched.next();
+    const answers = Promise.all([
+      again.get('job', { local: true }).then((found) => text(found?.value ?? utf8(''))),
+      client.get('job', { serializable: true }).then(String),
+      client.http('/v3/kv/range', { key: 'am9i', serializable: true }).then(([, json]) => json),
+      client.http('/v3/maintenance/hash', {}).then(([, json]) => json),
+    ]);
+    expect((await client.http('/livez'))[0]).toBe(200);
+    expect((await client.http('/readyz/serializable_read'))[0]).toBe(503);
+    expect((await client.http('/metrics'))[0]).toBe(200);
+    expect(JSON.parse((await client.http('/polder/status'))[1])).toMatchObject({ catchUp: 'underWay' });
+    network.heal('c');
+
+    const revision = a?.status().revision;
+    expect(await answers).toEqual([
+      'new',
+      'new',
+      expect.stringContaining(Buffer.from('new').toString('base64')),
+      expect.stringContaining(`"revision":"${revision}"`),
+    ]);
+    // A busy machine may elect another leader meanwhile.
+    await expect.poll(async () => (await client.http('/readyz'))[0]).toBe(200);
+    expect(JSON.parse((await client.http('/polder/status'))[1])).toMatchObject({ catchUp: 'done', revision });
+    expect((await created).value).toMatchObject({ created: true, events: [] });
+    await a?.put('job', 'newest');
+    const { value: news } = await watched.next();
+    expect(news).toMatchObject({ events: [{ kv: { value: utf8('newest') } }] });
+    await watched.return(undefined);
+  });
+
+  it('answers weak reads from its own state if it finds no leader', async () => {
+    const members = await threeMembers();
+    const startC = () => start({ name: 'c', members, network, ...kind });
+    const [c, a] = await Promise.all([
+      startC(),
+      ...['a', 'b'].map((name) => start({ name, members, network, ...kind })),
+    ]);
+    for (const value of ['one', 'two']) await a?.put('job', value);
+    expect(text((await c.get('job'))?.value ?? utf8(''))).toBe('two');
+    await c.put('other', '');
+    await Promise.all(running.splice(0).map((member) => member.close({ handOver: false })));
+
+    const alone = await startC();
+    const client = await clientOf(alone);
+    expect(text((await alone.get('job', { local: true }))?.value ?? utf8(''))).toBe('two');
+    expect(await client.get('job', { serializable: true })).toEqual(['two']);
+    expect(JSON.parse((await client.http('/polder/status'))[1])).toMatchObject({ catchUp: 'alone', leader: null });
+    await expect(alone.get('job', { timeoutMs: 100 })).rejects.toThrow();
+  });
+
+  it('tells a watch that began without a leader only what changes once it has one', async () => {
+    const members = await threeMembers();
+    const [c, a, b] = await Promise.all(['c', 'a', 'b'].map((name) => start({ name, members, network, ...kind })));
+    await b?.put('job', 'seen');
+    await c?.close({ handOver: false });
+    await a?.put('job', 'missed');
+    await Promise.all(running.splice(0).map((member) => member.close({ handOver: false })));
+
+    const alone = await start({ name: 'c', members, network, ...kind });
+    const watched = alone.watch('job');
+    const first = watched.next();
+    const written = alone.put('job', 'new');
+    await Promise.all(['a', 'b'].map((name) => start({ name, members, network, ...kind })));
+    await written;
+    const { value: event } = await first;
+    expect(event).toMatchObject({ type: 'put', kv: { value: utf8('new') } });
+    await watched.return();
+  });
+});
+
+it('a member with PBFT answers no weak read from the state in which it stopped', async () => {
+  const start = async (name: string): Promise<Member> => {
+    const dataDirectory = join(directory, name);
+    const member = await startMember({ ...optionsOf(name), network, dataDirectory });
+    running.push(member);
+    return member;
+  };
+  const [a, , , d] = await Promise.all(NAMES.map(start));
+  await d?.put('job', 'old');
+  await d?.close({ handOver: false });
+  await a?.put('job', 'new');
+  const again = await start(NAMES[3] as string);
+  expect(text((await again.get('job', { local: true }))?.value ?? utf8(''))).toBe('new');
+});
+
+it('a member that waits to be added does not say that a key does not exist', async () => {
+  const only = [{ name: 'a', id: 1 }];
+  const a = await start({ name: 'a', members: only, network });
+  await a.put('job', 'here');
+  const b = await start({ name: 'b', members: [{ name: 'b', id: a.membership.nextMember }], network, join: true });
+  await expect(b.get('job', { local: true })).rejects.toMatchObject({ code: 'NoLeader' });
+  await a.membership.add({ name: 'b' });
+  expect(await b.get('job')).toEqual(await b.get('job', { local: true }));
+});
+
+class List {
+  readonly #lines: string[] = [];
+
+  apply(line: string): number {
+    return this.#lines.push(line);
+  }
+
+  snapshot(): string[] {
+    return this.#lines;
+  }
+
+  restore(lines: string[]): void {
+    this.#lines.push(...lines);
+  }
+
+  view(): readonly string[] {
+    return this.#lines;
+  }
+}
+
+describe.each([1, 3])('a program that starts all %i members again', (count) => {
+  const members = ['a', 'b', 'c'].slice(0, count).map((name, at) => ({ name, id: at + 1 }));
+
+  it('finds all keys at once, and watches only what changes from then on', async () => {
+    const startAll = () => Promise.all(members.map(({ name }) => start({ name, members, network })));
+    const before = await startAll();
+    for (const member of before) await member.put('job', member.name);
+    const revision = Math.max(...before.map((member) => member.status().revision));
+    await Promise.all(running.splice(0).map((member) => member.close({ handOver: false })));
+    for (const member of await startAll()) {
+      expect(member.status().revision).toBeGreaterThanOrEqual(revision);
+      const events = member.watch('job');
+      await member.put('job', 'new');
+      expect((await events.next()).value).toMatchObject({ kv: { value: utf8('new') } });
+      await events.return();
+    }
+  });
+
+  it('finds the whole state of its own machine at once', async () => {
+    const startAll = async (): Promise<Replicated<string, number, readonly string[]>[]> => {
+      const machine = { stateMachine: () => new List(), network, timing: QUICK, members };
+      const all = await Promise.all(
+        members.map(({ name }) => startReplicated({ ...machine, name, dataDirectory: join(directory, name) })),
+      );
+      running.push(...all);
+      return all;
+    };
+    for (const member of await startAll()) await member.propose(member.name);
+    await Promise.all(running.splice(0).map((member) => member.close({ handOver: false })));
+    const again = await startAll();
+    expect(again.map((member) => member.readLocal((lines) => lines))).toEqual(
+      members.map(() => members.map(({ name }) => name)),
+    );
+  });
+});

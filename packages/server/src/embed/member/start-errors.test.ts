@@ -1,0 +1,41 @@
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { expect, onTestFinished, test } from 'vitest';
+import { LocalNetwork } from '../../host/local-network.ts';
+import { realFileSystem } from '../../storage/disk/file-system.ts';
+import { type MemberOptions, startMember } from './member.ts';
+
+const named = (...ids: readonly number[]) => ids.map((id, index) => ({ name: `m${index + 1}`, id }));
+const cluster = (...ids: readonly number[]) => ({ name: 'm1', members: named(...ids), network: new LocalNetwork() });
+const pbft = () => ({ ...cluster(1, 2, 3, 4), consensus: 'pbft' as const });
+
+test.each<[string, MemberOptions, string]>([
+  ['two members with one id', cluster(1, 1), 'InvalidMembers'],
+  ['the id 0', cluster(0, 1), 'InvalidMembers'],
+  ['peers without ports or a network', { name: 'm1', members: named(1, 2) }, 'NoPeerAddress'],
+  ['PBFT with lease reads', { ...pbft(), leaseReads: true }, 'NeedsRaft'],
+  ['PBFT with join', { ...pbft(), join: true }, 'NeedsRaft'],
+  ['fault injection without ports', { breakable: true }, 'NotBreakable'],
+  ['metrics URLs without a client port', { listenMetricsUrls: ['http://127.0.0.1:0'] }, 'InvalidOptions'],
+  ['progress notifications every 99 ms', { watchProgressNotifyInterval: '99ms' }, 'InvalidOptions'],
+])('a member does not start with %s', async (_, options, code) => {
+  await expect(startMember(options)).rejects.toMatchObject({ code });
+});
+
+test('a member cannot start twice on one network, and the failed start does not disconnect it', async () => {
+  const options = cluster(1, 2);
+  const members = await Promise.all(['m1', 'm2'].map((name) => startMember({ ...options, name })));
+  onTestFinished(async () => void (await Promise.all(members.map((member) => member.close({ handOver: false })))));
+  await expect(startMember(options)).rejects.toMatchObject({ code: 'InvalidOptions' });
+  await expect.poll(() => members[0]?.put('a', '').catch(() => null)).not.toBeNull();
+});
+
+test.each([
+  ['ENOSPC', 'DiskFull'],
+  ['EDQUOT', 'DiskFull'],
+  ['EIO', 'DiskError'],
+])('a data directory that fails with %s is reported as %s', async (systemCode, code) => {
+  const cause = Object.assign(new Error('mkdir failed'), { code: systemCode });
+  const fileSystem = { ...realFileSystem, mkdir: () => Promise.reject(cause) };
+  const started = startMember({ dataDirectory: temporaryDirectory() }, { fileSystem });
+  await expect(started).rejects.toMatchObject({ code, cause });
+});

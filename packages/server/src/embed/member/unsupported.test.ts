@@ -1,0 +1,41 @@
+/** Operations that the protocol or the storage of a member does not allow. */
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { expect, onTestFinished, test } from 'vitest';
+import { LocalNetwork } from '../../host/local-network.ts';
+import { startReplicated } from '../state-machine/replicated.ts';
+import { startMember } from './member.ts';
+
+test('a member that runs PBFT rejects transfers, snapshots on demand and changes of the membership', async () => {
+  const stateMachine = () => ({ apply: (count: number) => count, snapshot: () => 0, restore() {}, view: () => 0 });
+  const cluster = { name: 'a', members: [{ name: 'a', id: 1 }], network: new LocalNetwork() };
+  const member = await startReplicated({ ...cluster, consensus: 'pbft', stateMachine });
+  onTestFinished(() => member.close());
+  await expect(member.transferLeadership()).rejects.toMatchObject({ code: 'NeedsRaft', outcome: 'notApplied' });
+  await expect(member.snapshot()).rejects.toMatchObject({ code: 'NeedsRaft', outcome: 'notApplied' });
+  await expect(member.membership.demote('a')).rejects.toMatchObject({ code: 'FixedMembership' });
+});
+
+test('the only voter cannot be demoted, and may transfer leadership to itself', async () => {
+  const member = await startMember({ name: 'a' });
+  onTestFinished(() => member.close());
+  await member.put('a', '');
+  await expect(member.membership.demote('a')).rejects.toMatchObject({ code: 'InvalidChange', outcome: 'notApplied' });
+  expect(await member.transferLeadership('a')).toMatchObject({ name: 'a' });
+});
+
+test('a directory whose log relies on LMDB does not start in memory, and keeps its data', async () => {
+  const dataDirectory = temporaryDirectory();
+  const sizes = { snapshotEntries: 2, trailingEntries: 0, segmentBytes: 100, checkpoints: { checkpointUs: 0 } };
+  const first = await startMember({ dataDirectory }, { sizes });
+  let keys = 0;
+  // The first segment is removed once the log names the store.
+  do await first.put(`k${keys++}`, '');
+  while (existsSync(join(dataDirectory, 'log-1.wal')));
+  await first.close();
+  await expect(startMember({ dataDirectory, storage: 'memory' })).rejects.toMatchObject({ code: 'WrongStorage' });
+  const second = await startMember({ dataDirectory });
+  onTestFinished(() => second.close());
+  expect((await second.range({ prefix: 'k' })).count).toBe(keys);
+});

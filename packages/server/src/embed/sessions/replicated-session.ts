@@ -1,0 +1,112 @@
+import { PolderError } from '@polder/core';
+import { accept, fields, WAITING } from '../../base/accepted.ts';
+import { OperationError } from '../../base/errors.ts';
+import type { CallOptions, Placed } from '../../host/calls.ts';
+import {
+  type Claim,
+  misused,
+  overtaken,
+  Sequence,
+  type SessionOptions,
+  type SessionToken,
+  settled,
+} from '../../host/session.ts';
+import type { Applied } from '../state-machine/execution.ts';
+import { commandIn, type Envelope } from './envelope.ts';
+
+export interface Translation<Command, Result> {
+  /** Returns the command in a plain envelope. */
+  encode(command: Command): Uint8Array;
+  decode(result: Uint8Array): Result;
+}
+
+/** How long the end of a block tries to close its session. */
+const DISPOSE_MS = 1_000;
+
+type Propose = (envelope: Envelope, options: CallOptions) => Promise<Placed<Applied>>;
+
+/** Opens a session. If the answer is lost, an unused session remains. Too many of those end older ones. */
+export async function openSession(propose: Propose, options: CallOptions): Promise<SessionToken> {
+  const { index } = await settled((each) => propose({ type: 'open' }, each), options);
+  return { id: String(index), settled: 0 };
+}
+
+/** Executes one command at a time, each exactly once, however often and at whichever member it is tried. */
+export class ReplicatedSession<Command, Result> implements AsyncDisposable {
+  readonly #propose: Propose;
+  readonly #translation: Translation<Command, Result>;
+  readonly #sequence: Sequence;
+
+  /** `opened`: whether the session is new. Otherwise it had another holder. */
+  constructor(propose: Propose, translation: Translation<Command, Result>, token: SessionToken, opened: boolean) {
+    this.#propose = propose;
+    this.#translation = translation;
+    this.#sequence = new Sequence(token, opened);
+  }
+
+  get #id(): number {
+    return Number(this.#sequence.id);
+  }
+
+  /** Pass this to another process or member to continue the session there: `await replicated.session(token)`. */
+  get token(): SessionToken {
+    return this.#sequence.token;
+  }
+
+  /**
+   * Tries for `timeoutMs` (default: 30 s) until the outcome is known. A repeated command returns the first attempt's
+   * result. Throws the errors of `propose`, `SessionEnded`, `SessionMisused`, and `ResultNotKept` if the command was
+   * executed but its result was too long to keep.
+   */
+  async propose(command: Command, options?: SessionOptions): Promise<Result> {
+    // Encode the command now, because its caller may change it while it waits for earlier ones.
+    const bytes = commandIn(this.#translation.encode(command));
+    return this.#sequence.run(async (sequence, each, claim) => {
+      const once: Envelope = { type: 'once', session: this.#id, sequence, command: bytes };
+      const { value } = await this.#propose(once, each);
+      if ('repeats' in value && !isMine(value.repeats, claim)) throw misused();
+      return this.#translation.decode(resultOf(value));
+    }, options);
+  }
+
+  /** Ends the session, unless another holder has continued it. Later commands of an ended session are refused. */
+  async close(options: CallOptions = {}): Promise<void> {
+    accept(fields<CallOptions>(WAITING), options, 'options', 'session.close({ timeoutMs: 1000 })');
+    return this.#sequence.end(() => {
+      const end: Envelope = { type: 'end', session: this.#id, settled: this.token.settled };
+      return settled((each) => this.#propose(end, each), options);
+    });
+  }
+
+  /** Gives up soon, because the block may have ended with an error that says more. A session that stays open harms nobody. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.close({ timeoutMs: DISPOSE_MS }).catch((error: unknown) => {
+      if (!(error instanceof OperationError)) throw error;
+    });
+  }
+}
+
+function isMine(by: 'this process' | 'another' | undefined, claim: Claim): boolean {
+  return by === undefined || claim === 'any' || (claim === 'own' && by === 'this process');
+}
+
+function resultOf(applied: Applied): Uint8Array {
+  switch (applied.type) {
+    case 'result':
+      return applied.result;
+    case 'forgotten':
+      throw new PolderError('ResultNotKept', 'it happened, once; its result was too long to be kept for a repeat');
+    case 'ended': {
+      const message =
+        'the session has ended: it was closed, or too many came after it. Whether this happened before is not known';
+      throw new OperationError('SessionEnded', 'unknown', message);
+    }
+    case 'overtaken':
+      throw overtaken();
+    case 'misused':
+      throw misused();
+    case 'constant':
+    case 'done':
+      throw new TypeError(`a session was answered ${applied.type}`);
+  }
+}

@@ -1,0 +1,206 @@
+/** Backups of a user's replicated state, and the data directories of new clusters that begin with them. */
+import { randomBytes } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { mkdir, open, readdir, rename, rm } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import {
+  ByteReader,
+  ByteWriter,
+  PolderError,
+  type SnapshotSealer as Sealer,
+  SessionTable,
+  SnapshotOpener,
+  SnapshotSealer,
+  snapshotFile,
+} from '@polder/core';
+import { accept, FUNCTION, fields, TEXT } from '../../base/accepted.ts';
+import { nextTurn } from '../../base/next-turn.ts';
+import { Backup, readBackup, sumOfBackup } from '../../storage/backup/backup.ts';
+import { FileDisk } from '../../storage/disk/file-disk.ts';
+import type { Owner } from '../../storage/disk/identity.ts';
+import { machineKind } from '../../storage/disk/state-kind.ts';
+import { syncDirectory } from '../../storage/disk/sync-directory.ts';
+import { Completions, FIRST_INDEX, firstStore, firstTerm, nameInLog } from '../../storage/restore/first-log.ts';
+import { SessionRecords } from '../sessions/session-records.ts';
+import { jsonCodec } from './codec/codec.ts';
+import { ArrivingCopy } from './disk/disk-copy.ts';
+import { Execution, type ExecutionRecord } from './execution.ts';
+import type { DiskStateMachine } from './state-machine.ts';
+import { StateSnapshot, StateStage } from './state-snapshot.ts';
+
+const PIECE_BYTES = 256 * 1024;
+
+export interface RestoreReplicatedOptions {
+  /** A file from `backup`. */
+  readonly file: string;
+  /** Must be missing or empty. */
+  readonly dataDirectory: string;
+  /** Name of the member, as it will be started. Default: that of a member without others. */
+  readonly name?: string;
+  /** Name of the cluster, as its members will be started. Default: "polder". */
+  readonly cluster?: string;
+  /** Name of the state machine, if it has one. */
+  readonly stateName?: string;
+  /** Creates the state machine. Needed for a state on disk, and only for that. */
+  readonly stateMachine?: () => DiskStateMachine<never, unknown, unknown>;
+}
+
+const OPTIONS = fields<RestoreReplicatedOptions>(
+  { file: TEXT, dataDirectory: TEXT, name: TEXT, cluster: TEXT, stateName: TEXT, stateMachine: FUNCTION },
+  'file',
+  'dataDirectory',
+);
+
+/** Writes a backup. The file has its name only when it is whole and on disk. Closes the snapshot. */
+export async function writeBackup(snapshot: Sealer, path: string): Promise<void> {
+  const backup = new Backup(snapshot);
+  // Concurrent backups to one path must not write into the same draft.
+  const draft = `${path}.${randomBytes(4).toString('hex')}.part`;
+  try {
+    const file = await open(draft, 'wx', 0o600);
+    try {
+      while (!snapshot.prepare()) await nextTurn();
+      while (!backup.isWhole) await file.writeFile(await backup.read());
+      await file.sync();
+    } finally {
+      await file.close();
+    }
+    await rename(draft, path);
+    await syncDirectory(dirname(path));
+  } finally {
+    backup.close();
+    await rm(draft, { force: true });
+  }
+}
+
+/**
+ * Makes the data directory of a new cluster's member. All first members must be restored from the same file. Sessions end
+ * with the old cluster. Throws `NotEmpty`, `MalformedBytes`, and the errors of `FileDisk.open`.
+ */
+export async function restoreReplicated(options: RestoreReplicatedOptions): Promise<void> {
+  accept(OPTIONS, options, 'options');
+  const { file, dataDirectory, name = 'm1', cluster = 'polder', stateName, stateMachine } = options;
+  const owner = { cluster, member: name, state: machineKind(stateName) };
+  await newDirectory(
+    dataDirectory,
+    owner,
+    () => sumOfBackup(file),
+    async (directory, term) => {
+      const named = stateMachine === undefined ? snapshotFile(FIRST_INDEX) : firstStore(term);
+      const path = join(directory, named);
+      if (stateMachine === undefined) await restoreInMemory(file, path, term);
+      else await restoreOnDisk(stateMachine(), file, path, term);
+      return named;
+    },
+  );
+}
+
+/**
+ * Makes a member's data directory. `sum` returns a checksum of what it is made from. `fill` writes the state, and returns
+ * the name of the file that holds it. If that fails, nothing is left. Throws `NotEmpty` and the errors of `FileDisk.open`.
+ */
+export async function newDirectory(
+  path: string,
+  owner: Owner,
+  sum: () => Promise<number>,
+  fill: (directory: string, term: number) => Promise<string>,
+): Promise<void> {
+  const isNew = !existsSync(path);
+  // ext4 creates that directory on each new disk.
+  const contents = async () => (await readdir(path).catch(() => [])).filter((name) => name !== 'lost+found');
+  if ((await contents()).length > 0) {
+    throw new PolderError('NotEmpty', `${path} has files already. Nothing was changed. Choose a new directory.`);
+  }
+  const term = firstTerm(await sum());
+  const disk = await FileDisk.open(path, owner);
+  try {
+    const file = await fill(disk.directory, term);
+    await syncDirectory(disk.directory);
+    const completions = new Completions();
+    disk.onComplete((token, result) => completions.deliver(token, result));
+    await nameInLog(disk, completions, term, file);
+  } catch (error) {
+    await disk.close();
+    const created = isNew ? [path] : (await contents()).map((name) => join(path, name));
+    for (const each of created) await rm(each, { recursive: true, force: true });
+    throw error;
+  }
+  await disk.close();
+}
+
+/** Writes a snapshot with the same state, which belongs to no cluster yet. */
+async function restoreInMemory(file: string, path: string, term: number): Promise<void> {
+  const pieces: Uint8Array[] = [];
+  let snapshot: StateSnapshot | null = null;
+  const stage = new StateStage<ExecutionRecord>({
+    readHead: (reader) => newExecution().read(reader),
+    newState: () => ({ write: (bytes) => pieces.push(bytes.slice()), end: () => null }),
+    install: ({ version }) => {
+      const writer = new ByteWriter();
+      newExecution(version).save(writer);
+      pieces.reverse();
+      const encoding = { isCopied: true, next: () => pieces.pop() ?? null };
+      snapshot = new StateSnapshot(FIRST_INDEX, writer.finish(), encoding);
+    },
+  });
+  const opener = new SnapshotOpener(stage);
+  for await (const piece of readBackup(file)) opener.write(piece);
+  opener.end();
+  stage.install();
+  if (snapshot === null) throw new PolderError('MalformedBytes', 'The backup has no state. Use another backup.');
+  const sealer = new SnapshotSealer({ index: FIRST_INDEX, term }, snapshot);
+  const target = await open(path, 'wx', 0o600);
+  try {
+    for (let piece = sealer.read(PIECE_BYTES); piece.length > 0; piece = sealer.read(PIECE_BYTES)) {
+      await target.writeFile(piece);
+    }
+    await target.sync();
+  } finally {
+    await target.close();
+  }
+}
+
+async function restoreOnDisk(
+  machine: DiskStateMachine<never, unknown, unknown>,
+  file: string,
+  directory: string,
+  term: number,
+): Promise<void> {
+  await mkdir(directory);
+  const copy = new ArrivingCopy();
+  const restored = machine.restore(directory, copy);
+  restored.catch(() => copy.drop());
+  const opener = new SnapshotOpener(copy);
+  for await (const piece of readBackup(file)) {
+    opener.write(piece);
+    // `restored` comes first: after its failure both have settled, and the first one wins the race.
+    await Promise.race([restored, copy.taken()]);
+  }
+  opener.end();
+  copy.end();
+  await restored;
+  try {
+    const reader = new ByteReader(machine.open(directory) ?? new Uint8Array(0));
+    reader.varint();
+    machine.commit(firstRecord(term, newExecution().read(reader).version));
+    await machine.sync?.();
+  } finally {
+    machine.close();
+  }
+}
+
+/** Returns the record of a state on disk that was not made by a log: everything up to the first index is in it. */
+export function firstRecord(term: number, version?: number): Uint8Array {
+  const writer = new ByteWriter();
+  writer.varint(term);
+  newExecution(version).save(writer);
+  return writer.finish();
+}
+
+/** Knows no members, proposals or sessions. `version`: the one on which the old cluster had agreed. */
+function newExecution(version?: number): Execution<unknown> {
+  const execution = new Execution<unknown>({ run: () => null, results: jsonCodec(), version: Number.MAX_SAFE_INTEGER });
+  const nothing = { configuration: new Uint8Array(0), proposals: new SessionTable(), sessions: new SessionRecords() };
+  execution.adopt({ ...nothing, version: version ?? execution.rules.agreed, appliedIndex: FIRST_INDEX });
+  return execution;
+}

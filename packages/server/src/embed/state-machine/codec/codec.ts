@@ -1,0 +1,110 @@
+import { text, utf8 } from '@polder/core';
+import type { ValueCodec } from '../state-machine.ts';
+import { JsonDecoding, type StateDecoding } from './json-decoding.ts';
+import { EMPTY_BYTES, JsonEncoding, type StateEncoding } from './json-encoding.ts';
+
+/** Longer JSON may not fit into a string. */
+const LONG_BYTES = 2 ** 28;
+
+/** The default codec. It encodes `undefined`, the result of a function that returns nothing, as no bytes. */
+export function jsonCodec<Value>(): ValueCodec<Value> {
+  return { encode: encodeJson, decode: decodeJson as (bytes: Uint8Array) => Value };
+}
+
+/** Values that cannot change, which are therefore not encoded to keep them. */
+export type Constant = string | number | boolean | null | undefined;
+
+/** Whether the codec is the default one and would give the same value back. */
+export function isConstant(codec: ValueCodec<unknown>, value: unknown): value is Constant {
+  if (codec.encode !== encodeJson) return false;
+  if (typeof value === 'number') return Number.isFinite(value) && !Object.is(value, -0);
+  return value === null || value === undefined || typeof value === 'string' || typeof value === 'boolean';
+}
+
+function encodeJson(value: unknown): Uint8Array {
+  if (value === undefined) return EMPTY_BYTES;
+  try {
+    return utf8(JSON.stringify(value));
+  } catch (error) {
+    if (error instanceof RangeError) return joined(allOf(new JsonEncoding(value)));
+    throw error;
+  }
+}
+
+function decodeJson(bytes: Uint8Array): unknown {
+  if (bytes.length > 0 && bytes.length < LONG_BYTES) return JSON.parse(text(bytes));
+  const decoding = new JsonDecoding();
+  decoding.write(bytes);
+  return decoding.end();
+}
+
+/** Encodes and decodes a whole state in steps. */
+export interface StateCodec<State> {
+  /** Whether equal states have equal bytes. Nobody knows that of a user's codec. */
+  readonly isExact: boolean;
+  encoding(state: State): StateEncoding;
+  decoding(): StateDecoding<State>;
+}
+
+/** Adapts a user's codec, whose `encode` and `decode` process the state in one call. */
+export function stateCodec<State>(given: ValueCodec<State> | undefined): StateCodec<State> {
+  if (given === undefined || (given.encode === encodeJson && given.decode === decodeJson)) {
+    return {
+      isExact: true,
+      encoding: (state) => (state === undefined ? encodingOf(EMPTY_BYTES) : new JsonEncoding(state)),
+      decoding: () => new JsonDecoding() as StateDecoding<State>,
+    };
+  }
+  return {
+    isExact: false,
+    // Copy the bytes, because the codec may use its memory again.
+    encoding: (state) => encodingOf(new Uint8Array(given.encode(state))),
+    decoding: () => {
+      const pieces: Uint8Array[] = [];
+      return { write: (bytes) => pieces.push(bytes.slice()), end: () => given.decode(joined(pieces)) };
+    },
+  };
+}
+
+/** Keeps the bytes, which are outside of V8's heap, and decodes them only at the end. Each piece is released once it is decoded. */
+export function collected<State>(newDecoding: () => StateDecoding<State>): StateDecoding<State> {
+  let pieces: Uint8Array[] = [];
+  return {
+    write: (bytes) => pieces.push(bytes.slice()),
+    end: () => {
+      const decoding = newDecoding();
+      const all = pieces.reverse();
+      pieces = [];
+      for (let piece = all.pop(); piece !== undefined; piece = all.pop()) decoding.write(piece);
+      return decoding.end();
+    },
+  };
+}
+
+export function encodingOf(bytes: Uint8Array): StateEncoding {
+  const pieces = [bytes];
+  return { isCopied: true, next: () => pieces.pop() ?? null };
+}
+
+/** Does all steps of an encoding. */
+export function allOf(encoding: StateEncoding): Uint8Array[] {
+  const pieces: Uint8Array[] = [];
+  for (let piece = encoding.next(); piece !== null; piece = encoding.next()) pieces.push(piece);
+  return pieces;
+}
+
+export function joined(pieces: readonly Uint8Array[]): Uint8Array {
+  const bytes = new Uint8Array(pieces.reduce((sum, { length }) => sum + length, 0));
+  let at = 0;
+  for (const piece of pieces) {
+    bytes.set(piece, at);
+    at += piece.length;
+  }
+  return bytes;
+}
+
+/** Wraps a user's codec so that it decodes copies, because it may keep or change the bytes. */
+export function ownBytes<Value>(codec: ValueCodec<Value> | undefined): ValueCodec<Value> | undefined {
+  if (codec === undefined) return undefined;
+  return { encode: (value) => codec.encode(value), decode: (bytes) => codec.decode(new Uint8Array(bytes)) };
+}

@@ -1,0 +1,97 @@
+/** What a replicated state machine accepts as a command, and what its sessions and codecs remember. */
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { MAX_KEPT_RESULT_BYTES } from '../sessions/session-records.ts';
+import { startReplicated } from './replicated.ts';
+
+/** Returns each command as its result. */
+async function startEcho(options: { check?: (command: unknown) => void } = {}) {
+  const stateMachine = () => ({
+    apply: (command: string[]) => command,
+    snapshot: () => 0,
+    restore() {},
+    view: () => 0,
+  });
+  const member = await startReplicated({ stateMachine, ...options });
+  onTestFinished(() => member.close());
+  return member;
+}
+
+describe('a command', () => {
+  test('is rejected with the path of an array element that JSON would change', async () => {
+    const member = await startEcho();
+    await expect(member.propose(['a', [1, Number.NaN]] as string[])).rejects.toMatchObject({
+      code: 'InvalidCommand',
+      message: expect.stringContaining('it[1][1] is NaN'),
+    });
+    expect(await member.propose(['a', 'b'])).toEqual(['a', 'b']);
+  });
+
+  test('is rejected if check returns a verdict instead of throwing', async () => {
+    const member = await startEcho({ check: () => false });
+    await expect(member.propose([])).rejects.toMatchObject({ code: 'CommandRefused', outcome: 'notApplied' });
+  });
+
+  test('that waits for room is applied as it was when propose was called', async () => {
+    const member = await startEcho();
+    // As many as a member keeps pending.
+    const backlog = Promise.allSettled(Array.from({ length: 8_192 }, () => member.propose([])));
+    const command = ['original'];
+    const rejected = member.propose(command).catch((error: unknown) => error);
+    const waiting = member.propose(command, { waitForRoom: true, timeoutMs: 200_000 });
+    command[0] = 'changed';
+    expect(await rejected).toMatchObject({ code: 'TooManyRequests' });
+    expect(await waiting).toEqual(['original']);
+    await backlog;
+  });
+});
+
+test('a state with a codec of its own is restored from a snapshot', async () => {
+  const dataDirectory = temporaryDirectory();
+  let applied = 0;
+  const stateMachine = () => {
+    let sum = 0n;
+    return {
+      apply: (amount: number) => {
+        applied++;
+        sum += BigInt(amount);
+      },
+      snapshot: () => sum,
+      restore: (state: bigint) => {
+        sum = state;
+      },
+      view: () => sum,
+    };
+  };
+  const state = {
+    encode: (sum: bigint) => Buffer.from(sum.toString(16)),
+    decode: (bytes: Uint8Array) => BigInt(`0x${Buffer.from(bytes).toString()}`),
+  };
+  const first = await startReplicated({ dataDirectory, stateMachine, codecs: { state } });
+  for (const amount of [2 ** 52, 2 ** 52, 1]) await first.propose(amount);
+  await first.snapshot();
+  await first.close();
+  const second = await startReplicated({ dataDirectory, stateMachine, codecs: { state } });
+  onTestFinished(() => second.close());
+  expect([await second.read((sum) => sum), applied]).toEqual([2n ** 53n + 1n, 3]);
+});
+
+describe('a session that continues from an old token', () => {
+  test('learns that its command was applied, if the result was too long to keep', async () => {
+    const member = await startEcho();
+    const session = await member.session();
+    const { token } = session;
+    const command = ['x'.repeat(MAX_KEPT_RESULT_BYTES)];
+    await session.propose(command);
+    await expect((await member.session(token)).propose(command)).rejects.toMatchObject({ code: 'ResultNotKept' });
+  });
+
+  test('cannot tell the outcome once later commands were applied', async () => {
+    const member = await startEcho();
+    const session = await member.session();
+    const { token } = session;
+    for (const word of ['first', 'second']) await session.propose([word]);
+    const stale = await member.session(token);
+    await expect(stale.propose(['first'])).rejects.toMatchObject({ code: 'SessionMisused', outcome: 'unknown' });
+  });
+});

@@ -1,0 +1,109 @@
+/**
+ * Encodes commands for the log. A command that every member would fail to execute is refused here, before it is
+ * permanent.
+ */
+import { utf8 } from '@polder/core';
+import { OperationError } from '../../base/errors.ts';
+import { commandIn, encodePlain } from '../sessions/envelope.ts';
+import { jsonCodec } from './codec/codec.ts';
+import type { ValueCodec } from './state-machine.ts';
+
+/** Maximum size of an encoded command. */
+export const MAX_COMMAND_BYTES = 1024 * 1024;
+
+export interface CommandRules<Command> {
+  /** undefined: JSON. */
+  readonly codec: ValueCodec<Command> | undefined;
+  /** The user's own check, which throws for invalid commands. */
+  readonly check: ((command: Command) => void) | undefined;
+  /** Whether the state machine's `apply` uses its command. Otherwise commands may be missing. */
+  readonly isRead: boolean;
+}
+
+/**
+ * Returns the command in a plain envelope. Throws `InvalidCommand`, `CommandRefused` or `CommandTooLarge`. Nothing was
+ * changed then.
+ */
+export function encodeCommand<Command>(command: Command, { codec, check, isRead }: CommandRules<Command>): Uint8Array {
+  const envelope = codec === undefined ? encodePlain(jsonOf(command, isRead)) : throughCodec(command, codec);
+  const { length } = commandIn(envelope);
+  if (length > MAX_COMMAND_BYTES) {
+    const message = `a command has at most ${MAX_COMMAND_BYTES} bytes, and this one ${length}: split it`;
+    throw new OperationError('CommandTooLarge', 'notApplied', message);
+  }
+  // Pass a decoded copy: the check sees what `apply` will see, and cannot change the command.
+  if (check !== undefined) checked((codec ?? jsonCodec<Command>()).decode(commandIn(envelope).slice()), check);
+  return envelope;
+}
+
+function checked<Command>(command: Command, check: (command: Command) => unknown): void {
+  let answer: unknown;
+  try {
+    answer = check(command);
+  } catch (cause) {
+    throw new OperationError('CommandRefused', 'notApplied', `The command was refused: ${messageOf(cause)}`, { cause });
+  }
+  if (answer === undefined) return;
+  const message =
+    '`check` must throw for a command that it refuses, and return nothing for another. Nothing was changed';
+  throw new OperationError('CommandRefused', 'notApplied', message);
+}
+
+/**
+ * Encodes a command and decodes it again. A codec may lack a value, and a command that cannot be decoded from the log
+ * would stop every member.
+ */
+function throughCodec<Command>(command: Command, codec: ValueCodec<Command>): Uint8Array {
+  try {
+    // Copy the bytes first, because the codec may use its memory again.
+    const envelope = encodePlain(codec.encode(command));
+    codec.decode(new Uint8Array(commandIn(envelope)));
+    return envelope;
+  } catch (cause) {
+    throw invalid(`the codec does not bring it back: ${messageOf(cause)}`, cause);
+  }
+}
+
+function jsonOf(command: unknown, isRead: boolean): Uint8Array {
+  if (command === undefined && !isRead) return new Uint8Array(0);
+  let json: string;
+  try {
+    json = JSON.stringify(command);
+  } catch (cause) {
+    throw invalid(messageOf(cause), cause);
+  }
+  const lost = lostInJson(command, 'it');
+  if (lost !== null) throw invalid(lost);
+  return utf8(json);
+}
+
+/** Returns what JSON would silently change, or null. Undefined fields may disappear, because they read the same. */
+function lostInJson(value: unknown, name: string): string | null {
+  if (value === null || typeof value === 'string' || typeof value === 'boolean') return null;
+  if (typeof value === 'number') return Number.isFinite(value) ? null : `${name} is ${value}`;
+  if (typeof value !== 'object') return `${name} is ${value === undefined ? 'undefined' : `a ${typeof value}`}`;
+  if (Array.isArray(value)) {
+    for (let at = 0; at < value.length; at++) {
+      const lost = lostInJson(value[at], `${name}[${at}]`);
+      if (lost !== null) return lost;
+    }
+    return null;
+  }
+  const sort = Object.prototype.toString.call(value).slice('[object '.length, -1);
+  if (sort !== 'Object' || 'toJSON' in value) return `${name} is a ${sort}`;
+  for (const [field, each] of Object.entries(value)) {
+    const lost = each === undefined ? null : lostInJson(each, `${name}.${field}`);
+    if (lost !== null) return lost;
+  }
+  return null;
+}
+
+function invalid(why: string, cause?: unknown): OperationError {
+  const what = 'The command cannot be written into the log as it is, and nothing was changed';
+  const message = `${what}: ${why}. Give other values, or a codec for commands (codecs.command)`;
+  return new OperationError('InvalidCommand', 'notApplied', message, cause === undefined ? undefined : { cause });
+}
+
+function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}

@@ -1,0 +1,53 @@
+import { readdirSync, truncateSync } from 'node:fs';
+import { join } from 'node:path';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { closeMembers, type MemberPlacement, startClusterOf, track } from '@polder/test-support/in-process-cluster';
+import { waitFor } from '@polder/test-support/waiting';
+import { afterEach, expect, it } from 'vitest';
+import { startReplicated } from '../../index.ts';
+
+class Counter {
+  count = 0;
+  apply(add: number): number {
+    this.count += add;
+    return this.count;
+  }
+  view(): number {
+    return this.count;
+  }
+  snapshot(): number {
+    return this.count;
+  }
+  restore(count: number): void {
+    this.count = count;
+  }
+}
+
+afterEach(closeMembers);
+
+it('a member whose snapshot is damaged fetches the leader’s, and says so in its metrics', async () => {
+  const directory = temporaryDirectory();
+  const placements = new Map<string, MemberPlacement>();
+  const start = (placement: MemberPlacement) => {
+    placements.set(placement.name, placement);
+    return startReplicated({ ...placement, stateMachine: () => new Counter() });
+  };
+  const {
+    members,
+    followers: [damaged],
+  } = await startClusterOf(start, (member) => member.propose(1), { directory });
+  await damaged.propose(1);
+  await damaged.snapshot();
+  await damaged.close();
+  const own = join(directory, damaged.name);
+  for (const file of readdirSync(own)) if (file.startsWith('snapshot-')) truncateSync(join(own, file), 30);
+
+  const again = await track(start(placements.get(damaged.name) ?? expect.fail('the member was started')));
+  await waitFor('the repair', () => !again.health().isRepairing);
+  expect(await again.propose(1)).toBe(5);
+  expect(readdirSync(own)).toContain('damaged-snapshot');
+  expect(again.metrics()).toContain('polder_store_repairs_total 1');
+  await waitFor('the sender’s metric', () =>
+    members.some((each) => each !== damaged && each.metrics().includes('polder_snapshots_sent_total 1')),
+  );
+});

@@ -1,0 +1,75 @@
+/**
+ * Finds state machines that are not deterministic, during development. Before every command a second machine is
+ * restored from a snapshot of the first, and both execute the command. If the snapshot is incomplete, or the result
+ * depends on anything but state and command, the two differ immediately rather than much later on one of three members.
+ * Meanwhile the clock and random numbers are not available. This costs two snapshots and a restore per command.
+ */
+import { equalBytes, PolderError, text } from '@polder/core';
+import { allOf, joined, type StateCodec } from './codec/codec.ts';
+import type { ApplyContext, ReplicatedStateMachine, ValueCodec } from './state-machine.ts';
+
+export interface Encoding<Command, Result, State> {
+  readonly command: ValueCodec<Command>;
+  readonly result: ValueCodec<Result>;
+  readonly state: StateCodec<State>;
+}
+
+/** Works like `machine.apply`. Throws `NotDeterministic`. */
+export function applyTwice<Command, Result, State, View>(
+  machine: ReplicatedStateMachine<Command, Result, State, View>,
+  create: () => ReplicatedStateMachine<Command, Result, State, View>,
+  codecs: Encoding<Command, Result, State>,
+  bytes: Uint8Array,
+  context: ApplyContext,
+): Result {
+  const shadow = create();
+  const stateOf = (each: typeof machine): Uint8Array => joined(allOf(codecs.state.encoding(each.snapshot(context))));
+  const before = stateOf(machine);
+  const decoding = codecs.state.decoding();
+  decoding.write(before);
+  shadow.restore(decoding.end());
+  compare('its snapshot, restored, gives another snapshot', before, stateOf(shadow), context);
+  const result = withoutClock(() => machine.apply(codecs.command.decode(bytes), context), context);
+  const again = withoutClock(() => shadow.apply(codecs.command.decode(bytes), context), context);
+  compare('the result differs', codecs.result.encode(result), codecs.result.encode(again), context);
+  compare('the state differs', stateOf(machine), stateOf(shadow), context);
+  return result;
+}
+
+function compare(what: string, one: Uint8Array, other: Uint8Array, { index }: ApplyContext): void {
+  if (equalBytes(one, other)) return;
+  const show = (bytes: Uint8Array): string => {
+    try {
+      return text(bytes.subarray(0, 200));
+    } catch {
+      return `${bytes.length} bytes`;
+    }
+  };
+  throw notDeterministic(index, `${what} when it is applied twice: ${show(one)} and ${show(other)}`);
+}
+
+/** Disables the clock and random numbers while `run` executes. It is synchronous, so no other code is affected. */
+function withoutClock<Value>(run: () => Value, { index }: ApplyContext): Value {
+  const refuse = (name: string) => (): never => {
+    throw notDeterministic(index, `apply called ${name}: put what it gives into the command`);
+  };
+  const { Date: RealDate } = globalThis;
+  const { random } = Math;
+  globalThis.Date = new Proxy(RealDate, {
+    apply: refuse('Date()'),
+    construct: (target, args: unknown[]) =>
+      args.length === 0 ? refuse('new Date()')() : (Reflect.construct(target, args) as Date),
+    get: (target, name) => (name === 'now' ? refuse('Date.now()') : (Reflect.get(target, name) as unknown)),
+  });
+  Math.random = refuse('Math.random()');
+  try {
+    return run();
+  } finally {
+    globalThis.Date = RealDate;
+    Math.random = random;
+  }
+}
+
+function notDeterministic(index: number, what: string): PolderError {
+  return new PolderError('NotDeterministic', `the state machine is not deterministic: at entry ${index}, ${what}`);
+}

@@ -1,0 +1,87 @@
+import { describe, expect, test } from 'vitest';
+import { joined } from '../codec/codec.ts';
+import { ArrivingCopy, CopySource } from './disk-copy.ts';
+
+const PIECES = [Uint8Array.of(1, 1, 1), Uint8Array.of(2, 2, 2), Uint8Array.of(3, 3, 3)];
+const malformed = (text: string) =>
+  expect.objectContaining({ code: 'MalformedBytes', message: expect.stringContaining(text) });
+
+function encode(pieces: Iterable<Uint8Array>, readBytes = 1_000): Uint8Array {
+  const source = new CopySource(1, pieces);
+  const chunks: Uint8Array[] = [];
+  for (let chunk = source.read(readBytes); chunk.length > 0; chunk = source.read(readBytes)) chunks.push(chunk);
+  return joined(chunks);
+}
+
+async function decode(bytes: Uint8Array): Promise<Uint8Array[]> {
+  const copy = new ArrivingCopy();
+  copy.write(bytes);
+  copy.end();
+  const pieces: Uint8Array[] = [];
+  for await (const piece of copy) pieces.push(piece);
+  return pieces;
+}
+
+describe('the sender of a copy', () => {
+  test.each([1, 5, 1_000])(
+    'lets the state machine reuse one buffer for all pieces, in reads of %i bytes',
+    async (size) => {
+      function* reusing(): Generator<Uint8Array> {
+        const buffer = Buffer.alloc(3);
+        for (const value of [1, 2, 3]) yield buffer.fill(value);
+      }
+      expect(await decode(encode(reusing(), size))).toEqual(PIECES);
+    },
+  );
+
+  test('reports an error of the state machine as SnapshotFailed', () => {
+    const cause = new Error('file is gone');
+    function* failing(): Generator<Uint8Array> {
+      yield* PIECES;
+      throw cause;
+    }
+    expect(() => encode(failing())).toThrow(expect.objectContaining({ code: 'SnapshotFailed', cause }));
+  });
+
+  test('lets the state machine release a copy that is abandoned', () => {
+    let isReleased = false;
+    function* holding(): Generator<Uint8Array> {
+      try {
+        yield* PIECES;
+      } finally {
+        isReleased = true;
+      }
+    }
+    const source = new CopySource(1, holding());
+    expect(isReleased).toBe(false);
+    source.close();
+    expect(isReleased).toBe(true);
+  });
+});
+
+describe('the receiver of a copy', () => {
+  test('rejects the start of one copy followed by the end of another', () => {
+    const other = encode(PIECES.toReversed());
+    const mixed = joined([encode(PIECES).subarray(0, 7), other.subarray(7)]);
+    expect(() => new ArrivingCopy().write(mixed)).toThrow(malformed('different copies'));
+  });
+
+  test('rejects bytes after the digest', () => {
+    const bytes = encode(PIECES);
+    expect(() => new ArrivingCopy().write(joined([bytes, Uint8Array.of(0)]))).toThrow(malformed('more than one'));
+    const copy = new ArrivingCopy();
+    copy.write(bytes);
+    expect(() => copy.write(Uint8Array.of(0))).toThrow(malformed('more than one'));
+  });
+
+  test('fails the state machine that waits for a dropped copy, instead of ending its pieces', async () => {
+    const copy = new ArrivingCopy();
+    copy.write(encode(PIECES).subarray(0, 7));
+    const pieces = copy[Symbol.asyncIterator]();
+    expect((await pieces.next()).value).toEqual(PIECES[0]);
+    const waiting = pieces.next();
+    await copy.taken();
+    copy.drop();
+    await expect(waiting).rejects.toEqual(malformed('no end'));
+  });
+});

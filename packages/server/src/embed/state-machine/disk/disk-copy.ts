@@ -1,0 +1,194 @@
+/**
+ * Sends a state on disk to another member as a stream of pieces. The state machine that wrote the pieces reads them
+ * again, each one whole. Two copies of one state may have different bytes, so the stream ends with a digest of all
+ * pieces: parts of two copies are never taken for one.
+ *
+ *   length (4, little-endian), piece ─┐        0 (4), SHA-256 of everything before (32)
+ *   └─────────── repeated ────────────┘
+ */
+import { createHash, type Hash } from 'node:crypto';
+import { assert, isCorruptStore, PolderError, type SnapshotSource } from '@polder/core';
+import { joined } from '../codec/codec.ts';
+import { failed } from '../execution.ts';
+
+const LENGTH_BYTES = 4;
+const DIGEST_BYTES = 32;
+/** Pieces are in memory one at a time. */
+const MAX_PIECE_BYTES = 64 * 1024 * 1024;
+
+export class CopySource implements SnapshotSource {
+  readonly index: number;
+  readonly #pieces: Iterator<Uint8Array>;
+  readonly #hash = createHash('sha256');
+  #unread: Uint8Array[] = [];
+  #isOver = false;
+
+  constructor(index: number, pieces: Iterable<Uint8Array>) {
+    this.index = index;
+    this.#pieces = pieces[Symbol.iterator]();
+    // A generator begins only now, and must fix its moment before the state changes again.
+    this.#next();
+  }
+
+  read(sizeMax: number): Uint8Array {
+    const parts: Uint8Array[] = [];
+    for (let left = sizeMax; left > 0; ) {
+      const first = this.#unread.shift();
+      if (first === undefined) {
+        if (this.#isOver) break;
+        this.#next();
+        continue;
+      }
+      const part = first.subarray(0, left);
+      if (part.length < first.length) this.#unread.unshift(first.subarray(part.length));
+      // Copied, because the state machine may reuse this memory for its next piece.
+      parts.push(new Uint8Array(part));
+      left -= part.length;
+    }
+    return joined(parts);
+  }
+
+  /** Throws `SnapshotFailed`. */
+  #next(): void {
+    let piece: Uint8Array | null;
+    try {
+      do piece = this.#pull();
+      while (piece?.length === 0);
+    } catch (cause) {
+      if (isCorruptStore(cause)) throw cause;
+      const what = `the state machine gave no copy of its state after entry ${this.index}`;
+      throw failed('SnapshotFailed', what, cause, 'Nothing is lost: start again with the state machine corrected');
+    }
+    const length = new Uint8Array(LENGTH_BYTES);
+    new DataView(length.buffer).setUint32(0, piece?.length ?? 0, true);
+    this.#hash.update(length);
+    if (piece !== null) this.#hash.update(piece);
+    this.#isOver = piece === null;
+    this.#unread.push(length, piece ?? this.#hash.digest());
+  }
+
+  #pull(): Uint8Array | null {
+    const { done, value } = this.#pieces.next();
+    if (done === true) return null;
+    if (value.length > MAX_PIECE_BYTES) throw new RangeError(`a piece has at most ${MAX_PIECE_BYTES} bytes`);
+    return value;
+  }
+
+  rest(): Uint8Array {
+    throw new Error('Only members in the simulator are saved, and they have no state on disk.');
+  }
+
+  close(): void {
+    if (!this.#isOver) this.#pieces.return?.();
+    this.#isOver = true;
+    this.#unread = [];
+  }
+}
+
+/** Passes the pieces of a copy to the state machine that restores it. */
+export class ArrivingCopy implements AsyncIterable<Uint8Array> {
+  readonly #hash: Hash = createHash('sha256');
+  /** What has arrived of the next piece. */
+  #parts: Uint8Array[] = [];
+  #partsBytes = 0;
+  /** Size of the next piece; null: its length is still to come. */
+  #pieceBytes: number | null = null;
+  /** The next piece is the digest. */
+  #isLast = false;
+  #pieces: Uint8Array[] = [];
+  #waitingBytes = 0;
+  #isWhole = false;
+  #isEnded = false;
+  #isDropped = false;
+  #changed = Promise.withResolvers<void>();
+
+  /** Whether all pieces and their digest have arrived. */
+  get whole(): boolean {
+    return this.#isWhole;
+  }
+
+  /** Size of the pieces that the state machine has not taken yet. */
+  get waitingBytes(): number {
+    return this.#waitingBytes;
+  }
+
+  /** Throws `MalformedBytes`. */
+  write(bytes: Uint8Array): void {
+    if (this.#isWhole && bytes.length > 0) throw malformed('more than one copy');
+    this.#parts.push(bytes.slice());
+    this.#partsBytes += bytes.length;
+    while (!this.#isWhole && this.#partsBytes >= (this.#pieceBytes ?? LENGTH_BYTES)) this.#advance();
+  }
+
+  #advance(): void {
+    const bytes = this.#take(this.#pieceBytes ?? LENGTH_BYTES);
+    if (this.#pieceBytes === null) {
+      this.#hash.update(bytes);
+      const length = new DataView(bytes.buffer, bytes.byteOffset).getUint32(0, true);
+      if (length > MAX_PIECE_BYTES) throw malformed('a piece that is too long');
+      this.#isLast = length === 0;
+      this.#pieceBytes = this.#isLast ? DIGEST_BYTES : length;
+      return;
+    }
+    this.#pieceBytes = null;
+    if (this.#isLast) return this.#finish(bytes);
+    this.#hash.update(bytes);
+    this.#pieces.push(bytes);
+    this.#waitingBytes += bytes.length;
+    this.#tell();
+  }
+
+  #finish(digest: Uint8Array): void {
+    if (!this.#hash.digest().equals(digest)) throw malformed('parts of different copies');
+    if (this.#partsBytes > 0) throw malformed('more than one copy');
+    this.#isWhole = true;
+  }
+
+  #take(length: number): Uint8Array {
+    const all = joined(this.#parts);
+    const rest = all.subarray(length);
+    this.#parts = rest.length === 0 ? [] : [rest];
+    this.#partsBytes = rest.length;
+    return all.subarray(0, length);
+  }
+
+  /** The state machine gets no end of a copy before this. */
+  end(): void {
+    assert(this.#isWhole, 'a copy ends when it is whole');
+    this.#isEnded = true;
+    this.#tell();
+  }
+
+  /** Lets the state machine fail, because the rest will not come. */
+  drop(): void {
+    this.#isDropped = true;
+    this.#tell();
+  }
+
+  #tell(): void {
+    this.#changed.resolve();
+    this.#changed = Promise.withResolvers<void>();
+  }
+
+  /** Resolves once the state machine has asked for the piece after the last one. */
+  async taken(): Promise<void> {
+    while (this.#waitingBytes > 0 && !this.#isDropped) await this.#changed.promise;
+  }
+
+  async *[Symbol.asyncIterator](): AsyncGenerator<Uint8Array> {
+    for (;;) {
+      const piece = this.#pieces.shift();
+      if (this.#isDropped) throw malformed('no end');
+      if (piece !== undefined) {
+        yield piece;
+        this.#waitingBytes -= piece.length;
+        this.#tell();
+      } else if (this.#isEnded) return;
+      else await this.#changed.promise;
+    }
+  }
+}
+
+function malformed(what: string): PolderError {
+  return new PolderError('MalformedBytes', `The copy of a state has ${what}. Use another copy.`);
+}

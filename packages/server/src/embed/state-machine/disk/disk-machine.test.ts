@@ -1,0 +1,123 @@
+/** The paths on which a user's state on disk fails, or a copy from the leader is abandoned. */
+import { readdirSync } from 'node:fs';
+import { type DiskResult, utf8 } from '@polder/core';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { expect, test } from 'vitest';
+import { encodePlain } from '../../sessions/envelope.ts';
+import { jsonCodec } from '../codec/codec.ts';
+import type { DiskStateMachine } from '../state-machine.ts';
+import { CopySource } from './disk-copy.ts';
+import { DiskMachine } from './disk-machine.ts';
+
+type UserMachine = DiskStateMachine<number, number, null>;
+
+const IDLE: UserMachine = {
+  open: () => null,
+  apply: (command) => command,
+  commit: () => undefined,
+  view: () => null,
+  copy: () => [],
+  restore: async () => undefined,
+  close: () => undefined,
+};
+const NO_SPACE = Object.assign(new Error('no space left'), { code: 'ENOSPC' });
+const fail = (): never => {
+  throw NO_SPACE;
+};
+
+/** `run` plays the driver: it begins an operation, waits for the outcome, and settles it. */
+function adapterOf(overrides: Partial<UserMachine>) {
+  const directory = temporaryDirectory();
+  let outcome = Promise.withResolvers<DiskResult>();
+  const machine = new DiskMachine({
+    create: () => ({ ...IDLE, ...overrides }),
+    commands: jsonCodec<number>(),
+    results: jsonCodec<number>(),
+    version: undefined,
+    skips: [],
+    directory,
+    deliver: (_, result) => outcome.resolve(result),
+  });
+  const run = async (begin: () => void): Promise<DiskResult> => {
+    outcome = Promise.withResolvers();
+    begin();
+    const result = await outcome.promise;
+    machine.settle(result.type === 'error' ? 'error' : 'done');
+    return result;
+  };
+  const origin = { member: 1, boot: 1, sequence: 1, acknowledgedThrough: 0 };
+  return {
+    directory,
+    machine,
+    run,
+    open: () => run(() => machine.open(1, 'store-0-0')),
+    applyOne: () => machine.apply({ term: 3, index: 1, origin, command: encodePlain(utf8('7')) }),
+  };
+}
+
+/** One piece, without the end of the copy. */
+const firstPiece = (): Uint8Array => new CopySource(9, [Uint8Array.of(1, 2, 3)]).read(7);
+
+test('a state that cannot be opened fails with RestoreFailed', async () => {
+  expect(await adapterOf({ open: fail }).open()).toMatchObject({ type: 'error', code: 'RestoreFailed' });
+});
+
+test('a commit that throws fails with CommitFailed', async () => {
+  const { machine, open, applyOne } = adapterOf({ commit: fail });
+  await open();
+  applyOne();
+  expect(() => machine.checkpoint(2)).toThrow(expect.objectContaining({ code: 'CommitFailed', cause: NO_SPACE }));
+});
+
+test('entries count as durable only after a sync has succeeded', async () => {
+  let syncs = 0;
+  const { machine, run, open, applyOne } = adapterOf({ sync: async () => (syncs++ === 0 ? fail() : undefined) });
+  await open();
+  applyOne();
+  expect(await run(() => machine.checkpoint(2))).toMatchObject({ type: 'error', code: 'ENOSPC' });
+  expect(machine.durable).toEqual({ index: 0, term: 0 });
+  await run(() => machine.checkpoint(3));
+  expect(machine.durable).toEqual({ index: 1, term: 3 });
+});
+
+test('an abandoned copy fails its restore and is removed, and the old state stays', async () => {
+  const ended = Promise.withResolvers<unknown>();
+  const received: Uint8Array[] = [];
+  const restore: UserMachine['restore'] = async (_, copy) => {
+    try {
+      for await (const piece of copy) received.push(piece);
+      ended.resolve('complete');
+    } catch (error) {
+      ended.resolve(error);
+    }
+  };
+  const { directory, machine, run, open } = adapterOf({ restore });
+  await open();
+  await run(() => machine.stage(2, 'store-9-1'));
+  machine.staging.write(firstPiece());
+  await run(() => machine.flushStage(3));
+  expect([received, machine.stagedBytes]).toEqual([[Uint8Array.of(1, 2, 3)], 0]);
+  machine.discardStage();
+  expect(await ended.promise).toMatchObject({ code: 'MalformedBytes' });
+  await expect.poll(() => readdirSync(directory)).toEqual(['store-0-0']);
+  expect(machine.store).toBe('store-0-0');
+});
+
+test('a restore that fails halfway is reported by the next flush', async () => {
+  const restore: UserMachine['restore'] = async (_, copy) => {
+    for await (const _piece of copy) fail();
+  };
+  const { machine, run, open } = adapterOf({ restore });
+  await open();
+  await run(() => machine.stage(2, 'store-9-1'));
+  machine.staging.write(firstPiece());
+  expect(await run(() => machine.flushStage(3))).toMatchObject({ type: 'error', code: 'ENOSPC' });
+});
+
+test('a flush that begins after the restore has failed reports that failure too', async () => {
+  const { machine, run, open } = adapterOf({ restore: () => Promise.reject(NO_SPACE) });
+  await open();
+  await run(() => machine.stage(2, 'store-9-1'));
+  machine.staging.write(firstPiece());
+  expect(await run(() => machine.flushStage(3))).toMatchObject({ type: 'error', code: 'ENOSPC' });
+});

@@ -1,0 +1,414 @@
+/**
+ * Adapts a user's state machine that keeps its state on disk. Each state has a directory of its own, which the log
+ * names. A leader's copy is restored into another directory, while the old state stays in use.
+ */
+import { existsSync } from 'node:fs';
+import { mkdir, readdir, rename, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import {
+  assert,
+  ByteReader,
+  ByteWriter,
+  type DiskResult,
+  type DurableStateMachine,
+  type Entry,
+  isCorruptStore,
+  PolderError,
+  type RulesVersion,
+  type SnapshotSource,
+  type SnapshotStage,
+} from '@polder/core';
+import { asError } from '../../../base/errors.ts';
+import { syncDirectory } from '../../../storage/disk/sync-directory.ts';
+import { DAMAGED_STORE, isStoreName } from '../../../storage/store-name.ts';
+import { type Applied, Execution, type ExecutionOptions, failed } from '../execution.ts';
+import { type Answered, answerOf, type Query } from '../replicated-machine.ts';
+import type { DiskStateMachine, ValueCodec } from '../state-machine.ts';
+import { ArrivingCopy, CopySource } from './disk-copy.ts';
+
+const NOTHING_LOST = 'Nothing is lost: start again once the cause is removed';
+
+/** A state machine that finds damage in its files, and is then replaced by a copy from the leader. */
+export interface SelfCheckingMachine<Command, Result, View> extends DiskStateMachine<Command, Result, View> {
+  /** Called before `open`, to verify the files. Throws `CorruptStore`, as its other methods may. */
+  load(directory: string): Promise<void>;
+  /** The first evidence of damage. */
+  readonly damage: PolderError | null;
+  /** False while no entry may be applied. */
+  readonly mayApply: boolean;
+  /** Called after `close` when a copy from the leader takes its place, before its directory is deleted. */
+  onReplaced(successor: this): void;
+}
+
+export interface DiskMachineOptions<Command, Result, View>
+  extends Pick<ExecutionOptions<Result>, 'results' | 'version' | 'skips'> {
+  readonly create: () => DiskStateMachine<Command, Result, View>;
+  readonly commands: ValueCodec<Command>;
+  /** Directory of the member, which this process has locked. */
+  readonly directory: string;
+  /** Whether `create` returns a `SelfCheckingMachine`. Default: false. */
+  readonly isSelfChecking?: boolean;
+  /** Receives the outcomes of operations. */
+  readonly deliver: (token: number, result: DiskResult) => void;
+}
+
+interface Position {
+  readonly index: number;
+  readonly term: number;
+}
+
+/** One state in its directory. */
+interface OpenState<Command, Result, View> {
+  readonly name: string;
+  readonly machine: DiskStateMachine<Command, Result, View>;
+  readonly execution: Execution<Result>;
+  /** The last entry that a commit contains. */
+  committed: Position;
+}
+
+interface Staging<Command, Result, View> {
+  readonly name: string;
+  readonly machine: DiskStateMachine<Command, Result, View>;
+  readonly copy: ArrivingCopy;
+  readonly restored: Promise<void>;
+}
+
+export class DiskMachine<Command, Result, View> implements DurableStateMachine<Applied, Query<View>, Answered> {
+  readonly #options: DiskMachineOptions<Command, Result, View>;
+  #opened: OpenState<Command, Result, View> | null = null;
+  #staging: Staging<Command, Result, View> | null = null;
+  #staged: OpenState<Command, Result, View> | null = null;
+  /** Resolves when nothing writes a copy that is not needed any more. */
+  #dropped: Promise<unknown> = Promise.resolve();
+  /** What a successful outcome of the operation in progress changes. */
+  #onDone: (() => void) | null = null;
+  durable: Position = { index: 0, term: 0 };
+  #lastTerm = 0;
+  /** Size of the commands that are applied but not committed. */
+  overlayBytes = 0;
+  /** The operation in progress, or the last one. */
+  #operation: Promise<unknown> = Promise.resolve();
+  /** A machine that is open, but neither in use nor staged yet. */
+  #loading: DiskStateMachine<Command, Result, View> | null = null;
+  /** The directory of the state, also if it could not be opened. */
+  #store = '';
+  /** The version of the rules while there is no state. */
+  #rules: RulesVersion;
+  readonly setAside?: (token: number) => void;
+
+  constructor(options: DiskMachineOptions<Command, Result, View>) {
+    this.#options = options;
+    const run = (): never => {
+      throw new Error('the state is not open');
+    };
+    this.#rules = new Execution<Result>({ ...options, run }).rules;
+    if (options.isSelfChecking === true) this.setAside = (token) => this.#setAside(token);
+  }
+
+  #asSelfChecking(
+    machine?: DiskStateMachine<Command, Result, View>,
+  ): SelfCheckingMachine<Command, Result, View> | undefined {
+    return this.#options.isSelfChecking === true
+      ? (machine as SelfCheckingMachine<Command, Result, View> | undefined)
+      : undefined;
+  }
+
+  get damage(): PolderError | null {
+    return this.#asSelfChecking(this.#opened?.machine)?.damage ?? null;
+  }
+
+  get mayApply(): boolean {
+    return this.#asSelfChecking(this.#opened?.machine)?.mayApply ?? true;
+  }
+
+  // ── the state and its directory ───────────────────────────────────────────────────────────────────────────
+
+  get #state(): OpenState<Command, Result, View> {
+    assert(this.#opened !== null, 'the state is open');
+    return this.#opened;
+  }
+
+  get store(): string {
+    return this.#store;
+  }
+
+  open(token: number, store: string): void {
+    this.#store = store;
+    this.#do(token, async () => {
+      await mkdir(this.#pathOf(store), { recursive: true });
+      const state = await this.#load(store, this.#options.create());
+      return () => {
+        this.#use(state);
+        this.#keepOnly(store);
+      };
+    });
+  }
+
+  /** Throws `RestoreFailed`. */
+  async #load(
+    name: string,
+    machine: DiskStateMachine<Command, Result, View>,
+  ): Promise<OpenState<Command, Result, View>> {
+    const { commands, results, version, skips } = this.#options;
+    const execution = new Execution<Result>({
+      run: (command, context) => machine.apply(commands.decode(command), context),
+      results,
+      version,
+      skips,
+    });
+    try {
+      if (this.#options.isSelfChecking === true) this.#loading = machine;
+      await this.#asSelfChecking(machine)?.load(this.#pathOf(name));
+      const record = machine.open(this.#pathOf(name));
+      this.#loading = machine;
+      if (record === null) return { name, machine, execution, committed: { index: 0, term: 0 } };
+      const reader = new ByteReader(record);
+      const term = reader.varint();
+      execution.adopt(execution.read(reader));
+      return { name, machine, execution, committed: { index: execution.appliedIndex, term } };
+    } catch (cause) {
+      if (cause instanceof PolderError) throw cause;
+      throw failed('RestoreFailed', 'the state machine did not open its state', cause, NOTHING_LOST);
+    }
+  }
+
+  #use(state: OpenState<Command, Result, View>): void {
+    this.#opened = state;
+    this.#loading = null;
+    this.#store = state.name;
+    this.#rules = state.execution.rules;
+    this.durable = state.committed;
+    this.#lastTerm = state.committed.term;
+    this.overlayBytes = 0;
+  }
+
+  /** Keeps the damaged files for an examination, in place of earlier ones. */
+  #setAside(token: number): void {
+    for (const machine of [this.#opened?.machine, this.#loading]) machine?.close();
+    this.#opened = null;
+    this.#loading = null;
+    this.durable = { index: 0, term: 0 };
+    this.overlayBytes = 0;
+    this.#do(token, async () => {
+      await rm(this.#pathOf(DAMAGED_STORE), { recursive: true, force: true });
+      if (existsSync(this.#pathOf(this.#store))) await rename(this.#pathOf(this.#store), this.#pathOf(DAMAGED_STORE));
+      await syncDirectory(this.#options.directory);
+      return () => undefined;
+    });
+  }
+
+  #pathOf(store: string): string {
+    return join(this.#options.directory, store);
+  }
+
+  #keepOnly(store: string): void {
+    const remove = async (): Promise<void> => {
+      await this.#dropped;
+      const names = await readdir(this.#options.directory);
+      const others = names.filter((name) => isStoreName(name) && name !== store && name !== this.#staging?.name);
+      for (const name of others) await rm(this.#pathOf(name), { recursive: true, force: true });
+    };
+    // If this fails, the space stays in use until the next start, which removes the directory again.
+    remove().catch(() => undefined);
+  }
+
+  /** Stores everything applied so far. It may not survive a loss of power yet. Throws `CommitFailed`. */
+  commit(): void {
+    const { machine, execution, committed } = this.#state;
+    if (execution.appliedIndex === committed.index) return;
+    const writer = new ByteWriter();
+    writer.varint(this.#lastTerm);
+    execution.save(writer);
+    try {
+      machine.commit(writer.finish());
+    } catch (cause) {
+      if (isCorruptStore(cause)) throw cause;
+      const what = `the state machine did not commit its state after entry ${execution.appliedIndex}`;
+      throw failed('CommitFailed', what, cause, NOTHING_LOST);
+    }
+    this.#state.committed = { index: execution.appliedIndex, term: this.#lastTerm };
+    this.overlayBytes = 0;
+  }
+
+  checkpoint(token: number): void {
+    this.commit();
+    const { machine, committed } = this.#state;
+    this.#do(token, async () => {
+      await machine.sync?.();
+      return () => {
+        this.durable = committed;
+      };
+    });
+  }
+
+  settle(outcome: 'done' | 'error'): void {
+    const onDone = this.#onDone;
+    this.#onDone = null;
+    if (outcome === 'done') onDone?.();
+  }
+
+  /** Does something for the driver, which waits for the outcome. */
+  #do(token: number, work: () => Promise<() => void>): void {
+    const finish = async (): Promise<DiskResult> => {
+      try {
+        this.#onDone = await work();
+        return { type: 'done' };
+      } catch (error) {
+        const { message, code = 'DiskError' } = asError(error) as Error & { code?: string };
+        return { type: 'error', code, message };
+      }
+    };
+    this.#operation = finish().then((result) => this.#options.deliver(token, result));
+  }
+
+  // ── a copy from the leader ────────────────────────────────────────────────────────────────────────────────
+
+  stage(token: number, store: string): void {
+    this.#do(token, async () => {
+      await this.#dropped;
+      const path = this.#pathOf(store);
+      await rm(path, { recursive: true, force: true });
+      await mkdir(path);
+      const [machine, copy] = [this.#options.create(), new ArrivingCopy()];
+      const restored = machine.restore(path, copy);
+      // A failure is reported by the operation that waits for the restored state.
+      restored.catch(() => copy.drop());
+      return () => {
+        this.#staging = { name: store, machine, copy, restored };
+      };
+    });
+  }
+
+  get #arriving(): Staging<Command, Result, View> {
+    assert(this.#staging !== null, 'a copy is arriving');
+    return this.#staging;
+  }
+
+  get staging(): Pick<SnapshotStage, 'write' | 'whole'> {
+    return this.#arriving.copy;
+  }
+
+  get stagedBytes(): number {
+    return this.#staging?.copy.waitingBytes ?? 0;
+  }
+
+  flushStage(token: number): void {
+    const { copy, restored } = this.#arriving;
+    this.#do(token, async () => {
+      // `restored` comes first: after its failure both have settled, and the first one wins the race.
+      await Promise.race([restored, copy.taken()]);
+      return () => undefined;
+    });
+  }
+
+  finishStage(token: number): void {
+    const { name, machine, copy, restored } = this.#arriving;
+    copy.end();
+    this.#do(token, async () => {
+      await restored;
+      const state = await this.#load(name, machine);
+      assert(name.startsWith(`store-${state.committed.index}-`), 'a copy holds the state that its name says');
+      return () => {
+        this.#staged = state;
+        this.#loading = null;
+        this.#staging = null;
+      };
+    });
+  }
+
+  discardStage(): void {
+    this.#dropCopy();
+    this.#keepOnly(this.store);
+  }
+
+  #dropCopy(): void {
+    if (this.#staging !== null) {
+      this.#staging.copy.drop();
+      this.#dropped = this.#staging.restored.catch(() => undefined);
+    }
+    this.#staged?.machine.close();
+    this.#staging = null;
+    this.#staged = null;
+  }
+
+  adopt(): void {
+    const staged = this.#staged;
+    assert(staged !== null && staged.committed.index > this.appliedIndex(), 'a copy never takes the state back');
+    this.#opened?.machine.close();
+    const successor = this.#asSelfChecking(staged.machine);
+    if (successor !== undefined) this.#asSelfChecking(this.#opened?.machine)?.onReplaced(successor);
+    this.#use(staged);
+    this.#staged = null;
+    this.#keepOnly(staged.name);
+  }
+
+  // ── the state machine ─────────────────────────────────────────────────────────────────────────────────────
+
+  get rules(): Pick<RulesVersion, 'first' | 'agreed' | 'supported'> {
+    return this.#rules;
+  }
+
+  appliedIndex(): number {
+    return this.#opened?.execution.appliedIndex ?? 0;
+  }
+
+  apply(entry: Entry): Applied | null {
+    this.#lastTerm = entry.term;
+    this.overlayBytes += entry.command.length;
+    const { agreed } = this.#rules;
+    const applied = this.#state.execution.apply(entry);
+    // A state machine may store the state of a new version elsewhere, so no commit spans two versions.
+    if (this.#rules.agreed !== agreed) this.commit();
+    return applied;
+  }
+
+  query(query: Query<View>): Answered {
+    return answerOf(() => this.#state.machine.view(), query);
+  }
+
+  /** The user's state machine. A copy from the leader replaces it by another one. */
+  get machine(): DiskStateMachine<Command, Result, View> {
+    return this.#state.machine;
+  }
+
+  contains(member: number, boot: number, sequence: number): boolean {
+    return this.#opened?.execution.contains(member, boot, sequence) ?? false;
+  }
+
+  configuration(): Uint8Array {
+    return this.#opened?.execution.configuration ?? new Uint8Array(0);
+  }
+
+  openSnapshot(): SnapshotSource {
+    this.commit();
+    return new CopySource(this.appliedIndex(), this.#state.machine.copy());
+  }
+
+  async close(): Promise<void> {
+    this.#dropCopy();
+    await Promise.all([this.#dropped, this.#operation]);
+    for (const machine of [this.#opened?.machine, this.#loading]) machine?.close();
+  }
+
+  // ── only for states in memory, and for the simulator ──────────────────────────────────────────────────────
+
+  stageSnapshot(): SnapshotStage {
+    throw new Error('A state on disk is restored into a directory.');
+  }
+
+  save(): void {
+    throw new Error('Only members in the simulator are saved, and they have no state on disk.');
+  }
+
+  load(): void {
+    this.save();
+  }
+
+  saveProcess(): void {
+    this.save();
+  }
+
+  loadProcess(): void {
+    this.save();
+  }
+}

@@ -1,0 +1,152 @@
+/** A state machine whose state is a file with one JSON line for each commit. */
+import { appendFileSync, existsSync, readdirSync, readFileSync, truncateSync } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { setImmediate } from 'node:timers/promises';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { LocalNetwork } from '../../../host/local-network.ts';
+import type { MemberEnvironment } from '../../../host/options.ts';
+import { restoreReplicated } from '../backup.ts';
+import type { Replicated } from '../replicated.ts';
+import type { DiskStateMachine } from '../state-machine.ts';
+import { startReplicatedOnDisk } from './replicated-on-disk.ts';
+
+class Words implements DiskStateMachine<string, number, readonly string[]> {
+  #file = '';
+  #words: string[] = [];
+  #committed = 0;
+
+  open(directory: string): Uint8Array | null {
+    this.#file = join(directory, 'words');
+    if (!existsSync(this.#file)) return null;
+    const lines = readFileSync(this.#file, 'utf8').trimEnd().split('\n');
+    const commits = lines.map((line) => JSON.parse(line) as { words: string[]; record: string });
+    this.#words = commits.flatMap(({ words }) => words);
+    this.#committed = this.#words.length;
+    return Buffer.from(commits.at(-1)?.record ?? '', 'base64');
+  }
+
+  apply(word: string): number {
+    return this.#words.push(word);
+  }
+
+  commit(record: Uint8Array): void {
+    const words = this.#words.slice(this.#committed);
+    appendFileSync(this.#file, `${JSON.stringify({ words, record: Buffer.from(record).toString('base64') })}\n`);
+    this.#committed = this.#words.length;
+  }
+
+  view(): readonly string[] {
+    return this.#words;
+  }
+
+  *copy(): Iterable<Uint8Array> {
+    const bytes = readFileSync(this.#file);
+    for (let at = 0; at < bytes.length; at += 1_000) yield bytes.subarray(at, at + 1_000);
+  }
+
+  async restore(directory: string, copy: AsyncIterable<Uint8Array>): Promise<void> {
+    const pieces: Uint8Array[] = [];
+    for await (const piece of copy) pieces.push(piece);
+    await writeFile(join(directory, 'words'), Buffer.concat(pieces));
+  }
+
+  close(): void {}
+}
+
+let directory = '';
+let running: Replicated<string, number, readonly string[]>[] = [];
+const network = new LocalNetwork();
+const members = ['a', 'b', 'c'].map((name, at) => ({ name, id: at + 1 }));
+/** Short logs, so that a member that was away needs a copy. */
+const SHORT_LOG = { snapshotEntries: 10, trailingEntries: 1, checkpoints: { checkpointUs: 10_000 } };
+
+async function start(
+  name: string,
+  sizes: MemberEnvironment['sizes'] = SHORT_LOG,
+  more = {},
+): Promise<Replicated<string, number, readonly string[]>> {
+  const options = {
+    name,
+    members,
+    network,
+    dataDirectory: join(directory, name),
+    stateMachine: () => new Words(),
+    ...more,
+  };
+  const member = await startReplicatedOnDisk(options, { sizes });
+  running.push(member);
+  return member;
+}
+
+beforeEach(() => {
+  directory = temporaryDirectory();
+  running = [];
+});
+
+afterEach(async () => {
+  await Promise.all(running.map((member) => member.close({ handOver: false })));
+});
+
+it('continues from its last commit, and applies the rest of the log again', async () => {
+  // The whole log stays, so commits may be lost.
+  const startAll = () =>
+    Promise.all(['a', 'b', 'c'].map((name) => start(name, { checkpoints: SHORT_LOG.checkpoints })));
+  const [a, b, c] = await startAll();
+  for (let each = 0; each < 30; each++) await a?.propose(`word ${each}`);
+  await Promise.all([a, b, c].map((member) => member?.close({ handOver: false })));
+  // As after a crash in which the last commits were not on disk yet.
+  const store = join(directory, 'a', readdirSync(join(directory, 'a')).find((name) => name.startsWith('store-')) ?? '');
+  const file = join(store, 'words');
+  const lines = readFileSync(file, 'utf8').split('\n');
+  truncateSync(file, lines.slice(0, -2).join('\n').length + 1);
+
+  const [again] = await startAll();
+  expect(await again?.read((words) => words.length)).toBe(30);
+  expect(again?.readLocal((words) => new Set(words).size)).toBe(30);
+});
+
+it('sends a copy to a member that was away for longer than the log reaches', async () => {
+  const [a, , c] = await Promise.all(['a', 'b', 'c'].map((name) => start(name)));
+  await a?.propose('first');
+  await c?.close({ handOver: false });
+  for (let each = 0; each < 200; each++) {
+    await a?.propose(`word ${each} ${'x'.repeat(500)}`);
+    await setImmediate();
+  }
+  const again = await start('c');
+  await a?.propose('last');
+  await expect.poll(() => again.readLocal((words) => words.length)).toBe(202);
+  expect(again.readLocal((words) => words)).toEqual(a?.readLocal((words) => words));
+});
+
+it('begins a new cluster with a backup', async () => {
+  const a = await start('a', SHORT_LOG, { members: members.slice(0, 1) });
+  for (const word of ['one', 'two', 'three']) await a.propose(word);
+  await a.backup(join(directory, 'backup'));
+  const options = { file: join(directory, 'backup'), dataDirectory: join(directory, 'b'), name: 'b' };
+  await restoreReplicated({ ...options, stateMachine: () => new Words() });
+  const b = await start('b', SHORT_LOG, { members: members.slice(1, 2), network: new LocalNetwork() });
+  expect(await b.propose('four')).toBe(4);
+  expect(b.readLocal((words) => words)).toEqual(['one', 'two', 'three', 'four']);
+});
+
+it('refuses a directory that a state machine in memory has used', async () => {
+  const { startReplicated } = await import('../replicated.ts');
+  const dataDirectory = join(directory, 'alone');
+  const inMemory = { apply: (add: string) => add.length, snapshot: () => 1, restore: () => undefined, view: () => 1 };
+  const before = await startReplicated(
+    { dataDirectory, stateMachine: () => inMemory },
+    { sizes: { snapshotEntries: 2 } },
+  );
+  // The log must name a snapshot. A snapshot's file appears earlier than that, so this waits until the second one begins.
+  const snapshots = new Set<string>();
+  while (snapshots.size < 2) {
+    for (const name of readdirSync(dataDirectory)) if (/^snapshot-\d+$/.test(name)) snapshots.add(name);
+    await before.propose('word');
+  }
+  await before.close();
+  const after = startReplicatedOnDisk({ dataDirectory, stateMachine: () => new Words() });
+  await expect(after).rejects.toMatchObject({ code: 'WrongStorage' });
+});

@@ -1,0 +1,84 @@
+/** Starts a member that replicates a user's own state machine, which keeps its state on disk. */
+
+import { PolderError, protocolOf } from '@polder/core';
+import { Host } from '../../../host/host.ts';
+import type { Place } from '../../../host/hosted.ts';
+import { type EmbeddedOptions, type MemberEnvironment, type Placement, resolveOptions } from '../../../host/options.ts';
+import { machineKind } from '../../../storage/disk/state-kind.ts';
+import { jsonCodec, ownBytes } from '../codec/codec.ts';
+import { encodeCommand } from '../commands.ts';
+import type { Applied } from '../execution.ts';
+import { checkedFactory } from '../machine-factory.ts';
+import { type MachineOptions, REFUSED, REPLICATED_OPTIONS, Replicated, withSnapshots } from '../replicated.ts';
+import type { Answered, Query } from '../replicated-machine.ts';
+import type { CodecsOption, DiskStateMachine, NotAsync } from '../state-machine.ts';
+import { DiskMachine } from './disk-machine.ts';
+
+export type OnDiskOptions<Command, Result, View> = EmbeddedOptions &
+  Placement &
+  CodecsOption<Command, Result, null> &
+  MachineOptions<Command> & {
+    /** Directory for the log and the state. */
+    readonly dataDirectory: string;
+    /** Creates a state machine, which then opens a directory. */
+    readonly stateMachine: () => DiskStateMachine<Command, Result, View> &
+      NotAsync<NoInfer<Result>, 'apply must not be asynchronous'>;
+  };
+
+const { compareStatesMs: _, verifyDeterminism: __, ...OPTIONS } = REPLICATED_OPTIONS;
+
+export interface HostedOnDisk<Command, Result, View> {
+  readonly host: Host<Applied, Query<View>, Answered, DiskMachine<Command, Result, View>>;
+  readonly member: Replicated<Command, Result, View>;
+  /** Lets the driver look at the machine's `damage` and `mayApply` again. */
+  readonly wake: () => void;
+}
+
+/** Starts the member without opening it for callers. `begin` of the host does that. */
+export async function hostOnDisk<Command, Result, View>(
+  options: OnDiskOptions<Command, Result, View>,
+  environment: MemberEnvironment = {},
+  { isSelfChecking = false } = {},
+): Promise<HostedOnDisk<Command, Result, View>> {
+  const resolved = resolveOptions(options, { ...OPTIONS, ...REFUSED }, 'stateMachine', 'dataDirectory');
+  if (protocolOf(options.consensus).signs) {
+    const message = 'A state on disk needs consensus "raft" or "paxos". The member was not started.';
+    throw new PolderError('InvalidOptions', message);
+  }
+  const { codecs = {}, version, skipEntries: skips = [] } = options;
+  const create = checkedFactory(options.stateMachine, 'open', 'apply', 'commit');
+  const commands = ownBytes(codecs.command) ?? jsonCodec<Command>();
+  const results = ownBytes(codecs.result) ?? jsonCodec<Result>();
+  let wake = (): void => undefined;
+  const hosted = (place: Place) => {
+    if (place === null) throw new Error('a member with a data directory has a place for its state');
+    const { directory, deliver } = place;
+    wake = place.onDamage;
+    const machine = new DiskMachine({ create, commands, results, version, skips, directory, deliver, isSelfChecking });
+    return { machine, durable: machine, revision: () => machine.appliedIndex(), close: () => machine.close() };
+  };
+  const host = await Host.start<Applied, Query<View>, Answered, DiskMachine<Command, Result, View>>(
+    { ...resolved, state: machineKind(options.stateName), skips },
+    hosted,
+    withSnapshots(options, environment),
+  );
+  const rules = { codec: codecs.command, check: options.check, isRead: true };
+  const member = new Replicated<Command, Result, View>(host, {
+    encode: (command) => encodeCommand(command, rules),
+    decode: (result) => results.decode(result),
+  });
+  return { host, member, wake };
+}
+
+/**
+ * Like `startReplicated`, for a state machine that keeps its state in files. So the state may exceed the memory, and a
+ * start takes no longer for a large one.
+ */
+export async function startReplicatedOnDisk<Command, Result, View>(
+  options: OnDiskOptions<Command, Result, View>,
+  environment: MemberEnvironment = {},
+): Promise<Replicated<Command, Result, View>> {
+  const { host, member } = await hostOnDisk(options, environment);
+  await host.begin();
+  return member;
+}

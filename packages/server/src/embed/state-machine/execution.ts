@@ -1,0 +1,224 @@
+/**
+ * Executes log entries for a user's state machine, so that each proposal and each command of a session has its effect
+ * once. What it must remember for that is called the record. It belongs to the state, and is stored with it.
+ */
+import {
+  assert,
+  type ByteReader,
+  type ByteWriter,
+  crc32c,
+  type Entry,
+  PolderError,
+  RulesVersion,
+  readFormat,
+  SessionTable,
+  writeFormat,
+} from '@polder/core';
+import { decodeEnvelope, type Envelope } from '../sessions/envelope.ts';
+import { isSameProcess, type Origin, SessionRecords, type Verdict } from '../sessions/session-records.ts';
+import { type Constant, isConstant } from './codec/codec.ts';
+import type { ApplyContext, ValueCodec } from './state-machine.ts';
+
+const FORMAT = 1;
+/**
+ * Stands for the first release, whose sessions do not record their holders. The user's versions count from 0. A cluster
+ * agrees on one of them when it has no member of the first release.
+ */
+const FIRST_RELEASE = -1;
+/** Errors that do not blame the state machine. */
+const OWN_ERRORS = ['NotDeterministic', 'DiskFull', 'CorruptStore'];
+
+export type Applied =
+  /** A result that cannot change, so it is not encoded. */
+  | { readonly type: 'constant'; readonly result: Constant }
+  /**
+   * The result is encoded, because it may be a part of the state, which changes later. `repeats`: an earlier attempt
+   * had executed the command, and in which process.
+   */
+  | { readonly type: 'result'; readonly result: Uint8Array; readonly repeats?: 'this process' | 'another' }
+  /** A session was opened or ended. */
+  | { readonly type: 'done' }
+  /** The command was executed before, and its result was too long to keep. */
+  | { readonly type: 'forgotten'; readonly repeats: 'this process' | 'another' }
+  | Extract<Verdict, { type: 'ended' | 'overtaken' | 'misused' }>;
+
+export interface ExecutionOptions<Result> {
+  /** Executes a command. */
+  readonly run: (command: Uint8Array, context: ApplyContext) => Result;
+  readonly results: ValueCodec<Result>;
+  /** The newest version of the state machine that this program supports. Default: 0. */
+  readonly version?: number | undefined;
+  /** Indexes of entries whose commands are skipped. It must be the same at every member. */
+  readonly skips?: readonly number[] | undefined;
+}
+
+/** Everything that a state contains besides the user's. */
+export interface ExecutionRecord {
+  readonly version: number;
+  readonly appliedIndex: number;
+  readonly configuration: Uint8Array<ArrayBuffer>;
+  readonly proposals: SessionTable;
+  readonly sessions: SessionRecords;
+}
+
+export class Execution<Result> {
+  readonly #options: ExecutionOptions<Result>;
+  #appliedIndex = 0;
+  #configuration = new Uint8Array(0);
+  #proposals = new SessionTable();
+  #sessions = new SessionRecords();
+  readonly rules: RulesVersion;
+
+  constructor(options: ExecutionOptions<Result>) {
+    this.#options = options;
+    this.rules = new RulesVersion(options.version ?? 0, FIRST_RELEASE);
+  }
+
+  get appliedIndex(): number {
+    return this.#appliedIndex;
+  }
+
+  get configuration(): Uint8Array {
+    return this.#configuration;
+  }
+
+  /** The version on which the cluster has agreed, as the state machine sees it. */
+  get version(): number {
+    return Math.max(0, this.rules.agreed);
+  }
+
+  contains(member: number, boot: number, sequence: number): boolean {
+    return this.#proposals.contains(member, boot, sequence);
+  }
+
+  apply(entry: Entry): Applied | null {
+    assert(entry.index === this.#appliedIndex + 1, 'entries are applied in index order, each once');
+    this.#appliedIndex = entry.index;
+    if (entry.origin === null) {
+      if (entry.command.length > 0) this.#configuration = entry.command.slice();
+      return null;
+    }
+    if (!this.#proposals.admit(entry.origin) || this.rules.raise(entry.command)) return null;
+    const { index, term } = entry;
+    if (this.#options.skips?.includes(index) === true) return null;
+    const context = { index, term, version: this.version };
+    return this.#execute(decodeEnvelope(entry.command), context, entry.origin);
+  }
+
+  get #knowsHolders(): boolean {
+    return this.rules.agreed > FIRST_RELEASE;
+  }
+
+  #execute(envelope: Envelope, context: ApplyContext, by: Origin): Applied {
+    switch (envelope.type) {
+      case 'plain':
+        return this.#run(envelope.command, context, this.#keep);
+      case 'once':
+        return this.#once(envelope, context, by);
+      case 'open':
+        this.#sessions.open(context.index);
+        return { type: 'done' };
+      case 'end': {
+        const { session, settled } = envelope;
+        const isKept = this.#knowsHolders && settled !== undefined && this.#sessions.isContinued(session, settled, by);
+        if (!isKept) this.#sessions.end(session);
+        return { type: 'done' };
+      }
+    }
+  }
+
+  #once(envelope: Extract<Envelope, { type: 'once' }>, context: ApplyContext, by: Origin): Applied {
+    const { session, sequence, command } = envelope;
+    const checksum = crc32c(command);
+    const verdict = this.#sessions.judge(session, sequence, checksum);
+    switch (verdict.type) {
+      case 'new': {
+        const result = this.#run(command, context, this.#encode);
+        const { member, boot } = by;
+        const done = { sequence, checksum, by: { member, boot }, isByState: this.#knowsHolders };
+        this.#sessions.keep(session, done, result);
+        return { type: 'result', result };
+      }
+      case 'repeat':
+        return repeated(verdict, by);
+      case 'ended':
+      case 'overtaken':
+      case 'misused':
+        return verdict;
+    }
+  }
+
+  /**
+   * Throws `ApplyFailed` or `NotDeterministic`. The member must stop, because it cannot know what the others did with
+   * the command.
+   */
+  #run<Kept>(bytes: Uint8Array, context: ApplyContext, keep: (result: Result) => Kept): Kept {
+    try {
+      const result = this.#options.run(bytes, context);
+      if (isThenable(result)) throw new TypeError('apply returned a promise: it must not be asynchronous');
+      return keep(result);
+    } catch (cause) {
+      if (cause instanceof PolderError && OWN_ERRORS.includes(cause.code)) throw cause;
+      const what = `the state machine threw at entry ${context.index}`;
+      const corrected = 'with the state machine corrected they restart and apply it again';
+      const then = `Every member stops there; ${corrected}, or leave it out with skipEntries: [${context.index}] at all of them`;
+      throw failed('ApplyFailed', what, cause, then);
+    }
+  }
+
+  readonly #keep = (result: Result): Applied =>
+    isConstant(this.#options.results, result)
+      ? { type: 'constant', result }
+      : { type: 'result', result: this.#encode(result) };
+
+  /** Copies the bytes, because the codec may return the ones that it got. */
+  readonly #encode = (result: Result): Uint8Array => new Uint8Array(this.#options.results.encode(result));
+
+  save(writer: ByteWriter): void {
+    writeFormat(writer, FORMAT, this.rules.agreed - FIRST_RELEASE);
+    writer.varint(this.#appliedIndex);
+    writer.bytes(this.#configuration);
+    this.#proposals.save(writer);
+    this.#sessions.save(writer, this.#knowsHolders);
+  }
+
+  /** Changes nothing. Throws `MalformedBytes`, or `UnsupportedRules` if a newer program wrote the record. */
+  read(reader: ByteReader): ExecutionRecord {
+    const format = readFormat(reader, FORMAT);
+    if (format === null) {
+      throw new PolderError('MalformedBytes', 'the snapshot is of a format that this version does not know');
+    }
+    const version = format + FIRST_RELEASE;
+    this.rules.check(version);
+    const appliedIndex = reader.varint();
+    const configuration = new Uint8Array(reader.bytes());
+    const [proposals, sessions] = [new SessionTable(), new SessionRecords()];
+    proposals.load(reader);
+    sessions.load(reader, version > FIRST_RELEASE);
+    return { version, appliedIndex, configuration, proposals, sessions };
+  }
+
+  adopt({ version, appliedIndex, configuration, proposals, sessions }: ExecutionRecord): void {
+    this.rules.adopt(version);
+    this.#appliedIndex = appliedIndex;
+    this.#configuration = configuration;
+    this.#proposals = proposals;
+    this.#sessions = sessions;
+  }
+}
+
+function repeated({ result, by: first }: Extract<Verdict, { type: 'repeat' }>, by: Origin): Applied {
+  const repeats = isSameProcess(first, by) ? 'this process' : 'another';
+  return result === null ? { type: 'forgotten', repeats } : { type: 'result', result, repeats };
+}
+
+/** Describes an error in the user's code. */
+export function failed(code: string, what: string, cause: unknown, then: string): PolderError {
+  return new PolderError(code, `${what}: ${cause instanceof Error ? cause.message : String(cause)}. ${then}`, {
+    cause,
+  });
+}
+
+export function isThenable(value: unknown): boolean {
+  return typeof value === 'object' && value !== null && typeof (value as { then?: unknown }).then === 'function';
+}

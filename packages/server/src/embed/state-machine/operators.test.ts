@@ -1,0 +1,112 @@
+/** What the operators of an embedded member see and set. */
+import { readdirSync } from 'node:fs';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { expect, it, onTestFinished } from 'vitest';
+import { LocalNetwork } from '../../host/local-network.ts';
+import { type ReplicatedOptions, startReplicated } from './replicated.ts';
+
+async function startLengths(options: Partial<ReplicatedOptions<string, number, number, number>> = {}) {
+  let total = 0;
+  const stateMachine = () => ({
+    apply: (text: string) => {
+      total += text.length;
+      return total;
+    },
+    snapshot: () => total,
+    restore: (state: number) => {
+      total = state;
+    },
+    view: () => total,
+  });
+  const member = await startReplicated<string, number, number, number>({ ...options, stateMachine } as never);
+  onTestFinished(() => member.close());
+  return member;
+}
+
+it('a member has metrics without a port', async () => {
+  const member = await startLengths();
+  await member.propose('text');
+  const metrics = member.metrics();
+  expect(metrics).toMatch(/^polder_has_leader 1$/m);
+  expect(metrics).toMatch(new RegExp(`^polder_applied_index ${member.status().appliedIndex}$`, 'm'));
+  expect(metrics).toMatch(/^polder_request_seconds_count\{kind="proposal"\} 1$/m);
+});
+
+it.each(['raft', 'paxos'] as const)(
+  'a leader of %s tells how far each peer lags, and a member that is alone how old its state is',
+  async (consensus) => {
+    const members = ['a', 'b', 'c'].map((name, at) => ({ name, id: at + 1 }));
+    const cluster = {
+      members,
+      consensus,
+      network: new LocalNetwork(),
+      timing: { electionTimeoutUs: 500_000, heartbeatUs: 50_000 },
+    };
+    const all = await Promise.all(members.map(({ name }) => startLengths({ ...cluster, name })));
+    await all[0]?.propose('text');
+    const leader = all.find((member) => member.status().role === 'leader') as (typeof all)[0];
+    const [lost, other] = all.filter((member) => member !== leader) as [typeof leader, typeof leader];
+    const lags = () => Object.fromEntries(leader.health().peers.map(({ name, lagEntries }) => [name, lagEntries]));
+    await expect.poll(lags).toEqual({ [lost.name]: 0, [other.name]: 0 });
+    await lost.close();
+    for (let count = 0; count < 3; count++) await leader.propose('text');
+    expect(lags()).toEqual({ [lost.name]: 3, [other.name]: 0 });
+    expect(leader.metrics()).toContain(`polder_peer_lag_entries{peer="${lost.name}"} 3`);
+    expect(other.health()).toMatchObject({ hasLeader: true, peers: [], localReadAgeMs: null });
+
+    await expect.poll(() => other.metrics()).toMatch(/^polder_local_read_age_seconds /m);
+    await leader.close({ handOver: false });
+    const aloneAtMs = performance.now();
+    await expect.poll(() => other.health().hasLeader).toBe(false);
+    const aloneMs = performance.now() - aloneAtMs;
+    expect(other.health().localReadAgeMs).toBeGreaterThan(aloneMs);
+  },
+);
+
+it('a member logs to the logger of its program', async () => {
+  const lines: string[] = [];
+  const member = await startLengths({ logTo: { write: (line: string) => lines.push(line) } });
+  await member.close();
+  expect(lines.map((line) => (JSON.parse(line) as { msg: string }).msg)).toContain('stopped');
+});
+
+it('commands for which there is no room are refused, or wait for it', async () => {
+  const member = await startLengths();
+  const propose = (options = {}) =>
+    Promise.allSettled(Array.from({ length: 90 }, () => member.propose('x'.repeat(1_000_000), options)));
+  const refused = (await propose()).filter(({ status }) => status === 'rejected');
+  // On a busy machine, commands that were accepted may also time out.
+  expect(refused).toContainEqual({
+    status: 'rejected',
+    reason: expect.objectContaining({ code: 'TooManyRequests', outcome: 'notApplied' }),
+  });
+  const waited = (await propose({ waitForRoom: true, timeoutMs: 120_000 })).map((each) =>
+    each.status === 'rejected' ? each.reason.code : 'done',
+  );
+  expect(waited).toContain('done');
+  expect(waited).not.toContain('TooManyRequests');
+});
+
+it('the state is saved as often as the options say', async () => {
+  const dataDirectory = temporaryDirectory();
+  const member = await startLengths({ dataDirectory, snapshots: { everyEntries: 10 } });
+  for (let count = 0; count < 12; count++) await member.propose('text');
+  await expect.poll(() => readdirSync(dataDirectory).some((name) => /^snapshot-\d+$/.test(name))).toBe(true);
+  await expect.poll(() => member.health().snapshotIndex).toBeGreaterThanOrEqual(10);
+  const { logBytes, snapshotBytes, snapshotAtMs } = member.health();
+  expect(Math.min(logBytes, snapshotBytes, snapshotAtMs ?? 0)).toBeGreaterThan(0);
+});
+
+it('the state is saved on demand, and the log before it goes', async () => {
+  const dataDirectory = temporaryDirectory();
+  const member = await startLengths({ dataDirectory, snapshots: { keepEntries: 0 } });
+  for (let round = 0; round < 2; round++) {
+    await member.propose('text');
+    const { appliedIndex: index } = member.status();
+    await Promise.all([member.snapshot(), member.snapshot()]);
+    const { snapshotIndex, logEntries } = member.health();
+    expect(snapshotIndex).toBeGreaterThanOrEqual(index);
+    expect(readdirSync(dataDirectory)).toContain(`snapshot-${String(snapshotIndex).padStart(16, '0')}`);
+    expect(logEntries).toBe(member.status().lastIndex - snapshotIndex);
+  }
+});

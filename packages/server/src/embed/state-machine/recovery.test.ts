@@ -1,0 +1,113 @@
+/** What operators do when machines are lost with their disks: they go on with a survivor, or with a backup. */
+import { join } from 'node:path';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { LocalNetwork } from '../../host/local-network.ts';
+import { restoreReplicated } from './backup.ts';
+import { type Replicated, startReplicated } from './replicated.ts';
+
+type Total = Replicated<number, number, number>;
+
+const QUICK = { electionTimeoutUs: 150_000, heartbeatUs: 15_000 };
+const members = ['a', 'b', 'c'].map((name, at) => ({ name, id: at + 1 }));
+let directory = '';
+let network: LocalNetwork;
+let running: Total[] = [];
+
+async function start(name: string, more = {}): Promise<Total> {
+  let total = 0;
+  const stateMachine = () => ({
+    apply: (add: number) => {
+      total += add;
+      return total;
+    },
+    snapshot: () => total,
+    restore: (state: number) => {
+      total = state;
+    },
+    view: () => total,
+  });
+  const options = {
+    name,
+    members,
+    network,
+    timing: QUICK,
+    dataDirectory: join(directory, name),
+    stateMachine,
+    ...more,
+  };
+  const member = await startReplicated<number, number, number, number>(options);
+  running.push(member);
+  return member;
+}
+
+async function stop(...stopped: (Total | undefined)[]): Promise<void> {
+  await Promise.all(stopped.map((member) => member?.close({ handOver: false })));
+}
+
+beforeEach(() => {
+  directory = temporaryDirectory();
+  network = new LocalNetwork();
+  running = [];
+});
+
+afterEach(async () => {
+  await stop(...running);
+});
+
+it('a member goes on alone with everything in its log, and grows again', async () => {
+  const all = await Promise.all(['a', 'b', 'c'].map((name) => start(name)));
+  for (let add = 1; add <= 100; add++) await all[0]?.propose(add);
+  await stop(...all);
+  const survivor = await start('a', { recover: true });
+  expect(survivor.readLocal((total) => total)).toBe(5_050);
+  expect(survivor.membership.list().map(({ name }) => name)).toEqual(['a']);
+
+  const joining = await start('d', { members: [{ name: 'd', id: 4 }], join: true });
+  await survivor.membership.add({ name: 'd' });
+  await survivor.membership.promote('d');
+  expect(await joining.propose(50)).toBe(5_100);
+  await survivor.close();
+  const again = await start('a', { recover: true });
+  expect(again.membership.list().map(({ name }) => name)).toEqual(['a', 'd']);
+});
+
+it('a new cluster begins with a backup, and knows nothing of the old members', async () => {
+  const all = await Promise.all(['a', 'b', 'c'].map((name) => start(name)));
+  for (let add = 1; add <= 10; add++) await all[add % 3]?.propose(add);
+  const file = join(directory, 'backup');
+  await Promise.all(all.map((member) => member.backup(file)));
+  await all[0]?.propose(1_000);
+  await stop(...all);
+  network = new LocalNetwork();
+  const restored = ['x', 'y', 'z'].map((name, at) => ({ name, id: at + 1 }));
+  await Promise.all(
+    restored.map(({ name }) => restoreReplicated({ file, dataDirectory: join(directory, name), name })),
+  );
+  const [x, y, z] = await Promise.all(restored.map(({ name }) => start(name, { members: restored })));
+  expect(await y?.propose(5)).toBe(60);
+  expect(await Promise.all([x, z].map((member) => member?.read((total) => total)))).toEqual([60, 60]);
+  expect(x?.membership.list().map(({ name }) => name)).toEqual(['x', 'y', 'z']);
+  await expect(restoreReplicated({ file, dataDirectory: join(directory, 'x') })).rejects.toMatchObject({
+    code: 'NotEmpty',
+  });
+  await expect(
+    restoreReplicated({ file: join(directory, 'x', 'identity.json'), dataDirectory: join(directory, 'w') }),
+  ).rejects.toMatchObject({ code: 'MalformedBytes' });
+});
+
+it('a member of the lost majority that comes back changes nothing', async () => {
+  const a = await start('a', { members: members.slice(0, 1) });
+  await a.propose(1);
+  const b = await start('b', { members: members.slice(1, 2), join: true });
+  await a.membership.add({ name: 'b' });
+  await a.membership.promote('b');
+  await a.propose(2);
+  await stop(a, b);
+  const survivor = await start('b', { recover: 'after the fire' });
+  await survivor.propose(10);
+  const back = await start('a');
+  await expect.poll(() => survivor.status().role).toBe('leader');
+  expect(await survivor.propose(20)).toBe(33);
+  expect(back.readLocal((total) => total)).toBeLessThanOrEqual(3);
+});

@@ -1,0 +1,239 @@
+/**
+ * Adapts a user's state machine to core's interface. Its snapshots also contain the applied index, the sessions and the
+ * configuration.
+ */
+import {
+  type ByteReader,
+  ByteWriter,
+  type Entry,
+  PolderError,
+  type RulesVersion,
+  type SnapshotSource,
+  type SnapshotStage,
+  type StateMachine,
+  utf8,
+} from '@polder/core';
+import { ownCopy } from '../../base/own-copy.ts';
+import { collected, encodingOf } from './codec/codec.ts';
+import type { StateEncoding } from './codec/json-encoding.ts';
+import { applyTwice, type Encoding } from './determinism.ts';
+import { estimateBytes } from './estimate-size.ts';
+import { type Applied, Execution, type ExecutionRecord, failed, isThenable } from './execution.ts';
+import { isHeapAbove } from './heap-budget.ts';
+import type { ApplyContext, ReplicatedStateMachine } from './state-machine.ts';
+import { StateSnapshot, StateStage } from './state-snapshot.ts';
+
+/** Above this share of the memory, there may be no room for a second state. */
+const ONE_STATE = 0.4;
+
+export type Query<View> = (view: View) => unknown;
+
+/** If a query throws, its caller gets the error and the member continues. */
+export type Answered =
+  | { readonly type: 'answer'; readonly value: unknown }
+  | { readonly type: 'threw'; readonly error: unknown };
+
+/** Copies the answer, because the state may change before the caller reads it. */
+export function answerOf<View>(view: () => View, query: Query<View>): Answered {
+  try {
+    return { type: 'answer', value: ownCopy(query(view())) };
+  } catch (error) {
+    return { type: 'threw', error };
+  }
+}
+
+export interface ReplicatedMachineOptions<Command, Result, State, View> {
+  readonly create: () => ReplicatedStateMachine<Command, Result, State, View>;
+  readonly codecs: Encoding<Command, Result, State>;
+  readonly verifyDeterminism: boolean;
+  /** The newest version of the state machine that this program supports. Default: 0. */
+  readonly version?: number;
+  /** Indexes of entries whose commands are skipped. It must be the same at every member. */
+  readonly skips?: readonly number[];
+}
+
+interface Awaited {
+  readonly index: number;
+  readonly tell: (state: () => StateEncoding) => void;
+}
+
+export class ReplicatedMachine<Command, Result, State, View> implements StateMachine<Applied, Query<View>, Answered> {
+  readonly #options: ReplicatedMachineOptions<Command, Result, State, View>;
+  #machine: ReplicatedStateMachine<Command, Result, State, View>;
+  readonly #execution: Execution<Result>;
+  /** A caller that wants the state after a future entry. */
+  #awaited: Awaited | null = null;
+  /** Size of the user's state when it was last encoded or restored. */
+  #stateBytes = 0;
+  /** The newest snapshot. */
+  #snapshot: StateSnapshot | null = null;
+
+  constructor(options: ReplicatedMachineOptions<Command, Result, State, View>) {
+    this.#options = options;
+    const { version, skips, codecs } = options;
+    const run = (command: Uint8Array, context: ApplyContext): Result => this.#run(command, context);
+    this.#execution = new Execution({ run, results: codecs.result, version, skips });
+    this.#machine = options.create();
+  }
+
+  /** false: `apply` takes no command. */
+  get readsCommands(): boolean {
+    return this.#machine.apply.length > 0;
+  }
+
+  get rules(): RulesVersion {
+    return this.#execution.rules;
+  }
+
+  appliedIndex(): number {
+    return this.#execution.appliedIndex;
+  }
+
+  /** Before the state was first encoded, its size is estimated from the fields of the machine and from its view. */
+  isLargerThan(maxBytes: number): boolean {
+    if (this.#stateBytes > 0 || maxBytes === Number.POSITIVE_INFINITY) return this.#stateBytes > maxBytes;
+    try {
+      const roots = [this.#machine, { view: this.#machine.view() }];
+      const bytes = Math.max(...roots.map((root) => estimateBytes(root, maxBytes)));
+      if (bytes > maxBytes) this.#stateBytes = bytes;
+      return bytes > maxBytes;
+    } catch {
+      // The user's getters may throw. Encoding the state then tells its size.
+      return false;
+    }
+  }
+
+  /** Whether states that members compare are equal for certain if they have the same bytes, and differ if not. */
+  get isComparable(): boolean {
+    return this.#options.codecs.state.isExact || this.#machine.digest !== undefined;
+  }
+
+  /** False while the state is copied for a snapshot. */
+  get mayApply(): boolean {
+    return this.#snapshot?.isCopied !== false;
+  }
+
+  /** Calls `tell` with the state once that entry is applied. */
+  stateAfter(index: number, tell: Awaited['tell']): void {
+    this.#awaited = { index, tell };
+  }
+
+  apply(entry: Entry): Applied | null {
+    this.#snapshot?.copy();
+    const applied = this.#execution.apply(entry);
+    if (this.#awaited?.index === entry.index) this.#awaited.tell(() => this.#compared());
+    return applied;
+  }
+
+  #run(bytes: Uint8Array, context: ApplyContext): Result {
+    const { create, codecs, verifyDeterminism } = this.#options;
+    if (verifyDeterminism) return applyTwice(this.#machine, create, codecs, bytes, context);
+    return this.#machine.apply(codecs.command.decode(bytes), context);
+  }
+
+  query(query: Query<View>): Answered {
+    return answerOf(() => this.#machine.view(), query);
+  }
+
+  contains(member: number, boot: number, sequence: number): boolean {
+    return this.#execution.contains(member, boot, sequence);
+  }
+
+  configuration(): Uint8Array {
+    return this.#execution.configuration;
+  }
+
+  openSnapshot(): SnapshotSource {
+    // The next copy begins when the previous one is complete.
+    this.#snapshot?.copy();
+    const writer = new ByteWriter(1024);
+    this.#execution.save(writer);
+    this.#snapshot = new StateSnapshot(this.appliedIndex(), writer.finish(), this.#encoding());
+    // One step copies a small state.
+    this.#snapshot.prepare();
+    return this.#snapshot;
+  }
+
+  /** Returns what members compare. */
+  #compared(): StateEncoding {
+    const digest = this.#machine.digest?.();
+    if (digest === undefined) return this.#encoding();
+    return encodingOf(typeof digest === 'string' ? utf8(digest) : new Uint8Array(digest));
+  }
+
+  /** Its steps throw `SnapshotFailed`. The member must stop, because without snapshots its log would fill the disk. */
+  #encoding(): StateEncoding {
+    const index = this.appliedIndex();
+    const attempt = <Value>(run: () => Value): Value => {
+      try {
+        return run();
+      } catch (cause) {
+        const what = `the state machine gave no snapshot after entry ${index}`;
+        throw failed('SnapshotFailed', what, cause, 'Nothing is lost: start again with the state machine corrected');
+      }
+    };
+    const encoding = attempt(() => {
+      const state = this.#machine.snapshot({ version: this.#execution.version });
+      if (isThenable(state)) throw new TypeError('snapshot returned a promise: it must not be asynchronous');
+      return this.#options.codecs.state.encoding(state);
+    });
+    let sizeBytes = 0;
+    const next = (): Uint8Array | null => {
+      const piece = attempt(() => encoding.next());
+      sizeBytes += piece?.length ?? 0;
+      if (piece === null) this.#stateBytes = sizeBytes;
+      return piece;
+    };
+    return {
+      get isCopied() {
+        return encoding.isCopied;
+      },
+      next,
+    };
+  }
+
+  stageSnapshot(): SnapshotStage {
+    return new StateStage<ExecutionRecord>({
+      readHead: (reader) => this.#execution.read(reader),
+      newState: () => {
+        const { state } = this.#options.codecs;
+        return isHeapAbove(ONE_STATE) ? collected(() => state.decoding()) : state.decoding();
+      },
+      install: (head, state, stateBytes) => this.#install(head, state as () => State, stateBytes),
+    });
+  }
+
+  save(writer: ByteWriter): void {
+    writer.bytes(this.openSnapshot().rest());
+  }
+
+  /** Throws `MalformedBytes` and leaves the state unchanged. */
+  load(reader: ByteReader): void {
+    const stage = this.stageSnapshot();
+    stage.write(reader.bytes());
+    if (!stage.whole) throw new PolderError('MalformedBytes', 'The snapshot is incomplete. Use another snapshot.');
+    stage.install();
+  }
+
+  /** Throws `RestoreFailed`. The member must then stop, because its earlier state is gone: both might not fit into the memory. */
+  #install(head: ExecutionRecord, state: () => State, stateBytes: number): void {
+    this.#snapshot?.close();
+    this.#snapshot = null;
+    this.#machine = this.#options.create();
+    const machine = this.#restored(state, head.appliedIndex);
+    this.#execution.adopt(head);
+    this.#machine = machine;
+    this.#stateBytes = stateBytes;
+  }
+
+  #restored(state: () => State, index: number): ReplicatedStateMachine<Command, Result, State, View> {
+    try {
+      const machine = this.#options.create();
+      machine.restore(state());
+      return machine;
+    } catch (cause) {
+      const what = `the state machine did not take the snapshot of entry ${index}`;
+      throw failed('RestoreFailed', what, cause, 'Nothing is lost: start again with a state machine that reads it');
+    }
+  }
+}

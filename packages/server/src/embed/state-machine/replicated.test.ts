@@ -1,0 +1,419 @@
+/** A user's state machine, replicated by members in one process. */
+
+import { on } from 'node:events';
+import { readdir } from 'node:fs/promises';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import {
+  type Cluster,
+  closeMembers,
+  FAST_TIMING,
+  startClusterOf,
+  track,
+  withElections,
+} from '@polder/test-support/in-process-cluster';
+import { afterEach, describe, expect, it } from 'vitest';
+import type { MemberEnvironment } from '../../host/options.ts';
+import {
+  NotLeaderError,
+  type Replicated,
+  type ReplicatedOptions,
+  type ReplicatedStateMachine,
+  startReplicated,
+} from '../../index.ts';
+
+interface Deposit {
+  readonly account: string;
+  readonly amount: number;
+}
+
+type Balances = Readonly<Record<string, number>>;
+type BankOptions = ReplicatedOptions<Deposit, number, Balances, ReadonlyMap<string, number>>;
+type Bank = Replicated<Deposit, number, ReadonlyMap<string, number>>;
+
+class BankMachine implements ReplicatedStateMachine<Deposit, number, Balances, ReadonlyMap<string, number>> {
+  #balances = new Map<string, number>();
+
+  apply({ account, amount }: Deposit): number {
+    if (amount < 0) throw new RangeError('a deposit is not negative');
+    const balance = (this.#balances.get(account) ?? 0) + amount;
+    this.#balances.set(account, balance);
+    return balance;
+  }
+
+  snapshot(): Balances {
+    return Object.fromEntries(this.#balances);
+  }
+
+  restore(balances: Balances): void {
+    this.#balances = new Map(Object.entries(balances));
+  }
+
+  view(): ReadonlyMap<string, number> {
+    return this.#balances;
+  }
+}
+
+afterEach(closeMembers);
+
+function start(options: Partial<BankOptions> = {}, sizes: MemberEnvironment['sizes'] = {}): Promise<Bank> {
+  const all = { stateMachine: () => new BankMachine(), timing: FAST_TIMING, ...options } as BankOptions;
+  return track(startReplicated(all, { sizes }));
+}
+
+function startBanks(sizes: MemberEnvironment['sizes'] = {}): Promise<Cluster<Bank>> {
+  return startClusterOf(
+    (placement) => start(placement, sizes),
+    (bank) => bank.propose({ account: 'nobody', amount: 0 }),
+  );
+}
+
+const balanceOf = (account: string) => (view: ReadonlyMap<string, number>) => view.get(account) ?? 0;
+
+describe('a replicated state machine', () => {
+  it('returns the result of each command, at whichever member it is proposed', async () => {
+    const { leader, followers } = await startBanks();
+    expect(await leader.propose({ account: 'x', amount: 1 })).toBe(1);
+    expect(await followers[0].propose({ account: 'x', amount: 2 })).toBe(3);
+    expect(await followers[1].read(balanceOf('x'))).toBe(3);
+  });
+
+  it('returns copies of results, even if a result is the state itself, which changes later', async () => {
+    class Guests implements ReplicatedStateMachine<string, string[], string[], readonly string[]> {
+      #names: string[] = [];
+
+      apply(name: string): string[] {
+        this.#names.push(name);
+        return this.#names;
+      }
+
+      snapshot(): string[] {
+        return this.#names;
+      }
+
+      restore(names: string[]): void {
+        this.#names = names;
+      }
+
+      view(): readonly string[] {
+        return this.#names;
+      }
+    }
+    const guests = await startReplicated({ stateMachine: () => new Guests() });
+    await track(guests);
+    const [first, second] = await Promise.all([guests.propose('a'), guests.propose('b')]);
+    expect([first, second]).toEqual([['a'], ['a', 'b']]);
+    second.push('nobody has proposed this');
+    expect(await guests.read((names) => names.length)).toBe(2);
+  });
+
+  it('returns each result as JSON would, whether or not it is encoded', async () => {
+    const results = [0, -0, 1.5, Number.NaN, 'a', '\ud800', '', true, null, undefined, [1], { a: 'b' }];
+    const apply = (place: number) => results[place] as number;
+    const unused = { snapshot: () => null, restore: () => undefined, view: () => null };
+    const machine = await startReplicated({ stateMachine: () => ({ apply, ...unused }) });
+    await track(machine);
+    const returned = await Promise.all(results.map((_, place) => machine.propose(place)));
+    const json = results.map((each): unknown => (each === undefined ? each : JSON.parse(JSON.stringify(each))));
+    expect(returned).toStrictEqual(json);
+  });
+
+  it('keeps commands apart, although their codec uses the same memory for all of them', async () => {
+    const memory = new Uint8Array(100);
+    const command = {
+      encode: (value: number) => memory.fill(value),
+      decode: (bytes: Uint8Array) => (bytes.every((byte) => byte === bytes[0]) ? (bytes[0] ?? 0) : -1),
+    };
+    const unused = { snapshot: () => null, restore: () => undefined, view: () => null };
+    const stateMachine = () => ({ apply: (value: number) => value, ...unused });
+    const machine = await startReplicated({ stateMachine, codecs: { command } });
+    await track(machine);
+    const commands = Array.from({ length: 200 }, (_, i) => i);
+    expect(await Promise.all(commands.map((each) => machine.propose(each)))).toEqual(commands);
+  });
+
+  it('reads its member’s own state immediately, or the cluster’s current state', async () => {
+    const { network, leader, followers } = await startBanks();
+    const [one, two] = followers;
+    network.cut(two.name);
+    await leader.propose({ account: 'x', amount: 1 });
+    expect(two.readLocal(balanceOf('x'))).toBe(0);
+    await expect(two.read(balanceOf('x'), { timeoutMs: 20 })).rejects.toMatchObject({ code: 'Timeout' });
+    expect(await one.read(balanceOf('x'))).toBe(1);
+  });
+
+  it('returns the index and term of each result, which only grow when the leader changes', () =>
+    withElections(1, startBanks, async ({ leader, followers }) => {
+      const before = await leader.proposeAt({ account: 'x', amount: 1 });
+      await leader.transferLeadership();
+      const after = await followers[0].proposeAt({ account: 'x', amount: 1 });
+      expect(after.index).toBeGreaterThan(before.index);
+      expect(after.term).toBeGreaterThan(before.term);
+    }));
+
+  it('refuses commands on a follower if forwarding is off', () =>
+    withElections(0, startBanks, async ({ leader, followers }) => {
+      const proposal = followers[0].propose({ account: 'x', amount: 1 }, { forward: false });
+      const error = await proposal.catch((failure: unknown) => failure);
+      expect(error).toBeInstanceOf(NotLeaderError);
+      expect(error).toMatchObject({ leader: { name: leader.name } });
+    }));
+
+  it('keeps its state over a restart', async () => {
+    const dataDirectory = temporaryDirectory();
+    const first = await start({ dataDirectory }, { snapshotEntries: 20, trailingEntries: 5 });
+    await first.propose({ account: 'x', amount: 5 });
+    const session = await first.session();
+    const { token } = session;
+    await session.propose({ account: 'x', amount: 1 });
+    for (let i = 0; i < 50; i++) await first.propose({ account: 'y', amount: 1 });
+    await first.close();
+    expect((await readdir(dataDirectory)).some((file) => file.startsWith('snapshot'))).toBe(true);
+    const again = await start({ dataDirectory }, { snapshotEntries: 20, trailingEntries: 5 });
+    expect(await again.read(balanceOf('x'))).toBe(6);
+    expect(await (await again.session(token)).propose({ account: 'x', amount: 1 })).toBe(6);
+    expect(await again.read(balanceOf('x'))).toBe(6);
+    await again.close();
+  });
+
+  it('sends a snapshot with the sessions to a member that was away', async () => {
+    const { network, leader, followers } = await startBanks({ snapshotEntries: 200, trailingEntries: 10 });
+    const [one, two] = followers;
+    network.cut(two.name);
+    const session = await one.session();
+    const { token } = session;
+    expect(await session.propose({ account: 'x', amount: 7 })).toBe(7);
+    const applied = on(two.events, 'applied');
+    for (let round = 0; round < 10; round++) {
+      await Promise.all(Array.from({ length: 300 }, () => leader.propose({ account: 'y', amount: 1 })));
+    }
+    const before = two.status().appliedIndex;
+    network.heal(two.name);
+    for await (const [{ index }] of applied) if (index > before + 1_000) break;
+    expect(await two.read(balanceOf('y'))).toBe(3_000);
+    expect(await (await two.session(token)).propose({ account: 'x', amount: 7 })).toBe(7);
+    expect(await two.read(balanceOf('x'))).toBe(7);
+  });
+
+  it('stops its member if a command throws, and names the entry', async () => {
+    const bank = await start();
+    await expect(bank.propose({ account: 'x', amount: -1 })).rejects.toMatchObject({
+      outcome: 'unknown',
+      message: /a deposit is not negative/,
+    });
+    expect(await bank.stopped).toMatchObject({ code: 'ApplyFailed', message: /entry \d+: a deposit is not negative/ });
+  });
+
+  it('stops its member if a result cannot be stored for repeated commands', async () => {
+    const result = {
+      encode: () => {
+        throw new RangeError('no such number');
+      },
+      decode: () => 0,
+    };
+    const bank = await start({ codecs: { result } });
+    const session = await bank.session();
+    await expect(session.propose({ account: 'x', amount: 1 })).rejects.toMatchObject({ outcome: 'unknown' });
+    expect(await bank.stopped).toMatchObject({ code: 'ApplyFailed', message: /entry \d+: no such number/ });
+  });
+
+  it('stops its member if its snapshot fails, and has all data after the code is corrected', async () => {
+    const dataDirectory = temporaryDirectory();
+    const sizes = { snapshotEntries: 10, trailingEntries: 5 };
+    const faults: (() => Balances)[] = [
+      () => {
+        throw new RangeError('too large');
+      },
+      () => Promise.resolve({}) as unknown as Balances,
+    ];
+    let deposits = 0;
+    for (const snapshot of faults) {
+      class Broken extends BankMachine {
+        override snapshot(): Balances {
+          return snapshot();
+        }
+      }
+      const bank = await start({ dataDirectory, stateMachine: () => new Broken() }, sizes);
+      for (let sum: number | null = deposits; sum !== null; deposits = sum ?? deposits) {
+        sum = await bank.propose({ account: 'x', amount: 1 }).catch(() => null);
+      }
+      expect(await bank.stopped).toMatchObject({
+        code: 'SnapshotFailed',
+        message: /after entry \d+: (too large|.*promise)/,
+      });
+    }
+    const corrected = await start({ dataDirectory }, sizes);
+    expect(await corrected.read(balanceOf('x'))).toBeGreaterThanOrEqual(deposits);
+    for (let i = 0; i < 30; i++) await corrected.propose({ account: 'x', amount: 1 });
+    await corrected.close();
+
+    class Stranger extends BankMachine {
+      override restore(): void {
+        throw new RangeError('what is this');
+      }
+    }
+    await expect(start({ dataDirectory, stateMachine: () => new Stranger() }, sizes)).rejects.toMatchObject({
+      code: 'RestoreFailed',
+      message: /entry \d+: what is this/,
+    });
+  });
+
+  it('treats a time-out that is too long for a timer as none', async () => {
+    const bank = await start();
+    const timeoutMs = Number.POSITIVE_INFINITY;
+    expect(await bank.propose({ account: 'x', amount: 1 }, { timeoutMs })).toBe(1);
+    expect(await bank.read(balanceOf('x'), { timeoutMs })).toBe(1);
+    await expect(bank.membership.promote('nobody', { timeoutMs })).rejects.toMatchObject({ code: 'MemberNotFound' });
+  });
+
+  it('passes on errors of a query, and continues', async () => {
+    const bank = await start();
+    const broken = (): number => {
+      throw new RangeError('a mistake of the query');
+    };
+    await expect(bank.read(broken)).rejects.toThrow('a mistake of the query');
+    expect(() => bank.readLocal(broken)).toThrow('a mistake of the query');
+    expect(await bank.propose({ account: 'x', amount: 1 })).toBe(1);
+  });
+
+  it('refuses commands that are too large', async () => {
+    const bank = await start();
+    const account = 'x'.repeat(1024 * 1024);
+    await expect(bank.propose({ account, amount: 1 })).rejects.toMatchObject({ code: 'CommandTooLarge' });
+  });
+});
+
+describe('a session of a replicated state machine', () => {
+  it.each([{}, { retry: true }])(
+    'executes a repeated command once, even at another member with %j, and returns the first result (R21, R27)',
+    async (options) => {
+      const { network, leader, followers } = await startBanks();
+      const session = await leader.session();
+      await session.propose({ account: 'x', amount: 1 });
+      network.cut(leader.name);
+      const lost = session.propose({ account: 'x', amount: 1 }, { timeoutMs: 10 }).catch((failure: unknown) => failure);
+      expect(await lost).toMatchObject({ outcome: 'unknown' });
+      const elsewhere = await followers[0].session(session.token);
+      expect(await elsewhere.propose({ account: 'x', amount: 1 }, options)).toBe(2);
+      network.heal(leader.name);
+      expect(await session.propose({ account: 'x', amount: 1 }, { retry: true })).toBe(2);
+      expect(await leader.read(balanceOf('x'))).toBe(2);
+      await expect(session.propose({ account: 'x', amount: 1 }, { retry: true })).rejects.toMatchObject({
+        code: 'NothingToRetry',
+      });
+    },
+  );
+
+  it('refuses late commands after its end, and is never revived', async () => {
+    const { leader, followers } = await startBanks();
+    const session = await leader.session();
+    const { token } = session;
+    await session.propose({ account: 'x', amount: 1 });
+    await session.close();
+    await session.close();
+    const late = await followers[0].session(token);
+    await expect(late.propose({ account: 'x', amount: 1 })).rejects.toMatchObject({ code: 'SessionEnded' });
+    expect(await leader.read(balanceOf('x'))).toBe(1);
+  });
+
+  it('refuses to continue with another command than the previous one', async () => {
+    const { leader, followers } = await startBanks();
+    const session = await leader.session();
+    const { token } = session;
+    await session.propose({ account: 'x', amount: 1 });
+    const other = await followers[0].session(token);
+    await expect(other.propose({ account: 'x', amount: 2 })).rejects.toMatchObject({ code: 'SessionMisused' });
+  });
+
+  it('respects signal and time limit of a command that waits for earlier ones', async () => {
+    const { network, leader } = await startBanks();
+    const session = await leader.session();
+    network.cut(leader.name);
+    const first = session.propose({ account: 'x', amount: 1 }).catch((failure: unknown) => failure);
+    const abort = new AbortController();
+    const second = session.propose({ account: 'x', amount: 10 }, { signal: abort.signal });
+    const third = session.propose({ account: 'x', amount: 100 }, { timeoutMs: 20 });
+    const last = session.propose({ account: 'x', amount: 1_000 }, { timeoutMs: Number.POSITIVE_INFINITY });
+    abort.abort();
+    await expect(second).rejects.toMatchObject({ code: 'Aborted', outcome: 'notApplied' });
+    await expect(third).rejects.toMatchObject({ code: 'Timeout', outcome: 'notApplied' });
+    network.heal(leader.name);
+    expect(await first).toBe(1);
+    expect(await last).toBe(1_001);
+  });
+
+  it('executes commands in their order', async () => {
+    const { leader } = await startBanks();
+    const session = await leader.session();
+    const results = [1, 2, 3].map((amount) => session.propose({ account: 'x', amount }));
+    expect(await Promise.all(results)).toEqual([1, 3, 6]);
+  });
+});
+
+describe('verifyDeterminism', () => {
+  interface Seen {
+    readonly command: string;
+  }
+
+  /** `leak`: code that must not be in a state machine. */
+  function recorder(leak: () => unknown, snapshots = true) {
+    return class implements ReplicatedStateMachine<Seen, string, readonly string[], readonly string[]> {
+      #seen: string[] = [];
+
+      apply({ command }: Seen): string {
+        this.#seen.push(`${command} ${String(leak())}`);
+        return this.#seen.at(-1) ?? '';
+      }
+
+      snapshot(): readonly string[] {
+        return snapshots ? this.#seen : [];
+      }
+
+      restore(seen: readonly string[]): void {
+        this.#seen = [...seen];
+      }
+
+      view(): readonly string[] {
+        return this.#seen;
+      }
+    };
+  }
+
+  async function why(machine: new () => ReplicatedStateMachine<Seen, string, readonly string[], readonly string[]>) {
+    const replicated = await startReplicated({ stateMachine: () => new machine(), verifyDeterminism: true });
+    await track(replicated);
+    await replicated.propose({ command: 'one' }).catch(() => null);
+    const last = await replicated.propose({ command: 'two' }).catch((error: unknown) => error);
+    return typeof last === 'string' ? last : ((await replicated.stopped)?.message ?? 'closed');
+  }
+
+  it('accepts deterministic code', async () => {
+    expect(await why(recorder(() => new Date(0).getTime()))).toBe('two 0');
+  });
+
+  it('reports the use of a clock or random numbers by name', async () => {
+    expect(await why(recorder(() => Date.now()))).toMatch(/entry \d+, apply called Date\.now\(\)/);
+    expect(await why(recorder(() => new Date()))).toMatch(/apply called new Date\(\)/);
+    expect(await why(recorder(() => Math.random()))).toMatch(/apply called Math\.random\(\)/);
+    expect(Date.now()).toBeGreaterThan(0);
+  });
+
+  it('finds different results of two machines', async () => {
+    let calls = 0;
+    expect(await why(recorder(() => calls++))).toMatch(
+      /the result differs when it is applied twice: "one 0" and "one 1"/,
+    );
+  });
+
+  it('finds data that is missing in a snapshot', async () => {
+    class Forgetful extends recorder(() => '') {
+      #count = 0;
+
+      override apply(seen: Seen): string {
+        this.#count++;
+        return `${this.#count}${super.apply(seen)}`;
+      }
+    }
+    expect(await why(Forgetful)).toMatch(/the result differs/);
+    expect(await why(recorder(() => '', false))).toBe('two ');
+  });
+});

@@ -1,0 +1,320 @@
+/** Common mistakes of `startReplicated`'s users must have no bad consequences. */
+
+import { once } from 'node:events';
+import { join } from 'node:path';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import {
+  type Cluster,
+  closeMembers,
+  FAST_TIMING,
+  startClusterOf,
+  track,
+} from '@polder/test-support/in-process-cluster';
+import { afterEach, describe, expect, it } from 'vitest';
+import {
+  type ApplyContext,
+  LocalNetwork,
+  type Replicated,
+  type ReplicatedOptions,
+  type ReplicatedStateMachine,
+  startReplicated,
+} from '../../index.ts';
+
+interface Change {
+  readonly add: number;
+}
+
+type CounterOptions = ReplicatedOptions<Change, number, number, { total: number }>;
+type Options = Partial<CounterOptions>;
+type Counter = Replicated<Change, number, { total: number }>;
+
+afterEach(closeMembers);
+
+/** `factor`: how another version of the code behaves differently. */
+function machine(factor = 1) {
+  return () => {
+    const state = { total: 0 };
+    return {
+      apply: ({ add }: Change, { version = 0 }: ApplyContext): number => {
+        if (add < 0) throw new RangeError('not negative');
+        state.total += add * factor * (version + 1);
+        return state.total;
+      },
+      snapshot: () => state.total,
+      restore: (total: number) => {
+        state.total = total;
+      },
+      view: () => state,
+    };
+  };
+}
+
+function start(options: Options = {}): Promise<Counter> {
+  return track(startReplicated({ stateMachine: machine(), timing: FAST_TIMING, ...options } as CounterOptions));
+}
+
+function startCounters(optionsOf: (name: string) => Options = () => ({})): Promise<Cluster<Counter>> {
+  return startClusterOf(
+    (placement) => start({ ...placement, ...optionsOf(placement.name) }),
+    (counter) => counter.propose({ add: 0 }),
+  );
+}
+
+describe('a command', () => {
+  it('is refused before it enters the log if JSON would change it', async () => {
+    const counter = await start();
+    const circle: { self?: unknown } = {};
+    circle.self = circle;
+    const commands = [
+      undefined,
+      { add: Number.NaN },
+      { add: new Date(0) },
+      { add: 1, ids: new Set() },
+      { add: 1n },
+      circle,
+    ];
+    for (const command of commands) {
+      const proposal = counter.propose(command as unknown as Change);
+      await expect(proposal).rejects.toMatchObject({ code: 'InvalidCommand', outcome: 'notApplied' });
+    }
+    expect(await counter.propose({ add: 1 })).toBe(1);
+  });
+
+  it('is refused if its codec cannot decode it', async () => {
+    const command = {
+      encode: ({ add }: Change) => Uint8Array.of(add),
+      decode: ([add = 0]: Uint8Array) => {
+        if (add > 9) throw new RangeError('no digit');
+        return { add };
+      },
+    };
+    const counter = await start({ codecs: { command } });
+    await expect(counter.propose({ add: 10 })).rejects.toMatchObject({ code: 'InvalidCommand', message: /no digit/ });
+    expect(await counter.propose({ add: 1 })).toBe(1);
+  });
+
+  it('may be missing if the state machine does not use it', async () => {
+    class Ticker implements ReplicatedStateMachine<undefined, number, number, number> {
+      #count = 0;
+
+      apply(): number {
+        return ++this.#count;
+      }
+
+      snapshot(): number {
+        return this.#count;
+      }
+
+      restore(count: number): void {
+        this.#count = count;
+      }
+
+      view(): number {
+        return this.#count;
+      }
+    }
+    const ticker = await startReplicated<undefined, number, number, number>({ stateMachine: () => new Ticker() });
+    expect(await ticker.propose(undefined)).toBe(1);
+    await ticker.close();
+  });
+
+  it('does not stop the members if the user’s check refuses it', async () => {
+    const check = ({ add }: Change): void => {
+      if (add < 0) throw new RangeError('only more');
+    };
+    const { leader, followers } = await startCounters(() => ({ check }));
+    const refused = { code: 'CommandRefused', outcome: 'notApplied', message: /only more/ };
+    await expect(leader.propose({ add: -1 })).rejects.toMatchObject(refused);
+    const session = await followers[0].session();
+    await expect(session.propose({ add: -1 })).rejects.toMatchObject(refused);
+    expect(await session.propose({ add: 1 })).toBe(1);
+  });
+
+  it('that makes the state machine throw is skipped only by members with that option', async () => {
+    const directory = temporaryDirectory();
+    const at = (name: string) => ({ dataDirectory: join(directory, name), compareStatesMs: null });
+    const { leader, members: first } = await startCounters(at);
+    await leader.propose({ add: 1 });
+    await leader.propose({ add: -1 }).catch(() => undefined);
+    const error = (await Promise.all(first.map((each) => each.stopped)))[0];
+    const index = Number(/skipEntries: \[(\d+)\]/.exec(error?.message ?? '')?.[1]);
+
+    const network = new LocalNetwork();
+    const members = ['a', 'b', 'c'].map((name, i) => ({ name, id: i + 1 }));
+    const again = (name: string, skipEntries: number[]) => start({ name, members, network, ...at(name), skipEntries });
+    const [a, b, c] = [await again('a', [index]), await again('b', [index]), await again('c', [])];
+    expect(await a.propose({ add: 1 })).toBe(2);
+    expect(await b.read(({ total }) => total)).toBe(2);
+    await expect(c.read(({ total }) => total, { timeoutMs: 500 })).rejects.toMatchObject({ outcome: 'notApplied' });
+    await c.close();
+    expect(await (await again('c', [index])).read(({ total }) => total)).toBe(2);
+  });
+});
+
+describe('values that callers pass or receive', () => {
+  it('are copies, so changing them affects no member', async () => {
+    const counter = await start();
+    const command = { add: 1 };
+    const session = await counter.session();
+    const results = [session.propose(command), session.propose(command)];
+    command.add = 100;
+    expect(await Promise.all(results)).toEqual([1, 2]);
+    const views = [counter.readLocal((state) => state), await counter.read((state) => state)] as { total: number }[];
+    for (const view of views) view.total = 1_000;
+    expect(await counter.read(({ total }) => total)).toBe(2);
+  });
+});
+
+describe('a session at the end of its block', () => {
+  it('leaves the error of its last command to the caller, soon', async () => {
+    const { network, leader } = await startCounters();
+    const work = async (): Promise<void> => {
+      await using session = await leader.session();
+      network.cut(leader.name);
+      await session.propose({ add: 1 }, { timeoutMs: 300 });
+    };
+    await expect(work()).rejects.toMatchObject({ code: 'Unknown', outcome: 'unknown' });
+  });
+});
+
+describe('the previous holder of a session', () => {
+  it('is refused, and never gets the result of another holder’s command', async () => {
+    const { network, leader, followers } = await startCounters();
+    const first = await leader.session();
+    await first.propose({ add: 1 });
+    const second = await followers[0].session(first.token);
+    expect(await second.propose({ add: 5 })).toBe(6);
+    await expect(first.propose({ add: 5 })).rejects.toMatchObject({ code: 'SessionMisused', outcome: 'notApplied' });
+    await expect(first.propose({ add: 7 })).rejects.toMatchObject({ code: 'SessionMisused', outcome: 'notApplied' });
+    await first.close();
+
+    // The first attempt gets no answer, and the second one finds the same command executed.
+    const third = await followers[1].session(second.token);
+    network.cut(followers[0].name);
+    const lost = second.propose({ add: 5 });
+    const refused = expect(lost).rejects.toMatchObject({ code: 'SessionMisused' });
+    expect(await third.propose({ add: 5 })).toBe(11);
+    network.heal(followers[0].name);
+    await refused;
+    expect(await leader.read(({ total }) => total)).toBe(11);
+  });
+
+  it('does not end it, by closing it, for the holder that continued it', async () => {
+    const { leader, followers } = await startCounters(() => ({ version: 1 }));
+    // Until the members have agreed on version 1: before, a member of the first release might be among them.
+    while (-(await leader.propose({ add: 0 })) + (await leader.propose({ add: 1 })) !== 2);
+    const first = await leader.session();
+    await first.propose({ add: 0 });
+    const second = await followers[0].session(first.token);
+    await second.propose({ add: 0 });
+    await first.close();
+    await expect(second.propose({ add: 0 })).resolves.toBeGreaterThan(0);
+  });
+});
+
+describe('members with different code', () => {
+  it('detect it, and the one with a different state stops', async () => {
+    const { leader, members } = await startCounters((name) => ({
+      stateMachine: machine(name === 'c' ? 2 : 1),
+      compareStatesMs: 20,
+    }));
+    const odd = members.find(({ name }) => name === 'c') as Counter;
+    const other = members.find(({ name }) => name !== 'c') as Counter;
+    const heard = once(other.events, 'diverged');
+    await leader.propose({ add: 1 });
+    expect(await odd.stopped).toMatchObject({ code: 'StateDiverged' });
+    expect(await heard).toMatchObject([{ members: ['c'], error: { code: 'StateDiverged' } }]);
+    expect(await other.read(({ total }) => total)).toBe(1);
+  });
+
+  /** Lets the members compare their states several times. Returns the error with which one has stopped, or null. */
+  async function afterComparisons({ leader, members }: Cluster<Counter>): Promise<Error | null> {
+    let error: Error | null = null;
+    for (const member of members) void member.stopped.then((why) => (error = why));
+    // Each comparison adds an entry.
+    const enough = (await leader.proposeAt({ add: 1 })).index + 60;
+    for (let index = 0; index < enough && error === null; ) index = (await leader.proposeAt({ add: 1 })).index;
+    return error;
+  }
+
+  it('may store their state differently, if they have different versions', async () => {
+    const storing = (name: string) => () => {
+      const { snapshot, ...rest } = machine()();
+      return name === 'c'
+        ? { ...rest, snapshot: () => ({ total: snapshot(), calls: 0 }) as never }
+        : { ...rest, snapshot };
+    };
+    const all = await startCounters((name) => ({
+      stateMachine: storing(name),
+      version: name === 'c' ? 1 : 0,
+      compareStatesMs: 5,
+    }));
+    expect(await afterComparisons(all)).toBeNull();
+  });
+
+  it('compare what `digest` returns, if equal states can have different snapshots', async () => {
+    const storing = (name: string) => () => {
+      const { snapshot, view, ...rest } = machine()();
+      const padded = (): number => snapshot() + (name === 'c' ? 1_000 : 0);
+      return { ...rest, view, snapshot: padded, digest: () => String(view().total) };
+    };
+    const all = await startCounters((name) => ({ stateMachine: storing(name), compareStatesMs: 5 }));
+    expect(await afterComparisons(all)).toBeNull();
+  });
+
+  it('change to a newer version together, once all of them support it', async () => {
+    const all = await startCounters(() => ({ version: 1 }));
+    const steps = new Set<number>();
+    for (let total = 0; !steps.has(2); ) {
+      const next = await all.followers[0].propose({ add: 1 });
+      steps.add(next - total);
+      total = next;
+    }
+    expect([...steps].filter((each) => each !== 1)).toEqual([2]);
+    const mixed = await startCounters((name) => ({ version: name === 'c' ? 0 : 1, compareStatesMs: 20 }));
+    for (let total = 1; total <= 50; total++) expect(await mixed.leader.propose({ add: 1 })).toBe(total);
+  });
+});
+
+describe('a user’s event listener', () => {
+  it('that throws or rejects stops neither the member nor other listeners', async () => {
+    const counter = await start();
+    const warned = once(process, 'warning');
+    counter.events.on('applied', () => {
+      throw new Error('a mistake');
+    });
+    const rejects = async (): Promise<void> => {
+      throw new Error('another one');
+    };
+    counter.events.on('applied', rejects as () => void);
+    const heard = once(counter.events, 'applied');
+    await counter.propose({ add: 1 });
+    expect(await warned).toMatchObject([{ name: 'PolderListenerWarning' }]);
+    await heard;
+    expect(await counter.propose({ add: 1 })).toBe(2);
+  });
+});
+
+it('a command may have optional fields that are undefined', () => {
+  class Notes {
+    apply({ note }: { note?: string | undefined }): number {
+      return note?.length ?? 0;
+    }
+    snapshot(): number {
+      return 0;
+    }
+    restore(): void {}
+    view(): number {
+      return 0;
+    }
+  }
+  // Not called: the compiler decides.
+  const begin = () => startReplicated({ stateMachine: () => new Notes() });
+  expect(begin).toBeTypeOf('function');
+});
+
+it('a member removes the leader when another one asks it to', async () => {
+  const { leader, followers } = await startCounters();
+  await followers[0].membership.remove(leader.name);
+  expect(followers[0].membership.list().map(({ name }) => name)).not.toContain(leader.name);
+});

@@ -1,0 +1,208 @@
+/**
+ * Finds members whose states have diverged, because they run different state machines or one that is not deterministic.
+ * From time to time all members exchange a digest of their state after the same entry:
+ *
+ * - The leader sends everybody the index of an entry to come, and proposes an entry without effect, so that there is
+ * one.
+ * - Each member sends its digest after that entry. A member stops if a majority agrees on another digest than its own.
+ *
+ * Members of the first release ignore this channel, and the entry does not change their state either.
+ */
+import { createHash, type Hash } from 'node:crypto';
+import { performance } from 'node:perf_hooks';
+import { setImmediate } from 'node:timers/promises';
+import { ByteReader, ByteWriter, type Network, PolderError } from '@polder/core';
+import { CHANNELS } from '../../base/channels.ts';
+import type { Host } from '../../host/host.ts';
+import { encodeEnvelope } from '../sessions/envelope.ts';
+import type { StateEncoding } from './codec/json-encoding.ts';
+
+const DIGEST_BYTES = 6;
+/** Maximum share of a member's time for digests, however large its state is. */
+const COST_SHARE = 0.01;
+/** Encoding a larger state takes so long that others could miss the leader. It is done only if the user asks for it. */
+const STATE_BYTES_MAX = 16 * 1024 * 1024;
+const EVERY_MS = 5_000;
+/** Ends a session that cannot exist: sessions are named by the entry that opened them, and there is no entry 0. */
+const WITHOUT_EFFECT = encodeEnvelope({ type: 'end', session: 0 });
+
+type ComparisonHost = Pick<
+  Host<unknown, never, unknown, never>,
+  'options' | 'clusterMembers' | 'status' | 'openChannel' | 'onClose' | 'propose' | 'onStopped' | 'reportDivergence'
+>;
+
+interface Comparable {
+  readonly rules: { readonly supported: number };
+  /** Whether different bytes prove that two states differ. */
+  readonly isComparable: boolean;
+  isLargerThan(maxBytes: number): boolean;
+  /**
+   * Calls `tell` immediately after that entry is applied, but not if it was applied before. `state` begins to encode
+   * the state of that moment, which must be copied before `tell` returns.
+   */
+  stateAfter(index: number, tell: (state: () => StateEncoding) => void): void;
+}
+
+interface Frame {
+  readonly index: number;
+  /** null: the sender asks for the digest. */
+  readonly digest: number | null;
+  /** The newest version of the state machine that the sender's program supports. undefined: its release does not say. */
+  readonly version?: number;
+}
+
+export class StateComparison {
+  readonly #host: ComparisonHost;
+  readonly #machine: Comparable;
+  readonly #everyMs: number;
+  readonly #stateBytesMax: number;
+  readonly #network: Network;
+  /** Whether a member whose state differs stops. Otherwise it only warns. */
+  readonly #isSure: boolean;
+  /** The entry after which states are compared, and the digests by member. */
+  #index = 0;
+  readonly #digests = new Map<number, number>();
+  #isReported = false;
+  #hasWarned = false;
+  #notBeforeMs = 0;
+
+  /** `everyMs` undefined: every 5 s while the state is small. */
+  constructor(host: ComparisonHost, machine: Comparable, everyMs: number | undefined) {
+    this.#host = host;
+    this.#machine = machine;
+    this.#everyMs = everyMs ?? EVERY_MS;
+    this.#isSure = everyMs !== undefined || machine.isComparable;
+    this.#stateBytesMax = everyMs === undefined ? STATE_BYTES_MAX : Number.POSITIVE_INFINITY;
+    this.#network = host.openChannel(CHANNELS.hashes, (from, _, bytes) => this.#onFrame(from, bytes));
+  }
+
+  start(): void {
+    const timer = setInterval(() => this.#ask(), this.#everyMs);
+    timer.unref();
+    this.#host.onClose(async () => clearInterval(timer));
+  }
+
+  /** Starts a comparison. Only the leader does, and only if something was applied since the last one. */
+  #ask(): void {
+    const { role, appliedIndex, lastIndex } = this.#host.status();
+    if (role !== 'leader' || appliedIndex <= this.#index || performance.now() < this.#notBeforeMs) return;
+    if (this.#host.clusterMembers.members.length < 2 || this.#machine.isLargerThan(this.#stateBytesMax)) return;
+    this.#send({ index: lastIndex + 1, digest: null });
+    this.#await(lastIndex + 1);
+    this.#host.propose(WITHOUT_EFFECT).catch(() => undefined);
+  }
+
+  #await(index: number): void {
+    if (index <= this.#index) return;
+    this.#index = index;
+    this.#digests.clear();
+    this.#isReported = false;
+    this.#machine.stateAfter(index, (state) => this.#tell(index, state));
+  }
+
+  #tell(index: number, state: () => StateEncoding): void {
+    if (this.#machine.isLargerThan(this.#stateBytesMax)) return;
+    const startMs = performance.now();
+    const hash = createHash('sha256');
+    let encoding: StateEncoding;
+    try {
+      encoding = state();
+      while (!encoding.isCopied) hash.update(encoding.next() ?? '');
+    } catch {
+      // The next snapshot decides whether the member must stop.
+      return;
+    }
+    this.#digest(index, encoding, hash, performance.now() - startMs).catch(() => undefined);
+  }
+
+  /** Encodes the copied state in steps, so that other work continues. */
+  async #digest(index: number, encoding: StateEncoding, hash: Hash, copiedInMs: number): Promise<void> {
+    let costMs = copiedInMs;
+    for (let isMore = true; isMore; await setImmediate()) {
+      const startMs = performance.now();
+      const piece = encoding.next();
+      if (piece !== null) hash.update(piece);
+      isMore = piece !== null;
+      costMs += performance.now() - startMs;
+    }
+    this.#notBeforeMs = performance.now() + costMs / COST_SHARE;
+    if (index !== this.#index) return;
+    const digest = hash.digest().readUIntBE(0, DIGEST_BYTES);
+    this.#send({ index, digest });
+    this.#take(this.#host.options.self.id, digest);
+  }
+
+  #onFrame(from: number, bytes: Uint8Array): void {
+    const frame = readFrame(bytes);
+    if (frame === null) return;
+    this.#await(frame.index);
+    // Another version of the program may store the same state in another form.
+    const isSameVersion = frame.version === this.#machine.rules.supported;
+    if (frame.digest !== null && frame.index === this.#index && isSameVersion) this.#take(from, frame.digest);
+  }
+
+  #take(member: number, digest: number): void {
+    this.#digests.set(member, digest);
+    const own = this.#digests.get(this.#host.options.self.id);
+    const others = [...this.#digests].filter(([, each]) => each !== own);
+    if (own === undefined || others.length === 0) return;
+    const { members } = this.#host.clusterMembers;
+    const names = others.map(([id]) => members.find((each) => each.id === id)?.name ?? `member ${id}`);
+    if (!this.#isSure) return this.#warn(names);
+    const error = diverged(this.#index, names);
+    if (!this.#isReported) this.#host.reportDivergence({ index: this.#index, members: names, error });
+    this.#isReported = true;
+    if (others.some(([, other]) => this.#isOfMajority(other))) this.#host.onStopped(error);
+  }
+
+  /** Equal states may have different bytes here. */
+  #warn(others: readonly string[]): void {
+    if (this.#hasWarned) return;
+    this.#hasWarned = true;
+    const what = `After entry ${this.#index} the snapshot of this member has other bytes than that of ${others.join(', ')}`;
+    const why = 'With a codec of your own, this may be harmless.';
+    const then =
+      'Let the state machine have a method `digest` that is equal for equal states; members then find out for certain.';
+    this.#host.options.logger.warn({ code: 'StateDiverged' }, `${what}. ${why} ${then}`);
+  }
+
+  #isOfMajority(digest: number): boolean {
+    const voters = this.#host.clusterMembers.members.filter(({ votes }) => votes);
+    return voters.filter(({ id }) => this.#digests.get(id) === digest).length > voters.length / 2;
+  }
+
+  #send(frame: Frame): void {
+    const { options, clusterMembers } = this.#host;
+    const bytes = encodeFrame({ ...frame, version: this.#machine.rules.supported });
+    for (const { id } of clusterMembers.members) if (id !== options.self.id) this.#network.send(id, bytes);
+  }
+}
+
+function diverged(index: number, others: readonly string[]): PolderError {
+  const what = `After entry ${index} this member holds another state than ${others.join(', ')}`;
+  const why = 'their state machines are of different code, or not deterministic (verifyDeterminism finds out)';
+  const then =
+    'Give all members the same code, and replace those that were in the minority: their directories hold the wrong state';
+  return new PolderError('StateDiverged', `${what}: ${why}. ${then}`);
+}
+
+function encodeFrame({ index, digest, version = 0 }: Frame): Uint8Array {
+  const writer = new ByteWriter(24);
+  writer.varint(index);
+  writer.bool(digest !== null);
+  if (digest !== null) writer.varint(digest);
+  writer.varint(version);
+  return writer.finish();
+}
+
+/** Returns null if the bytes are not such a frame. Later versions may add fields at the end. */
+function readFrame(bytes: Uint8Array): Frame | null {
+  try {
+    const reader = new ByteReader(bytes);
+    const [index, digest] = [reader.varint(), reader.bool() ? reader.varint() : null];
+    return { index, digest, ...(reader.remaining > 0 ? { version: reader.varint() } : {}) };
+  } catch (error) {
+    if (error instanceof PolderError) return null;
+    throw error;
+  }
+}

@@ -1,0 +1,203 @@
+/**
+ * Streams the snapshot of a state machine: the length of the rest, a head, the length of the state, and the state.
+ *
+ * The lengths come first, so the state is encoded before the first byte is read. `prepare` does that in small steps.
+ */
+import { assert, ByteReader, ByteWriter, PolderError, type SnapshotSource, type SnapshotStage } from '@polder/core';
+import { asError } from '../../base/errors.ts';
+import { joined } from './codec/codec.ts';
+import type { StateDecoding } from './codec/json-decoding.ts';
+import { EMPTY_BYTES, type StateEncoding } from './codec/json-encoding.ts';
+
+const LENGTH_BYTES = 8;
+
+export class StateSnapshot implements SnapshotSource {
+  readonly index: number;
+  #head: Uint8Array;
+  /** null: the state is encoded, or not needed any more. */
+  #encoding: StateEncoding | null;
+  #pieces: Uint8Array[] = [];
+  /** The unread part of the first piece. */
+  #first: Uint8Array = EMPTY_BYTES;
+  #next = 0;
+
+  constructor(index: number, head: Uint8Array, encoding: StateEncoding) {
+    this.index = index;
+    this.#head = head;
+    this.#encoding = encoding;
+  }
+
+  /** Whether the state machine may change its state again. */
+  get isCopied(): boolean {
+    return this.#encoding?.isCopied !== false;
+  }
+
+  copy(): void {
+    while (!this.isCopied) this.prepare();
+  }
+
+  prepare(): boolean {
+    if (this.#encoding === null) return true;
+    const piece = this.#encoding.next();
+    if (piece !== null) {
+      if (piece.length > 0) this.#pieces.push(piece);
+      return false;
+    }
+    this.#encoding = null;
+    this.#first = this.#start(this.#pieces.reduce((sum, { length }) => sum + length, 0));
+    return true;
+  }
+
+  #start(stateBytes: number): Uint8Array {
+    const writer = new ByteWriter(this.#head.length + 16);
+    writer.raw(this.#head);
+    writer.varint(stateBytes);
+    const start = new Uint8Array(LENGTH_BYTES + writer.length);
+    new DataView(start.buffer).setFloat64(0, writer.length + stateBytes);
+    start.set(writer.finish(), LENGTH_BYTES);
+    this.#head = EMPTY_BYTES;
+    return start;
+  }
+
+  read(sizeMax: number): Uint8Array {
+    while (!this.prepare()) {
+      // A caller that does not prepare waits for the whole state.
+    }
+    const parts: Uint8Array[] = [];
+    for (let left = sizeMax; left > 0; ) {
+      if (this.#first.length === 0 && !this.#advance()) break;
+      const part = this.#first.subarray(0, left);
+      this.#first = this.#first.subarray(part.length);
+      parts.push(part);
+      left -= part.length;
+    }
+    return parts.length === 1 ? (parts[0] as Uint8Array) : joined(parts);
+  }
+
+  #advance(): boolean {
+    const piece = this.#pieces[this.#next];
+    if (piece === undefined) return false;
+    this.#first = piece;
+    // Release the memory of what was read.
+    this.#pieces[this.#next++] = EMPTY_BYTES;
+    return true;
+  }
+
+  rest(): Uint8Array {
+    while (!this.prepare()) {
+      // As in `read`.
+    }
+    return joined([this.#first, ...this.#pieces]);
+  }
+
+  close(): void {
+    this.#encoding = null;
+    this.#pieces = [];
+    this.#head = EMPTY_BYTES;
+    this.#first = EMPTY_BYTES;
+  }
+}
+
+/** Receives the parts of a snapshot. */
+export interface SnapshotParts<Head> {
+  /** Reads everything before the state's length. Throws `MalformedBytes` if the bytes end early. */
+  readonly readHead: (reader: ByteReader) => Head;
+  readonly newState: () => StateDecoding<unknown>;
+  readonly install: (head: Head, state: () => unknown, stateBytes: number) => void;
+}
+
+interface Arriving<Head> {
+  readonly head: Head;
+  readonly decoding: StateDecoding<unknown>;
+  /** Size of the whole state, and how much of it has arrived. */
+  readonly sizeBytes: number;
+  arrivedBytes: number;
+}
+
+/** Decodes a snapshot while it arrives. */
+export class StateStage<Head> implements SnapshotStage {
+  readonly #parts: SnapshotParts<Head>;
+  /** The start of the snapshot, until the head is complete. */
+  #start: Uint8Array[] = [];
+  #startBytes = 0;
+  /** Size of the start at which to try again to read the head. */
+  #tryAtBytes = LENGTH_BYTES;
+  #state: Arriving<Head> | null = null;
+  /** The first error of the decoding. If the snapshot is damaged, its checksum will tell. */
+  #failure: Error | null = null;
+
+  constructor(parts: SnapshotParts<Head>) {
+    this.#parts = parts;
+  }
+
+  write(bytes: Uint8Array): void {
+    if (this.#state !== null) return this.#decode(this.#state, bytes);
+    this.#start.push(bytes.slice());
+    this.#startBytes += bytes.length;
+    if (this.#startBytes >= this.#tryAtBytes) this.#readStart();
+  }
+
+  #readStart(): void {
+    const start = joined(this.#start);
+    const sizeBytes = LENGTH_BYTES + new DataView(start.buffer).getFloat64(0);
+    if (!Number.isSafeInteger(sizeBytes) || start.length > sizeBytes) throw otherLength();
+    const reader = new ByteReader(start.subarray(LENGTH_BYTES));
+    try {
+      const head = this.#parts.readHead(reader);
+      const stateBytes = reader.varint();
+      if (start.length - reader.remaining + stateBytes !== sizeBytes) throw otherLength();
+      this.#state = { head, decoding: this.#parts.newState(), sizeBytes: stateBytes, arrivedBytes: 0 };
+    } catch (error) {
+      const mayContinue = error instanceof PolderError && error.code === 'MalformedBytes' && start.length < sizeBytes;
+      if (!mayContinue) throw error;
+      // The head may be long, so try again only when twice as much is there.
+      [this.#start, this.#tryAtBytes] = [[start], Math.min(2 * start.length, sizeBytes)];
+      return;
+    }
+    this.#start = [];
+    this.#decode(this.#state, reader.rest());
+  }
+
+  #decode(state: Arriving<Head>, bytes: Uint8Array): void {
+    state.arrivedBytes += bytes.length;
+    if (state.arrivedBytes > state.sizeBytes) throw otherLength();
+    if (this.#failure !== null) return;
+    try {
+      state.decoding.write(bytes);
+    } catch (error) {
+      this.#failure = asError(error);
+    }
+  }
+
+  get whole(): boolean {
+    return this.#state !== null && this.#state.arrivedBytes === this.#state.sizeBytes;
+  }
+
+  install(): void {
+    assert(this.#state !== null && this.whole, 'a snapshot is installed whole');
+    const { head, decoding, sizeBytes } = this.#state;
+    const state = (): unknown => {
+      if (this.#failure !== null) throw this.#failure;
+      return decoding.end();
+    };
+    this.#parts.install(head, state, sizeBytes);
+    this.discard();
+  }
+
+  discard(): void {
+    this.#state = null;
+    this.#start = [];
+  }
+
+  save(): void {
+    throw new Error('Only members in the simulator are saved, and they do not run this state machine.');
+  }
+
+  load(): void {
+    this.save();
+  }
+}
+
+function otherLength(): PolderError {
+  return new PolderError('MalformedBytes', 'The snapshot has another length than it says. Use another snapshot.');
+}
