@@ -6,9 +6,9 @@ import { expect, test } from 'vitest';
 /** The page, the head of the table's first column, the source, its declarations, and what the table calls their options. */
 const TABLES: readonly (readonly [page: string, head: string, source: string, declaration: string, prefix?: string])[] =
   [
-    ['CLIENT', 'option of `connect`', 'client/src/remote/connect-options', 'ConnectOptions'],
-    ['QUEUES', 'option of `add`', 'client/src/store', 'AddOptions'],
-    ['QUEUES', 'option of `work`', 'client/src/store', 'WorkOptions'],
+    ['CLIENT', 'option of `connect`', 'client/src/transport/remote/connect-options', 'ConnectOptions'],
+    ['QUEUES', 'option of `add`', 'client/src/store/types', 'AddOptions'],
+    ['QUEUES', 'option of `work`', 'client/src/store/types', 'WorkOptions'],
     ['QUEUE-PAGE', 'option of `queuePage`', 'client/src/queue-page/page', 'QueuePageOptions'],
     ['EMBEDDING', 'option', 'server/src/host/options', 'EmbeddedOptions'],
     ['EMBEDDING', 'option', 'server/src/embed/state-machine/replicated', 'MachineOptions'],

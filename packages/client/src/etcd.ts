@@ -2,21 +2,22 @@
  * etcd's API with etcd's own messages, for tools that need more of it than a `Store` offers. Calls go through the same
  * connections as those of a store: with failover, logins, and repeats of what certainly had no effect.
  */
-import { systemClock } from './clock.ts';
-import { ClientError } from './error.ts';
-import * as rpc from './generated/etcdserverpb/rpc.ts';
-import type { KeyRange } from './keyspace.ts';
-import { checkOptions, is } from './options.ts';
-import { Calls, type CallType } from './remote/calls.ts';
-import type { ConnectOptions } from './remote/connect-options.ts';
-import { Endpoints } from './remote/endpoints.ts';
-import { Failover } from './remote/failover.ts';
-import { watchChanges } from './remote/watch.ts';
-import { protobufMessages } from './remote/wire.ts';
-import type { Change, Waiting } from './store.ts';
 
-export { ClientError } from './error.ts';
-export { afterPrefix } from './operations.ts';
+import * as rpc from './generated/etcdserverpb/rpc.ts';
+import type { KeyRange } from './store/keyspace.ts';
+import type { Change, Waiting } from './store/types.ts';
+import { systemClock } from './support/clock.ts';
+import { ClientError } from './support/error.ts';
+import { checkOptions, is } from './support/options.ts';
+import { Endpoints } from './transport/grpc/endpoints.ts';
+import { Failover } from './transport/grpc/failover.ts';
+import { Calls, type CallType } from './transport/remote/calls.ts';
+import type { ConnectOptions } from './transport/remote/connect-options.ts';
+import { watchChanges } from './transport/remote/watch.ts';
+import { protobufMessages } from './transport/remote/wire.ts';
+
+export { afterPrefix } from './store/operations.ts';
+export { ClientError } from './support/error.ts';
 
 interface Method<Request, Response> {
   readonly path: string;

@@ -1,7 +1,7 @@
-export { connect } from './connect.ts';
-export type { EmbeddedMember } from './embedded-member.ts';
-export { ClientError, type ErrorCode, type Outcome } from './error.ts';
-export { inProcess } from './in-process.ts';
-export { type Condition, del, get, key, type Operation, put } from './operations.ts';
-export type { Certificates, ConnectionEvent, ConnectOptions, User } from './remote/connect-options.ts';
-export type * from './store.ts';
+export { type Condition, del, get, key, type Operation, put } from './store/operations.ts';
+export type * from './store/types.ts';
+export { ClientError, type ErrorCode, type Outcome } from './support/error.ts';
+export { connect } from './transport/grpc/connect.ts';
+export type { EmbeddedMember } from './transport/in-process/embedded-member.ts';
+export { inProcess } from './transport/in-process/in-process.ts';
+export type { Certificates, ConnectionEvent, ConnectOptions, User } from './transport/remote/connect-options.ts';

@@ -1,6 +1,6 @@
 import { afterEach, expect, test } from 'vitest';
 import { type KeepLeaseOptions, keepLease } from './lease.ts';
-import type { Lease } from './store.ts';
+import type { Lease } from './store/types.ts';
 import { VirtualClock } from './testing/virtual-clock.ts';
 
 const TTL_MS = 9_000;

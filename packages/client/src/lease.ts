@@ -1,9 +1,9 @@
-import { checkedSignal } from './checked-signal.ts';
-import { type Clock, Moment, systemClock } from './clock.ts';
-import { ClientError } from './error.ts';
-import type { Lease } from './store.ts';
+import type { Lease } from './store/types.ts';
+import { checkedSignal } from './support/checked-signal.ts';
+import { type Clock, Moment, systemClock } from './support/clock.ts';
+import { ClientError } from './support/error.ts';
 
-export { Moment } from './clock.ts';
+export { Moment } from './support/clock.ts';
 
 /** Share of the lease time after which it is renewed. */
 const RENEW_SHARE = 1 / 3;

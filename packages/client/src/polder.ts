@@ -2,15 +2,15 @@
 import { request as requestTls } from 'node:https';
 import { Readable } from 'node:stream';
 import type { TLSSocket } from 'node:tls';
-import { ClientError, misused, shownAddress } from './error.ts';
 import { certificateProof, PROOF_HEADER } from './grpc/certificate-proof.ts';
 import { MAY_DISTRUST, whyNotTrusted } from './grpc/reasons.ts';
 import { MEMBERSHIP_PATH, type MembershipRequest } from './membership.ts';
-import { checkOptions, is } from './options.ts';
-import type { Certificates, User } from './remote/connect-options.ts';
+import { ClientError, misused, shownAddress } from './support/error.ts';
+import { checkOptions, is } from './support/options.ts';
+import type { Certificates, User } from './transport/remote/connect-options.ts';
 
-export { ClientError } from './error.ts';
 export type { MembershipRequest, NumberedChange } from './membership.ts';
+export { ClientError } from './support/error.ts';
 
 /** Added to a request's time limit, so that the member reports a time-out before the client gives up. */
 const GRACE_MS = 2_000;

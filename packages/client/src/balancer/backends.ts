@@ -1,6 +1,6 @@
 import type { Platform } from '@polder/resilience';
-import { ClientError, misused, shownAddress, wrongArgument } from '../error.ts';
-import type { Entry } from '../store.ts';
+import type { Entry } from '../store/types.ts';
+import { ClientError, misused, shownAddress, wrongArgument } from '../support/error.ts';
 import { type BackendStatus, Choice, type Picked } from './choice.ts';
 
 /** Addresses, or the entries of registered services as `store.follow` yields them. */

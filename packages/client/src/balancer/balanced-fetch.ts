@@ -8,7 +8,7 @@ import {
   type Runtime,
   retry,
 } from '@polder/resilience';
-import { ClientError, misused, shownAddress, wrongArgument } from '../error.ts';
+import { ClientError, misused, shownAddress, wrongArgument } from '../support/error.ts';
 import { type Backends, originOf } from './backends.ts';
 
 /** As for `fetch`, and whether the call may be repeated. */

@@ -3,7 +3,7 @@ import { createServer, type IncomingMessage, type RequestListener, type ServerRe
 import type { AddressInfo } from 'node:net';
 import { VirtualPlatform } from '@polder/resilience/testing';
 import { afterEach, describe, expect, test } from 'vitest';
-import type { Entry } from '../store.ts';
+import type { Entry } from '../store/types.ts';
 import { balancer } from './index.ts';
 
 const cleanups: (() => void)[] = [];

@@ -1,5 +1,5 @@
 /** Which backend gets the next call. Pure: it is given the time and random numbers, and sends nothing. */
-import { wrongArgument } from '../error.ts';
+import { wrongArgument } from '../support/error.ts';
 
 export interface Platform {
   /** Milliseconds from any start, never going back. */

@@ -5,8 +5,8 @@
  */
 
 import { experimental, Metadata, connectivityState as State, status as Status, type StatusObject } from '@grpc/grpc-js';
-import { misused, wrongArgument } from '../error.ts';
-import { checkOptions, is } from '../options.ts';
+import { misused, wrongArgument } from '../support/error.ts';
+import { checkOptions, is } from '../support/options.ts';
 import { type Backends, originOf } from './backends.ts';
 import type { CallResult, Picked } from './choice.ts';
 

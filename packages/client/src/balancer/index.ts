@@ -1,9 +1,9 @@
 /** Sends each call to the better of two random backends. */
 
 import { type RetryBudget, type Runtime, retryBudget, systemRuntime } from '@polder/resilience';
-import { timeLimit } from '../duration.ts';
-import { checkOptions, is } from '../options.ts';
-import type { Duration } from '../store.ts';
+import type { Duration } from '../store/types.ts';
+import { timeLimit } from '../support/duration.ts';
+import { checkOptions, is } from '../support/options.ts';
 import { type BackendOptions, type BackendSource, Backends } from './backends.ts';
 import { BalancedCall, type BalancedInit } from './balanced-fetch.ts';
 

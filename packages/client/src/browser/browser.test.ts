@@ -7,7 +7,7 @@ import { type ProxiedServer, startPolder } from '@polder/test-support/proxied-se
 import { FaultyProxy } from '@polder/test-support/proxy';
 import { rolldown } from 'rolldown';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { del, get, key, put } from '../operations.ts';
+import { del, get, key, put } from '../store/operations.ts';
 import { connect, type WebStore } from './connect.ts';
 
 let server: ProxiedServer;

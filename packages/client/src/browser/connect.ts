@@ -1,15 +1,15 @@
-import { type Clock, systemClock } from '../clock.ts';
-import { misused } from '../error.ts';
-import type { KeyRange } from '../keyspace.ts';
-import { checkOptions } from '../options.ts';
 import { type PageRecipe, withPageRecipes } from '../recipes/index.ts';
-import type { ConnectOptions } from '../remote/connect-options.ts';
-import { firstConnection } from '../remote/first-connection.ts';
-import { RemoteTransport } from '../remote/remote-transport.ts';
-import type { BasicStore, Change, Store } from '../store.ts';
-import { StoreCalls, type Transport } from '../store-calls.ts';
-import { Gateways } from './gateways.ts';
-import { jsonMessages } from './json.ts';
+import { StoreCalls, type Transport } from '../store/basic-store.ts';
+import type { KeyRange } from '../store/keyspace.ts';
+import type { BasicStore, Change, Store } from '../store/types.ts';
+import { type Clock, systemClock } from '../support/clock.ts';
+import { misused } from '../support/error.ts';
+import { checkOptions } from '../support/options.ts';
+import { Gateways } from '../transport/json/gateways.ts';
+import { jsonMessages } from '../transport/json/json.ts';
+import type { ConnectOptions } from '../transport/remote/connect-options.ts';
+import { firstConnection } from '../transport/remote/first-connection.ts';
+import { RemoteTransport } from '../transport/remote/remote-transport.ts';
 
 export type WebConnectOptions = Pick<ConnectOptions, 'signal' | 'timeout' | 'user' | 'prefix'>;
 

@@ -1,5 +1,5 @@
-import { type Clock, Moment } from '../clock.ts';
-import { Backoff, isPassing } from '../recipes/context.ts';
+import { Backoff, isPassing } from '../recipes/shared/context.ts';
+import { type Clock, Moment } from '../support/clock.ts';
 
 /** How long a store may be unreachable before the copy gives up. */
 const PATIENCE_MS = 60_000;

@@ -1,7 +1,7 @@
 /** Compares two stores in the order of their keys. */
 import { createHash } from 'node:crypto';
-import { NO_LEASE } from '../operations.ts';
-import type { BasicStore, Entry } from '../store.ts';
+import { NO_LEASE } from '../store/operations.ts';
+import type { BasicStore, Entry } from '../store/types.ts';
 import type { CallContext } from './calls.ts';
 import { Cursor } from './cursor.ts';
 import { MARK } from './target.ts';

@@ -1,10 +1,10 @@
 import { failureOf } from '@polder/test-support/failure';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { embeddedStore } from '../in-process.ts';
-import { put, type Step } from '../operations.ts';
-import type { BasicStore, Entry } from '../store.ts';
+import { put, type Step } from '../store/operations.ts';
+import type { BasicStore, Entry } from '../store/types.ts';
 import { VirtualClock } from '../testing/virtual-clock.ts';
 import { VirtualServer } from '../testing/virtual-server.ts';
+import { embeddedStore } from '../transport/in-process/in-process.ts';
 import { type CopyOptions, copy } from './copy.ts';
 
 const seed = Number(process.env['SEED'] ?? 1);

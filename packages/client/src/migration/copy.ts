@@ -4,11 +4,11 @@
  * are equal when nothing is left to write.
  */
 
-import { type Clock, systemClock } from '../clock.ts';
-import { ClientError } from '../error.ts';
-import { LinkedController } from '../linked-controller.ts';
-import { checkOptions, checkStore, is, isSignal } from '../options.ts';
-import type { BasicStore } from '../store.ts';
+import type { BasicStore } from '../store/types.ts';
+import { type Clock, systemClock } from '../support/clock.ts';
+import { ClientError } from '../support/error.ts';
+import { LinkedController } from '../support/linked-controller.ts';
+import { checkOptions, checkStore, is, isSignal } from '../support/options.ts';
 import { type CallContext, persist } from './calls.ts';
 import { Comparison } from './comparison.ts';
 import { PendingChanges } from './pending-changes.ts';

@@ -1,4 +1,4 @@
-import type { BasicStore, Entry, FoundMany } from '../store.ts';
+import type { BasicStore, Entry, FoundMany } from '../store/types.ts';
 import { type CallContext, persist } from './calls.ts';
 
 /** Desired size of a page. */

@@ -1,10 +1,10 @@
 import { failureOf } from '@polder/test-support/failure';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { embeddedStore } from '../in-process.ts';
-import { put } from '../operations.ts';
-import type { BasicStore } from '../store.ts';
+import { put } from '../store/operations.ts';
+import type { BasicStore } from '../store/types.ts';
 import { VirtualClock } from '../testing/virtual-clock.ts';
 import { VirtualServer } from '../testing/virtual-server.ts';
+import { embeddedStore } from '../transport/in-process/in-process.ts';
 import { type CopyProgress, copy } from './copy.ts';
 import { MARK, Target } from './target.ts';
 import { Writer } from './writer.ts';

@@ -1,6 +1,6 @@
-import { NO_LEASE } from '../operations.ts';
-import { Notice } from '../recipes/notice.ts';
-import type { Change } from '../store.ts';
+import { Notice } from '../recipes/shared/wake-up-signal.ts';
+import { NO_LEASE } from '../store/operations.ts';
+import type { Change } from '../store/types.ts';
 import type { KeyChange } from './comparison.ts';
 
 /** Keys whose changes may wait. Then the watch is read no further. */

@@ -2,7 +2,7 @@
  * Raises a store's revision. Fencing tokens are revisions, so those of the new store must be higher than those of the old one. Both servers
  * count one revision for each transaction, however much it writes. So a difference of a million costs a million small writes.
  */
-import { misused } from '../error.ts';
+import { misused } from '../support/error.ts';
 
 const IN_FLIGHT = 256;
 /** Takes some minutes. */

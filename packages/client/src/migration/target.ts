@@ -1,6 +1,6 @@
-import { ClientError, misused } from '../error.ts';
-import { type Condition, key, NO_LEASE, type Operation, put } from '../operations.ts';
-import type { BasicStore, Found, TxnAnswer } from '../store.ts';
+import { type Condition, key, NO_LEASE, type Operation, put } from '../store/operations.ts';
+import type { BasicStore, Found, TxnAnswer } from '../store/types.ts';
+import { ClientError, misused } from '../support/error.ts';
 import { type CallContext, persist } from './calls.ts';
 import { Cursor } from './cursor.ts';
 import { checkRaise, raiseRevision } from './revision.ts';

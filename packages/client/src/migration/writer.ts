@@ -1,4 +1,4 @@
-import { type Comparison as Condition, NO_LEASE, type Step } from '../operations.ts';
+import { type Comparison as Condition, NO_LEASE, type Step } from '../store/operations.ts';
 import type { KeyChange } from './comparison.ts';
 import type { Target } from './target.ts';
 

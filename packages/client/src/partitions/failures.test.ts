@@ -1,11 +1,11 @@
 import { failureOf } from '@polder/test-support/failure';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { ClientError } from '../error.ts';
-import { embeddedStore } from '../in-process.ts';
 import { withRecipes } from '../recipes/index.ts';
-import type { Change, Store } from '../store.ts';
+import type { Change, Store } from '../store/types.ts';
+import { ClientError } from '../support/error.ts';
 import { VirtualClock } from '../testing/virtual-clock.ts';
 import { type VirtualProcess, VirtualServer } from '../testing/virtual-server.ts';
+import { embeddedStore } from '../transport/in-process/in-process.ts';
 import { homeOf } from './home.ts';
 import { partitioned, repartition } from './index.ts';
 import { merged } from './merged.ts';

@@ -1,5 +1,5 @@
 /** On which cluster a key is. Stored data depends on this, so it must never change. */
-import { afterPrefix, type KeySpan } from '../operations.ts';
+import { afterPrefix, type KeySpan } from '../store/operations.ts';
 
 const SLASH = 0x2f;
 

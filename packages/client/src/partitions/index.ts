@@ -1,7 +1,8 @@
 /** Several clusters as one store. */
-import { misused } from '../error.ts';
+
 import { placedRecipes } from '../recipes/index.ts';
-import type { Store } from '../store.ts';
+import type { Store } from '../store/types.ts';
+import { misused } from '../support/error.ts';
 import { PartitionedStore } from './partitioned-store.ts';
 import { readPlacement } from './placement.ts';
 

@@ -1,6 +1,6 @@
-import { checkedSignal } from '../checked-signal.ts';
-import { ClientError } from '../error.ts';
-import type { BasicStore, Lease } from '../store.ts';
+import type { BasicStore, Lease } from '../store/types.ts';
+import { checkedSignal } from '../support/checked-signal.ts';
+import { ClientError } from '../support/error.ts';
 
 /** A lease for keys on any cluster. Each cluster grants its own when it gets the first key. */
 export class PartitionedLease implements Lease {

@@ -1,5 +1,5 @@
 /** Several streams as one. */
-import { Notice } from '../recipes/notice.ts';
+import { Notice } from '../recipes/shared/wake-up-signal.ts';
 
 interface Arrived<T> {
   readonly source: number;

@@ -1,10 +1,21 @@
-import { systemClock } from '../clock.ts';
-import { ClientError, misused, storeClosed } from '../error.ts';
-import { LinkedController } from '../linked-controller.ts';
-import { type Condition, type KeySpan, keyBytes, type Operation, type Step, spanOf } from '../operations.ts';
 import type { PlacedRecipe } from '../recipes/index.ts';
-import type { Bytes, Change, Entry, Found, FoundMany, Lease, Span, Store, Transaction, TxnAnswer } from '../store.ts';
-import { isIn } from '../transact.ts';
+import { type Condition, type KeySpan, keyBytes, type Operation, type Step, spanOf } from '../store/operations.ts';
+import { isIn } from '../store/transact.ts';
+import type {
+  Bytes,
+  Change,
+  Entry,
+  Found,
+  FoundMany,
+  Lease,
+  Span,
+  Store,
+  Transaction,
+  TxnAnswer,
+} from '../store/types.ts';
+import { systemClock } from '../support/clock.ts';
+import { ClientError, misused, storeClosed } from '../support/error.ts';
+import { LinkedController } from '../support/linked-controller.ts';
 import { homeOf, homeOfSpan } from './home.ts';
 import { PartitionedLease } from './lease.ts';
 import { merged } from './merged.ts';

@@ -1,11 +1,11 @@
 import { failureOf } from '@polder/test-support/failure';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { embeddedStore } from '../in-process.ts';
-import { del, get, key, put } from '../operations.ts';
 import { withRecipes } from '../recipes/index.ts';
-import type { Change, Store, Transaction } from '../store.ts';
+import { del, get, key, put } from '../store/operations.ts';
+import type { Change, Store, Transaction } from '../store/types.ts';
 import { VirtualClock } from '../testing/virtual-clock.ts';
 import { VirtualServer } from '../testing/virtual-server.ts';
+import { embeddedStore } from '../transport/in-process/in-process.ts';
 import { homeOf } from './home.ts';
 import { partitioned, repartition } from './index.ts';
 

@@ -4,10 +4,10 @@
  * does not list all of them is refused.
  */
 
-import { type ClientError, misused, wrongArgument } from '../error.ts';
-import { key, put } from '../operations.ts';
-import { checkStore } from '../options.ts';
-import type { BasicStore, Found } from '../store.ts';
+import { key, put } from '../store/operations.ts';
+import type { BasicStore, Found } from '../store/types.ts';
+import { type ClientError, misused, wrongArgument } from '../support/error.ts';
+import { checkStore } from '../support/options.ts';
 
 /** A key on every cluster, which programs do not see. */
 export const PARTITION_KEY = 'polder/partition';

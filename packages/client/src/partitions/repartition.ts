@@ -1,12 +1,12 @@
-import { type Clock, systemClock } from '../clock.ts';
-import { ClientError } from '../error.ts';
-import { LinkedController } from '../linked-controller.ts';
 import { type CallContext, persist } from '../migration/calls.ts';
 import { Cursor } from '../migration/cursor.ts';
 import { raiseRevision } from '../migration/revision.ts';
-import { type Comparison, type Condition, type KeySpan, key, NO_LEASE, type Step } from '../operations.ts';
-import { checkOptions } from '../options.ts';
-import type { BasicStore, Entry } from '../store.ts';
+import { type Comparison, type Condition, type KeySpan, key, NO_LEASE, type Step } from '../store/operations.ts';
+import type { BasicStore, Entry } from '../store/types.ts';
+import { type Clock, systemClock } from '../support/clock.ts';
+import { ClientError } from '../support/error.ts';
+import { LinkedController } from '../support/linked-controller.ts';
+import { checkOptions } from '../support/options.ts';
 import { homeOf } from './home.ts';
 import { beginMove, endMove, PARTITION_KEY, readPlacement } from './placement.ts';
 

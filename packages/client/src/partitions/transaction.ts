@@ -7,8 +7,8 @@ import {
   type Operation,
   type Step,
   spanOf,
-} from '../operations.ts';
-import type { Bytes, Entry, Span, Transaction } from '../store.ts';
+} from '../store/operations.ts';
+import type { Bytes, Entry, Span, Transaction } from '../store/types.ts';
 
 /**
  * Finds out on which cluster a transaction works: it runs the program's function up to its first call. The function must be repeatable

@@ -1,7 +1,7 @@
 import { Scene } from '@polder/test-support/contracts/world';
 import { expect, onTestFinished, test } from 'vitest';
-import { put } from '../operations.ts';
-import type { Store } from '../store.ts';
+import { put } from '../store/operations.ts';
+import type { Store } from '../store/types.ts';
 import { virtualWorld } from '../testing/worlds.ts';
 import { queueMetrics } from './index.ts';
 

@@ -1,12 +1,13 @@
 /** Discovers the queues of a store without scanning their jobs, and counts the jobs of each. */
-import { systemClock } from '../clock.ts';
-import { ClientError, misused } from '../error.ts';
+
 import { QueueControl, type QueueCounts } from '../queue/control.ts';
 import { endOf, QueueKeys } from '../queue/keys.ts';
 import { JobNumbers } from '../queue/sort-keys.ts';
 import { chunk, getSome } from '../queue/transactions.ts';
 import { checkName } from '../recipes/lock.ts';
-import type { BasicStore, FoundMany } from '../store.ts';
+import type { BasicStore, FoundMany } from '../store/types.ts';
+import { systemClock } from '../support/clock.ts';
+import { ClientError, misused } from '../support/error.ts';
 
 const ROOT = 'queues/';
 /** Maximum number of queues plus foreign folders below `queues/`. */

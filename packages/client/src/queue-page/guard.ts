@@ -1,7 +1,7 @@
 /** Keeps other web sites away from the page, although the browser of somebody who may use it sends their requests. */
 import type { IncomingMessage } from 'node:http';
 import { isIP } from 'node:net';
-import { misused } from '../error.ts';
+import { misused } from '../support/error.ts';
 
 export class Guard {
   /** Names that the program has given, with their ports. */

@@ -3,7 +3,7 @@ import { addressIn, press, servers, textOf } from '@polder/test-support/contract
 import { work } from '@polder/test-support/contracts/queue-contract';
 import { type Scene, testsOn } from '@polder/test-support/contracts/world';
 import { expect } from 'vitest';
-import type { Store } from '../store.ts';
+import type { Store } from '../store/types.ts';
 import { memberWorld } from '../testing/worlds.ts';
 import { queuePage } from './index.ts';
 

@@ -1,7 +1,8 @@
 /** The counts of queues in Prometheus's text format. */
-import { checkOptions } from '../options.ts';
-import { unlessAborted } from '../recipes/context.ts';
-import type { BasicStore } from '../store.ts';
+
+import { unlessAborted } from '../recipes/shared/context.ts';
+import type { BasicStore } from '../store/types.ts';
+import { checkOptions } from '../support/options.ts';
 import { Catalogue, type CountedQueue } from './catalogue.ts';
 
 export interface QueueMetricsOptions {

@@ -3,8 +3,8 @@ import { Scene } from '@polder/test-support/contracts/world';
 import express from 'express';
 import fastify from 'fastify';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { ClientError } from '../error.ts';
-import type { Store } from '../store.ts';
+import type { Store } from '../store/types.ts';
+import { ClientError } from '../support/error.ts';
 import { memberWorld } from '../testing/worlds.ts';
 import { type QueuePageOptions, queuePage } from './index.ts';
 

@@ -3,10 +3,10 @@
  * any path, and never reads a body that the program's server may have read already.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { ClientError } from '../error.ts';
-import { checkFunction, checkOptions, is } from '../options.ts';
 import type { QueueControl } from '../queue/control.ts';
-import type { BasicStore, Duration } from '../store.ts';
+import type { BasicStore, Duration } from '../store/types.ts';
+import { ClientError } from '../support/error.ts';
+import { checkFunction, checkOptions, is } from '../support/options.ts';
 import { Catalogue } from './catalogue.ts';
 import { documentOf, HEADERS, type Html } from './document.ts';
 import { Guard } from './guard.ts';

@@ -1,6 +1,6 @@
 /** What people see: all queues, one queue with a list of its jobs, or a problem. */
 import type { QueueCounts } from '../queue/control.ts';
-import type { Queue } from '../store.ts';
+import type { Queue } from '../store/types.ts';
 import type { CountedQueue } from './catalogue.ts';
 import { type Html, html } from './document.ts';
 

@@ -1,10 +1,10 @@
 import { failureOf } from '@polder/test-support/failure';
 import { expect, onTestFinished, test } from 'vitest';
-import { ClientError } from '../error.ts';
-import { embeddedStore } from '../in-process.ts';
 import { withRecipes } from '../recipes/index.ts';
+import { ClientError } from '../support/error.ts';
 import { VirtualClock } from '../testing/virtual-clock.ts';
 import { VirtualServer } from '../testing/virtual-server.ts';
+import { embeddedStore } from '../transport/in-process/in-process.ts';
 
 const LOST = new ClientError('Unknown', 'unknown', 'The response was lost.');
 const NO_LEADER = new ClientError('NoLeader', 'notApplied', 'The member has no leader.');

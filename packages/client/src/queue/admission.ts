@@ -1,7 +1,8 @@
 /** Hands the free slots of groups to the first jobs of their backlogs. Any worker may do this; comparisons keep them apart. */
-import { del, get, type Operation } from '../operations.ts';
-import type { RecipeContext } from '../recipes/context.ts';
-import type { Entry, FoundMany } from '../store.ts';
+
+import type { RecipeContext } from '../recipes/shared/context.ts';
+import { del, get, type Operation } from '../store/operations.ts';
+import type { Entry, FoundMany } from '../store/types.ts';
 import { FolderCursor, readPages } from './cursor.ts';
 import { parseEntry, putEntry, putMoved } from './entries.ts';
 import { parseSlotsInUse, putSlotsInUse, putWakeUp, type WakeUp } from './groups.ts';

@@ -1,5 +1,5 @@
-import type { Clock } from '../clock.ts';
-import { Notice } from '../recipes/notice.ts';
+import { Notice } from '../recipes/shared/wake-up-signal.ts';
+import type { Clock } from '../support/clock.ts';
 
 /** Wakes one waiting loop, now or at the earliest time that was asked for. A ring is kept while nobody waits. */
 export class Alarm {

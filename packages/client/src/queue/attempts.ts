@@ -1,15 +1,16 @@
 /** Runs one attempt of a job, and decides what becomes of the job. */
-import { checkedSignal } from '../checked-signal.ts';
-import { Moment } from '../clock.ts';
-import { milliseconds } from '../duration.ts';
-import { ClientError } from '../error.ts';
-import { LinkedController } from '../linked-controller.ts';
-import { allOf, type Condition, createdAt, del, key, put } from '../operations.ts';
-import { answered, type RecipeContext } from '../recipes/context.ts';
-import { errorDetails, errorText } from '../recipes/error-text.ts';
+
 import { jsonOf } from '../recipes/register.ts';
-import { notify, OfferedSignal, warnOfCallback } from '../recipes/user-callbacks.ts';
-import type { Job, JobEnd, WorkOptions } from '../store.ts';
+import { answered, type RecipeContext } from '../recipes/shared/context.ts';
+import { errorDetails, errorText } from '../recipes/shared/error-text.ts';
+import { notify, OfferedSignal, warnOfCallback } from '../recipes/shared/user-callbacks.ts';
+import { allOf, type Condition, createdAt, del, key, put } from '../store/operations.ts';
+import type { Job, JobEnd, WorkOptions } from '../store/types.ts';
+import { checkedSignal } from '../support/checked-signal.ts';
+import { Moment } from '../support/clock.ts';
+import { milliseconds } from '../support/duration.ts';
+import { ClientError } from '../support/error.ts';
+import { LinkedController } from '../support/linked-controller.ts';
 import { inJobSpan, recordJobEnd } from '../telemetry/jobs.ts';
 import { cancellationKey, markerKey, progressKey } from './claims.ts';
 import { exists, type JobEntry, moveEntry, parsePayload, waitingSinceMs } from './entries.ts';

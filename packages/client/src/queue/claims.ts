@@ -7,8 +7,8 @@
  *
  * A job without a payload is over. One that has no group needs no marker then.
  */
-import { type Operation, put } from '../operations.ts';
-import type { Entry } from '../store.ts';
+import { type Operation, put } from '../store/operations.ts';
+import type { Entry } from '../store/types.ts';
 import { deleteJob, entryAt, exists, fieldsOf, type JobEntry, parseObject, putMoved, putWaiting } from './entries.ts';
 import { releaseSlot } from './groups.ts';
 import type { QueueKeys } from './keys.ts';

@@ -1,9 +1,10 @@
 /** The calls with which operators inspect and change the jobs of a queue, in whichever layout those are. */
-import { milliseconds } from '../duration.ts';
-import { checkOptions, is } from '../options.ts';
-import type { RecipeContext } from '../recipes/context.ts';
+
 import { checkName } from '../recipes/lock.ts';
-import type { BulkOptions, JobDetails, Queue } from '../store.ts';
+import type { RecipeContext } from '../recipes/shared/context.ts';
+import type { BulkOptions, JobDetails, Queue } from '../store/types.ts';
+import { milliseconds } from '../support/duration.ts';
+import { checkOptions, is } from '../support/options.ts';
 import { countJobs, type QueueCounts } from './counts.ts';
 import { type JobEntry, waitingSinceMs } from './entries.ts';
 import { FailedJobs } from './failed-jobs.ts';

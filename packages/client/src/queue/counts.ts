@@ -1,7 +1,8 @@
 /** Counts the jobs of a queue, in all layouts and at one revision (Q11). */
-import { get } from '../operations.ts';
-import type { RecipeContext } from '../recipes/context.ts';
-import type { FoundMany, Queue } from '../store.ts';
+
+import type { RecipeContext } from '../recipes/shared/context.ts';
+import { get } from '../store/operations.ts';
+import type { FoundMany, Queue } from '../store/types.ts';
 import { parseOpenClaims } from './claims.ts';
 import { parseEntry, waitingSinceMs } from './entries.ts';
 import { endOf, PRIORITIES, type QueueKeys } from './keys.ts';

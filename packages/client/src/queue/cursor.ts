@@ -1,7 +1,8 @@
 /** Reads the first entries of folders that are sorted by place. */
-import type { Operation } from '../operations.ts';
-import type { RecipeContext } from '../recipes/context.ts';
-import type { FoundMany } from '../store.ts';
+
+import type { RecipeContext } from '../recipes/shared/context.ts';
+import type { Operation } from '../store/operations.ts';
+import type { FoundMany } from '../store/types.ts';
 import { endOf } from './keys.ts';
 import { formatTime, placeIn, timeOf } from './sort-keys.ts';
 import { getSome, readAtomically } from './transactions.ts';

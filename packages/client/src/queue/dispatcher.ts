@@ -1,5 +1,5 @@
 /** The loop of one incarnation of a worker: it claims jobs for the free slots, and writes what became of them. */
-import { ClientError } from '../error.ts';
+import { ClientError } from '../support/error.ts';
 import { Alarm } from './alarm.ts';
 import type { Attempts } from './attempts.ts';
 import type { WorkerScope } from './duty.ts';

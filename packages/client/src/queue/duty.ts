@@ -1,6 +1,6 @@
 /** Work that a queue needs once, not once per worker. No worker is elected: each does it after a delay that grows with its rank. */
-import { Backoff, type RecipeContext } from '../recipes/context.ts';
-import type { Change, Span } from '../store.ts';
+import { Backoff, type RecipeContext } from '../recipes/shared/context.ts';
+import type { Change, Span } from '../store/types.ts';
 import { Alarm } from './alarm.ts';
 import type { QueueKeys } from './keys.ts';
 import type { Registration } from './registry.ts';

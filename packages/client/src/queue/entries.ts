@@ -1,7 +1,8 @@
 /** The two stored parts of a job: its payload, which never changes, and its entry, which moves. */
-import { type Condition, del, key, type Operation, put } from '../operations.ts';
-import { MAX_ERROR_LENGTH } from '../recipes/error-text.ts';
-import type { Entry, Priority } from '../store.ts';
+
+import { MAX_ERROR_LENGTH } from '../recipes/shared/error-text.ts';
+import { type Condition, del, key, type Operation, put } from '../store/operations.ts';
+import type { Entry, Priority } from '../store/types.ts';
 import type { QueueKeys } from './keys.ts';
 import { dueMsOf, placeIn, timeOf } from './sort-keys.ts';
 

@@ -1,9 +1,10 @@
 /** The dead-letter list of a queue. */
-import { milliseconds } from '../duration.ts';
-import { del, get, type Operation } from '../operations.ts';
-import { checkOptions } from '../options.ts';
-import { abortError, type RecipeContext } from '../recipes/context.ts';
-import type { BulkOptions, Entry } from '../store.ts';
+
+import { abortError, type RecipeContext } from '../recipes/shared/context.ts';
+import { del, get, type Operation } from '../store/operations.ts';
+import type { BulkOptions, Entry } from '../store/types.ts';
+import { milliseconds } from '../support/duration.ts';
+import { checkOptions } from '../support/options.ts';
 import { type JobRules, parseObject } from './entries.ts';
 import { endOf, type QueueKeys } from './keys.ts';
 import { type QueuedJob, readLegacyUse, storeJobs } from './new-jobs.ts';

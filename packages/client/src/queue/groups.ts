@@ -4,7 +4,7 @@
  * Whenever a group has both a backlog and room, a wake-up exists or an admitted job is not over yet. So somebody will run the
  * admission (Q8).
  */
-import { type Comparison, key, type Operation, put } from '../operations.ts';
+import { type Comparison, key, type Operation, put } from '../store/operations.ts';
 import { type JobEntry, putEntry } from './entries.ts';
 import type { QueueKeys } from './keys.ts';
 import type { JobNumbers } from './sort-keys.ts';

@@ -1,10 +1,10 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { ClientError } from '../error.ts';
-import { embeddedStore } from '../in-process.ts';
 import { withRecipes } from '../recipes/index.ts';
-import type { BasicStore, Store } from '../store.ts';
+import type { BasicStore, Store } from '../store/types.ts';
+import { ClientError } from '../support/error.ts';
 import { VirtualClock } from '../testing/virtual-clock.ts';
 import { VirtualServer } from '../testing/virtual-server.ts';
+import { embeddedStore } from '../transport/in-process/in-process.ts';
 import { QueueControl } from './control.ts';
 import { QueueKeys } from './keys.ts';
 import { JobNumbers } from './sort-keys.ts';

@@ -20,7 +20,7 @@
  * - `failed/ID`: a dead-lettered job. `failed/ID#NUMBER`: another one with that id.
  * - `ids/ID` and `adds/NUMBER`: dedup keys of adds, on leases.
  */
-import type { Priority } from '../store.ts';
+import type { Priority } from '../store/types.ts';
 import { LegacyKeys } from './legacy/format.ts';
 
 /** From the highest to the lowest. */

@@ -1,6 +1,6 @@
 /** Finds and lists the jobs of today's layout. */
-import { type Condition, createdAt, del, get, key, type Operation, put } from '../operations.ts';
-import type { BasicStore, Entry, FoundMany, Lease } from '../store.ts';
+import { type Condition, createdAt, del, get, key, type Operation, put } from '../store/operations.ts';
+import type { BasicStore, Entry, FoundMany, Lease } from '../store/types.ts';
 import { cancellationKey, markerKey, type OpenClaim, parseOpenClaims, workerOf } from './claims.ts';
 import {
   deleteJob,

@@ -2,7 +2,7 @@
 import { Scene } from '@polder/test-support/contracts/world';
 import fc from 'fast-check';
 import { expect, onTestFinished, test } from 'vitest';
-import type { Job, JobEnd, Queue } from '../store.ts';
+import type { Job, JobEnd, Queue } from '../store/types.ts';
 import { virtualWorld } from '../testing/worlds.ts';
 
 const SECOND = 1_000;

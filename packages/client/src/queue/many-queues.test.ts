@@ -1,8 +1,8 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { embeddedStore } from '../in-process.ts';
 import { withRecipes } from '../recipes/index.ts';
 import { VirtualClock } from '../testing/virtual-clock.ts';
 import { VirtualServer } from '../testing/virtual-server.ts';
+import { embeddedStore } from '../transport/in-process/in-process.ts';
 
 const QUEUES = 100;
 

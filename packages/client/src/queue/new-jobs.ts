@@ -1,6 +1,6 @@
 /** The operations that store new jobs, in the layout that the queue's workers can read. */
-import type { Condition, Operation } from '../operations.ts';
-import type { BasicStore, Span, Waiting } from '../store.ts';
+import type { Condition, Operation } from '../store/operations.ts';
+import type { BasicStore, Span, Waiting } from '../store/types.ts';
 import { createJob, encodeName, formatJob, type JobEntry, type NewJob, putWaiting } from './entries.ts';
 import { joinGroup } from './groups.ts';
 import type { QueueKeys } from './keys.ts';

@@ -2,8 +2,8 @@
  * The scheduler promotes delayed jobs in the order of their due times, one small batch per transaction. Reading is much faster, so
  * a scan of a burst finds the jobs that should not wait for all those before them (Q8).
  */
-import { answered } from '../recipes/context.ts';
-import type { Entry } from '../store.ts';
+import { answered } from '../recipes/shared/context.ts';
+import type { Entry } from '../store/types.ts';
 import type { WorkerScope } from './duty.ts';
 import { type JobEntry, parseEntry } from './entries.ts';
 import { PRIORITIES } from './keys.ts';

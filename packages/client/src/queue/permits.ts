@@ -1,7 +1,8 @@
 /** A queue's rate limit, as one worker uses it. It reserves permits before it claims, so that no job waits for one while it is held. */
-import { del, put } from '../operations.ts';
-import { leave } from '../recipes/place.ts';
+
 import { type Reservation, SharedRateLimit } from '../recipes/rate-limit.ts';
+import { leave } from '../recipes/shared/waiter.ts';
+import { del, put } from '../store/operations.ts';
 import type { WorkerScope } from './duty.ts';
 
 /** How long after its request a permit may be used. */

@@ -1,9 +1,10 @@
 /** Adds jobs. Concurrent adds share a transaction. */
-import { ClientError, type ErrorCode } from '../error.ts';
-import { LinkedController } from '../linked-controller.ts';
-import { type Condition, get, key, keyBytes, type Operation, put, type Step } from '../operations.ts';
-import { answered, type RecipeContext, unlessAborted } from '../recipes/context.ts';
-import type { Transaction } from '../store.ts';
+
+import { answered, type RecipeContext, unlessAborted } from '../recipes/shared/context.ts';
+import { type Condition, get, key, keyBytes, type Operation, put, type Step } from '../store/operations.ts';
+import type { Transaction } from '../store/types.ts';
+import { ClientError, type ErrorCode } from '../support/error.ts';
+import { LinkedController } from '../support/linked-controller.ts';
 import { MAY_BE_ADDED } from './entries.ts';
 import {
   type LegacyUse,

@@ -1,10 +1,10 @@
-import { milliseconds } from '../duration.ts';
-import { ClientError, misused, wrongArgument } from '../error.ts';
-import { checkFunction, checkOptions, is } from '../options.ts';
-import { abortError, lasting, type RecipeContext, within } from '../recipes/context.ts';
 import { checkName } from '../recipes/lock.ts';
 import { jsonOf } from '../recipes/register.ts';
-import type { AddOptions, Queue, QueueOptions, Transaction, WorkOptions } from '../store.ts';
+import { abortError, lasting, type RecipeContext, within } from '../recipes/shared/context.ts';
+import type { AddOptions, Queue, QueueOptions, Transaction, WorkOptions } from '../store/types.ts';
+import { milliseconds } from '../support/duration.ts';
+import { ClientError, misused, wrongArgument } from '../support/error.ts';
+import { checkFunction, checkOptions, is } from '../support/options.ts';
 import { inSendSpan, type SendSpan } from '../telemetry/jobs.ts';
 import { activeTrace } from '../telemetry/spans.ts';
 import type { QueueControl } from './control.ts';

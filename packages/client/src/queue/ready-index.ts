@@ -2,8 +2,9 @@
  * One worker's view of the ready jobs. While the index is small, the view is *live*: it has all entries, and a watch keeps it up to
  * date. Otherwise the worker reads a page before each claim, and watches nothing.
  */
-import { LinkedController } from '../linked-controller.ts';
-import type { Change, Entry, FoundMany } from '../store.ts';
+
+import type { Change, Entry, FoundMany } from '../store/types.ts';
+import { LinkedController } from '../support/linked-controller.ts';
 import { FolderCursor, readPages } from './cursor.ts';
 import type { WorkerScope } from './duty.ts';
 import { type JobEntry, parseEntry } from './entries.ts';

@@ -1,11 +1,12 @@
 /** The worker registry: which workers of a queue are alive, and whether the queue is paused. */
-import { ClientError } from '../error.ts';
-import { get, key, put } from '../operations.ts';
-import { answered, type RecipeContext } from '../recipes/context.ts';
+
 import { keepUp, type OnState, type State } from '../recipes/follow.ts';
-import { HeldKey } from '../recipes/held-key.ts';
-import { closeLease, granted, leave } from '../recipes/place.ts';
-import type { Lease } from '../store.ts';
+import { answered, type RecipeContext } from '../recipes/shared/context.ts';
+import { HeldKey } from '../recipes/shared/held-key.ts';
+import { closeLease, granted, leave } from '../recipes/shared/waiter.ts';
+import { get, key, put } from '../store/operations.ts';
+import type { Lease } from '../store/types.ts';
+import { ClientError } from '../support/error.ts';
 import { endOf, type QueueKeys } from './keys.ts';
 
 /** The value of the registration of a worker that only finishes its jobs. It has no share and no duties. */

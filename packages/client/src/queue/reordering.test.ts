@@ -1,10 +1,10 @@
 /** The figures of docs/QUEUES.md on how far several workers reorder a backlog. */
 import { expect, onTestFinished, test } from 'vitest';
-import { embeddedStore } from '../in-process.ts';
 import { withRecipes } from '../recipes/index.ts';
-import type { BasicStore } from '../store.ts';
+import type { BasicStore } from '../store/types.ts';
 import { VirtualClock } from '../testing/virtual-clock.ts';
 import { VirtualServer } from '../testing/virtual-server.ts';
+import { embeddedStore } from '../transport/in-process/in-process.ts';
 
 const JOBS = 2_000;
 const ROUND_TRIP_MS = 2;

@@ -1,5 +1,5 @@
 /** `add` with `replace`. Each call needs several requests. */
-import { answered, type RecipeContext, unlessAborted } from '../recipes/context.ts';
+import { answered, type RecipeContext, unlessAborted } from '../recipes/shared/context.ts';
 import { QueueControl } from './control.ts';
 import { MAX_REMOVED, removalOf } from './lookup.ts';
 import { type Addition, groupOf, type Producer } from './producer.ts';

@@ -1,7 +1,8 @@
 /** Rescues stalled jobs: it requeues the claims of workers whose registration is gone. */
-import { createdAt, del, key, type Operation, unchangedSince } from '../operations.ts';
-import { answered } from '../recipes/context.ts';
-import type { Entry, FoundMany } from '../store.ts';
+
+import { answered } from '../recipes/shared/context.ts';
+import { createdAt, del, key, type Operation, unchangedSince } from '../store/operations.ts';
+import type { Entry, FoundMany } from '../store/types.ts';
 import type { Alarm } from './alarm.ts';
 import { parseOpenClaims, requeue, workerOf } from './claims.ts';
 import { startDuty, type WorkerScope } from './duty.ts';

@@ -3,10 +3,11 @@
  * next ones. Rounds are sequential and numbered, so each commits at most once however often it is retried, and none commits after
  * the registration is gone.
  */
-import { ClientError } from '../error.ts';
-import { type Condition, del, get, key, type Operation, put } from '../operations.ts';
-import { answered } from '../recipes/context.ts';
-import type { Entry } from '../store.ts';
+
+import { answered } from '../recipes/shared/context.ts';
+import { type Condition, del, get, key, type Operation, put } from '../store/operations.ts';
+import type { Entry } from '../store/types.ts';
+import { ClientError } from '../support/error.ts';
 import { Admission } from './admission.ts';
 import { cancellationKey, formatList, type ListedJob, markerKey, requeue, startedKey } from './claims.ts';
 import type { WorkerScope } from './duty.ts';

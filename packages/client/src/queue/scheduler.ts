@@ -1,7 +1,8 @@
 /** Moves delayed jobs on when they are due, and answers the wake-ups of groups. */
-import { del, type Operation } from '../operations.ts';
-import { answered } from '../recipes/context.ts';
-import type { Entry } from '../store.ts';
+
+import { answered } from '../recipes/shared/context.ts';
+import { del, type Operation } from '../store/operations.ts';
+import type { Entry } from '../store/types.ts';
 import { Admission } from './admission.ts';
 import { FolderCursor, readPages } from './cursor.ts';
 import { startDuty, type WorkerScope, watchPuts } from './duty.ts';

@@ -1,4 +1,4 @@
-import { unlessAborted } from '../recipes/context.ts';
+import { unlessAborted } from '../recipes/shared/context.ts';
 
 /** Limits how many tasks of this process are in flight. The others start in the order of their calls. */
 export class Semaphore {

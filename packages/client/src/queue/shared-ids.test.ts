@@ -1,10 +1,10 @@
 /** After `replace`, several jobs can have one id. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { embeddedStore } from '../in-process.ts';
 import { withRecipes } from '../recipes/index.ts';
-import type { Queue } from '../store.ts';
+import type { Queue } from '../store/types.ts';
 import { VirtualClock } from '../testing/virtual-clock.ts';
 import { VirtualServer } from '../testing/virtual-server.ts';
+import { embeddedStore } from '../transport/in-process/in-process.ts';
 
 const SECOND = 1_000;
 

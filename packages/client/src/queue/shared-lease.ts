@@ -1,7 +1,7 @@
-import { Moment } from '../clock.ts';
-import { type RecipeContext, unlessAborted } from '../recipes/context.ts';
-import { granted } from '../recipes/place.ts';
-import type { Lease } from '../store.ts';
+import { type RecipeContext, unlessAborted } from '../recipes/shared/context.ts';
+import { granted } from '../recipes/shared/waiter.ts';
+import type { Lease } from '../store/types.ts';
+import { Moment } from '../support/clock.ts';
 
 /** Uses of one lease. Its end deletes all its keys in one step. */
 const SHARED_BY = 1_000;

@@ -1,5 +1,5 @@
 /** A worker's concurrency slots, and the prefetched jobs that wait for one. They outlive its incarnations. */
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../support/clock.ts';
 import type { Attempts } from './attempts.ts';
 import type { JobEntry } from './entries.ts';
 import { PRIORITIES } from './keys.ts';

@@ -3,7 +3,7 @@
  * With `_` as the separator the job must wait for that time. Otherwise the time only gives the order, so that a producer with a
  * fast clock does not delay its jobs.
  */
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../support/clock.ts';
 
 /** Enough until the year 33658. */
 const TIME_DIGITS = 15;

@@ -1,4 +1,6 @@
 /** Builds nested transactions within etcd's limits. Every comparison, even a nested one, sees the state before the transaction. */
+
+import { answered, type RecipeContext } from '../recipes/shared/context.ts';
 import {
   type Comparison,
   type Condition,
@@ -7,9 +9,8 @@ import {
   type ReadLimits,
   type Step,
   spanOf,
-} from '../operations.ts';
-import { answered, type RecipeContext } from '../recipes/context.ts';
-import type { Entry, FoundMany, Span } from '../store.ts';
+} from '../store/operations.ts';
+import type { Entry, FoundMany, Span } from '../store/types.ts';
 
 /** Maximum bytes in a transaction of several jobs. A request may have 1.5 MiB. */
 export const MAX_BATCH_BYTES = 1_000_000;

@@ -1,9 +1,10 @@
 /** One call of `work`. It registers, runs its dispatcher and its duties, and registers again if it loses its lease. */
-import { milliseconds } from '../duration.ts';
-import { LinkedController } from '../linked-controller.ts';
-import { type RecipeContext, track } from '../recipes/context.ts';
-import { DEFAULT_TTL_MS } from '../recipes/place.ts';
-import type { Job, WorkOptions } from '../store.ts';
+
+import { type RecipeContext, track } from '../recipes/shared/context.ts';
+import { DEFAULT_TTL_MS } from '../recipes/shared/waiter.ts';
+import type { Job, WorkOptions } from '../store/types.ts';
+import { milliseconds } from '../support/duration.ts';
+import { LinkedController } from '../support/linked-controller.ts';
 import { Attempts } from './attempts.ts';
 import { Dispatcher } from './dispatcher.ts';
 import type { WorkerScope } from './duty.ts';

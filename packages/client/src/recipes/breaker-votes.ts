@@ -1,11 +1,11 @@
-import { Moment } from '../clock.ts';
-import { ClientError, wrongArgument } from '../error.ts';
-import { put } from '../operations.ts';
-import { checkFunction } from '../options.ts';
-import type { BreakerVote, BreakerVotes } from '../store.ts';
-import { answered, type RecipeContext, within } from './context.ts';
+import { put } from '../store/operations.ts';
+import type { BreakerVote, BreakerVotes } from '../store/types.ts';
+import { Moment } from '../support/clock.ts';
+import { ClientError, wrongArgument } from '../support/error.ts';
+import { checkFunction } from '../support/options.ts';
 import { keepUp, type State } from './follow.ts';
-import { granted } from './place.ts';
+import { answered, type RecipeContext, within } from './shared/context.ts';
+import { granted } from './shared/waiter.ts';
 
 const CAST_MS = 5_000;
 const USAGE = "votes.cast('payments', { observer: 'web-1', sequence: 1, forMs: 5000 })";

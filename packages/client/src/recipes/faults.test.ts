@@ -5,11 +5,11 @@
 
 import { isEmpty } from '@polder/test-support/contracts/queue-contract';
 import { describe, expect, test } from 'vitest';
-import { embeddedStore } from '../in-process.ts';
-import { put } from '../operations.ts';
-import type { Held, Store } from '../store.ts';
+import { put } from '../store/operations.ts';
+import type { Held, Store } from '../store/types.ts';
 import { VirtualClock } from '../testing/virtual-clock.ts';
 import { type Fault, type VirtualProcess, VirtualServer } from '../testing/virtual-server.ts';
+import { embeddedStore } from '../transport/in-process/in-process.ts';
 import { withRecipes } from './index.ts';
 
 const SEEDS = Array.from({ length: 10 }, (_, at) => at + 1);

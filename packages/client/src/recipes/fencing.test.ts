@@ -1,10 +1,10 @@
 /** Writes that are based on an outdated read, or come from a process that lost its claim, have no effect. */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { embeddedStore } from '../in-process.ts';
-import { type Condition, put } from '../operations.ts';
-import type { Store } from '../store.ts';
+import { type Condition, put } from '../store/operations.ts';
+import type { Store } from '../store/types.ts';
 import { VirtualClock } from '../testing/virtual-clock.ts';
 import { type VirtualProcess, VirtualServer } from '../testing/virtual-server.ts';
+import { embeddedStore } from '../transport/in-process/in-process.ts';
 import { withRecipes } from './index.ts';
 
 type Request = Parameters<VirtualProcess['propose']>[0];

@@ -1,11 +1,11 @@
-import { ClientError } from '../error.ts';
-import { LinkedController } from '../linked-controller.ts';
-import { afterKey, spanOf } from '../operations.ts';
-import { checkOptions } from '../options.ts';
-import type { Bytes, Change, Entry, FoundMany, Span, Store } from '../store.ts';
-import { answered, Backoff, isPassing, type RecipeContext } from './context.ts';
-import { Latest } from './latest.ts';
-import type { Pulse } from './pulse.ts';
+import { afterKey, spanOf } from '../store/operations.ts';
+import type { Bytes, Change, Entry, FoundMany, Span, Store } from '../store/types.ts';
+import { ClientError } from '../support/error.ts';
+import { LinkedController } from '../support/linked-controller.ts';
+import { checkOptions } from '../support/options.ts';
+import { answered, Backoff, isPassing, type RecipeContext } from './shared/context.ts';
+import type { Pulse } from './shared/health-probe.ts';
+import { Latest } from './shared/latest.ts';
 
 /** Entries per read. */
 const PAGE = 1_000;

@@ -1,19 +1,20 @@
 /** All recipes: what a `Store` has beside the calls of a `BasicStore`. */
-import { type Clock, systemClock } from '../clock.ts';
-import { misused, storeClosed } from '../error.ts';
-import { Markers } from '../markers.ts';
+
 import { Queues } from '../queue/queue.ts';
-import type { BasicStore, Bytes, Store } from '../store.ts';
-import { transact } from '../transact.ts';
+import { Markers } from '../store/commit-markers.ts';
+import { transact } from '../store/transact.ts';
+import type { BasicStore, Bytes, Store } from '../store/types.ts';
+import { type Clock, systemClock } from '../support/clock.ts';
+import { misused, storeClosed } from '../support/error.ts';
 import { breakerVotes } from './breaker-votes.ts';
-import type { RecipeContext } from './context.ts';
+import { lead, leader } from './election.ts';
 import { follow } from './follow.ts';
-import { lead, leader } from './lead.ts';
 import { lock } from './lock.ts';
-import { Pulse } from './pulse.ts';
 import { rateLimit } from './rate-limit.ts';
 import { register } from './register.ts';
-import { schedule } from './schedule.ts';
+import { schedule } from './schedule/schedule.ts';
+import type { RecipeContext } from './shared/context.ts';
+import { Pulse } from './shared/health-probe.ts';
 import { value } from './value.ts';
 
 /** What also works where no lease can be kept, as in web pages. */

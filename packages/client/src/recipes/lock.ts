@@ -1,9 +1,9 @@
-import { milliseconds } from '../duration.ts';
-import { misused, typeOf } from '../error.ts';
-import { checkOptions } from '../options.ts';
-import type { Held, Store } from '../store.ts';
-import { type RecipeContext, within } from './context.ts';
-import { DEFAULT_TTL_MS, firstPlace, timedOut } from './place.ts';
+import type { Held, Store } from '../store/types.ts';
+import { milliseconds } from '../support/duration.ts';
+import { misused, typeOf } from '../support/error.ts';
+import { checkOptions } from '../support/options.ts';
+import { type RecipeContext, within } from './shared/context.ts';
+import { DEFAULT_TTL_MS, firstPlace, timedOut } from './shared/waiter.ts';
 
 /** Longest time for the answers of the members when the program does not want to wait for the lock. */
 const TRY_MS = 5_000;

@@ -1,14 +1,14 @@
-import { Moment } from '../clock.ts';
-import { milliseconds } from '../duration.ts';
-import { ClientError, misused } from '../error.ts';
-import { LinkedController } from '../linked-controller.ts';
-import { get, put } from '../operations.ts';
-import { checkOptions } from '../options.ts';
-import type { Change, Entry, Lease, RateLimit, Store, Waiting } from '../store.ts';
-import { answered, Backoff, isPassing, type RecipeContext, unlessAborted, within } from './context.ts';
+import { get, put } from '../store/operations.ts';
+import type { Change, Entry, Lease, RateLimit, Store, Waiting } from '../store/types.ts';
+import { Moment } from '../support/clock.ts';
+import { milliseconds } from '../support/duration.ts';
+import { ClientError, misused } from '../support/error.ts';
+import { LinkedController } from '../support/linked-controller.ts';
+import { checkOptions } from '../support/options.ts';
 import { untilChange } from './follow.ts';
 import { checkName } from './lock.ts';
-import { granted, isPlace, leave } from './place.ts';
+import { answered, Backoff, isPassing, type RecipeContext, unlessAborted, within } from './shared/context.ts';
+import { granted, isPlace, leave } from './shared/waiter.ts';
 
 /** How much longer than `per` a permit counts, because some time passes before it is used. */
 const SPARE_MS = 1_000;

@@ -1,13 +1,13 @@
-import { milliseconds } from '../duration.ts';
-import { ClientError, misused, typeOf } from '../error.ts';
-import { key, put } from '../operations.ts';
-import { checkOptions } from '../options.ts';
-import type { Found, Lease, Registration, Store } from '../store.ts';
-import { abortError, answered, lasting, type RecipeContext, track, unlessAborted, within } from './context.ts';
+import { key, put } from '../store/operations.ts';
+import type { Found, Lease, Registration, Store } from '../store/types.ts';
+import { milliseconds } from '../support/duration.ts';
+import { ClientError, misused, typeOf } from '../support/error.ts';
+import { checkOptions } from '../support/options.ts';
 import { keepUp, oneKey, SERVICES, untilDeletion } from './follow.ts';
 import { checkName } from './lock.ts';
-import { Notice } from './notice.ts';
-import { closeLease, DEFAULT_TTL_MS, granted } from './place.ts';
+import { abortError, answered, lasting, type RecipeContext, track, unlessAborted, within } from './shared/context.ts';
+import { closeLease, DEFAULT_TTL_MS, granted } from './shared/waiter.ts';
+import { Notice } from './shared/wake-up-signal.ts';
 
 /** How much longer than the lease of an earlier process a new one waits for its id. */
 const PATIENCE_MS = 5_000;

@@ -2,10 +2,10 @@
 
 import { isEmpty as hasNoJob } from '@polder/test-support/contracts/queue-contract';
 import { afterEach, expect, test } from 'vitest';
-import { embeddedStore } from '../in-process.ts';
-import type { Store } from '../store.ts';
+import type { Store } from '../store/types.ts';
 import { VirtualClock } from '../testing/virtual-clock.ts';
 import { VirtualServer } from '../testing/virtual-server.ts';
+import { embeddedStore } from '../transport/in-process/in-process.ts';
 import { withRecipes } from './index.ts';
 
 const SECOND = 1_000;

@@ -1,12 +1,12 @@
-import { ClientError } from '../error.ts';
-import { keyBytes } from '../operations.ts';
-import { checkFunction, checkOptions } from '../options.ts';
-import type { Entry, Found, Store, Value } from '../store.ts';
-import type { RecipeContext } from './context.ts';
+import { keyBytes } from '../store/operations.ts';
+import type { Entry, Found, Store, Value } from '../store/types.ts';
+import { ClientError } from '../support/error.ts';
+import { checkFunction, checkOptions } from '../support/options.ts';
 import { keepUp, oneKey } from './follow.ts';
-import { Latest } from './latest.ts';
-import type { Pulse } from './pulse.ts';
 import { jsonOf } from './register.ts';
+import type { RecipeContext } from './shared/context.ts';
+import type { Pulse } from './shared/health-probe.ts';
+import { Latest } from './shared/latest.ts';
 
 interface Options<T> {
   readonly parse: (json: unknown) => T;

@@ -1,7 +1,7 @@
 /** Reports the adds and attempts of jobs to OpenTelemetry, if the program has an SDK. Names follow its conventions for messaging. */
 import type { Histogram, MeterProvider, Span, SpanKind, SpanStatusCode } from '@opentelemetry/api';
-import { ClientError } from '../error.ts';
-import type { JobEnd } from '../store.ts';
+import type { JobEnd } from '../store/types.ts';
+import { ClientError } from '../support/error.ts';
 import { activeSpanKey, openTelemetry, spanContextOf } from './spans.ts';
 
 const PRODUCER: SpanKind.PRODUCER = 3;

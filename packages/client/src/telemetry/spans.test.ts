@@ -4,7 +4,7 @@ import { W3CTraceContextPropagator } from '@opentelemetry/core';
 import { InMemorySpanExporter, type ReadableSpan, SimpleSpanProcessor, TracerProvider } from '@opentelemetry/sdk-trace';
 import { startMember } from '@polder/server';
 import { afterEach, expect, test } from 'vitest';
-import { connect } from '../connect.ts';
+import { connect } from '../transport/grpc/connect.ts';
 
 afterEach(() => {
   trace.disable();

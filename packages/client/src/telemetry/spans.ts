@@ -12,8 +12,8 @@ import type {
   SpanStatusCode,
   TracerProvider,
 } from '@opentelemetry/api';
-import { ClientError } from '../error.ts';
 import { GrpcCode, GrpcError } from '../grpc/status.ts';
+import { ClientError } from '../support/error.ts';
 
 const API = Symbol.for('opentelemetry.js.api.1');
 const CLIENT: SpanKind.CLIENT = 2;

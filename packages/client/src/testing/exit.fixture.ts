@@ -1,5 +1,5 @@
 /** A program that connects and never closes its store. argv: an address, and whether it also waits for a change. */
-import { connect } from '../connect.ts';
+import { connect } from '../transport/grpc/connect.ts';
 
 const [address = '', waits = ''] = process.argv.slice(2);
 const store = await connect([address], { timeout: '60s' });

@@ -1,6 +1,6 @@
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../support/clock.ts';
 // The client loads these when they are needed. Virtual time would pass while their files are read.
-import '../recipes/cron.ts';
+import '../recipes/schedule/cron.ts';
 import '../queue/control.ts';
 import '../queue/producer.ts';
 import '../queue/replacements.ts';

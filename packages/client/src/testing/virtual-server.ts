@@ -11,10 +11,15 @@ import {
   upperBound,
   Watches,
 } from '@polder/core/kv';
-import type { Clock } from '../clock.ts';
-import type { EmbeddedMember, MemberEvent, MemberRequest, MemberResult } from '../embedded-member.ts';
-import { bytes } from '../operations.ts';
-import { Notice } from '../recipes/notice.ts';
+import { Notice } from '../recipes/shared/wake-up-signal.ts';
+import { bytes } from '../store/operations.ts';
+import type { Clock } from '../support/clock.ts';
+import type {
+  EmbeddedMember,
+  MemberEvent,
+  MemberRequest,
+  MemberResult,
+} from '../transport/in-process/embedded-member.ts';
 import type { VirtualClock } from './virtual-clock.ts';
 
 export class VirtualServer {

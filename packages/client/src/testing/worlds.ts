@@ -1,10 +1,10 @@
 import { startMember } from '@polder/server';
 import type { World } from '@polder/test-support/contracts/world';
 import type { ProxiedServer } from '@polder/test-support/proxied-server';
-import { type Clock, systemClock } from '../clock.ts';
-import { openCalls } from '../connect.ts';
-import { embeddedStore } from '../in-process.ts';
 import { withRecipes } from '../recipes/index.ts';
+import { type Clock, systemClock } from '../support/clock.ts';
+import { openCalls } from '../transport/grpc/connect.ts';
+import { embeddedStore } from '../transport/in-process/in-process.ts';
 import { VirtualClock } from './virtual-clock.ts';
 import { VirtualServer } from './virtual-server.ts';
 

@@ -2,9 +2,10 @@
  * Converts legacy jobs to today's layout, only as many as the worker is about to claim. So legacy workers still find the others.
  * A job keeps its place, and with it its order among newer jobs.
  */
-import { type Condition, del, get, type Operation, put } from '../../operations.ts';
-import { answered } from '../../recipes/context.ts';
-import type { Entry } from '../../store.ts';
+
+import { answered } from '../../recipes/shared/context.ts';
+import { type Condition, del, get, type Operation, put } from '../../store/operations.ts';
+import type { Entry } from '../../store/types.ts';
 import type { Alarm } from '../alarm.ts';
 import { FolderCursor, readPages } from '../cursor.ts';
 import { type WorkerScope, watchPuts } from '../duty.ts';

@@ -1,9 +1,9 @@
 import { afterEach, expect, test } from 'vitest';
-import { embeddedStore } from '../../in-process.ts';
-import { bytes } from '../../operations.ts';
 import { withRecipes } from '../../recipes/index.ts';
+import { bytes } from '../../store/operations.ts';
 import { VirtualClock } from '../../testing/virtual-clock.ts';
 import { VirtualServer } from '../../testing/virtual-server.ts';
+import { embeddedStore } from '../../transport/in-process/in-process.ts';
 import { RELEASED_QUEUE } from './first-layout.fixture.ts';
 
 const SECOND = 1_000;

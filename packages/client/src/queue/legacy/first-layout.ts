@@ -7,9 +7,10 @@
  * - `delay`: on a lease that ends when the job may start.
  * - `tick`: on a lease that ends when another part of a long delay is over.
  */
-import { type Condition, del } from '../../operations.ts';
+
 import { keepUp, type State } from '../../recipes/follow.ts';
-import type { Entry } from '../../store.ts';
+import { type Condition, del } from '../../store/operations.ts';
+import type { Entry } from '../../store/types.ts';
 import type { WorkerScope } from '../duty.ts';
 import { parseObject } from '../entries.ts';
 import { formatTime } from '../sort-keys.ts';

@@ -10,8 +10,8 @@
  * - `workers/WORKER`: a registration. WORKER is hexadecimal.
  * - `taken/WORKER/NUMBER/`: a list of claimed jobs. Below it, `POSITION` says that one has ended, and `progress/POSITION` how far it is.
  */
-import { type Operation, put } from '../../operations.ts';
-import type { Entry, Span } from '../../store.ts';
+import { type Operation, put } from '../../store/operations.ts';
+import type { Entry, Span } from '../../store/types.ts';
 import type { Payload } from '../entries.ts';
 import { dueMsOf, placeIn } from '../sort-keys.ts';
 

@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { embeddedStore } from '../../in-process.ts';
 import { withRecipes } from '../../recipes/index.ts';
-import type { Store } from '../../store.ts';
+import type { Store } from '../../store/types.ts';
 import { VirtualClock } from '../../testing/virtual-clock.ts';
 import { VirtualServer } from '../../testing/virtual-server.ts';
+import { embeddedStore } from '../../transport/in-process/in-process.ts';
 import { QueueKeys } from '../keys.ts';
 import { JobNumbers } from '../sort-keys.ts';
 

@@ -1,7 +1,8 @@
 /** Admits the jobs of groups in the second layout. A wake-up stays stored until it is answered. */
-import { type Condition, del, key, type Operation, put, unchangedSince } from '../../operations.ts';
-import { answered } from '../../recipes/context.ts';
-import type { Entry, FoundMany, Span } from '../../store.ts';
+
+import { answered } from '../../recipes/shared/context.ts';
+import { type Condition, del, key, type Operation, put, unchangedSince } from '../../store/operations.ts';
+import type { Entry, FoundMany, Span } from '../../store/types.ts';
 import type { Alarm } from '../alarm.ts';
 import { startDuty, type WorkerScope } from '../duty.ts';
 import { parseSlotsInUse } from '../groups.ts';

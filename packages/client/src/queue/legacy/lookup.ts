@@ -1,6 +1,6 @@
 /** Finds and lists the jobs that are still in a legacy layout. */
-import { del, put } from '../../operations.ts';
-import type { BasicStore, Entry } from '../../store.ts';
+import { del, put } from '../../store/operations.ts';
+import type { BasicStore, Entry } from '../../store/types.ts';
 import { markerKey, progressKey } from '../claims.ts';
 import type { QueueKeys } from '../keys.ts';
 import type { JobView, Removal, WaitingJob } from '../lookup.ts';

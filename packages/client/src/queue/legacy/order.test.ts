@@ -1,9 +1,9 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { embeddedStore } from '../../in-process.ts';
 import { withRecipes } from '../../recipes/index.ts';
-import type { BasicStore } from '../../store.ts';
+import type { BasicStore } from '../../store/types.ts';
 import { VirtualClock } from '../../testing/virtual-clock.ts';
 import { VirtualServer } from '../../testing/virtual-server.ts';
+import { embeddedStore } from '../../transport/in-process/in-process.ts';
 
 const LEGACY_JOBS = 700;
 const JOBS = 1_400;

@@ -1,7 +1,8 @@
 /** Requeues the claims of a lost worker of the second layout. */
-import { type Operation, put } from '../../operations.ts';
-import { answered } from '../../recipes/context.ts';
-import type { Entry, FoundMany, Span } from '../../store.ts';
+
+import { answered } from '../../recipes/shared/context.ts';
+import { type Operation, put } from '../../store/operations.ts';
+import type { Entry, FoundMany, Span } from '../../store/types.ts';
 import { markerKey } from '../claims.ts';
 import type { WorkerScope } from '../duty.ts';
 import { encodeName, parseObject } from '../entries.ts';

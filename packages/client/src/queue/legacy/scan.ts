@@ -1,5 +1,5 @@
 /** Reads a folder of a legacy layout, whose values are whole jobs of any size. */
-import type { Entry, FoundMany, Span } from '../../store.ts';
+import type { Entry, FoundMany, Span } from '../../store/types.ts';
 import { endOf } from '../keys.ts';
 
 /** The size of the first page. The following ones are as long as their jobs allow, because a store counts the whole folder for each. */

@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { embeddedStore } from '../../in-process.ts';
 import { withRecipes } from '../../recipes/index.ts';
-import type { Job, Queue, Store } from '../../store.ts';
+import type { Job, Queue, Store } from '../../store/types.ts';
 import { VirtualClock } from '../../testing/virtual-clock.ts';
 import { VirtualServer } from '../../testing/virtual-server.ts';
+import { embeddedStore } from '../../transport/in-process/in-process.ts';
 import { SECOND_LAYOUT, SECOND_LAYOUT_MS } from './second-layout.fixture.ts';
 
 const SECOND = 1_000;

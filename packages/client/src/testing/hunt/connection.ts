@@ -4,7 +4,6 @@
  */
 import { KV_ERRORS, type KvErrorCode, type KvResponse, type RequestOp, type ResponseOp } from '@polder/core/kv';
 import { decodeRequest, encodeResponse, headerAt, keyValueToWire } from '../../../../../examples/shop/store/wire.ts';
-import type { MemberEvent, MemberRequest, MemberResult } from '../../embedded-member.ts';
 import {
   LeaseGrantRequest,
   LeaseGrantResponse,
@@ -17,12 +16,13 @@ import {
 } from '../../generated/etcdserverpb/rpc.ts';
 import { type Event, Event_EventType as EventType } from '../../generated/mvccpb/kv.ts';
 import { GrpcCode, GrpcError } from '../../grpc/status.ts';
-import { LinkedController } from '../../linked-controller.ts';
-import type { Failover } from '../../remote/failover.ts';
-import { GrpcTransport } from '../../remote/grpc-transport.ts';
-import type { CallLimits, MemberConnection } from '../../remote/member-connection.ts';
-import type { BasicStore } from '../../store.ts';
-import { StoreCalls } from '../../store-calls.ts';
+import { StoreCalls } from '../../store/basic-store.ts';
+import type { BasicStore } from '../../store/types.ts';
+import { LinkedController } from '../../support/linked-controller.ts';
+import type { Failover } from '../../transport/grpc/failover.ts';
+import { GrpcTransport } from '../../transport/grpc/grpc-transport.ts';
+import type { CallLimits, MemberConnection } from '../../transport/grpc/member-connection.ts';
+import type { MemberEvent, MemberRequest, MemberResult } from '../../transport/in-process/embedded-member.ts';
 import type { VirtualProcess } from '../virtual-server.ts';
 
 /** Time after which the client asks another member what a silent one does not answer. */

@@ -2,11 +2,12 @@
  * Mistakes that real clients and their users have made. Tests switch them on one at a time; production code has no such
  * switches. The zoo's README lists them.
  */
-import { checkedSignal } from '../../checked-signal.ts';
-import { milliseconds } from '../../duration.ts';
-import { ClientError } from '../../error.ts';
-import { key, put } from '../../operations.ts';
-import type { BasicStore, Change, Entry, Found, Held, Lease, Store } from '../../store.ts';
+
+import { key, put } from '../../store/operations.ts';
+import type { BasicStore, Change, Entry, Found, Held, Lease, Store } from '../../store/types.ts';
+import { checkedSignal } from '../../support/checked-signal.ts';
+import { milliseconds } from '../../support/duration.ts';
+import { ClientError } from '../../support/error.ts';
 import type { VirtualProcess } from '../virtual-server.ts';
 import type { Sabotage } from './world.ts';
 

@@ -1,7 +1,8 @@
 /** Programs that use every recipe, and judge what they and the store saw. */
-import { ClientError } from '../../error.ts';
-import { del, put } from '../../operations.ts';
-import type { Change, Entry, Held, Store } from '../../store.ts';
+
+import { del, put } from '../../store/operations.ts';
+import type { Change, Entry, Held, Store } from '../../store/types.ts';
+import { ClientError } from '../../support/error.ts';
 import type { Client, World } from './world.ts';
 
 /** Runs until the world is calm, then checks what must be true in the end. */

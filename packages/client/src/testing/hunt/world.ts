@@ -1,7 +1,8 @@
 /** Processes with a store each, which share one server in virtual time and are disturbed until the world is calm. */
-import type { Clock } from '../../clock.ts';
+
 import { withRecipes } from '../../recipes/index.ts';
-import type { BasicStore, Change, Store } from '../../store.ts';
+import type { BasicStore, Change, Store } from '../../store/types.ts';
+import type { Clock } from '../../support/clock.ts';
 import { VirtualClock } from '../virtual-clock.ts';
 import { type Fault, type VirtualProcess, VirtualServer } from '../virtual-server.ts';
 import { VirtualConnection } from './connection.ts';

@@ -2,11 +2,12 @@
  * Bugs that are injected into the job queue, at least one for each invariant. Most of them rewrite the queue's transactions on their way
  * to the store. The zoo's README lists them.
  */
-import { type Condition, comparisonsOf, type Operation, put, type Step } from '../../../operations.ts';
+
 import { workerOf } from '../../../queue/claims.ts';
 import { QueueKeys } from '../../../queue/keys.ts';
 import { formatTime, placeIn, timeOf } from '../../../queue/sort-keys.ts';
-import type { FoundMany, Lease, Queue, Store, WorkOptions } from '../../../store.ts';
+import { type Condition, comparisonsOf, type Operation, put, type Step } from '../../../store/operations.ts';
+import type { FoundMany, Lease, Queue, Store, WorkOptions } from '../../../store/types.ts';
 import { ALWAYS, type Mistake } from '../mistakes.ts';
 import type { Sabotage } from '../world.ts';
 import { type Invariant, QUEUE_NAME } from './simulation.ts';

@@ -1,5 +1,5 @@
 /** A process that does what people do to a queue: it cancels, moves, retries and discards jobs, and pauses the queue. */
-import type { ClientError } from '../../../error.ts';
+import type { ClientError } from '../../../support/error.ts';
 import type { Auditor, ListedJob } from './audit.ts';
 import type { Model, ModelJob } from './model.ts';
 import type { Feature } from './scenario.ts';

@@ -1,8 +1,8 @@
 /** Adds jobs in every way that the queue offers. */
 import { DEFAULT_LIMITS } from '@polder/core/kv';
-import type { ClientError } from '../../../error.ts';
-import type { Condition, Operation } from '../../../operations.ts';
-import type { AddOptions } from '../../../store.ts';
+import type { Condition, Operation } from '../../../store/operations.ts';
+import type { AddOptions } from '../../../store/types.ts';
+import type { ClientError } from '../../../support/error.ts';
 import type { JobPlan, Model, ModelJob } from './model.ts';
 import { type Group, HOUR_MS, oddName, PRIORITIES } from './scenario.ts';
 import type { ClientProcess, Simulation } from './simulation.ts';

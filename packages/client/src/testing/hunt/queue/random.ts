@@ -1,4 +1,4 @@
-import type { Clock } from '../../../clock.ts';
+import type { Clock } from '../../../support/clock.ts';
 
 /** Random choices from the seeded source of a clock. */
 export class Random {

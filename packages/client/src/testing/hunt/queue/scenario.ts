@@ -2,7 +2,7 @@
  * What one seed does. Each seed enables a random subset of the features and faults, because some hide the bugs of others
  * (Groce and others, "Swarm Testing", 2012).
  */
-import type { Priority } from '../../../store.ts';
+import type { Priority } from '../../../store/types.ts';
 import type { Random } from './random.ts';
 
 export const HOUR_MS = 3_600_000;

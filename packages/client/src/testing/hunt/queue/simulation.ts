@@ -1,7 +1,8 @@
 /** The server, the client processes and the trace of one seed. */
-import type { Clock } from '../../../clock.ts';
-import { embeddedStore } from '../../../in-process.ts';
-import type { BasicStore, Lease, Queue, Store } from '../../../store.ts';
+
+import type { BasicStore, Lease, Queue, Store } from '../../../store/types.ts';
+import type { Clock } from '../../../support/clock.ts';
+import { embeddedStore } from '../../../transport/in-process/in-process.ts';
 import { VirtualClock } from '../../virtual-clock.ts';
 import { type VirtualProcess, VirtualServer } from '../../virtual-server.ts';
 import { VirtualConnection } from '../connection.ts';

@@ -1,6 +1,6 @@
 /** Starts, stops and kills the workers of a run, and plays the function that they call for each job. */
-import { put } from '../../../operations.ts';
-import type { Job, JobEnd } from '../../../store.ts';
+import { put } from '../../../store/operations.ts';
+import type { Job, JobEnd } from '../../../store/types.ts';
 import type { Attempt, Model, ModelJob, ModelWorker } from './model.ts';
 import { Producer } from './producer.ts';
 import type { SafetyChecker } from './safety.ts';

@@ -1,0 +1,102 @@
+import { bytes } from '../store/operations.ts';
+import type { Held, Store } from '../store/types.ts';
+import { milliseconds } from '../support/duration.ts';
+import { LinkedController } from '../support/linked-controller.ts';
+import { checkFunction, checkOptions } from '../support/options.ts';
+import { type State, statesOf } from './follow.ts';
+import { checkName } from './lock.ts';
+import { lasting, type RecipeContext, track } from './shared/context.ts';
+import { DEFAULT_TTL_MS, firstPlace, isPlace, type Place, type PlaceOptions } from './shared/waiter.ts';
+
+type Work = (term: Held) => unknown;
+
+/**
+ * Runs `work` whenever this process leads, until it ends while leading, `signal` is aborted or the store is closed. Default
+ * `ttl`: 10 s.
+ */
+export async function lead(
+  context: RecipeContext,
+  name: string,
+  work: Work,
+  options: Parameters<Store['lead']>[2] = {},
+): Promise<void> {
+  checkName(name, 'An election');
+  checkFunction(work, 'The second argument of lead');
+  checkOptions('lead', options, ['signal', 'ttl', 'value']);
+  const { ttl = DEFAULT_TTL_MS, value = '', signal } = options;
+  bytes(value);
+  await campaign(context, name, work, { value, signal, ttlMs: milliseconds(ttl, 'The option ttl of lead') });
+}
+
+interface CampaignOptions extends Pick<PlaceOptions, 'ttlMs' | 'value' | 'sharesPrefix'> {
+  readonly signal: AbortSignal | undefined;
+}
+
+/** As `lead`. */
+export async function campaign(
+  context: RecipeContext,
+  name: string,
+  work: (term: Place) => unknown,
+  { signal, ...options }: CampaignOptions,
+): Promise<void> {
+  const until = new LinkedController(context.closing, signal);
+  try {
+    while (!until.signal.aborted) {
+      const place = { ...options, signal: until.signal, until: until.signal };
+      const term = await firstPlace(lasting(context), name, place);
+      if (await track(context, serve(term, work, until.signal))) return;
+    }
+  } catch (error) {
+    if (!until.signal.aborted) throw error;
+  } finally {
+    until.release();
+  }
+}
+
+/** Resolves with false if the term was lost. What `work` returns or throws then has no meaning. */
+async function serve(term: Place, work: (term: Place) => unknown, until: AbortSignal): Promise<boolean> {
+  try {
+    if (!until.aborted) await work(term);
+    return !term.isLost;
+  } catch (error) {
+    if (!term.isLost && !until.aborted) throw error;
+    return !term.isLost;
+  } finally {
+    await term[Symbol.asyncDispose]();
+  }
+}
+
+interface Leader {
+  readonly value: string;
+  readonly token: number;
+}
+
+/** Yields the leader, and the newest one after each change. */
+export function leader(
+  context: RecipeContext,
+  name: string,
+  options: Parameters<Store['leader']>[1] = {},
+): AsyncIterable<Leader | null> {
+  checkName(name, 'An election');
+  checkOptions('leader', options, ['signal']);
+  return leaders(name, statesOf(context, { prefix: `${name}/` }, options.signal));
+}
+
+async function* leaders(name: string, states: AsyncIterable<State>): AsyncGenerator<Leader | null, void, void> {
+  let last: Leader | null | undefined;
+  for await (const state of states) {
+    const next = leaderOf(name, state);
+    if (last !== undefined && last?.token === next?.token && last?.value === next?.value) continue;
+    last = next;
+    yield next;
+  }
+}
+
+function leaderOf(name: string, candidates: State): Leader | null {
+  let first: { readonly createRevision: number; readonly text: string } | null = null;
+  for (const entry of candidates.values()) {
+    if (!isPlace(name, entry.key)) continue;
+    if (first === null || entry.createRevision < first.createRevision) first = entry;
+  }
+  return first === null ? null : { value: first.text, token: first.createRevision };
+}

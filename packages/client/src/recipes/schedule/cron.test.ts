@@ -1,0 +1,139 @@
+import { afterEach, expect, test } from 'vitest';
+import type { ScheduledRun, ScheduleTimes } from '../../store/types.ts';
+import { VirtualClock } from '../../testing/virtual-clock.ts';
+import { VirtualServer } from '../../testing/virtual-server.ts';
+import { embeddedStore } from '../../transport/in-process/in-process.ts';
+import { withRecipes } from '../index.ts';
+
+const HOUR = 3_600_000;
+let clock = new VirtualClock();
+
+afterEach(() => clock.stop());
+
+/** Returns a way to start processes with the same schedule, and the times of their runs. */
+function scheduleAt(now: string, times: ScheduleTimes) {
+  clock = new VirtualClock();
+  clock.jumpWall(Date.parse(now) - clock.wallMs());
+  const server = new VirtualServer(clock);
+  const runs: string[] = [];
+  const dueTimes: string[] = [];
+  const start = (aheadMs = 0, ownTimes = times, failures = 0) => {
+    const process = server.connect();
+    const own = Object.create(null, {
+      wallMs: { value: () => process.clock.wallMs() + aheadMs },
+      monotonicMs: { value: () => process.clock.monotonicMs() },
+      sleep: { value: (ms: number, signal?: AbortSignal) => process.clock.sleep(ms, signal) },
+      random: { value: () => process.clock.random() },
+    });
+    const store = withRecipes(embeddedStore(process, { clock: own }), own);
+    const run = ({ dueMs }: ScheduledRun): void => {
+      dueTimes.push(new Date(dueMs).toISOString().slice(5, 19));
+      if (runs.push(new Date(clock.wallMs()).toISOString().slice(5, 16)) <= failures) throw new Error('away');
+    };
+    return { store, running: store.schedule('report', run, { ...ownTimes, ttl: '1h', onError: () => undefined }) };
+  };
+  return { start, runs, dueTimes };
+}
+
+test('a cron schedule runs at its local times, also when summer time skips or repeats them', async () => {
+  const times = { cron: '30 2 * * *', timeZone: 'Europe/Amsterdam' };
+  const spring = scheduleAt('2030-03-29T12:00Z', times);
+  spring.start();
+  await clock.sleep(72 * HOUR);
+  expect(spring.runs).toEqual(['03-30T01:30', '03-31T01:00', '04-01T00:30']);
+  clock.stop();
+  const autumn = scheduleAt('2030-10-25T12:00Z', times);
+  autumn.start();
+  await clock.sleep(72 * HOUR);
+  expect(autumn.runs).toEqual(['10-26T00:30', '10-27T00:30', '10-28T01:30']);
+});
+
+test('cron times that no process was there for are made up for once, also the very first', async () => {
+  const { start, runs } = scheduleAt('2030-01-01T07:00Z', { cron: '0 8 * * *' });
+  const first = start();
+  await clock.sleep(HOUR / 2);
+  await first.store.close();
+  await clock.sleep(50 * HOUR);
+  start();
+  await clock.sleep(24 * HOUR);
+  expect(runs).toEqual(['01-03T09:30', '01-04T08:00']);
+});
+
+test.each<ScheduleTimes>([
+  { cron: '0 20 * * *' },
+  { cron: '0 8 * * *', timeZone: 'Pacific/Honolulu' },
+  { every: '1d' },
+])(
+  'a schedule that changes from %j to a pattern does not run at the deployment, and makes up for later times',
+  async (before) => {
+    const { start, runs } = scheduleAt('2030-01-01T07:00Z', { cron: '0 8 * * *' });
+    const old = start(0, before);
+    await clock.sleep(5 * HOUR);
+    await old.store.close();
+    runs.length = 0;
+    const deployed = start();
+    await clock.sleep(HOUR);
+    await deployed.store.close();
+    await clock.sleep(24 * HOUR);
+    start();
+    await clock.sleep(HOUR);
+    expect(runs).toEqual(['01-02T13:00']);
+  },
+);
+
+test('a schedule that a released version has stored makes up for its missed time', async () => {
+  const { start, runs } = scheduleAt('2030-01-01T09:00Z', { cron: '0 8 * * *' });
+  const { store, running } = start(0, {} as ScheduleTimes);
+  await running.catch(() => store.put('schedules/report', String(Date.parse('2029-12-31T08:00Z'))));
+  start();
+  await clock.sleep(HOUR);
+  expect(runs).toEqual(['01-01T09:00']);
+  expect(Number((await store.get('schedules/report')).entry?.text)).toBeGreaterThanOrEqual(
+    Date.parse('2030-01-01T09:00Z'),
+  );
+});
+
+test('a run learns its due time, also when it is late or retried by another process', async () => {
+  const { start, dueTimes } = scheduleAt('2030-01-01T07:00Z', { cron: '0 8 * * *' });
+  const first = start();
+  await clock.sleep(HOUR / 2);
+  await first.store.close();
+  await clock.sleep(2 * HOUR);
+  start(0, undefined, 2);
+  start(0, undefined, 2);
+  await clock.sleep(24 * HOUR);
+  expect(dueTimes).toEqual(['01-01T08:00:00', '01-01T08:00:00', '01-01T08:00:00', '01-02T08:00:00']);
+});
+
+test('a process whose clock is behind does not repeat the run of the one before it', async () => {
+  const { start, runs } = scheduleAt('2030-01-01T07:00Z', { cron: '0 8 * * *' });
+  const first = start(HOUR / 6);
+  await clock.sleep(0.9 * HOUR);
+  await first.store.close();
+  start();
+  await clock.sleep(25 * HOUR);
+  expect(runs).toEqual(['01-01T07:50', '01-02T08:00']);
+});
+
+test('a process whose clock was years ahead does not stop the schedule', async () => {
+  const { start, runs } = scheduleAt('2030-01-01T07:00Z', { cron: '0 8 * * *' });
+  const first = start(20_000 * HOUR);
+  await clock.sleep(HOUR / 2);
+  await first.store.close();
+  start();
+  await clock.sleep(HOUR);
+  expect(runs).toEqual(['01-01T08:00']);
+});
+
+test.each([
+  [{ cron: '61 * * * *' }, /Invalid value for minute: 61\. Give a pattern/],
+  [{ cron: '0 0 31 2 *' }, /names no time/],
+  [{ cron: '2031-01-01T10:00:00' }, /names no time/],
+  [{ cron: '* * * * *', timeZone: 'Amsterdam' }, /such as Europe\/Amsterdam/],
+  [{ cron: '* * * * *', every: '1h' }, /either every, or cron/],
+  [{ every: '1h', timeZone: 'UTC' }, /either every, or cron/],
+  [{}, /either every, or cron/],
+])('a schedule with the times %j is refused', async (times, message) => {
+  const { running } = scheduleAt('2030-01-01T07:00Z', times as ScheduleTimes).start();
+  await expect(running).rejects.toMatchObject({ code: 'Misused', message: expect.stringMatching(message) });
+});

@@ -1,0 +1,37 @@
+import { Notice } from './wake-up-signal.ts';
+
+/** Hands the newest value to one reader, who may skip older ones. */
+export class Latest<T> implements AsyncIterableIterator<T, void, void> {
+  readonly #news = new Notice();
+  #value: { readonly value: T } | null = null;
+  #end: { readonly error?: unknown } | null = null;
+
+  set(value: T): void {
+    this.#value = { value };
+    this.#news.give();
+  }
+
+  /** Without an error, the reader's loop just ends. The newest value still arrives. */
+  end(end: { readonly error?: unknown } = {}): void {
+    this.#end ??= end;
+    this.#news.give();
+  }
+
+  [Symbol.asyncIterator](): this {
+    return this;
+  }
+
+  async next(): Promise<IteratorResult<T, void>> {
+    while (this.#value === null && this.#end === null) await this.#news.given();
+    const next = this.#value;
+    this.#value = null;
+    if (next !== null) return { done: false, value: next.value };
+    if (this.#end !== null && 'error' in this.#end) throw this.#end.error;
+    return { done: true, value: undefined };
+  }
+
+  async return(): Promise<IteratorResult<T, void>> {
+    this.end();
+    return { done: true, value: undefined };
+  }
+}

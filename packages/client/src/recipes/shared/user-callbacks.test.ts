@@ -1,0 +1,89 @@
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import type { Store } from '../../store/types.ts';
+import { VirtualClock } from '../../testing/virtual-clock.ts';
+import { VirtualServer } from '../../testing/virtual-server.ts';
+import { embeddedStore } from '../../transport/in-process/in-process.ts';
+import { withRecipes } from '../index.ts';
+
+const MINUTE = 60_000;
+
+let clock: VirtualClock;
+let server: VirtualServer;
+let warnings: unknown[];
+
+beforeEach(() => {
+  clock = new VirtualClock();
+  server = new VirtualServer(clock);
+  warnings = [];
+  vi.spyOn(process, 'emitWarning').mockImplementation((warning) => void warnings.push(warning));
+});
+afterEach(() => {
+  clock.stop();
+  vi.restoreAllMocks();
+});
+
+function connect(): Store {
+  const member = server.connect();
+  return withRecipes(embeddedStore(member, { clock: member.clock }), member.clock);
+}
+
+function throwing(): never {
+  throw new Error('broken');
+}
+
+type Work = (context: { readonly signal: AbortSignal }) => Promise<void>;
+
+const scheduling = (store: Store, work: Work, signal: AbortSignal) =>
+  store.schedule('a', work, { every: '1d', signal });
+const working = (store: Store, work: Work, signal: AbortSignal) => store.queue('a').work(work, { signal });
+
+test.each([
+  ['a job', 'close', working],
+  ['a scheduled run', 'close', scheduling],
+  ['a scheduled run', 'its signal', scheduling],
+])('%s that returns early because of %s runs again, unless it never took its signal', async (_, cause, start) => {
+  for (const takesSignal of [true, false]) {
+    server = new VirtualServer(clock);
+    const [first, second, stop] = [connect(), connect(), new AbortController()];
+    await first.queue('a').add(1);
+    let runs = 0;
+    const work: Work = async (context) => {
+      runs++;
+      await clock.sleep(1_000, takesSignal ? context.signal : undefined);
+    };
+    const running = start(first, work, stop.signal).catch(() => undefined);
+    await clock.sleep(500);
+    await (cause === 'close' ? first.close() : stop.abort());
+    await running;
+    void start(second, work, new AbortController().signal).catch(() => undefined);
+    await clock.sleep(MINUTE);
+    expect(runs).toBe(takesSignal ? 2 : 1);
+  }
+});
+
+test.each([
+  ['retry', 'throws', throwing],
+  ['retry', 'returns no duration', () => Number.NaN],
+  ['retry', 'rejects', async () => throwing()],
+  ['onEnd', 'throws', throwing],
+  ['onEnd', 'rejects', async () => throwing()],
+])('a worker goes on with a warning if its option %s %s', async (option, _, callback) => {
+  const queue = connect().queue<string>('a');
+  await queue.addAll([{ value: 'bad' }, { value: 'good' }]);
+  const started: string[] = [];
+  void queue.work(({ value }) => started.push(value) && value === 'bad' && throwing(), {
+    attempts: 3,
+    [option]: callback,
+  });
+  await clock.sleep(MINUTE);
+  expect(started).toEqual(['bad', 'good', 'bad', 'bad']);
+  expect(await queue.failed()).toMatchObject([{ value: 'bad', attempts: 3 }]);
+  expect(warnings).toContainEqual(expect.stringContaining(`option ${option} of work`));
+});
+
+test('a schedule goes on with a warning if its option onError throws', async () => {
+  let runs = 0;
+  void connect().schedule('a', () => ++runs === 1 && throwing(), { every: '1d', onError: throwing });
+  await clock.sleep(MINUTE);
+  expect([runs, warnings]).toEqual([2, [expect.stringContaining('option onError of schedule')]]);
+});

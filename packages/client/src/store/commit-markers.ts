@@ -1,0 +1,144 @@
+/**
+ * Finds out whether a transaction happened whose answer was lost. The transaction also writes its number to a marker key,
+ * and requires that the key has not changed since the transaction before it. Afterwards the client tries to change the
+ * marker itself: either that succeeds, and the transaction can never happen, or the marker shows that it did. To only
+ * read the marker would not be enough, because the transaction may still be on its way.
+ *
+ * Markers belong to a lease, so they disappear with their client.
+ */
+import { ClientError } from '../support/error.ts';
+import { type Comparison, type Condition, get, keyBytes, type Operation, put } from './operations.ts';
+import type { BasicStore, Lease, TxnAnswer, Waiting } from './types.ts';
+
+const PREFIX = 'polder/once/';
+const TTL = '60s';
+/** The value of a marker that a client changed after a lost answer. */
+const NEVER = 'never';
+
+/** The marker of one transaction at a time. */
+interface Marker {
+  readonly name: string;
+  readonly lease: Lease;
+  /** Revision of its last change; 0: there is none yet. */
+  revision: number;
+  /** Whether a transaction may still change it, because its caller stopped waiting. */
+  isDoubtful: boolean;
+}
+
+export class Markers {
+  readonly #store: BasicStore;
+  readonly #random: () => number;
+  readonly #free: Marker[] = [];
+  #lease: Promise<Lease> | null = null;
+  #created = 0;
+
+  constructor(store: BasicStore, random: () => number) {
+    this.#store = store;
+    this.#random = random;
+  }
+
+  /** Ends the lease, which deletes all markers. */
+  async close(): Promise<void> {
+    const lease = await this.#lease?.catch(() => null);
+    await lease?.close().catch(() => undefined);
+  }
+
+  /** Commits a transaction. Returns null if it did not happen and never will, so that it can be repeated. */
+  async commit(
+    when: readonly Condition[],
+    then: readonly Operation[],
+    waiting: () => Waiting,
+  ): Promise<Pick<TxnAnswer, 'succeeded'> | null> {
+    const lease = await this.#validLease();
+    const marker = await this.#take(lease, waiting);
+    const id = String(this.#random());
+    const mark = put(marker.name, id, { lease });
+    try {
+      const answer = await this.#store.txn(
+        [...when, unchanged(marker)],
+        [...then, mark],
+        [get(marker.name)],
+        waiting(),
+      );
+      // Somebody may have deleted the marker, for example together with all other keys.
+      const found = answer.read[0]?.entries[0]?.revision ?? 0;
+      if (!answer.succeeded && found !== marker.revision) return null;
+      if (answer.succeeded) marker.revision = answer.revision;
+      this.#free.push(marker);
+      return answer;
+    } catch (error) {
+      if (error instanceof ClientError && error.code === 'LeaseLost') {
+        this.#lease = null;
+        return null;
+      }
+      marker.isDoubtful = isUnknown(error);
+      try {
+        if (!marker.isDoubtful) throw error;
+        return (await this.#settle(marker, id, waiting, error)) ? { succeeded: true } : null;
+      } finally {
+        this.#free.push(marker);
+      }
+    }
+  }
+
+  /** Uses markers again, because each is a key that stays until this client ends. */
+  async #take(lease: Lease, waiting: () => Waiting): Promise<Marker> {
+    for (let marker = this.#free.pop(); marker !== undefined; marker = this.#free.pop()) {
+      if (marker.lease !== lease) continue;
+      if (marker.isDoubtful) await this.#settle(marker, '', waiting, null).catch(() => undefined);
+      if (!marker.isDoubtful) return marker;
+      this.#free.unshift(marker);
+      break;
+    }
+    const name = `${PREFIX}${lease.id.toString(16)}/${++this.#created}`;
+    return { name, lease, revision: 0, isDoubtful: false };
+  }
+
+  /** Returns whether the transaction `id` happened. If it did not, it never will. */
+  async #settle(marker: Marker, id: string, waiting: () => Waiting, lost: unknown): Promise<boolean> {
+    const change = put(marker.name, NEVER, { lease: marker.lease });
+    for (;;) {
+      let answer: TxnAnswer;
+      try {
+        answer = await this.#store.txn([unchanged(marker)], [change], [get(marker.name)], waiting());
+      } catch (error) {
+        // The answer to this attempt was lost too.
+        if (isUnknown(error)) continue;
+        throw lost;
+      }
+      const found = answer.read[0]?.entries[0];
+      marker.revision = answer.succeeded ? answer.revision : (found?.revision ?? 0);
+      marker.isDoubtful = false;
+      // The marker disappeared with its lease.
+      if (!answer.succeeded && found === undefined) throw lost;
+      return found?.text === id;
+    }
+  }
+
+  async #validLease(): Promise<Lease> {
+    const granted = this.#lease ?? this.#store.lease({ ttl: TTL });
+    this.#lease = granted;
+    const lease = await granted.catch((error: unknown) => {
+      this.#lease = null;
+      throw error;
+    });
+    if (!lease.lost.aborted) return lease;
+    if (this.#lease === granted) this.#lease = null;
+    return this.#validLease();
+  }
+}
+
+function unchanged({ name, revision }: Marker): Condition {
+  const comparison: Comparison = {
+    condition: true,
+    span: { from: keyBytes(name), to: null },
+    result: 'equal',
+    target: 'mod',
+    value: revision,
+  };
+  return comparison;
+}
+
+function isUnknown(error: unknown): boolean {
+  return error instanceof ClientError && error.outcome === 'unknown';
+}

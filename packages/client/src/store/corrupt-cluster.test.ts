@@ -1,0 +1,25 @@
+import { closeMembers, startCluster } from '@polder/test-support/in-process-cluster';
+import { afterEach, expect, onTestFinished, test } from 'vitest';
+import { connect } from '../transport/grpc/connect.ts';
+import { inProcess } from '../transport/in-process/in-process.ts';
+
+afterEach(closeMembers);
+
+test('the alarm CORRUPT rejects writes definitely, remotely and in process, until it is disarmed', async () => {
+  const { leader } = await startCluster({ transport: 'mixed' });
+  const alarm = (action: string) =>
+    fetch(`${leader.clientUrl}/v3/maintenance/alarm`, {
+      method: 'POST',
+      body: JSON.stringify({ action, alarm: 'CORRUPT' }),
+    });
+  const remote = await connect([leader.clientUrl ?? ''], { timeout: '60s' });
+  onTestFinished(() => remote.close());
+  const stores = [remote, inProcess(leader)];
+  await expect.poll(async () => (await alarm('ACTIVATE')).ok).toBe(true);
+  for (const store of stores) {
+    await expect(store.put('k', 'v')).rejects.toMatchObject({ code: 'CorruptCluster', outcome: 'notApplied' });
+    expect((await store.get('k')).entry).toBeNull();
+  }
+  await expect.poll(async () => (await alarm('DEACTIVATE')).ok).toBe(true);
+  for (const store of stores) await store.put('k', 'v');
+});

@@ -1,0 +1,85 @@
+import { misused } from '../support/error.ts';
+import type { Change, Entry } from './types.ts';
+
+/** An entry as the stores send it. */
+export interface StoredEntry {
+  readonly key: Uint8Array;
+  readonly value: Uint8Array;
+  readonly createRevision: number;
+  readonly modRevision: number;
+  readonly version: number;
+  readonly lease: bigint;
+}
+
+/** An entry as it arrives. gRPC and JSON have 64-bit numbers. */
+export type ArrivedEntry = {
+  readonly [Field in keyof StoredEntry]: StoredEntry[Field] extends number ? number | bigint : StoredEntry[Field];
+};
+
+export interface ArrivedEvent {
+  readonly key: Uint8Array;
+  readonly revision: number;
+  readonly isLast: boolean;
+  /** Missing: the key was deleted. */
+  readonly kv?: ArrivedEntry;
+  /** null: there was none, or nobody asked for it. */
+  readonly previous: ArrivedEntry | null;
+}
+
+const KEY = new TextDecoder('utf-8', { ignoreBOM: true });
+const VALUE = new TextDecoder('utf-8', { ignoreBOM: true, fatal: true });
+
+/** `prefixBytes`: length of the store's prefix, which programs do not see. */
+export function entryOf(stored: ArrivedEntry, prefixBytes: number): Entry {
+  return new ReadEntry(stored, prefixBytes);
+}
+
+export function changeOf({ key, revision, isLast, kv, previous }: ArrivedEvent, prefixBytes: number): Change {
+  const where = { ...keyOf(key, prefixBytes), revision, isLast };
+  const before = previous === null ? {} : { previous: entryOf(previous, prefixBytes) };
+  if (kv === undefined) return { type: 'delete', ...where, ...before };
+  return { type: 'put', ...where, entry: entryOf(kv, prefixBytes), ...before };
+}
+
+/** The key as programs see it. */
+function keyOf(key: Uint8Array, prefixBytes: number): Pick<Entry, 'key' | 'keyBytes'> {
+  const keyBytes = key.subarray(prefixBytes);
+  return { key: KEY.decode(keyBytes), keyBytes };
+}
+
+class ReadEntry implements Entry {
+  readonly key: string;
+  readonly keyBytes: Uint8Array;
+  readonly bytes: Uint8Array;
+  readonly revision: number;
+  readonly createRevision: number;
+  readonly version: number;
+  readonly lease: bigint;
+
+  constructor({ key: stored, value, modRevision, createRevision, version, lease }: ArrivedEntry, prefixBytes: number) {
+    const { key, keyBytes } = keyOf(stored, prefixBytes);
+    this.key = key;
+    this.keyBytes = keyBytes;
+    this.bytes = value;
+    this.revision = Number(modRevision);
+    this.createRevision = Number(createRevision);
+    this.version = Number(version);
+    this.lease = lease;
+  }
+
+  get text(): string {
+    try {
+      return VALUE.decode(this.bytes);
+    } catch {
+      throw misused(`The value of ${this.key} is no UTF-8 text. Use its \`bytes\`.`);
+    }
+  }
+
+  json<T>(): T {
+    try {
+      return JSON.parse(this.text) as T;
+    } catch (cause) {
+      throw misused(`The value of ${this.key} is not JSON: ${(cause as Error).message}`);
+    }
+  }
+}

@@ -1,0 +1,225 @@
+/** The parts of a transaction. They are plain data, so that every kind of store can send them. */
+
+import { misused, wrongArgument } from '../support/error.ts';
+import { checkOptions } from '../support/options.ts';
+import type { Bytes, Found, Lease, Span } from './types.ts';
+
+/** What must hold for a transaction to happen. Made by `key(…)`, or taken from a lock's `held`. */
+export interface Condition {
+  readonly condition: true;
+}
+
+/** What a transaction does. Made by `put`, `get` and `del`, or taken from a job's `done`. */
+export interface Operation {
+  readonly operation: true;
+}
+
+type Target =
+  | { readonly target: 'version' | 'create' | 'mod'; readonly value: number }
+  | { readonly target: 'lease'; readonly value: bigint }
+  | { readonly target: 'value'; readonly value: Uint8Array };
+
+/**
+ * A condition as the stores read it: compares one field of the entries in `span`. A single key that is missing counts as 0,
+ * and so does a span without entries.
+ */
+export type Comparison = Condition & { readonly span: KeySpan; readonly result: 'equal' | 'greater' | 'less' } & Target;
+
+/** Several comparisons that a program passes on as one condition. */
+interface Conjunction extends Condition {
+  readonly all: readonly Comparison[];
+}
+
+export function allOf(...conditions: readonly Condition[]): Condition {
+  const conjunction: Conjunction = { condition: true, all: conditions.flatMap(comparisonsOf) };
+  return conjunction;
+}
+
+export function comparisonsOf(condition: Condition): readonly Comparison[] {
+  return 'all' in condition ? (condition as Conjunction).all : [condition as Comparison];
+}
+
+/** Throws `Misused` unless `parts` is an array of conditions, or of operations. */
+export function checkParts(parts: unknown, name: string, kind: 'condition' | 'operation'): void {
+  const usage = "store.txn([key('a').isAbsent()], [put('a', '1')], [get('a')])";
+  if (!Array.isArray(parts)) throw wrongArgument(name, parts, `an array of ${kind}s`, usage);
+  for (const part of parts as readonly Partial<Condition & Operation>[]) {
+    if (part?.[kind] !== true)
+      throw wrongArgument(
+        `Each element of ${name.toLowerCase()}`,
+        part,
+        kind === 'condition' ? 'a condition' : 'an operation',
+        usage,
+      );
+  }
+}
+
+/** An operation as the stores read it. */
+export type Step = Operation &
+  (
+    | {
+        readonly type: 'put';
+        readonly key: Uint8Array;
+        readonly value: Uint8Array;
+        readonly lease: bigint;
+        /** Called when `transact` may have failed because the lease is lost. It then runs again, with another lease. */
+        readonly onLeaseLost?: () => void;
+      }
+    | { readonly type: 'get'; readonly span: KeySpan; readonly limits?: ReadLimits }
+    | { readonly type: 'delete'; readonly span: KeySpan }
+    | {
+        readonly type: 'txn';
+        readonly when: readonly Condition[];
+        readonly success: readonly Operation[];
+        readonly failure: readonly Operation[];
+        /** Stands for all its keys in `transact`, which accepts a nested transaction only with one. */
+        readonly key?: Uint8Array;
+      }
+  );
+
+export interface ReadLimits {
+  readonly limit?: number;
+  readonly keysOnly?: boolean;
+}
+
+/** The keys in [from, to). `to` null: one key; empty: all keys from `from` on. */
+export interface KeySpan {
+  readonly from: Uint8Array;
+  readonly to: Uint8Array | null;
+}
+
+export const NO_LEASE = 0n;
+const ALL: Uint8Array = new Uint8Array(0);
+
+/** Builds conditions on one key. */
+export function key(name: Bytes): {
+  isAbsent(): Condition;
+  exists(): Condition;
+  is(value: Bytes): Condition;
+  unchangedSince(read: Found): Condition;
+} {
+  const span: KeySpan = { from: keyBytes(name), to: null };
+  const compare = (result: Comparison['result'], target: Target): Comparison => {
+    return { condition: true, span, result, ...target };
+  };
+  return {
+    isAbsent: () => compare('equal', { target: 'version', value: 0 }),
+    exists: () => compare('greater', { target: 'version', value: 0 }),
+    is: (value) => compare('equal', { target: 'value', value: bytes(value) }),
+    // A missing key has the revision 0.
+    unchangedSince: (read) => {
+      if (read?.entry === undefined) {
+        throw wrongArgument(
+          'The argument of unchangedSince',
+          read,
+          'the whole result of get',
+          "key('a').unchangedSince(await store.get('a'))",
+        );
+      }
+      return compare('equal', { target: 'mod', value: read.entry?.revision ?? 0 });
+    },
+  };
+}
+
+/** Holds while the key is the one that this revision created. */
+export function createdAt(name: Bytes, createRevision: number): Condition {
+  const span: KeySpan = { from: keyBytes(name), to: null };
+  const comparison: Comparison = { condition: true, span, result: 'equal', target: 'create', value: createRevision };
+  return comparison;
+}
+
+/** Holds while nothing in the span was added or changed after the revision. */
+export function unchangedSince(span: Span, revision: number): Condition {
+  const comparison: Comparison = {
+    condition: true,
+    span: spanOf(span),
+    result: 'less',
+    target: 'mod',
+    value: revision + 1,
+  };
+  return comparison;
+}
+
+/** Without `lease`, the key is taken off the lease it had. */
+export function put(name: Bytes, value: Bytes, options?: { readonly lease?: Lease | undefined }): Operation {
+  if (options !== undefined) checkOptions('put', options, ['lease']);
+  const step: Step = {
+    operation: true,
+    type: 'put',
+    key: keyBytes(name),
+    value: bytes(value),
+    lease: options?.lease?.id ?? NO_LEASE,
+  };
+  return step;
+}
+
+export function get(which: Bytes | Span): Operation {
+  const step: Step = { operation: true, type: 'get', span: spanOf(which) };
+  return step;
+}
+
+export function del(which: Bytes | Span): Operation {
+  const step: Step = { operation: true, type: 'delete', span: spanOf(which) };
+  return step;
+}
+
+export function spanOf(which: Bytes | Span): KeySpan {
+  if (typeof which === 'string' || which instanceof Uint8Array) return { from: keyBytes(which), to: null };
+  if (typeof which !== 'object' || which === null || !('prefix' in which || 'from' in which)) {
+    throw wrongArgument(
+      'The key',
+      which,
+      'a string, a Uint8Array, { prefix } or { from, to }',
+      "range({ prefix: 'users/' })",
+    );
+  }
+  if ('prefix' in which) {
+    const from = bytes(which.prefix);
+    return { from, to: afterPrefix(from) };
+  }
+  // Bytes without a length are what `afterPrefix` returns if there is no end. An empty text is a variable without a value.
+  if (which.to === '') throw misused('The end of a span is an empty text. Leave `to` out for all keys from `from` on.');
+  return { from: bytes(which.from), to: which.to === undefined ? ALL : bytes(which.to) };
+}
+
+/** Returns the first key after `key`. */
+export function afterKey(key: Uint8Array): Uint8Array {
+  const next = new Uint8Array(key.length + 1);
+  next.set(key);
+  return next;
+}
+
+/** Returns the first key after all keys that begin with `prefix`; empty: there is none. */
+export function afterPrefix(prefix: Uint8Array): Uint8Array {
+  const last = prefix.findLastIndex((byte) => byte < 0xff);
+  if (last < 0) return ALL;
+  const end = prefix.slice(0, last + 1);
+  end[last] = (end[last] as number) + 1;
+  return end;
+}
+
+const UTF8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
+
+export function keyBytes(name: Bytes): Uint8Array {
+  const key = bytes(name);
+  if (key.length === 0) throw misused('A key is empty. Give at least one character.');
+  if (typeof name !== 'string') checkText(key);
+  return key;
+}
+
+/** Entries have their key as a text. */
+function checkText(key: Uint8Array): void {
+  try {
+    UTF8.decode(key);
+  } catch {
+    throw misused('A key is not valid UTF-8. Encode it first, for example in base64.');
+  }
+}
+
+export function bytes(value: Bytes): Uint8Array {
+  if (value instanceof Uint8Array) return value;
+  if (typeof value !== 'string')
+    throw wrongArgument('A key or value', value, 'a string or a Uint8Array', "put('key', JSON.stringify(value))");
+  if (!value.isWellFormed()) throw misused('A text has half of a character, which UTF-8 cannot store. Give bytes.');
+  return new TextEncoder().encode(value);
+}

@@ -1,0 +1,246 @@
+/**
+ * Runs a function on one state of the store, and writes what it put unless something that it read has changed. Needs only
+ * the calls of a `BasicStore`.
+ */
+
+import { abortError, type RecipeContext } from '../recipes/shared/context.ts';
+import { Moment } from '../support/clock.ts';
+import { milliseconds } from '../support/duration.ts';
+import { ClientError, misused, wrongArgument } from '../support/error.ts';
+import { checkFunction, checkOptions } from '../support/options.ts';
+import type { Markers } from './commit-markers.ts';
+import { entryOf } from './entry.ts';
+import {
+  type Comparison,
+  type Condition,
+  del,
+  type KeySpan,
+  keyBytes,
+  type Operation,
+  put,
+  type Step,
+  spanOf,
+} from './operations.ts';
+import type { BasicStore, Bytes, Entry, FoundMany, Span, Store, Transaction, Waiting } from './types.ts';
+
+const TIMEOUT_MS = 5_000;
+const FIRST_PAUSE_MS = 5;
+const MAX_PAUSE_MS = 500;
+
+export async function transact<T>(
+  { store, clock }: RecipeContext,
+  markers: Pick<Markers, 'commit'>,
+  work: (t: Transaction) => Promise<T>,
+  options: Parameters<Store['transact']>[1] = {},
+): Promise<T> {
+  checkFunction(work, 'The first argument of transact');
+  checkOptions('transact', options, ['signal', 'timeout', 'once']);
+  const { signal, timeout = TIMEOUT_MS, once = false } = options;
+  const limitMs = milliseconds(timeout, 'The option timeout of transact');
+  const begun = new Moment(clock);
+  const leftMs = (): number => Math.max(0, limitMs - begun.elapsedMs());
+  let pauseMs = FIRST_PAUSE_MS;
+  let slowestMs = 0;
+  for (let attempts = 0; ; attempts++) {
+    if (signal?.aborted) throw abortError(signal);
+    const attempt = new Attempt(store, () => ({ signal, timeout: leftMs() }));
+    // With `once`, half of the time is left to find out what happened.
+    const waiting = (): Waiting => ({ signal, timeout: once ? leftMs() / 2 : leftMs() });
+    const startedMs = leftMs();
+    try {
+      const outcome = await attempt.run(work);
+      if (outcome !== null && (await attempt.commit(waiting, once ? markers : null))) return outcome.result;
+    } catch (error) {
+      const isLate = error instanceof ClientError && error.code === 'Timeout' && leftMs() === 0;
+      if (!isLate) throw error;
+      throw attempts > 0 && error.outcome === 'notApplied' ? conflict(limitMs) : late(limitMs, error);
+    }
+    slowestMs = Math.max(slowestMs, startedMs - leftMs());
+    const waitMs = pauseMs * (0.5 + clock.random() / 2);
+    // An attempt that runs out of time while it writes would have an unknown outcome.
+    if (waitMs + slowestMs >= leftMs()) throw conflict(limitMs);
+    await clock.sleep(waitMs, signal);
+    pauseMs = Math.min(MAX_PAUSE_MS, pauseMs * 2);
+  }
+}
+
+function conflict(limitMs: number): ClientError {
+  const text = `Others changed what the transaction had read, in each attempt within ${limitMs} ms. Nothing was written.`;
+  return new ClientError('Conflict', 'notApplied', text);
+}
+
+/** `cause` names only the time that was left for its call. */
+function late(limitMs: number, cause: ClientError): ClientError {
+  const effect =
+    cause.outcome === 'notApplied'
+      ? 'Nothing was written.'
+      : 'It may have been applied, or may be applied later. Read the keys before you repeat it.';
+  return new ClientError('Timeout', cause.outcome, `The transaction did not end within ${limitMs} ms. ${effect}`, {
+    cause,
+  });
+}
+
+class Attempt implements Transaction {
+  readonly #store: BasicStore;
+  readonly #waiting: () => Waiting;
+  /** Revision that all reads see. The first read determines it. */
+  #revision: Promise<number> | null = null;
+  /** Whether a compaction removed that revision before the last read. */
+  #isTooOld = false;
+  /** For each key or range that was read. The number of conditions of a transaction is limited. */
+  readonly #conditions = new Map<string, Condition>();
+  readonly #included: Condition[] = [];
+  /** By their keys. */
+  readonly #writes = new Map<string, Step>();
+
+  constructor(store: BasicStore, waiting: () => Waiting) {
+    this.#store = store;
+    this.#waiting = waiting;
+  }
+
+  /** Returns null if `work` must run again. */
+  async run<T>(work: (t: Transaction) => Promise<T>): Promise<{ readonly result: T } | null> {
+    try {
+      const result = await work(this);
+      return this.#isTooOld ? null : { result };
+    } catch (error) {
+      if (this.#isTooOld) return null;
+      throw error;
+    }
+  }
+
+  async get(key: Bytes): Promise<Entry | null> {
+    const name = keyBytes(key);
+    const written = this.#writes.get(name.join());
+    if (written !== undefined) return pending(written);
+    const span: KeySpan = { from: name, to: null };
+    const { entries } = await this.#read((waiting) =>
+      this.#store.get(key, waiting).then(({ entry, revision }) => {
+        return { entries: entry === null ? [] : [entry], more: false, revision };
+      }),
+    );
+    const [entry] = entries;
+    this.#expect(span, 'equal', entry?.revision ?? 0);
+    return entry ?? null;
+  }
+
+  async range(span: Span): Promise<readonly Entry[]> {
+    const keys = spanOf(span);
+    const { entries, revision } = await this.#read((waiting) => this.#store.range(span, waiting));
+    // No key was added or changed, and none was deleted.
+    this.#expect(keys, 'less', revision + 1);
+    for (const { keyBytes: from, revision: changed } of entries) this.#expect({ from, to: null }, 'equal', changed);
+    return this.#withWrites(keys, entries);
+  }
+
+  put(key: Bytes, value: Bytes): void {
+    this.include(put(key, value));
+  }
+
+  delete(key: Bytes): void {
+    this.include(del(key));
+  }
+
+  include(...parts: readonly (Condition | Operation)[]): void {
+    for (const part of parts) {
+      if (!('condition' in Object(part) || 'operation' in Object(part))) {
+        throw wrongArgument('The argument of include', part, 'a condition or an operation', 't.include(lock.held)');
+      }
+      if ('condition' in part) {
+        this.#included.push(part);
+        continue;
+      }
+      const step = part as Step;
+      if (!canInclude(step)) throw misused('`include` takes no lease, `get` or `del` of several keys. Use `txn`.');
+      this.#writes.set(keyOf(step).join(), step);
+    }
+  }
+
+  /** Returns false if something that was read has changed. */
+  async commit(waiting: () => Waiting, markers: Pick<Markers, 'commit'> | null): Promise<boolean> {
+    const writes = [...this.#writes.values()];
+    // All reads saw one revision.
+    if (writes.length + this.#included.length === 0) return true;
+    const conditions = [...this.#conditions.values(), ...this.#included];
+    const answer = await (markers === null
+      ? this.#store.txn(conditions, writes, [], waiting()).catch(nullIfLeaseLost)
+      : markers.commit(conditions, writes, waiting));
+    if (answer?.succeeded === true) return true;
+    if (answer === null) for (const step of writes) if (step.type === 'put') step.onLeaseLost?.();
+    if (this.#included.length === 0) return false;
+    // A lock or a job that is lost does not come back, so running again would be in vain.
+    const included = await this.#store.txn(this.#included, [], [], waiting()).catch(() => null);
+    if (included?.succeeded !== false) return false;
+    const text = 'An included condition does not hold, perhaps because a lock or a job is lost. Nothing was written.';
+    throw new ClientError('Conflict', 'notApplied', text);
+  }
+
+  #expect(span: KeySpan, result: Comparison['result'], revision: number): void {
+    const { from, to } = span;
+    const comparison: Comparison = { condition: true, span, result, target: 'mod', value: revision };
+    this.#conditions.set(to === null ? from.join() : `${from.join()}-${to.join()}`, comparison);
+  }
+
+  async #read(
+    read: (waiting: Waiting & { readonly revision?: number | undefined }) => Promise<Omit<FoundMany, 'count'>>,
+  ): Promise<Omit<FoundMany, 'count'>> {
+    if (this.#revision === null) {
+      const first = read(this.#waiting());
+      this.#revision = first.then(({ revision }) => revision);
+      // The caller of the first read gets its error.
+      this.#revision.catch(() => undefined);
+      return first;
+    }
+    const revision = await this.#revision;
+    try {
+      return { ...(await read({ ...this.#waiting(), revision })), revision };
+    } catch (error) {
+      if (error instanceof ClientError && error.code === 'Compacted') this.#isTooOld = true;
+      throw error;
+    }
+  }
+
+  #withWrites(span: KeySpan, entries: readonly Entry[]): Entry[] {
+    const mine = [...this.#writes].filter(([, step]) => isIn(span, keyOf(step)));
+    if (mine.length === 0) return [...entries];
+    // By bytes, because keys of other clients may be no text.
+    const all = new Map(entries.map((entry) => [entry.keyBytes.join(), entry]));
+    for (const [name, step] of mine) {
+      const entry = pending(step);
+      if (entry === null) all.delete(name);
+      else all.set(name, entry);
+    }
+    return [...all.values()].toSorted((a, b) => compareBytes(a.keyBytes, b.keyBytes));
+  }
+}
+
+function nullIfLeaseLost(error: unknown): null {
+  if (error instanceof ClientError && error.code === 'LeaseLost') return null;
+  throw error;
+}
+
+function canInclude(step: Step): boolean {
+  if (step.type === 'put') return !step.lease || step.onLeaseLost !== undefined;
+  return step.type === 'txn' ? step.key !== undefined : step.type === 'delete' && !step.span.to;
+}
+
+function keyOf(step: Step): Uint8Array {
+  return 'span' in step ? step.span.from : (step.key as Uint8Array);
+}
+
+/** An entry that this transaction has put: it has no revision yet. null: it was deleted. */
+function pending(step: Step): Entry | null {
+  if (step.type !== 'put') return null;
+  return entryOf({ ...step, createRevision: 0, modRevision: 0, version: 0 }, 0);
+}
+
+export function isIn({ from, to }: KeySpan, key: Uint8Array): boolean {
+  if (to === null) return compareBytes(from, key) === 0;
+  return compareBytes(from, key) <= 0 && (to.length === 0 || compareBytes(key, to) < 0);
+}
+
+/** `Buffer.compare` is missing in browsers. */
+function compareBytes(a: Uint8Array, b: Uint8Array): number {
+  const at = a.findIndex((byte, index) => byte !== b[index]);
+  return at < 0 || at >= b.length ? a.length - b.length : (a[at] as number) - (b[at] as number);
+}

@@ -1,0 +1,199 @@
+/** Sends the calls of one turn of the event loop as one transaction. */
+
+import { type RequestOp, type ResponseOp, TxnRequest, TxnResponse } from '../../generated/etcdserverpb/rpc.ts';
+import { afterReading } from '../../grpc/client.ts';
+import type { KeyRange } from '../../store/keyspace.ts';
+import type { Waiting } from '../../store/types.ts';
+import { timeLimit } from '../../support/duration.ts';
+import { ClientError, type ErrorCode, type Outcome } from '../../support/error.ts';
+import { abortError, type Calls, TIMEOUT_MS } from '../remote/calls.ts';
+import { revisionOf } from '../remote/wire.ts';
+
+/** etcd's default limit, and less than its limit for the size of a request. */
+const MAX_OPERATIONS = 128;
+const MAX_BYTES = 1_000_000;
+const NONE = new Uint8Array(0);
+
+/** The server refuses the whole batch because of one call with such an error. */
+const OF_ONE_CALL: readonly ErrorCode[] = [
+  'PermissionDenied',
+  'LeaseLost',
+  'TooLarge',
+  'Misused',
+  'Compacted',
+  'Reset',
+];
+
+export interface Answer {
+  readonly response: ResponseOp['response'];
+  readonly revision: number;
+}
+
+interface QueuedCall {
+  readonly request: NonNullable<RequestOp['request']>;
+  readonly timeoutMs: number;
+  /** Whether the caller no longer waits. */
+  isOver: boolean;
+  isSent: boolean;
+  readonly resolve: (answer: Answer) => void;
+  readonly reject: (error: unknown) => void;
+}
+
+export class Batches {
+  readonly #calls: Calls;
+  #queue: QueuedCall[] = [];
+  /** Batches without an answer yet. */
+  readonly #pending = new Set<Batch>();
+
+  constructor(calls: Calls) {
+    this.#calls = calls;
+  }
+
+  add(request: QueuedCall['request'], { timeout = TIMEOUT_MS, signal }: Waiting): Promise<Answer> {
+    const timeoutMs = timeLimit(timeout, 'The option timeout');
+    return new Promise((resolve, reject) => {
+      const end = (settle: () => void): void => {
+        clearTimeout(timer);
+        signal?.removeEventListener('abort', onAbort);
+        call.isOver = true;
+        settle();
+      };
+      const call: QueuedCall = {
+        request,
+        timeoutMs,
+        isOver: false,
+        isSent: false,
+        resolve: (answer) => end(() => resolve(answer)),
+        reject: (error) => end(() => reject(error)),
+      };
+      const outcome = (): Outcome => (call.isSent && isWrite(call) ? 'unknown' : 'notApplied');
+      const onAbort = (): void => call.reject(abortError(signal, outcome()));
+      const onLate = (): void => call.reject(this.#calls.lateError(timeoutMs, outcome()));
+      const timer = setTimeout(() => afterReading(onLate), timeoutMs);
+      if (signal?.aborted === true) return onAbort();
+      signal?.addEventListener('abort', onAbort, { once: true });
+      if (this.#queue.length === 0) setImmediate(() => this.#sendAll());
+      this.#queue.push(call);
+    });
+  }
+
+  #sendAll(): void {
+    const queue = this.#queue;
+    this.#queue = [];
+    let batch = new Batch();
+    for (const call of queue) {
+      if (call.isOver) continue;
+      if (!batch.takes(call)) {
+        void this.#send(batch);
+        batch = new Batch();
+      }
+      batch.add(call);
+    }
+    void this.#send(batch);
+  }
+
+  async #send(batch: Batch): Promise<void> {
+    // Writes to the same key keep their order.
+    const before = [...this.#pending].filter((earlier) => earlier.overlaps(batch));
+    this.#pending.add(batch);
+    await Promise.all(before.map(({ done }) => done));
+    const calls = batch.calls.filter(({ isOver }) => !isOver);
+    try {
+      if (calls.length > 0) await this.#execute(calls);
+    } catch (error) {
+      await this.#onFailure(calls, error);
+    }
+    this.#pending.delete(batch);
+    batch.end();
+  }
+
+  async #execute(calls: readonly QueuedCall[]): Promise<void> {
+    // Reads come last: their revision is that of the transaction, so they must see all of its writes.
+    const ordered = [...calls.filter(isWrite), ...calls.filter((call) => !isWrite(call))];
+    for (const call of ordered) call.isSent = true;
+    const success = ordered.map(({ request }) => ({ request }));
+    const message = TxnRequest.encode({ compare: [], success, failure: [] }).finish();
+    const timeout = Math.max(...calls.map(({ timeoutMs }) => timeoutMs));
+    const type = ordered.some(isWrite) ? 'write' : 'read';
+    const answer = TxnResponse.decode(await this.#calls.call(type, '/etcdserverpb.KV/Txn', message, { timeout }));
+    const revision = revisionOf(answer);
+    for (const [at, { resolve }] of ordered.entries()) resolve({ response: answer.responses[at]?.response, revision });
+  }
+
+  /** Sends calls one by one if only some of them may fail with this error. */
+  async #onFailure(calls: readonly QueuedCall[], error: unknown): Promise<void> {
+    const isUnknown = error instanceof ClientError && error.outcome === 'unknown';
+    const isOfOne = !isUnknown && error instanceof ClientError && OF_ONE_CALL.includes(error.code) && calls.length > 1;
+    const repeated = calls.map(async (call) => {
+      if (isOfOne || (isUnknown && !isWrite(call))) await this.#execute([call]).catch(call.reject);
+      else call.reject(error);
+    });
+    await Promise.all(repeated);
+  }
+}
+
+class Batch {
+  readonly calls: QueuedCall[] = [];
+  readonly done: Promise<void>;
+  end: () => void = () => undefined;
+  readonly #keys = new Set<string>();
+  readonly #ranges: KeyRange[] = [];
+  #bytes = 0;
+
+  constructor() {
+    this.done = new Promise((resolve) => {
+      this.end = resolve;
+    });
+  }
+
+  takes(call: QueuedCall): boolean {
+    if (this.calls.length === 0) return true;
+    // A transaction may write each key only once.
+    if (this.calls.length >= MAX_OPERATIONS || this.#bytes + sizeOf(call) > MAX_BYTES) return false;
+    return !isWrite(call) || !this.#writes(rangeOf(call));
+  }
+
+  add(call: QueuedCall): void {
+    this.calls.push(call);
+    this.#bytes += sizeOf(call);
+    if (!isWrite(call)) return;
+    const range = rangeOf(call);
+    if (range.rangeEnd.length === 0) this.#keys.add(textOf(range.key));
+    else this.#ranges.push(range);
+  }
+
+  overlaps({ calls }: Batch): boolean {
+    return calls.some((call) => isWrite(call) && this.#writes(rangeOf(call)));
+  }
+
+  /** Whether a call of this batch writes in `range`. */
+  #writes(range: KeyRange): boolean {
+    if (this.#ranges.some((mine) => isIn(mine, range.key) || isIn(range, mine.key))) return true;
+    if (range.rangeEnd.length === 0) return this.#keys.has(textOf(range.key));
+    return [...this.#keys].some((key) => isIn(range, Buffer.from(key, 'latin1')));
+  }
+}
+
+function isWrite({ request }: QueuedCall): boolean {
+  return request.$case !== 'requestRange';
+}
+
+function rangeOf({ request }: QueuedCall): KeyRange {
+  if (request.$case === 'requestDeleteRange' || request.$case === 'requestRange') return request.value;
+  if (request.$case === 'requestPut') return { key: request.value.key, rangeEnd: NONE };
+  throw new Error('transactions are not part of a batch');
+}
+
+function sizeOf({ request }: QueuedCall): number {
+  return request.$case === 'requestPut' ? request.value.key.length + request.value.value.length : 0;
+}
+
+function isIn({ key: from, rangeEnd }: KeyRange, key: Uint8Array): boolean {
+  if (rangeEnd.length === 0) return Buffer.compare(from, key) === 0;
+  const isEndless = rangeEnd.length === 1 && rangeEnd[0] === 0;
+  return Buffer.compare(from, key) <= 0 && (isEndless || Buffer.compare(key, rangeEnd) < 0);
+}
+
+function textOf(key: Uint8Array): string {
+  return Buffer.from(key.buffer, key.byteOffset, key.byteLength).toString('latin1');
+}

@@ -1,0 +1,52 @@
+import { withRecipes } from '../../recipes/index.ts';
+import { StoreCalls } from '../../store/basic-store.ts';
+import type { BasicStore, RemoteStore } from '../../store/types.ts';
+import { type Clock, systemClock } from '../../support/clock.ts';
+import { checkOptions, is } from '../../support/options.ts';
+import type { ConnectOptions } from '../remote/connect-options.ts';
+import { firstConnection } from '../remote/first-connection.ts';
+import { checkSchemes, Endpoints } from './endpoints.ts';
+import { Failover } from './failover.ts';
+import { GrpcTransport } from './grpc-transport.ts';
+import { listMembers, memberStatuses } from './members.ts';
+
+/**
+ * Connects to a cluster of Polder or of etcd 3.4 or newer. Resolves when a member that knows a leader has answered.
+ * `endpoints`: addresses such as `10.0.0.1:2379`. One is enough, but others are needed while that one is down.
+ */
+export async function connect(endpoints: readonly string[], options: ConnectOptions = {}): Promise<RemoteStore> {
+  const calls = await openCalls(endpoints, options, systemClock);
+  const { members, status } = calls;
+  return { ...withRecipes(calls), members, status };
+}
+
+/** The part of `connect` that needs a connection. */
+export async function openCalls(
+  endpoints: readonly string[],
+  options: ConnectOptions,
+  clock: Clock,
+): Promise<BasicStore & Pick<RemoteStore, 'members' | 'status'>> {
+  checkOptions('connect', options, ['signal', 'timeout', 'tls', 'user', 'prefix', 'onConnection'], {
+    batch: is('boolean'),
+  });
+  const { tls, user, prefix, batch = false, onConnection } = options;
+  const random = (): number => clock.random();
+  const shared = { endpoints: new Endpoints(endpoints, tls !== undefined, random), clock, tls, user };
+  checkSchemes(shared.endpoints, tls !== undefined);
+  const batches = batch ? (await import('./batches.ts')).Batches : null;
+  // An error of the program's function must not disturb the connection.
+  const members = new Failover({ ...shared, onConnection: (event) => queueMicrotask(() => onConnection?.(event)) });
+  const streams = new Failover(shared);
+  const transport = new GrpcTransport({ clock, members, streams, batches });
+  try {
+    await firstConnection(members, options);
+  } catch (error) {
+    transport.close();
+    throw error;
+  }
+  const cluster: Pick<RemoteStore, 'members' | 'status'> = {
+    members: (given) => listMembers(transport.calls, given),
+    status: () => memberStatuses(members),
+  };
+  return Object.assign(new StoreCalls(transport, prefix), cluster);
+}

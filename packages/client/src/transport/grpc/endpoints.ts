@@ -1,0 +1,96 @@
+/** The addresses of a cluster's members: those that the program gave, and those in the cluster's member list. */
+import { misused, shownAddress } from '../../support/error.ts';
+
+export interface Endpoint {
+  /** HOST:PORT, as in errors and events. */
+  readonly address: string;
+  readonly host: string;
+  readonly port: number;
+  readonly isSecure: boolean;
+  /**
+   * null: the program gave the address. Otherwise the cluster whose member list has it. For this client, it may lead to
+   * another program, such as one on its own machine.
+   */
+  readonly clusterId: bigint | null;
+}
+
+const FORM = /^(?:(https?):\/\/)?(\[[0-9a-fA-F:.]+\]|[^[\]:/?#@\s]+):(\d{1,5})\/?$/;
+
+export class Endpoints {
+  /** Whether addresses without a scheme have TLS. */
+  readonly #isSecure: boolean;
+  readonly #given: readonly Endpoint[];
+  #learned: readonly Endpoint[] = [];
+  /** When an endpoint failed last: the number of earlier failures. */
+  readonly #failures = new Map<string, number>();
+  #failureCount = 0;
+
+  /** Throws `Misused` if an address has another form. */
+  constructor(given: readonly string[], hasTls: boolean, random: () => number) {
+    if (!Array.isArray(given) || given.length === 0) {
+      throw misused('There is no address to connect to. Give a list such as ["10.0.0.1:2379"].');
+    }
+    this.#isSecure = hasTls || given.some((address) => String(address).startsWith('https:'));
+    const parsed = given.map((address) => parse(address, null, this.#isSecure));
+    // Clients with the same list should not all connect to the same member.
+    const start = Math.floor(random() * parsed.length);
+    this.#given = [...parsed.slice(start), ...parsed.slice(0, start)];
+  }
+
+  /** In any order. */
+  get all(): readonly Endpoint[] {
+    return [...this.#given, ...this.#learned];
+  }
+
+  /** `urls`: the client addresses in the current member list of this cluster. */
+  learn(urls: readonly string[], clusterId: bigint): void {
+    // Nobody could tell whether the right cluster answers there.
+    if (clusterId === 0n) return;
+    const known = new Set(this.#given.map(({ address }) => address));
+    const learned: Endpoint[] = [];
+    for (const url of urls) {
+      // Members may have addresses that this client cannot use, such as unix sockets.
+      if (!FORM.test(url)) continue;
+      const endpoint = parse(url, clusterId, this.#isSecure);
+      if (!known.has(endpoint.address)) learned.push(endpoint);
+      known.add(endpoint.address);
+    }
+    if (learned.length > 0) this.#learned = learned;
+  }
+
+  /**
+   * What to try, in this order. First what the program gave, because the client may not reach the addresses that members
+   * use among themselves. In both groups, what failed longest ago comes first.
+   */
+  inOrder(): Endpoint[] {
+    const failed = ({ address }: Endpoint): number => this.#failures.get(address) ?? 0;
+    return [this.#given, this.#learned].flatMap((group) => group.toSorted((a, b) => failed(a) - failed(b)));
+  }
+
+  onFailed({ address }: Endpoint): void {
+    this.#failures.set(address, ++this.#failureCount);
+  }
+
+  onConnected({ address }: Endpoint): void {
+    this.#failures.delete(address);
+  }
+}
+
+/** A program that wants TLS should not lose it through one wrong address. Throws `Misused`. */
+export function checkSchemes({ all }: Endpoints, hasTls: boolean): void {
+  const secure = all.filter(({ isSecure }) => isSecure).length;
+  if (secure === all.length || (secure === 0 && !hasTls)) return;
+  throw misused('Some addresses have TLS and others do not. Give all of them https://, or none.');
+}
+
+function parse(text: string, clusterId: bigint | null, isSecureByDefault: boolean): Endpoint {
+  const [, scheme, name = '', digits] = FORM.exec(String(text)) ?? [];
+  const port = Number(digits);
+  if (name === '' || !(port >= 1 && port <= 65_535)) {
+    const advice = 'Give one such as "10.0.0.1:2379", and name and password as the option user.';
+    throw misused(`The address "${shownAddress(text)}" is not of the form HOST:PORT. ${advice}`);
+  }
+  // A list that comes from a member must not make the client send a password without TLS.
+  const isSecure = scheme === 'https' || (isSecureByDefault && !(clusterId === null && scheme === 'http'));
+  return { address: `${name}:${port}`, host: name.replace(/^\[|\]$/g, ''), port, isSecure, clusterId };
+}

@@ -1,0 +1,306 @@
+/** Keeps a connection to one member that has a leader, and finds another member when that one fails. */
+
+import { whyNotTrusted } from '../../grpc/reasons.ts';
+import { GrpcError } from '../../grpc/status.ts';
+import type { Clock } from '../../support/clock.ts';
+import { ClientError, type ErrorCode } from '../../support/error.ts';
+import type { ConnectionEvent, ConnectOptions, User } from '../remote/connect-options.ts';
+import { failureOf } from '../remote/failure.ts';
+import type { Endpoint, Endpoints } from './endpoints.ts';
+import { MemberConnection } from './member-connection.ts';
+
+/** Head start of each member before the client also tries the next one. */
+const HEAD_START_MS = 250;
+const FIRST_PAUSE_MS = 50;
+const MAX_PAUSE_MS = 2_000;
+/** How often the client asks for the member list. If all members that it knows are replaced within this time, it loses the cluster. */
+const LEARN_MS = 60_000;
+const LEARN_TIMEOUT_MS = 2_000;
+
+const TELLING: readonly ErrorCode[] = ['Unauthenticated', 'NoLeader', 'NotTrusted'];
+
+/** The server closed the connection without a reason. It may also have stopped. */
+const GUESS = /perhaps it does not trust/;
+
+export interface FailoverOptions {
+  readonly endpoints: Endpoints;
+  readonly clock: Clock;
+  readonly tls: ConnectOptions['tls'];
+  readonly user: User | undefined;
+  readonly onConnection?: (event: ConnectionEvent) => void;
+  /** Uses only the addresses that the program gave. Default: also those in the member list. */
+  readonly isStatic?: boolean | undefined;
+  /** false: `connection` rejects as soon as no member can be reached. Default: true. */
+  readonly waitForReady?: boolean | undefined;
+  /** Default: true. */
+  readonly needsLeader?: boolean | undefined;
+}
+
+interface Waiter {
+  readonly resolve: () => void;
+  readonly reject: (error: ClientError) => void;
+}
+
+/** One pass over the members in search of a connection. */
+interface DialRound {
+  readonly members: readonly Endpoint[];
+  readonly attempts: readonly Promise<MemberConnection>[];
+  /** Addresses with an attempt in flight. */
+  readonly dialing: ReadonlySet<string>;
+  readonly dial: (endpoint: Endpoint) => Promise<void>;
+  /** Aborts when an attempt has succeeded. */
+  readonly found: AbortSignal;
+}
+
+export class Failover {
+  /** Why the last attempt to connect to a member failed. */
+  readonly #failures = new Map<string, ClientError>();
+  readonly #options: FailoverOptions;
+  readonly #closed = new AbortController();
+  readonly #connections = new Set<MemberConnection>();
+  readonly #waiters = new Set<Waiter>();
+  #current: MemberConnection | null = null;
+  #clusterId = 0n;
+  #isSearching = false;
+
+  constructor(options: FailoverOptions) {
+    this.#options = options;
+  }
+
+  /** The cluster of the newest connection; 0n: unknown. */
+  get clusterId(): bigint {
+    return this.#clusterId;
+  }
+
+  /** What each member answered, by address. */
+  get answers(): Map<string, string> {
+    const { endpoints } = this.#options;
+    return new Map(
+      endpoints.inOrder().map(({ address }) => [address, this.#failures.get(address)?.message ?? 'no answer yet']),
+    );
+  }
+
+  /** The answer that says most about why there is no connection. */
+  get problem(): ClientError | null {
+    const failures = [...this.#failures.values()];
+    const telling = TELLING.map((code) => failures.find((failure) => failure.code === code));
+    return telling.find((failure) => failure !== undefined) ?? failures[0] ?? null;
+  }
+
+  /** null: there is no usable connection now. */
+  get ready(): MemberConnection | null {
+    return this.#current?.isUsable === true ? this.#current : null;
+  }
+
+  /**
+   * Waits for a connection until `signal` is aborted, and rejects with its reason. Rejects earlier if no member accepts
+   * the user or can be trusted, because waiting does not help then.
+   */
+  async connection(signal: AbortSignal): Promise<MemberConnection> {
+    for (;;) {
+      if (signal.aborted) throw signal.reason;
+      const { ready } = this;
+      if (ready !== null) return ready;
+      void this.#search();
+      await this.#connected(signal);
+    }
+  }
+
+  /** New calls go to another member. Calls in progress may still end here. */
+  leave(connection: MemberConnection, reason: string): void {
+    // It was left before.
+    if (this.#current !== connection) return;
+    this.#current = null;
+    connection.retire();
+    this.#options.endpoints.onFailed(connection.endpoint);
+    this.#report('down', connection.endpoint, reason);
+    void this.#search();
+  }
+
+  /** Calls `ask` with each member, on a connection of its own. */
+  async askAll<T>(ask: (connection: MemberConnection) => Promise<T>): Promise<Map<string, T | ClientError>> {
+    const answers = this.#options.endpoints
+      .inOrder()
+      .map(async (endpoint): Promise<readonly [string, T | ClientError]> => {
+        try {
+          const connection = await this.#open(endpoint);
+          const answer = await ask(connection).finally(() => connection.close());
+          return [endpoint.address, answer];
+        } catch (error) {
+          return [endpoint.address, connectError(error)];
+        }
+      });
+    return new Map(await Promise.all(answers));
+  }
+
+  close(): void {
+    this.#closed.abort();
+    for (const connection of this.#connections) connection.close();
+    this.#connections.clear();
+    this.#current = null;
+  }
+
+  #connected(signal: AbortSignal): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const settle = (act: () => void): void => {
+        this.#waiters.delete(waiter);
+        signal.removeEventListener('abort', onAbort);
+        act();
+      };
+      const waiter: Waiter = {
+        resolve: () => settle(resolve),
+        reject: (error) => settle(() => reject(error)),
+      };
+      const onAbort = (): void => waiter.resolve();
+      signal.addEventListener('abort', onAbort, { once: true });
+      this.#waiters.add(waiter);
+    });
+  }
+
+  async #search(): Promise<void> {
+    if (this.#isSearching || this.#closed.signal.aborted) return;
+    this.#isSearching = true;
+    let pauseMs = FIRST_PAUSE_MS;
+    while (!this.#closed.signal.aborted) {
+      const found = await this.#firstThatAnswers();
+      if (found !== null) {
+        this.#adopt(found);
+        break;
+      }
+      const final = this.#finalRefusal();
+      if (final !== null) for (const { reject } of this.#waiters) reject(final);
+      await this.#options.clock.sleep(pauseMs * (0.5 + this.#options.clock.random() / 2), this.#closed.signal, true);
+      pauseMs = Math.min(MAX_PAUSE_MS, pauseMs * 2);
+    }
+    this.#isSearching = false;
+  }
+
+  /** Tries the members one after the other, the next as soon as the one before it has failed or used its head start. */
+  async #firstThatAnswers(): Promise<MemberConnection | null> {
+    const { endpoints, clock } = this.#options;
+    const found = new AbortController();
+    const attempts: Promise<MemberConnection>[] = [];
+    const dialing = new Set<string>();
+    /** Resolves when the attempt has succeeded or failed. */
+    const dial = async (endpoint: Endpoint): Promise<void> => {
+      const attempt = this.#dial(endpoint).then((connection) => {
+        if (found.signal.aborted) connection.close();
+        found.abort();
+        return connection;
+      });
+      attempts.push(attempt);
+      dialing.add(endpoint.address);
+      await attempt.catch(() => undefined);
+      dialing.delete(endpoint.address);
+    };
+    const members = endpoints.inOrder();
+    for (const endpoint of members) {
+      await Promise.race([dial(endpoint), clock.sleep(HEAD_START_MS, found.signal, true)]);
+      if (found.signal.aborted) break;
+    }
+    await this.#redialLeaderless({ members, attempts, dialing, dial, found: found.signal });
+    return Promise.any(attempts).catch(() => null);
+  }
+
+  /**
+   * Retries the members that had no leader while other attempts are pending. A silent member takes seconds to fail, which a
+   * short lease cannot spare, and the others may elect a leader meanwhile.
+   */
+  async #redialLeaderless({ members, attempts, dialing, dial, found }: DialRound): Promise<void> {
+    const isLeaderless = ({ address }: Endpoint): boolean =>
+      !dialing.has(address) && this.#failures.get(address)?.code === 'NoLeader';
+    const allSettled = Promise.allSettled(attempts).then(() => true);
+    while (dialing.size > 0 && !found.aborted) {
+      const isOver = await Promise.race([allSettled, this.#options.clock.sleep(HEAD_START_MS, found, true)]);
+      if (isOver === true || found.aborted || this.#closed.signal.aborted) return;
+      for (const endpoint of members.filter(isLeaderless)) void dial(endpoint);
+    }
+  }
+
+  async #dial(endpoint: Endpoint): Promise<MemberConnection> {
+    const { endpoints } = this.#options;
+    try {
+      const connection = await this.#open(endpoint);
+      this.#failures.delete(endpoint.address);
+      return connection;
+    } catch (error) {
+      endpoints.onFailed(endpoint);
+      this.#failures.set(endpoint.address, connectError(error));
+      throw error;
+    }
+  }
+
+  async #open(endpoint: Endpoint): Promise<MemberConnection> {
+    const { tls, user, needsLeader } = this.#options;
+    const given = (typeof tls === 'function' ? await tls() : tls) ?? {};
+    const onTrouble = (connection: MemberConnection, reason: string): void => this.leave(connection, reason);
+    return MemberConnection.open({
+      endpoint,
+      tls: endpoint.isSecure ? given : undefined,
+      user,
+      needsLeader,
+      onTrouble,
+    });
+  }
+
+  #adopt(connection: MemberConnection): void {
+    if (this.#closed.signal.aborted) return connection.close();
+    const { endpoints } = this.#options;
+    const { endpoint, clusterId } = connection;
+    this.#clusterId = clusterId;
+    endpoints.onConnected(endpoint);
+    // The one before accepts no more streams, or it would still be in use.
+    this.#current?.retire();
+    this.#current = connection;
+    this.#connections.add(connection);
+    void this.#learn(connection);
+    connection.onClosed((reason) => {
+      this.#connections.delete(connection);
+      this.leave(connection, reason?.message ?? 'the connection was closed');
+    });
+    this.#report('up', endpoint);
+    for (const { resolve } of this.#waiters) resolve();
+  }
+
+  /**
+   * Members may be replaced while the connection lasts. The question also keeps routers from forgetting an idle connection,
+   * and shows whether one has: a write that is sent there would have an unknown outcome.
+   */
+  async #learn(connection: MemberConnection): Promise<void> {
+    const { endpoints, clock, isStatic } = this.#options;
+    while (this.#current === connection) {
+      if (isStatic !== true) endpoints.learn(connection.addresses, connection.clusterId);
+      await clock.sleep(LEARN_MS, this.#closed.signal, true);
+      await connection.refresh(LEARN_TIMEOUT_MS).catch((error: Error) => this.leave(connection, error.message));
+    }
+  }
+
+  /** Returns null if a later attempt may succeed without the program's help. */
+  #finalRefusal(): ClientError | null {
+    const failures = [...this.#failures.values()];
+    const wrongUser = failures.find(({ code }) => code === 'Unauthenticated');
+    if (wrongUser !== undefined) return wrongUser;
+    // A member without a leader may soon have one.
+    const isReached = failures.some(({ code }) => code === 'NoLeader');
+    if (this.#options.waitForReady === false && !isReached) return this.problem;
+    const isCertain = ({ code, message }: ClientError): boolean => code === 'NotTrusted' && !GUESS.test(message);
+    return failures.every(isCertain) ? (failures[0] ?? null) : null;
+  }
+
+  #report(type: ConnectionEvent['type'], { address }: Endpoint, reason?: string): void {
+    if (this.#closed.signal.aborted) return;
+    this.#options.onConnection?.({ type, endpoint: address, ...(reason === undefined ? {} : { reason }) });
+  }
+}
+
+/** `error`: why a connection could not be opened. */
+function connectError(error: unknown): ClientError {
+  const details = { cause: error };
+  // What the function for `tls` throws.
+  if (!(error instanceof GrpcError)) return new ClientError('NotTrusted', 'notApplied', String(error), details);
+  const { code, text } = failureOf(error);
+  if (whyNotTrusted(error.cause) !== null || GUESS.test(text))
+    return new ClientError('NotTrusted', 'notApplied', text, details);
+  if (code === 'NoLeader' || code === 'Unauthenticated') return new ClientError(code, 'notApplied', text, details);
+  return new ClientError('NoAnswer', 'notApplied', text, details);
+}

@@ -1,0 +1,53 @@
+import { requestLease } from '../../lease.ts';
+import type { LeaseOptions, StoreAnswer, StoreRequest } from '../../store/basic-store.ts';
+import type { Lease, Waiting } from '../../store/types.ts';
+import type { Clock } from '../../support/clock.ts';
+import { Calls } from '../remote/calls.ts';
+import { RemoteTransport } from '../remote/remote-transport.ts';
+import { answerFromWire, protobufMessages, requestToWire } from '../remote/wire.ts';
+import type { Batches } from './batches.ts';
+import type { Failover } from './failover.ts';
+import { grantLease } from './leases.ts';
+
+export interface GrpcTransportOptions {
+  readonly clock: Clock;
+  readonly members: Failover;
+  /** Others than `members`, so that long answers to calls cannot delay watches and leases. */
+  readonly streams: Failover;
+  /** Sends calls together. null: each call is sent by itself. */
+  readonly batches: typeof Batches | null;
+}
+
+export class GrpcTransport extends RemoteTransport {
+  readonly #clock: Clock;
+  readonly #streams: Failover;
+  /** For leases. */
+  readonly #streamCalls: Calls;
+  readonly #batches: Batches | null;
+
+  constructor({ clock, members, streams, batches: Together }: GrpcTransportOptions) {
+    super({ clock, members, streams, messages: protobufMessages });
+    this.#clock = clock;
+    this.#streams = streams;
+    this.#streamCalls = new Calls(streams, clock, this.closed);
+    this.#batches = Together === null ? null : new Together(this.calls);
+  }
+
+  override async call(
+    request: StoreRequest,
+    options: Waiting & { readonly mayBeOld?: boolean | undefined },
+  ): Promise<StoreAnswer> {
+    const isAlone =
+      request.type === 'txn' ||
+      (request.type === 'range' && (options.mayBeOld === true || request.revision !== undefined));
+    if (this.#batches === null || isAlone) return super.call(request, options);
+    const { response, revision } = await this.#batches.add(requestToWire(request), options);
+    return answerFromWire(response?.value ?? {}, revision);
+  }
+
+  lease({ ttlSeconds, isRenewed }: LeaseOptions): Promise<Lease> {
+    return requestLease({ clock: this.#clock, isRenewed, signal: this.closed }, () =>
+      grantLease({ calls: this.#streamCalls, streams: this.#streams }, ttlSeconds),
+    );
+  }
+}

@@ -1,0 +1,74 @@
+import {
+  LeaseGrantRequest,
+  LeaseGrantResponse,
+  LeaseKeepAliveRequest,
+  LeaseKeepAliveResponse,
+  LeaseRevokeRequest,
+} from '../../generated/etcdserverpb/rpc.ts';
+import type { Grant } from '../../lease.ts';
+import { ClientError } from '../../support/error.ts';
+import type { Calls } from '../remote/calls.ts';
+import { grpcFailure } from '../remote/failure.ts';
+import type { Failover } from './failover.ts';
+import type { MemberConnection } from './member-connection.ts';
+
+/** A keep-alive that takes longer was replaced by others long ago. */
+const LIMIT_MS = 60_000;
+
+interface LeaseContext {
+  /** Over the connection for watches and leases. */
+  readonly calls: Calls;
+  readonly streams: Failover;
+}
+
+export async function grantLease({ calls, streams }: LeaseContext, ttlSeconds: number): Promise<Grant> {
+  const request = LeaseGrantRequest.encode({ TTL: BigInt(ttlSeconds), ID: 0n }).finish();
+  // May be repeated like a read: a lease that nobody knows of expires.
+  const answer = LeaseGrantResponse.decode(await calls.call('read', '/etcdserverpb.Lease/LeaseGrant', request, {}));
+  const { ID: id } = answer;
+  const keepAlive = new KeepAliveCalls(id, streams);
+  return {
+    id,
+    ttlMs: Number(answer.TTL) * 1_000,
+    renew: (signal) => keepAlive.send(signal),
+    revoke: async (signal) => {
+      const revoke = LeaseRevokeRequest.encode({ ID: id }).finish();
+      try {
+        // May be repeated, because a lease can be revoked only once.
+        await calls.call('read', '/etcdserverpb.Lease/LeaseRevoke', revoke, { signal });
+      } catch (error) {
+        if (!(error instanceof ClientError) || error.code !== 'LeaseLost') throw error;
+      }
+    },
+  };
+}
+
+/** Sends a lease's keep-alives, each on a stream of its own. */
+class KeepAliveCalls {
+  readonly #request: Uint8Array;
+  readonly #streams: Failover;
+  /** The member that has not answered the last keep-alive. */
+  #waitingFor: MemberConnection | null = null;
+
+  constructor(id: bigint, streams: Failover) {
+    this.#request = LeaseKeepAliveRequest.encode({ ID: id }).finish();
+    this.#streams = streams;
+  }
+
+  /** Resolves with the lease time, or 0 if there is no such lease. */
+  async send(signal: AbortSignal): Promise<number> {
+    if (this.#waitingFor !== null) this.#streams.leave(this.#waitingFor, 'the member did not answer a keep-alive');
+    const connection = await this.#streams.connection(signal);
+    this.#waitingFor = connection;
+    try {
+      const limits = { timeoutMs: LIMIT_MS, signal };
+      const answer = await connection.call('/etcdserverpb.Lease/LeaseKeepAlive', this.#request, limits, false);
+      this.#waitingFor = null;
+      return Number(LeaseKeepAliveResponse.decode(answer).TTL) * 1_000;
+    } catch (error) {
+      // The next one logs in again, at the same member.
+      if (grpcFailure(error).remedy === 'newLogin') this.#waitingFor = null;
+      throw error;
+    }
+  }
+}

@@ -1,0 +1,47 @@
+/** Tells which members the cluster has, and how they are. */
+
+import {
+  MemberListRequest,
+  MemberListResponse,
+  StatusRequest,
+  StatusResponse,
+} from '../../generated/etcdserverpb/rpc.ts';
+import type { ClusterMember, MemberStatus, Waiting } from '../../store/types.ts';
+import { ClientError } from '../../support/error.ts';
+import { checkOptions } from '../../support/options.ts';
+import type { Calls } from '../remote/calls.ts';
+import type { Failover } from './failover.ts';
+
+const STATUS_MS = 2_000;
+
+export async function listMembers(calls: Calls, options: Waiting = {}): Promise<readonly ClusterMember[]> {
+  checkOptions('members', options, ['signal', 'timeout']);
+  const request = MemberListRequest.encode({ linearizable: true }).finish();
+  const answer = await calls.call('read', '/etcdserverpb.Cluster/MemberList', request, options);
+  return MemberListResponse.decode(answer).members.map(({ ID: id, name, clientURLs: addresses, isLearner }) => {
+    return { id, name, addresses, isLearner };
+  });
+}
+
+export async function memberStatuses(members: Failover): Promise<readonly MemberStatus[]> {
+  const request = StatusRequest.encode({}).finish();
+  const answers = await members.askAll(async (connection) => {
+    const limits = { timeoutMs: STATUS_MS };
+    return StatusResponse.decode(await connection.call('/etcdserverpb.Maintenance/Status', request, limits, true));
+  });
+  return [...answers].map(([endpoint, answer]): MemberStatus => {
+    if (answer instanceof ClientError) return { endpoint, problem: answer.message };
+    const { header, version, leader, dbSize, isLearner } = answer;
+    const id = header?.memberId ?? 0n;
+    const isLeader = leader !== 0n && id === leader;
+    return {
+      endpoint,
+      id,
+      version,
+      isLeader,
+      isLearner,
+      storedBytes: Number(dbSize),
+      revision: Number(header?.revision),
+    };
+  });
+}

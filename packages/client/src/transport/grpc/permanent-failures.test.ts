@@ -1,0 +1,41 @@
+/** Failures that end a connection attempt or a watch, because no other member would do better. */
+import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
+import { GrpcCode, GrpcError } from '../../grpc/status.ts';
+import { ScriptedServer } from '../../testing/scripted-server.ts';
+import { connect } from './connect.ts';
+
+const PATIENT = { timeout: '200s' };
+
+let server: ScriptedServer;
+
+beforeEach(async () => {
+  server = await ScriptedServer.start();
+});
+afterEach(() => server.close());
+
+test('connect reports the reason of its signal', async () => {
+  const stop = new AbortController();
+  const connecting = connect([server.address], { ...PATIENT, signal: stop.signal });
+  stop.abort('shutting down');
+  await expect(connecting).rejects.toMatchObject({ code: 'Aborted', outcome: 'notApplied', cause: 'shutting down' });
+});
+
+test('connect fails without dialling if the function for TLS throws', async () => {
+  const tls = (): never => {
+    throw new Error('cannot read client.pem');
+  };
+  await expect(connect([server.address], { ...PATIENT, tls })).rejects.toMatchObject({
+    code: 'NotTrusted',
+    message: expect.stringContaining('cannot read client.pem'),
+  });
+  expect(server.connections).toBe(0);
+});
+
+test('a watch that the server finds invalid fails instead of reconnecting', async () => {
+  const store = await connect([server.address], PATIENT);
+  onTestFinished(() => store.close());
+  const change = store.watch('a', { from: 11 })[Symbol.asyncIterator]().next();
+  await expect.poll(() => server.watches.length).toBe(1);
+  server.watches[0]?.fail(new GrpcError(GrpcCode.invalidArgument, 'unknown filter'));
+  await expect(change).rejects.toMatchObject({ code: 'Misused', message: expect.stringContaining('unknown filter') });
+});

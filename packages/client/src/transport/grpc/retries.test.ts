@@ -1,0 +1,108 @@
+/** The retry decisions of calls and batches, on a connection whose responses the test chooses. */
+
+import { failureOf } from '@polder/test-support/failure';
+import { describe, expect, test } from 'vitest';
+import { DeleteRangeRequest, PutRequest, TxnRequest, TxnResponse } from '../../generated/etcdserverpb/rpc.ts';
+import { GrpcCode, GrpcError } from '../../grpc/status.ts';
+import { type Clock, systemClock } from '../../support/clock.ts';
+import { Calls, MAX_LOGINS } from '../remote/calls.ts';
+import type { Connection, Connections } from '../remote/connections.ts';
+import { Batches } from './batches.ts';
+
+const NONE = new Uint8Array(0);
+const PATIENT = { timeout: '60s' };
+const NO_DELAYS: Clock = { ...systemClock, sleep: async () => undefined };
+
+function callsOver(respond: (request: Uint8Array) => Promise<Uint8Array>) {
+  const counts = { sent: 0, failovers: 0 };
+  const connection: Connection = {
+    call: (_, request) => {
+      counts.sent++;
+      return respond(request);
+    },
+    async *stream() {},
+    forgetLogin: () => undefined,
+  };
+  const members: Connections = {
+    ready: connection,
+    clusterId: 1n,
+    problem: null,
+    connection: async () => connection,
+    leave: () => void counts.failovers++,
+    close: () => undefined,
+  };
+  return { calls: new Calls(members, NO_DELAYS, new AbortController().signal), counts };
+}
+
+describe('a write', () => {
+  test('that is rejected after each new login fails with Unauthenticated', async () => {
+    const { calls, counts } = callsOver(() => Promise.reject(new GrpcError(GrpcCode.unauthenticated, 'expired')));
+    const error = await failureOf(calls.call('write', '/a/b', NONE, PATIENT));
+    expect(error).toMatchObject({ code: 'Unauthenticated', outcome: 'notApplied' });
+    expect(counts).toEqual({ sent: 1 + MAX_LOGINS, failovers: 0 });
+  });
+
+  test('that an overloaded proxy rejects is retried at the same member', async () => {
+    const { calls, counts } = callsOver(async () => {
+      if (counts.sent < 3) throw new GrpcError(GrpcCode.resourceExhausted, 'rate limited');
+      return Uint8Array.of(7);
+    });
+    expect(await calls.call('write', '/a/b', NONE, PATIENT)).toEqual(Uint8Array.of(7));
+    expect(counts).toEqual({ sent: 3, failovers: 0 });
+  });
+
+  test('passes on a bug in the transport without a retry', async () => {
+    const bug = new TypeError('not a function');
+    const { calls, counts } = callsOver(() => Promise.reject(bug));
+    await expect(calls.call('write', '/a/b', NONE, PATIENT)).rejects.toBe(bug);
+    expect(counts.sent).toBe(1);
+  });
+});
+
+describe('batches', () => {
+  const put = (key: string) =>
+    ({ $case: 'requestPut', value: { ...PutRequest.decode(NONE), key: Buffer.from(key) } }) as const;
+  const deleteRange = (key: string, end: string) => {
+    const value = { ...DeleteRangeRequest.decode(NONE), key: Buffer.from(key), rangeEnd: Buffer.from(end) };
+    return { $case: 'requestDeleteRange', value } as const;
+  };
+
+  /** `sizes` has the number of operations of each transaction. No response arrives before `release`. */
+  function heldBatches() {
+    const sizes: number[] = [];
+    const [firstSent, released] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    const { calls } = callsOver(async (request) => {
+      sizes.push(TxnRequest.decode(request).success.length);
+      firstSent.resolve();
+      await released.promise;
+      return TxnResponse.encode(TxnResponse.decode(NONE)).finish();
+    });
+    return { batches: new Batches(calls), sizes, firstSent: firstSent.promise, release: released.resolve };
+  }
+
+  test.each([
+    ['b', 'd', 'c', [1, 1]],
+    ['b', '\0', 'z', [1, 1]],
+    ['b', 'd', 'd', [2]],
+    ['b', '\0', 'a', [2]],
+  ])('send a deletion from %j to %j and a put of %j as %j', async (from, to, key, expected) => {
+    const { batches, sizes, release } = heldBatches();
+    release();
+    await Promise.all([batches.add(deleteRange(from, to), PATIENT), batches.add(put(key), PATIENT)]);
+    expect(sizes).toEqual(expected);
+  });
+
+  test('never send a write that was aborted while it waited, and report a sent one as unknown', async () => {
+    const { batches, sizes, firstSent, release } = heldBatches();
+    const [early, late] = [new AbortController(), new AbortController()];
+    const add = ({ signal }: AbortController) => failureOf(batches.add(put('a'), { ...PATIENT, signal }));
+    const errors = Promise.all([add(early), add(late), add(late)]);
+    early.abort();
+    await firstSent;
+    late.abort();
+    expect((await errors).map(({ outcome }) => outcome)).toEqual(['notApplied', 'unknown', 'notApplied']);
+    release();
+    await batches.add(put('a'), PATIENT);
+    expect(sizes).toEqual([1, 1]);
+  });
+});

@@ -1,0 +1,186 @@
+import { once } from 'node:events';
+import { type AddressInfo, createServer } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { FaultyProxy } from '@polder/test-support/proxy';
+import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
+import { Event_EventType as EventType } from '../../generated/mvccpb/kv.ts';
+import { GrpcClient } from '../../grpc/client.ts';
+import { GrpcCode, GrpcError } from '../../grpc/status.ts';
+import type { BasicStore, Change } from '../../store/types.ts';
+import { type Clock, systemClock } from '../../support/clock.ts';
+import { type OpenWatch, ScriptedServer } from '../../testing/scripted-server.ts';
+import type { ConnectionEvent } from '../remote/connect-options.ts';
+import { openCalls } from './connect.ts';
+
+const PATIENT = { timeout: '60s' };
+
+let server: ScriptedServer;
+let store: BasicStore;
+
+beforeEach(async () => {
+  server = await ScriptedServer.start(3);
+  store = await openCalls([server.address], PATIENT, systemClock);
+});
+afterEach(async () => {
+  await store.close();
+  await server.close();
+});
+
+async function opened(count: number): Promise<OpenWatch> {
+  await expect.poll(() => server.watches.length).toBe(count);
+  return server.watches[count - 1] as OpenWatch;
+}
+
+function putAt(revision: number) {
+  const key = Buffer.from('a');
+  const kv = { key, value: key, createRevision: 2n, modRevision: BigInt(revision), version: 1n, lease: 0n };
+  return { type: EventType.PUT, kv, prevKv: undefined };
+}
+
+function next(changes: AsyncIterator<Change>): Promise<number> {
+  return changes.next().then(({ value }: IteratorResult<Change, unknown>) => (value as Change).revision);
+}
+
+const lost = (): GrpcError => new GrpcError(GrpcCode.unavailable, 'etcdserver: no leader');
+
+it('a quiet watch continues after the newest notice of progress, so a compaction before it does no harm', async () => {
+  const changes = store.watch('a', { from: 11 })[Symbol.asyncIterator]();
+  const change = next(changes);
+  const first = await opened(1);
+  server.revision = 500;
+  first.send({});
+  first.fail(lost());
+  const second = await opened(2);
+  // One revision more than needed, to notice a compaction of exactly the next one.
+  expect(second.startRevision).toBe(500n);
+  second.send({ events: [putAt(501)] });
+  expect(await change).toBe(501);
+});
+
+it('drops changes that were already reported, in case the new member is behind', async () => {
+  const changes = store.watch('a', { from: 11 })[Symbol.asyncIterator]();
+  const change = next(changes);
+  const first = await opened(1);
+  server.revision = 12;
+  first.send({ events: [putAt(11), putAt(12)] });
+  expect([await change, await next(changes)]).toEqual([11, 12]);
+  const third = next(changes);
+  first.fail(lost());
+  (await opened(2)).send({ events: [putAt(11), putAt(12), putAt(13)] });
+  expect(await third).toBe(13);
+});
+
+it('a progress notification from a lagging member does not rewind the watch', async () => {
+  server.revision = 12;
+  const changes = store.watch('a', { from: 13 })[Symbol.asyncIterator]();
+  const change = next(changes);
+  const watch = await opened(1);
+  server.revision = 10;
+  watch.send({});
+  server.revision = 13;
+  watch.send({ events: [putAt(12), putAt(13)] });
+  expect(await change).toBe(13);
+});
+
+it('accepts a time limit that is longer than a timer can be', async () => {
+  const patient = { timeout: '30d' };
+  const other = await openCalls([server.address], patient, systemClock);
+  await other.get('a', patient);
+  await other.close();
+});
+
+it('returns every entry of a long answer, in order', async () => {
+  const revisions = Array.from({ length: 12_345 }, (_, at) => 2 + at);
+  server.kvs = revisions.map((revision) => putAt(revision).kv);
+  const { entries } = await store.range({ prefix: 'a' });
+  expect(entries.map(({ revision }) => revision)).toEqual(revisions);
+});
+
+it('opens another connection when the server accepts no more streams', async () => {
+  const before = server.connections;
+  const watches = Array.from({ length: 7 }, () => store.watch('a', { from: 11 })[Symbol.asyncIterator]().next());
+  await opened(7);
+  expect(server.connections - before).toBeGreaterThanOrEqual(3);
+  for (const watch of server.watches) watch.send({ events: [putAt(11)] });
+  expect(await Promise.all(watches)).toHaveLength(7);
+});
+
+/** A minute passes in a moment. */
+const fast: Clock = { ...systemClock, sleep: (ms, ...more) => systemClock.sleep(Math.min(ms, 20), ...more) };
+
+it('learns the addresses of new members while a connection lasts', async () => {
+  const successor = await ScriptedServer.start();
+  const first = await ScriptedServer.start();
+  const patient = await openCalls([first.address], PATIENT, fast);
+  first.addresses = [`http://${successor.address}`];
+  await expect.poll(() => first.listed).toBeGreaterThan(1);
+  await first.close();
+  await patient.get('a', PATIENT);
+  await patient.close();
+  await successor.close();
+});
+
+it('sends no password to an address in the member list where another cluster answers', async () => {
+  const [first, stranger, successor] = [server, await ScriptedServer.start(), await ScriptedServer.start()];
+  stranger.clusterId = 2n;
+  first.addresses = [`http://${stranger.address}`, `http://${successor.address}`];
+  const user = { name: 'ann', password: 'secret' };
+  const patient = await openCalls([first.address], { ...PATIENT, user }, fast);
+  const statuses = await patient.status();
+  expect(statuses.find(({ endpoint }) => endpoint === stranger.address)).toMatchObject({
+    problem: 'it belongs to another cluster',
+  });
+  await first.close();
+  await patient.get('a', PATIENT);
+  await patient.close();
+  expect([stranger.passwords, new Set(successor.passwords)]).toEqual([[], new Set(['secret'])]);
+  await stranger.close();
+  await successor.close();
+  server = await ScriptedServer.start();
+});
+
+it('replaces an idle connection that a router has forgotten, before a write is lost there', async () => {
+  const proxy = await FaultyProxy.start(Number(server.address.split(':')[1]));
+  const events: string[] = [];
+  const onConnection = ({ type }: ConnectionEvent): void => void events.push(type);
+  const idle = await openCalls([proxy.address], { ...PATIENT, onConnection }, fast);
+  proxy.swallow();
+  await expect.poll(() => events.slice(0, 3)).toEqual(['up', 'down', 'up']);
+  await idle.close();
+  await proxy.close();
+});
+
+it('connects as soon as an election is over, without waiting for the old leader, which is silent', async () => {
+  let dials = 0;
+  const silent = createServer((socket) => {
+    dials++;
+    socket.on('error', () => undefined).resume();
+  });
+  await once(silent.listen(0, '127.0.0.1'), 'listening');
+  server.leaderlessResponses = 3;
+  // The attempt to connect to the silent member never times out. Only the client's clock runs.
+  vi.useFakeTimers({ toFake: ['setTimeout'] });
+  onTestFinished(() => void vi.useRealTimers());
+  const clock: Clock = { ...systemClock, sleep: (ms) => sleep(ms > 1_000 ? 60_000 : 1, undefined, { ref: false }) };
+  const other = await openCalls(
+    [`127.0.0.1:${(silent.address() as AddressInfo).port}`, server.address],
+    PATIENT,
+    clock,
+  );
+  expect(server.leaderlessResponses).toBeLessThan(0);
+  expect(dials).toBeLessThanOrEqual(1);
+  await other.close();
+  silent.close();
+});
+
+it('reads the revision once for watches that begin together', async () => {
+  const watch = (key: string): void => void next(store.watch(key)[Symbol.asyncIterator]()).catch(() => undefined);
+  // Opens the connection for watches, which reads a key too.
+  watch('a');
+  await opened(1);
+  const calls = vi.spyOn(GrpcClient.prototype, 'call');
+  for (const key of ['b', 'c']) watch(key);
+  await opened(3);
+  expect(calls.mock.calls.map(([method]) => method)).toEqual(['/etcdserverpb.KV/Range']);
+  calls.mockRestore();
+});

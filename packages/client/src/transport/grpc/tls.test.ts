@@ -1,0 +1,81 @@
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { type AddressInfo, createServer } from 'node:net';
+import { join } from 'node:path';
+import { type Member, startMember } from '@polder/server';
+import { type IssuedFiles, TestAuthority } from '@polder/test-support/certificates';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { failureOf } from '@polder/test-support/failure';
+import { loopbackMembers } from '@polder/test-support/ports';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import type { Certificates } from '../remote/connect-options.ts';
+import { connect } from './connect.ts';
+
+const PATIENT = { timeout: '60s' };
+
+let directory: string;
+let authority: TestAuthority;
+let member: Member;
+let address: string;
+
+beforeAll(async () => {
+  directory = temporaryDirectory();
+  authority = await TestAuthority.create(directory);
+  const { certFile, keyFile } = await authority.issue('server');
+  const clientTls = { certFile, keyFile, trustedCaFile: authority.caFile };
+  const members = await loopbackMembers(1);
+  const dataDirectory = join(directory, 'data');
+  member = await startMember({ name: 'm1', members, dataDirectory, clientTls, logLevel: 'silent' });
+  address = new URL(member.clientUrl ?? '').host;
+});
+afterAll(async () => {
+  await member.close();
+});
+
+const pem = (path: string): string => readFileSync(path, 'utf8');
+
+function showing({ certFile, keyFile }: IssuedFiles): Certificates {
+  return { ca: pem(authority.caFile), cert: pem(certFile), key: pem(keyFile) };
+}
+
+it('proves who it is with a certificate, which a function may renew for each connection', async () => {
+  const issued = await authority.issue('mine');
+  let asked = 0;
+  const tls = async (): Promise<Certificates> => {
+    asked++;
+    return showing(issued);
+  };
+  await using store = await connect([address], { timeout: '3s', tls });
+  await store.put('a', '1', PATIENT);
+  expect(asked).toBe(1);
+  await using lease = await store.lease({ ttl: '10s' });
+  expect(asked).toBe(2);
+  expect(lease.lost.aborted).toBe(false);
+});
+
+it('says which side does not trust the other', async () => {
+  const stranger = await TestAuthority.create(directory, 'stranger');
+  const foreign = await stranger.issue('foreign');
+  const mine = showing(await authority.issue('trusted'));
+  const wrong = [{ ...mine, ca: pem(stranger.caFile) }, { ca: mine.ca }, showing(foreign)];
+  for (const tls of wrong) {
+    expect(await failureOf(connect([address], { timeout: '3s', tls }))).toMatchObject({ code: 'NotTrusted' });
+  }
+});
+
+it('never falls back to a connection without TLS', async () => {
+  const error = await failureOf(connect([address], { timeout: 500 }));
+  expect(error.code).toBe('NoAnswer');
+  expect(error.message).toContain('requires TLS');
+  const tls = showing(await authority.issue('strict'));
+  expect(await failureOf(connect([`http://${address}`], { tls }))).toMatchObject({ code: 'Misused' });
+});
+
+it('says what may be wrong if a server closes each connection without a word', async () => {
+  const server = createServer((socket) => socket.destroy());
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const { port } = server.address() as AddressInfo;
+  const { message } = await failureOf(connect([`127.0.0.1:${port}`], { timeout: 500 }));
+  expect(message).toContain('perhaps it expects TLS');
+  server.close();
+});

@@ -1,0 +1,36 @@
+/** A write that may have taken effect is reported as such, and is never sent again. */
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { expect, onTestFinished, test } from 'vitest';
+import { GrpcCode, GrpcError } from '../../grpc/status.ts';
+import { PolderMember } from '../../polder.ts';
+import { ScriptedServer } from '../../testing/scripted-server.ts';
+import { connect } from './connect.ts';
+
+test.each([
+  [GrpcCode.deadlineExceeded, 'context deadline exceeded'],
+  [GrpcCode.cancelled, 'context canceled'],
+  [GrpcCode.unavailable, 'etcdserver: request timed out'],
+  [GrpcCode.unavailable, "etcdserver: this member's store is damaged; use another member"],
+  [GrpcCode.internal, 'internal error'],
+  [GrpcCode.resourceExhausted, 'grpc: trying to send message larger than max (9 vs. 8)'],
+])('a batch of puts that ends with status %i, "%s", is sent once', async (code, text) => {
+  const server = await ScriptedServer.start();
+  onTestFinished(() => server.close());
+  server.writeStatus = new GrpcError(code, text);
+  await using store = await connect([server.address], { timeout: '60s', batch: true });
+  const puts = await Promise.allSettled(['a', 'b'].map((key) => store.put(key, 'v', { timeout: '60s' })));
+  expect(puts).toMatchObject([{ reason: { outcome: 'unknown' } }, { reason: { outcome: 'unknown' } }]);
+  expect(server.writes).toBe(1);
+});
+
+test('a change of membership that the member has stopped waiting for has an unknown outcome', async () => {
+  const error = { code: 'Aborted', message: 'The operation was aborted.' };
+  const server = createServer((_, response) => response.writeHead(409).end(JSON.stringify({ error })));
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void server.close());
+  const member = new PolderMember(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
+  const reply = await member.changeMembership({ type: 'transfer', to: 1 }, 60_000);
+  expect(reply).toMatchObject({ refusal: { outcome: 'unknown' } });
+});

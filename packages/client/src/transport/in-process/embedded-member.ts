@@ -1,0 +1,86 @@
+/**
+ * What the client needs of a member in the same process. `startMember` of `@polder/server` resolves to one. Requests and
+ * responses have etcd's form.
+ */
+import type { StoredEntry } from '../../store/entry.ts';
+import type { Bytes } from '../../store/types.ts';
+
+interface Range {
+  readonly key: Uint8Array;
+  /** Exclusive end. Missing: only `key`. One zero byte: no end. */
+  readonly rangeEnd?: Uint8Array;
+}
+
+export type MemberOperation =
+  | (Range & {
+      readonly type: 'range';
+      readonly limit?: number;
+      readonly revision?: number;
+      readonly keysOnly?: boolean;
+    })
+  | (Range & { readonly type: 'deleteRange' })
+  | { readonly type: 'put'; readonly key: Uint8Array; readonly value: Uint8Array; readonly lease: bigint };
+
+export type MemberComparison = { readonly key: Uint8Array; readonly result: 'equal' | 'greater' } & (
+  | { readonly target: 'version'; readonly version: number }
+  | { readonly target: 'create'; readonly createRevision: number }
+  | { readonly target: 'mod'; readonly modRevision: number }
+  | { readonly target: 'lease'; readonly lease: bigint }
+  | { readonly target: 'value'; readonly value: Uint8Array }
+);
+
+export interface MemberTxn {
+  readonly type: 'txn';
+  readonly compare: readonly MemberComparison[];
+  readonly success: readonly (MemberOperation | MemberTxn)[];
+  readonly failure: readonly (MemberOperation | MemberTxn)[];
+}
+
+export type MemberRequest =
+  | MemberOperation
+  | MemberTxn
+  | { readonly type: 'leaseGrant'; readonly id: bigint; readonly ttlSeconds: number }
+  | { readonly type: 'leaseRevoke'; readonly id: bigint };
+
+/** The fields that the client reads; which of them a response has depends on the request. */
+export interface MemberResponse {
+  readonly header: { readonly revision: number };
+  readonly kvs?: readonly StoredEntry[];
+  readonly more?: boolean;
+  readonly count?: number;
+  readonly deleted?: number;
+  readonly succeeded?: boolean;
+  readonly responses?: readonly (MemberResponse & { readonly type: string })[];
+  readonly lease?: { readonly ttlSeconds: number };
+}
+
+export type MemberResult =
+  | { readonly type: 'ok'; readonly response: MemberResponse }
+  | { readonly type: 'error'; readonly code: string };
+
+export type MemberEvent = {
+  readonly key: Uint8Array;
+  readonly revision: number;
+  readonly previous: StoredEntry | null;
+  readonly isLast: boolean;
+} & ({ readonly type: 'put'; readonly kv: StoredEntry } | { readonly type: 'delete' });
+
+interface CallOptions {
+  readonly signal?: AbortSignal;
+  readonly timeoutMs?: number;
+}
+
+/** Its errors have a `code`, and an `outcome` as those of the client. */
+export interface EmbeddedMember {
+  propose(request: MemberRequest, options: CallOptions): Promise<MemberResult>;
+  read(
+    request: MemberOperation | MemberTxn,
+    options: CallOptions & { readonly local?: boolean },
+  ): Promise<MemberResult>;
+  watch(
+    which: Bytes | { readonly from: Bytes; readonly to?: Bytes },
+    options: { readonly fromRevision?: number; readonly previous?: boolean; readonly signal?: AbortSignal },
+  ): AsyncIterable<MemberEvent>;
+  /** Resolves with the lease's seconds; 0: there is no such lease. */
+  keepAlive(lease: bigint, options: CallOptions): Promise<number>;
+}

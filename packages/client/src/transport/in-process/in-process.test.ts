@@ -1,0 +1,150 @@
+import { failureOf } from '@polder/test-support/failure';
+import { closeMembers, startCluster, startTrackedMember } from '@polder/test-support/in-process-cluster';
+import { afterEach, describe, expect, test } from 'vitest';
+import { get, key, put } from '../../store/operations.ts';
+import type { Change, Store } from '../../store/types.ts';
+import { inProcess } from './in-process.ts';
+
+afterEach(closeMembers);
+
+async function changes(store: Store, count: number, options: Parameters<Store['watch']>[1] = {}): Promise<Change[]> {
+  const seen: Change[] = [];
+  for await (const change of store.watch({ prefix: '' }, options)) if (seen.push(change) === count) break;
+  return seen;
+}
+
+describe('the store of a member in this process', () => {
+  test('adds its prefix to keys, and hides it', async () => {
+    const member = await startTrackedMember();
+    const [shop, all] = [inProcess(member, { prefix: 'shop/' }), inProcess(member)];
+    await all.put('shoo', 'before');
+    await all.put('shop0', 'after');
+    const { revision } = await shop.put('a', '1');
+    await shop.put('b', '2');
+    expect((await all.get('shop/a')).entry).toMatchObject({ key: 'shop/a', text: '1', revision, lease: 0n });
+    const keysOf = async (span: Parameters<Store['range']>[0]) =>
+      (await shop.range(span)).entries.map(({ key }) => key);
+    expect(await keysOf({ prefix: '' })).toEqual(['a', 'b']);
+    expect(await keysOf({ from: 'b' })).toEqual(['b']);
+    expect(await keysOf({ from: 'a', to: 'b' })).toEqual(['a']);
+    expect(await shop.range({ prefix: '' }, { limit: 1 })).toMatchObject({
+      more: true,
+      count: 2,
+      entries: [{ key: 'a' }],
+    });
+    const answer = await shop.txn([key('a').is('1')], [put('a', '3'), get({ prefix: '' })]);
+    expect(answer).toMatchObject({ succeeded: true, read: [{ entries: [{ text: '3' }, { text: '2' }] }] });
+    expect(await shop.get('a', { revision })).toMatchObject({ entry: { text: '1' } });
+    expect(await shop.delete({ prefix: '' })).toMatchObject({ deleted: 2 });
+    expect((await all.range({ prefix: '' })).entries.map(({ key }) => key)).toEqual(['shoo', 'shop0']);
+  });
+
+  test('refuses arguments that cannot be right', async () => {
+    const store = inProcess(await startTrackedMember());
+    await store.put('b', 'must stay');
+    const notJson = 1n as unknown as string;
+    for (const call of [
+      async () => store.delete({ from: 'a', to: '' }),
+      async () => store.transact(undefined as never),
+      async () => store.queue('jobs').add(notJson),
+      async () => store.register('api', '1', notJson),
+    ]) {
+      expect(await failureOf(call())).toMatchObject({ code: 'Misused', outcome: 'notApplied' });
+    }
+    expect((await store.get('b')).entry?.text).toBe('must stay');
+  });
+
+  test('a watch begins when it is called, and marks the last change of a revision', async () => {
+    const store = inProcess(await startTrackedMember());
+    const watching = changes(store, 3);
+    await store.txn([], [put('a', '1'), put('b', '1')]);
+    await store.put('a', '2');
+    expect(await watching).toMatchObject([
+      { type: 'put', key: 'a', isLast: false },
+      { type: 'put', key: 'b', isLast: true },
+      { type: 'put', key: 'a', isLast: true },
+    ]);
+    const { revision } = await store.delete('a');
+    const [deletion] = await changes(store, 1, { from: revision, previous: true });
+    expect(deletion).toMatchObject({ type: 'delete', key: 'a', previous: { text: '2' } });
+  });
+
+  test('errors say what they mean for the call', async () => {
+    const member = await startTrackedMember();
+    const store = inProcess(member);
+    await store.put('a', '1');
+    await member.compact((await store.put('a', '2')).revision);
+    const many = Array.from({ length: 129 }, (_, at) => put(`many/${at}`, ''));
+    const expected = [
+      [() => changes(store, 1, { from: 2 }), { code: 'Compacted', from: 3 }],
+      [() => store.get('a', { revision: 2 }), { code: 'Compacted' }],
+      [() => store.txn([], many), { code: 'TooLarge' }],
+      [() => store.put('a', '3', { lease: { id: 7n } as never }), { code: 'LeaseLost' }],
+      [() => store.put('a', '3', { signal: AbortSignal.abort() }), { code: 'Aborted' }],
+      [() => store.put('', '3'), { code: 'Misused' }],
+      [() => store.put('a', 3 as never), { code: 'Misused' }],
+      [() => store.put('a', '3', { timeuot: 3 } as never), { code: 'Misused' }],
+      [() => store.lock(''), { code: 'Misused' }],
+      [() => store.lock('a', { ttl: 'soon' }), { code: 'Misused' }],
+      [() => store.lead('a', undefined as never), { code: 'Misused' }],
+      [() => store.register('api', '1', undefined), { code: 'Misused' }],
+      [() => store.queue('a').work(() => undefined, { atOnce: 0 }), { code: 'Misused' }],
+    ] as const;
+    for (const [call, error] of expected)
+      expect(await failureOf(call())).toMatchObject({ ...error, outcome: 'notApplied' });
+    const wrong = [
+      () => store.follow({ prefix: 7 as never }),
+      () => store.leader('a', { ttl: 7 } as never),
+      () => store.queue(''),
+      () => store.rateLimit('a', { limit: 0, per: '1s' }),
+    ];
+    for (const call of wrong) expect(call).toThrow(expect.objectContaining({ code: 'Misused' }));
+    expect((await store.get('a')).entry?.text).toBe('2');
+  });
+
+  test('closing it ends its loops and leases, and leaves the member alone', async () => {
+    const member = await startTrackedMember();
+    const store = inProcess(member);
+    const lease = await store.lease({ ttl: '1m' });
+    const watching = failureOf(changes(store, 1));
+    await Promise.all([store.close(), store.close()]);
+    expect(lease.lost.reason).toMatchObject({ code: 'Closed' });
+    expect(await watching).toMatchObject({ code: 'Closed' });
+    expect(await failureOf(store.put('a', '1'))).toMatchObject({ code: 'Closed', outcome: 'notApplied' });
+    await member.put('a', '1');
+  });
+
+  test('a lock at a member that is cut off is lost before another process has it', async () => {
+    const {
+      network,
+      leader,
+      followers: [follower],
+    } = await startCluster();
+    const held = await inProcess(leader).lock('index', { ttl: '2s' });
+    const next = inProcess(follower).lock('index');
+    network.cut(leader.name);
+    // Not `signal.aborted`, which would check the clock.
+    let isAborted = false;
+    held.signal.addEventListener('abort', () => {
+      isAborted = true;
+    });
+    expect((await next).token).toBeGreaterThan(held.token);
+    expect(isAborted).toBe(true);
+  });
+
+  test('calls, watches and locks outlive the leader', async () => {
+    const {
+      leader,
+      followers: [follower],
+    } = await startCluster();
+    const store = inProcess(follower);
+    const held = await store.lock('index', { ttl: '30s' });
+    const watching = changes(store, 2, { from: (await store.get('any')).revision + 1 });
+    await store.put('before', '', { timeout: '60s' });
+    await leader.close({ handOver: false });
+    await store.put('after', '', { timeout: '60s' });
+    expect((await watching).map((change) => change.key)).toEqual(['before', 'after']);
+    expect((await store.txn([held.held], [], [], { timeout: '60s' })).succeeded).toBe(true);
+    expect(held.signal.aborted).toBe(false);
+  });
+});

@@ -1,0 +1,274 @@
+/** The store of a member in the same process, without a server or a port. */
+
+import { requestLease } from '../../lease.ts';
+import { withRecipes } from '../../recipes/index.ts';
+import {
+  isRead,
+  type LeaseOptions,
+  type StoreAnswer,
+  StoreCalls,
+  type StoreComparison,
+  type StoreRequest,
+  type Transport,
+} from '../../store/basic-store.ts';
+import { changeOf } from '../../store/entry.ts';
+import type { KeyRange } from '../../store/keyspace.ts';
+import type { BasicStore, Change, Lease, Store, Waiting } from '../../store/types.ts';
+import { type Clock, Moment, systemClock } from '../../support/clock.ts';
+import { milliseconds } from '../../support/duration.ts';
+import { ClientError, type ErrorCode, type Outcome, storeClosed, wrongArgument } from '../../support/error.ts';
+import { LinkedController } from '../../support/linked-controller.ts';
+import { checkOptions } from '../../support/options.ts';
+import type {
+  EmbeddedMember,
+  MemberComparison,
+  MemberEvent,
+  MemberOperation,
+  MemberRequest,
+  MemberResponse,
+  MemberResult,
+  MemberTxn,
+} from './embedded-member.ts';
+
+const TIMEOUT_MS = 5_000;
+/** Longest time between two attempts of a call that had no effect. */
+const AGAIN_MS = 100;
+
+export interface EmbeddedStoreOptions {
+  /** Added to every key and hidden from the program. */
+  readonly prefix?: string | undefined;
+  readonly clock?: Clock | undefined;
+}
+
+/**
+ * The store of a member in this process, which `startMember` of `@polder/server` resolves to. Closing the store does not
+ * close the member, which may serve others.
+ */
+export function inProcess(member: EmbeddedMember, options: Pick<EmbeddedStoreOptions, 'prefix'> = {}): Store {
+  if (typeof member?.keepAlive !== 'function')
+    throw wrongArgument('The first argument of inProcess', member, 'a member', 'inProcess(await startMember())');
+  checkOptions('inProcess', options, ['prefix']);
+  return withRecipes(embeddedStore(member, options));
+}
+
+/** Without the recipes, and for tests with another clock. */
+export function embeddedStore(
+  member: EmbeddedMember,
+  { prefix, clock = systemClock }: EmbeddedStoreOptions = {},
+): BasicStore {
+  return new StoreCalls(new MemberTransport(member, clock), prefix);
+}
+
+interface CallLimits {
+  readonly signal?: AbortSignal;
+  readonly timeoutMs: number;
+}
+
+/** Calls the member's methods. */
+class MemberTransport implements Transport {
+  readonly #member: EmbeddedMember;
+  readonly #clock: Clock;
+  readonly #closed = new AbortController();
+
+  constructor(member: EmbeddedMember, clock: Clock) {
+    this.#member = member;
+    this.#clock = clock;
+  }
+
+  get closed(): AbortSignal {
+    return this.#closed.signal;
+  }
+
+  call(
+    request: StoreRequest,
+    { signal, timeout, mayBeOld = false }: Waiting & { readonly mayBeOld?: boolean | undefined },
+  ): Promise<StoreAnswer> {
+    const own = requestOf(request);
+    if (!isRead(request)) return this.#settled('write', { signal, timeout }, this.#propose(own), answerOf);
+    const read = (limits: CallLimits): Promise<MemberResult> =>
+      this.#member.read(own as MemberOperation, mayBeOld ? { ...limits, local: true } : limits);
+    return this.#settled('read', { signal, timeout }, read, answerOf);
+  }
+
+  watch(
+    { key, rangeEnd }: KeyRange,
+    { from, previous, signal, prefixBytes }: Parameters<Transport['watch']>[1],
+  ): AsyncIterable<Change> {
+    const ended = new LinkedController(this.#closed.signal, signal);
+    if (ended.signal.aborted) return this.#changes([], prefixBytes, ended, signal);
+    try {
+      // Now, not when the loop starts: no change after this call may be missed.
+      const events = this.#member.watch(watched(key, rangeEnd), {
+        signal: ended.signal,
+        ...(from === undefined ? {} : { fromRevision: from }),
+        ...(previous === undefined ? {} : { previous }),
+      });
+      return this.#changes(events, prefixBytes, ended, signal);
+    } catch (error) {
+      ended.release();
+      throw translated(error, 'read');
+    }
+  }
+
+  lease({ ttlSeconds, isRenewed }: LeaseOptions): Promise<Lease> {
+    const member = this.#member;
+    const clock = this.#clock;
+    return requestLease({ clock, isRenewed, signal: this.closed }, async () => {
+      const id =
+        BigInt(Math.floor(clock.random() * 2 ** 31)) * 2n ** 32n + BigInt(Math.floor(clock.random() * 2 ** 32));
+      const propose = this.#propose({ type: 'leaseGrant', id, ttlSeconds });
+      const { lease } = await this.#settled('write', {}, propose, (response) => response);
+      return {
+        id,
+        ttlMs: (lease?.ttlSeconds ?? ttlSeconds) * 1_000,
+        renew: async (signal) => (await member.keepAlive(id, { signal })) * 1_000,
+        revoke: async (signal) => {
+          const result = await member.propose({ type: 'leaseRevoke', id }, { signal });
+          if (result.type === 'error' && result.code !== 'leaseNotFound') throw refused(result.code);
+        },
+      };
+    });
+  }
+
+  close(): void {
+    this.#closed.abort(storeClosed());
+  }
+
+  #propose(request: MemberRequest): (limits: CallLimits) => Promise<MemberResult> {
+    return (limits) => this.#member.propose(request, limits);
+  }
+
+  /** Repeats calls that certainly had no effect, until the time is up. */
+  async #settled<Answer>(
+    type: 'read' | 'write',
+    { signal, timeout = TIMEOUT_MS }: Waiting,
+    attempt: (limits: CallLimits) => Promise<MemberResult>,
+    convert: (response: MemberResponse) => Answer,
+  ): Promise<Answer> {
+    const timeoutMs = milliseconds(timeout, 'The option timeout');
+    const begun = new Moment(this.#clock);
+    for (;;) {
+      if (this.#closed.signal.aborted) throw storeClosed();
+      const leftMs = Math.max(0, timeoutMs - begun.elapsedMs());
+      try {
+        const result = await attempt({ timeoutMs: leftMs, ...(signal === undefined ? {} : { signal }) });
+        if (result.type === 'ok') return convert(result.response);
+        throw refused(result.code);
+      } catch (cause) {
+        const error = translated(cause, type);
+        const mayRepeat =
+          error.outcome === 'notApplied' && (error.code === 'NoLeader' || error.code === 'TooManyRequests');
+        const waitMs = this.#clock.random() * AGAIN_MS;
+        if (!mayRepeat || begun.elapsedMs() + waitMs >= timeoutMs) throw error;
+        await this.#clock.sleep(waitMs, signal);
+      }
+    }
+  }
+
+  async *#changes(
+    events: AsyncIterable<MemberEvent> | readonly [],
+    prefixBytes: number,
+    ended: LinkedController,
+    signal: AbortSignal | undefined,
+  ): AsyncGenerator<Change, void, void> {
+    try {
+      for await (const event of events) {
+        yield changeOf(event, prefixBytes);
+        if (ended.signal.aborted) break;
+      }
+    } catch (error) {
+      if (!ended.signal.aborted) throw translated(error, 'read');
+    } finally {
+      ended.release();
+    }
+    // The program ended it. Otherwise the changes to come would be lost silently.
+    if (signal?.aborted !== true && this.#closed.signal.aborted) throw storeClosed();
+  }
+}
+
+// ── the member's form ─────────────────────────────────────────────────────────────────────────────────────────
+
+function requestOf(request: StoreRequest): MemberOperation | MemberTxn {
+  if (request.type !== 'txn') return request;
+  const { type, compare, success, failure } = request;
+  return { type, compare: compare.map(comparisonOf), success: success.map(requestOf), failure: failure.map(requestOf) };
+}
+
+const FIELDS = {
+  version: 'version',
+  create: 'createRevision',
+  mod: 'modRevision',
+  lease: 'lease',
+  value: 'value',
+} as const;
+
+function comparisonOf({ value, ...comparison }: StoreComparison): MemberComparison {
+  return { ...comparison, [FIELDS[comparison.target]]: value } as unknown as MemberComparison;
+}
+
+const NONE: readonly never[] = [];
+
+function answerOf(response: MemberResponse): StoreAnswer {
+  const { header, kvs = NONE, more = false, count = 0, deleted = 0, succeeded = false, responses = NONE } = response;
+  const read = responses.length === 0 ? NONE : responses.flatMap(rangesIn).map(answerOf);
+  return { revision: header.revision, kvs, more, count, deleted, succeeded, read };
+}
+
+function rangesIn(response: MemberResponse & { readonly type: string }): readonly MemberResponse[] {
+  return response.type === 'range' ? [response] : (response.responses ?? NONE).flatMap(rangesIn);
+}
+
+/** Converts etcd's form to that of the member's method. */
+function watched(from: Uint8Array, to: Uint8Array): Parameters<EmbeddedMember['watch']>[0] {
+  if (to.length === 0) return from;
+  return to.length === 1 && to[0] === 0 ? { from } : { from, to };
+}
+
+// ── errors ────────────────────────────────────────────────────────────────────────────────────────────────────
+
+/** The member's codes. The store's reasons to refuse a request begin with a small letter in results. */
+const CODES: Readonly<Record<string, ErrorCode>> = {
+  timeout: 'Timeout',
+  aborted: 'Aborted',
+  noLeader: 'NoLeader',
+  notApplied: 'NoLeader',
+  notLeader: 'NoLeader',
+  tooManyRequests: 'TooManyRequests',
+  tooManyWatches: 'TooManyRequests',
+  noSpace: 'NoSpace',
+  corruptCluster: 'CorruptCluster',
+  // The member is about to repair its store, and reports `NoLeader` from then on.
+  corruptStore: 'NoLeader',
+  stopped: 'Closed',
+  unknown: 'Unknown',
+  compacted: 'Compacted',
+  leaseNotFound: 'LeaseLost',
+  permissionDenied: 'PermissionDenied',
+  tooManyOps: 'TooLarge',
+  requestTooLarge: 'TooLarge',
+};
+
+function codeOf(code: string): ErrorCode {
+  return CODES[`${code.charAt(0).toLowerCase()}${code.slice(1)}`] ?? 'Misused';
+}
+
+function refused(code: string): ClientError {
+  return new ClientError(codeOf(code), 'notApplied', `The store refused the request: ${code}. Nothing was changed.`);
+}
+
+function translated(error: unknown, type: 'read' | 'write'): ClientError {
+  if (error instanceof ClientError) return error;
+  const { code, outcome, message, fromRevision } = error as {
+    readonly code?: string;
+    readonly outcome?: Outcome;
+    readonly message: string;
+    readonly fromRevision?: number;
+  };
+  // Without a code it is a bug, which must not look like a failed call.
+  if (code === undefined) throw error;
+  // Reads change nothing.
+  return new ClientError(codeOf(code), type === 'read' ? 'notApplied' : (outcome ?? 'unknown'), message, {
+    cause: error,
+    from: fromRevision,
+  });
+}

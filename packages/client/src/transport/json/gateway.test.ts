@@ -1,0 +1,71 @@
+/** A page's connection to a server whose responses the test writes, as those of a proxy in front of a member. */
+import { once } from 'node:events';
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { expect, onTestFinished, test } from 'vitest';
+import { GrpcCode } from '../../grpc/status.ts';
+import type { User } from '../remote/connect-options.ts';
+import { Gateway } from './gateway.ts';
+
+const USER = { name: 'ann', password: 'secret' };
+const LOGIN = '/v3/auth/authenticate';
+const EMPTY = Buffer.from('{}');
+
+async function gatewayTo(respond: (request: IncomingMessage, response: ServerResponse) => unknown, user?: User) {
+  const server = createServer((request, response) => void respond(request.resume(), response));
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => server.close().closeAllConnections());
+  return new Gateway(`http://127.0.0.1:${(server.address() as AddressInfo).port}`, user);
+}
+
+const write = (gateway: Gateway, timeoutMs = 60_000) =>
+  gateway.call('/etcdserverpb.KV/Txn', EMPTY, { timeoutMs }, false);
+
+test("a proxy's error page marks the member as lost, and leaves the outcome unknown", async () => {
+  const gateway = await gatewayTo((_, response) => response.writeHead(502).end('<h1>Bad Gateway</h1>'));
+  await expect(write(gateway)).rejects.toMatchObject({ code: GrpcCode.unavailable, neverSent: false });
+  expect(gateway.isLost).toBe(true);
+});
+
+test('a write without a response times out, and marks the member as lost', async () => {
+  const gateway = await gatewayTo(() => undefined);
+  await expect(write(gateway, 1)).rejects.toMatchObject({ code: GrpcCode.deadlineExceeded, neverSent: false });
+  expect(gateway.isLost).toBe(true);
+});
+
+test('a write whose login fails is never sent, and the next one logs in again', async () => {
+  const seen: unknown[] = [];
+  const gateway = await gatewayTo(({ url, headers }, response) => {
+    const isFirst = seen.push([url, headers.authorization]) === 1;
+    response.writeHead(isFirst ? 502 : 200).end(url === LOGIN ? '{"token":"t"}' : '{}');
+  }, USER);
+  await expect(write(gateway)).rejects.toMatchObject({ neverSent: true });
+  await write(gateway);
+  expect(seen).toEqual([
+    [LOGIN, undefined],
+    [LOGIN, undefined],
+    ['/v3/kv/txn', 't'],
+  ]);
+});
+
+test('a client with a user works while authentication is disabled', async () => {
+  const disabled = JSON.stringify({ code: 9, message: 'etcdserver: authentication is not enabled' });
+  const gateway = await gatewayTo(({ url, headers }, response) => {
+    if (url === LOGIN) response.writeHead(412).end(disabled);
+    else response.end(headers.authorization ?? 'anonymous');
+  }, USER);
+  expect(Buffer.from(await write(gateway)).toString()).toBe('anonymous');
+});
+
+test('a stream joins lines across chunks, and drops a last line that is incomplete', async () => {
+  let finish = (): unknown => undefined;
+  const gateway = await gatewayTo((_, response) => {
+    response.write('one\ntw');
+    finish = () => response.end('o\nthr');
+  });
+  const lines: string[] = [];
+  for await (const line of gateway.stream('/etcdserverpb.Watch/Watch', EMPTY, new AbortController().signal)) {
+    if (lines.push(Buffer.from(line).toString()) === 1) finish();
+  }
+  expect(lines).toEqual(['one', 'two']);
+});

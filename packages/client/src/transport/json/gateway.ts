@@ -1,0 +1,194 @@
+/** Calls one member through its JSON gateway, with `fetch`. */
+import { GrpcCode, GrpcError } from '../../grpc/status.ts';
+import { LinkedController } from '../../support/linked-controller.ts';
+import type { CallLimits } from '../grpc/member-connection.ts';
+import type { User } from '../remote/connect-options.ts';
+import type { Connection } from '../remote/connections.ts';
+import { failureOf } from '../remote/failure.ts';
+import { decodeJson, encodeJson } from './json.ts';
+
+const CHECK_MS = 2_000;
+const LOGIN_MS = 5_000;
+/** How often an open watch checks that its member lives and has a leader. A lost connection may stay open for minutes. */
+const PULSE_MS = 10_000;
+const FIRST_KEY = new Uint8Array([0]);
+const NEWLINE = 10;
+
+type Headers = Readonly<Record<string, string>>;
+
+export class Gateway implements Connection {
+  readonly url: string;
+  readonly endpoint: { readonly host: string; readonly port: number };
+  /** Whether a call had no answer. A page has no connection that would be closed, so the member must be checked. */
+  isLost = false;
+  readonly #user: User | undefined;
+  #login: Promise<Headers> | null = null;
+
+  constructor(url: string, user: User | undefined) {
+    this.url = url;
+    const { hostname, port, protocol } = new URL(url);
+    this.endpoint = { host: hostname, port: Number(port || (protocol === 'https:' ? 443 : 80)) };
+    this.#user = user;
+  }
+
+  async call(method: string, message: Uint8Array, { timeoutMs, signal }: CallLimits, isRead: boolean) {
+    const login = this.#headers();
+    const headers = await login;
+    // A member that is cut off may never answer, so half of the time is left for another one.
+    const silentMs = isRead ? Math.max(CHECK_MS, timeoutMs / 2) : timeoutMs;
+    try {
+      return await this.#post(pathOf(method), message, headers, { timeoutMs, silentMs, signal });
+    } catch (error) {
+      // Another call may have logged in again meanwhile.
+      if (error instanceof GrpcError && failureOf(error).remedy === 'newLogin' && login === this.#login)
+        this.forgetLogin();
+      throw error;
+    }
+  }
+
+  async *stream(method: string, message: Uint8Array, signal: AbortSignal): AsyncGenerator<Uint8Array, void, void> {
+    const headers = await this.#headers();
+    const ended = new LinkedController(signal);
+    const pulse = setInterval(() => void this.check(PULSE_MS).catch((error) => ended.abort(error)), PULSE_MS);
+    try {
+      const response = await this.#fetch(pathOf(method), message, headers, ended.signal);
+      if (response.body !== null) yield* linesOf(response.body.getReader());
+    } catch (error) {
+      if (signal.aborted) return;
+      throw this.#errorOf(error);
+    } finally {
+      clearInterval(pulse);
+      ended.release();
+      ended.abort();
+    }
+  }
+
+  forgetLogin(): void {
+    this.#login = null;
+  }
+
+  /** Throws a GrpcError unless the member has a leader and accepts the user. */
+  async check(timeoutMs = CHECK_MS): Promise<void> {
+    try {
+      await this.call('/etcdserverpb.KV/Range', encodeJson({ key: FIRST_KEY, countOnly: true }), { timeoutMs }, true);
+    } catch (error) {
+      // A member that refuses this key knows the user.
+      if (!(error instanceof GrpcError) || failureOf(error).code !== 'PermissionDenied') throw error;
+    }
+  }
+
+  #headers(): Promise<Headers> {
+    this.#login ??= this.#logIn();
+    return this.#login;
+  }
+
+  async #logIn(): Promise<Headers> {
+    if (this.#user === undefined) return {};
+    const limits = { timeoutMs: LOGIN_MS, silentMs: LOGIN_MS };
+    try {
+      const { name, password } = this.#user;
+      const answer = await this.#post('auth/authenticate', encodeJson({ name, password }), {}, limits);
+      return { authorization: String(decodeJson(answer)['token']) };
+    } catch (error) {
+      if (!(error instanceof GrpcError)) throw error;
+      if (error.message.includes('authentication is not enabled')) return {};
+      this.#login = null;
+      // The call that needed this login was not sent.
+      if (failureOf(error).isRefused) throw error;
+      throw new GrpcError(error.code, error.message, { neverSent: true, cause: error });
+    }
+  }
+
+  /** `silentMs`: time until the answer must begin. */
+  async #post(
+    path: string,
+    message: Uint8Array,
+    headers: Headers,
+    { timeoutMs, silentMs, signal }: CallLimits & { readonly silentMs: number },
+  ): Promise<Uint8Array> {
+    const ended = new LinkedController(signal);
+    const endAfter = (ms: number, code: number, text: string) =>
+      setTimeout(() => {
+        this.isLost = true;
+        ended.abort(new GrpcError(code, text));
+      }, ms);
+    const late = endAfter(timeoutMs, GrpcCode.deadlineExceeded, `no answer within ${Math.round(timeoutMs)} ms`);
+    const silent = endAfter(silentMs, GrpcCode.unavailable, 'the member gives no sign of life');
+    try {
+      const response = await this.#fetch(path, message, headers, ended.signal);
+      clearTimeout(silent);
+      return new Uint8Array(await response.arrayBuffer());
+    } catch (error) {
+      throw this.#errorOf(error);
+    } finally {
+      clearTimeout(late);
+      clearTimeout(silent);
+      ended.release();
+    }
+  }
+
+  async #fetch(path: string, message: Uint8Array, headers: Headers, signal: AbortSignal): Promise<Response> {
+    const body = message as Uint8Array<ArrayBuffer>;
+    const response = await fetch(`${this.url}/v3/${path}`, {
+      method: 'POST',
+      body,
+      headers,
+      signal,
+      cache: 'no-store',
+    });
+    if (response.ok) return response;
+    const refusal = refusalOf(await response.text());
+    if (refusal !== null) throw refusal;
+    this.isLost = true;
+    throw new GrpcError(GrpcCode.unavailable, `${this.url} answered with status ${response.status}`);
+  }
+
+  /** Browsers do not tell pages why a request failed. */
+  #errorOf(cause: unknown): GrpcError {
+    if (cause instanceof GrpcError) return cause;
+    this.isLost = true;
+    const text = `no answer from ${this.url}: perhaps it is down, or does not allow this page (--cors)`;
+    return new GrpcError(GrpcCode.unavailable, text, { cause });
+  }
+}
+
+/** Returns the path below `/v3/` of a method of the services KV and Watch. */
+function pathOf(method: string): string {
+  const name = method.slice(method.lastIndexOf('/') + 1).toLowerCase();
+  return name === 'watch' ? name : `kv/${name}`;
+}
+
+/** Returns null if a proxy or something else has answered. */
+function refusalOf(text: string): GrpcError | null {
+  try {
+    const { code, message } = JSON.parse(text) as { readonly code?: unknown; readonly message?: unknown };
+    return typeof code === 'number' ? new GrpcError(code, String(message)) : null;
+  } catch {
+    return null;
+  }
+}
+
+async function* linesOf(reader: ReadableStreamDefaultReader<Uint8Array>): AsyncGenerator<Uint8Array, void, void> {
+  let parts: Uint8Array[] = [];
+  for (;;) {
+    const { done, value } = await reader.read();
+    if (done) return;
+    let rest = value;
+    for (let end = rest.indexOf(NEWLINE); end >= 0; end = rest.indexOf(NEWLINE)) {
+      yield joined([...parts, rest.subarray(0, end)]);
+      parts = [];
+      rest = rest.subarray(end + 1);
+    }
+    if (rest.length > 0) parts.push(rest);
+  }
+}
+
+function joined(parts: readonly Uint8Array[]): Uint8Array {
+  const whole = new Uint8Array(parts.reduce((length, part) => length + part.length, 0));
+  let at = 0;
+  for (const part of parts) {
+    whole.set(part, at);
+    at += part.length;
+  }
+  return whole;
+}

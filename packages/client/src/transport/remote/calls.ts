@@ -1,0 +1,197 @@
+/** Makes calls, and repeats those that may be repeated: reads, and writes that certainly had no effect. */
+
+import type { Waiting } from '../../store/types.ts';
+import type { Clock } from '../../support/clock.ts';
+import { timeLimit } from '../../support/duration.ts';
+import { ClientError, type Outcome } from '../../support/error.ts';
+import { LinkedController } from '../../support/linked-controller.ts';
+import { type CallTrace, withSpan } from '../../telemetry/spans.ts';
+import type { Connection, Connections } from './connections.ts';
+import { type Failure, grpcFailure } from './failure.ts';
+
+export const TIMEOUT_MS = 5_000;
+const FIRST_PAUSE_MS = 20;
+const MAX_PAUSE_MS = 500;
+/** How often a refused call or watch logs in again. It may be refused for a reason that a new login does not change. */
+export const MAX_LOGINS = 2;
+
+/** `read`: may be repeated even if an earlier attempt took effect. */
+export type CallType = 'read' | 'write';
+
+export class Calls {
+  readonly #members: Connections;
+  readonly #clock: Clock;
+  readonly #closed: AbortSignal;
+  readonly #beforeWrites = new Set<Promise<unknown>>();
+
+  /** `closed` is aborted when the store is closed. */
+  constructor(members: Connections, clock: Clock, closed: AbortSignal) {
+    this.#members = members;
+    this.#clock = clock;
+    this.#closed = closed;
+  }
+
+  /** Writes are sent only when `done` has settled. */
+  holdWritesUntil(done: Promise<unknown>): void {
+    const settled: Promise<unknown> = done.then(
+      () => this.#beforeWrites.delete(settled),
+      () => this.#beforeWrites.delete(settled),
+    );
+    this.#beforeWrites.add(settled);
+  }
+
+  /** For a call whose time is up. */
+  lateError(timeoutMs: number, outcome: Outcome): ClientError {
+    return lateError(this.#members, timeoutMs, outcome, null);
+  }
+
+  call(type: CallType, method: string, message: Uint8Array, waiting: Waiting): Promise<Uint8Array> {
+    return withSpan(method, (trace) => this.#call(type, method, message, waiting, trace));
+  }
+
+  async #call(
+    type: CallType,
+    method: string,
+    message: Uint8Array,
+    { timeout = TIMEOUT_MS, signal }: Waiting,
+    trace: CallTrace | undefined,
+  ): Promise<Uint8Array> {
+    const timeoutMs = timeLimit(timeout, 'The option timeout');
+    const call = new Call(type, timeoutMs, signal, this.#members, this.#clock, this.#closed);
+    if (type === 'write' && this.#beforeWrites.size > 0) await call.within(() => Promise.all(this.#beforeWrites));
+    return call.run(method, message, trace);
+  }
+}
+
+class Call {
+  readonly #type: CallType;
+  readonly #timeoutMs: number;
+  readonly #signal: AbortSignal | undefined;
+  readonly #members: Connections;
+  readonly #clock: Clock;
+  readonly #closed: AbortSignal;
+  readonly #startedMs: number;
+  #pauseMs = FIRST_PAUSE_MS;
+  #logins = 0;
+  /** Why the last attempt failed. It had no effect that matters, or this would be over. */
+  #last: Failure | null = null;
+
+  constructor(
+    type: CallType,
+    timeoutMs: number,
+    signal: AbortSignal | undefined,
+    members: Connections,
+    clock: Clock,
+    closed: AbortSignal,
+  ) {
+    this.#type = type;
+    this.#timeoutMs = timeoutMs;
+    this.#signal = signal;
+    this.#members = members;
+    this.#clock = clock;
+    this.#closed = closed;
+    this.#startedMs = clock.monotonicMs();
+  }
+
+  async run(method: string, message: Uint8Array, trace: CallTrace | undefined): Promise<Uint8Array> {
+    for (;;) {
+      const connection = this.#members.ready ?? (await this.within((limit) => this.#members.connection(limit)));
+      this.#checkEnd('notApplied');
+      trace?.onAttempt(connection.endpoint);
+      try {
+        const options = { timeoutMs: this.#leftMs(), signal: this.#signal, metadata: trace?.metadata };
+        return await connection.call(method, message, options, this.#type === 'read');
+      } catch (error) {
+        const failure = grpcFailure(error);
+        const outcome = this.#type === 'read' || failure.isRefused ? 'notApplied' : 'unknown';
+        this.#checkEnd(outcome);
+        if (outcome === 'unknown' || failure.remedy === 'none') throw errorOf(failure, outcome, error);
+        await this.#prepareNext(connection, failure, error);
+      }
+    }
+  }
+
+  async #prepareNext(connection: Connection, failure: Failure, cause: unknown): Promise<void> {
+    this.#last = failure;
+    if (failure.remedy === 'newLogin') {
+      // The next attempt logs in again.
+      if (++this.#logins > MAX_LOGINS) throw errorOf(failure, 'notApplied', cause);
+      return;
+    }
+    if (failure.remedy === 'otherMember') this.#members.leave(connection, failure.text);
+    // Another member may answer at once.
+    if (failure.remedy === 'otherMember' && this.#pauseMs === FIRST_PAUSE_MS) {
+      this.#pauseMs *= 2;
+      return;
+    }
+    const pauseMs = this.#pauseMs * (0.5 + this.#clock.random() / 2);
+    // A write that is sent just before its time is up would have an unknown outcome. Until now, nothing has happened.
+    if (this.#leftMs() < 2 * pauseMs) throw this.#late('notApplied');
+    this.#pauseMs = Math.min(MAX_PAUSE_MS, this.#pauseMs * 2);
+    await this.#clock.sleep(pauseMs, this.#signal);
+  }
+
+  /** Waits for `done` while the call has time, and nobody has aborted it. Nothing was sent yet. */
+  async within<T>(done: (limit: AbortSignal) => Promise<T>): Promise<T> {
+    const limit = new LinkedController(this.#signal, this.#closed);
+    const over = new Promise<never>((_, reject) => {
+      limit.signal.addEventListener('abort', () => reject(limit.signal.reason), { once: true });
+    });
+    const timer = setTimeout(() => limit.abort(), Math.max(0, this.#leftMs()));
+    try {
+      return await Promise.race([done(limit.signal), over]);
+    } catch (error) {
+      this.#checkEnd('notApplied');
+      throw limit.signal.aborted ? this.#late('notApplied') : error;
+    } finally {
+      clearTimeout(timer);
+      limit.release();
+    }
+  }
+
+  /** Throws if the time is up, or if the caller or the store wants no more attempts. */
+  #checkEnd(outcome: Outcome): void {
+    if (this.#closed.aborted) throw new ClientError('Closed', outcome, `The store was closed. ${consequence(outcome)}`);
+    if (this.#signal?.aborted === true) throw abortError(this.#signal, outcome);
+    if (this.#leftMs() <= 0) throw this.#late(outcome);
+  }
+
+  #late(outcome: Outcome): ClientError {
+    return lateError(this.#members, this.#timeoutMs, outcome, this.#last);
+  }
+
+  #leftMs(): number {
+    return this.#timeoutMs - (this.#clock.monotonicMs() - this.#startedMs);
+  }
+}
+
+function lateError(members: Connections, timeoutMs: number, outcome: Outcome, own: Failure | null): ClientError {
+  const problem = members.ready === null ? members.problem : null;
+  // A member's refusal explains more than a failure to connect to another one.
+  const last = own === null || (problem !== null && problem.code !== 'NoAnswer') ? problem : own;
+  if (outcome === 'unknown' || last === null) {
+    return new ClientError(
+      'Timeout',
+      outcome,
+      `There was no answer within ${Math.round(timeoutMs)} ms. ${consequence(outcome)}`,
+    );
+  }
+  const why = 'text' in last ? last.text : last.message;
+  const text = `No member could serve the call within ${Math.round(timeoutMs)} ms. The last answer: ${why}.`;
+  return new ClientError(last.code, outcome, text);
+}
+
+export function abortError(signal: AbortSignal | undefined, outcome: Outcome): ClientError {
+  const text = `The call was aborted by its signal. ${consequence(outcome)}`;
+  return new ClientError('Aborted', outcome, text, { cause: signal?.reason });
+}
+
+function consequence(outcome: Outcome): string {
+  return outcome === 'notApplied'
+    ? 'It had no effect.'
+    : 'The write may have been applied, or may be applied later. Read the key before you repeat it.';
+}
+
+function errorOf({ code, text }: Failure, outcome: Outcome, cause: unknown): ClientError {
+  return new ClientError(code, outcome, `The call failed: ${text}. ${consequence(outcome)}`, { cause });
+}

@@ -1,0 +1,66 @@
+/** Finds out from a server's error whether the call had an effect, and what may help. */
+
+import { GrpcCode, GrpcError } from '../../grpc/status.ts';
+import type { ErrorCode } from '../../support/error.ts';
+
+/** What may make the same call succeed. */
+type Remedy = 'none' | 'newLogin' | 'otherMember' | 'laterAttempt';
+
+export interface Failure {
+  readonly code: ErrorCode;
+  /** Whether the call certainly had no effect. */
+  readonly isRefused: boolean;
+  readonly remedy: Remedy;
+  readonly text: string;
+}
+
+/** Texts of errors for calls without an effect. Servers use the same gRPC code for different reasons. */
+const REFUSALS: readonly (readonly [RegExp, ErrorCode, Remedy])[] = [
+  // The login is too old, or authentication was enabled after it.
+  [/invalid auth token|user name is empty|auth store is old|in header is old/, 'Unauthenticated', 'newLogin'],
+  [/authentication failed/, 'Unauthenticated', 'none'],
+  [/permission denied/, 'PermissionDenied', 'none'],
+  [/no leader|leader changed|proposal dropped|for learner|not capable/, 'NoLeader', 'otherMember'],
+  [/too many requests/, 'TooManyRequests', 'laterAttempt'],
+  [/database space exceeded/, 'NoSpace', 'none'],
+  [/corrupt cluster/, 'CorruptCluster', 'none'],
+  [/too large lease TTL/, 'Misused', 'none'],
+  [/too many operations|too large|larger than max/, 'TooLarge', 'none'],
+  [/lease not found/, 'LeaseLost', 'none'],
+  [/has been compacted/, 'Compacted', 'none'],
+  [/future revision/, 'Reset', 'none'],
+];
+
+/** Servers check these before they execute a request. */
+const WRONG_REQUEST: readonly number[] = [
+  GrpcCode.invalidArgument,
+  GrpcCode.notFound,
+  GrpcCode.failedPrecondition,
+  GrpcCode.outOfRange,
+  GrpcCode.unimplemented,
+];
+
+export function failureOf(error: GrpcError): Failure {
+  const { code, message: text, neverSent } = error;
+  if (neverSent) return { code: 'NoAnswer', isRefused: true, remedy: 'otherMember', text };
+  // gRPC servers check the size of a response after they have executed its request.
+  if (/trying to send message larger/.test(text)) return { code: 'TooLarge', isRefused: false, remedy: 'none', text };
+  const [, known, remedy] = REFUSALS.find(([pattern]) => pattern.test(text)) ?? [];
+  if (known !== undefined && remedy !== undefined) return { code: known, isRefused: true, remedy, text };
+  if (WRONG_REQUEST.includes(code)) return { code: 'Misused', isRefused: true, remedy: 'none', text };
+  if (code === GrpcCode.unauthenticated) {
+    return { code: 'Unauthenticated', isRefused: true, remedy: 'newLogin', text };
+  }
+  if (code === GrpcCode.resourceExhausted) {
+    return { code: 'TooManyRequests', isRefused: true, remedy: 'laterAttempt', text };
+  }
+  const isLate = code === GrpcCode.deadlineExceeded || /timed out/.test(text);
+  const remedyOfReads = code === GrpcCode.unavailable ? 'otherMember' : 'none';
+  return { code: isLate ? 'Timeout' : 'Unknown', isRefused: false, remedy: remedyOfReads, text };
+}
+
+/** Errors of other kinds are bugs, which must not look like failed calls. */
+export function grpcFailure(error: unknown): Failure {
+  if (error instanceof GrpcError) return failureOf(error);
+  throw error;
+}

@@ -1,0 +1,102 @@
+/** Makes a store's calls over connections to the members of a cluster. */
+
+import {
+  isRead,
+  type LeaseOptions,
+  type StoreAnswer,
+  type StoreRequest,
+  type Transport,
+} from '../../store/basic-store.ts';
+import type { KeyRange } from '../../store/keyspace.ts';
+import type { Change, Lease, Waiting } from '../../store/types.ts';
+import type { Clock } from '../../support/clock.ts';
+import { MAX_TIMER_MS } from '../../support/duration.ts';
+import { storeClosed } from '../../support/error.ts';
+import { Calls } from './calls.ts';
+import type { Connections } from './connections.ts';
+import { watchChanges } from './watch.ts';
+import {
+  answerFromWire,
+  METHODS,
+  type Messages,
+  type Reached,
+  reachedOf,
+  requestToWire,
+  revisionRequest,
+} from './wire.ts';
+
+export interface RemoteTransportOptions {
+  readonly clock: Clock;
+  readonly messages: Messages;
+  /** For calls. */
+  readonly members: Connections;
+  /** For watches and leases. They may be the same as those for calls. */
+  readonly streams: Connections;
+}
+
+/** gRPC and JSON differ in their connections and messages, and in who can keep a lease. */
+export abstract class RemoteTransport implements Transport {
+  readonly calls: Calls;
+  readonly #options: RemoteTransportOptions;
+  readonly #closed = new AbortController();
+  /** A read that is not sent yet. */
+  #sharedRead: Promise<Reached> | null = null;
+
+  constructor(options: RemoteTransportOptions) {
+    this.#options = options;
+    this.calls = new Calls(options.members, options.clock, this.closed);
+  }
+
+  get closed(): AbortSignal {
+    return this.#closed.signal;
+  }
+
+  async call(
+    request: StoreRequest,
+    options: Waiting & { readonly mayBeOld?: boolean | undefined },
+  ): Promise<StoreAnswer> {
+    const { $case, value } = requestToWire(request, options.mayBeOld);
+    const method = METHODS[$case];
+    const { encode, decode } = this.#options.messages[method];
+    const type = isRead(request) ? 'read' : 'write';
+    const message = encode(value as never);
+    return answerFromWire(decode(await this.calls.call(type, `/etcdserverpb.KV/${method}`, message, options)));
+  }
+
+  watch(range: KeyRange, options: Parameters<Transport['watch']>[1]): AsyncIterable<Change> {
+    const { prefixBytes, from = this.#reached(range), previous = false, signal, isBackground = false } = options;
+    const { clusterId } = this.#options.members;
+    const wanted = { range, prefixBytes, from, clusterId, previous, signal, isBackground };
+    return watchChanges({ ...this.#options, ...wanted, closed: this.closed });
+  }
+
+  abstract lease(options: LeaseOptions): Promise<Lease>;
+
+  close(): void {
+    this.#closed.abort(storeClosed());
+    this.#options.members.close();
+    this.#options.streams.close();
+  }
+
+  /**
+   * Watches that begin together share one read. If the user may not read the key of the first one, each watch asks for
+   * itself.
+   */
+  #reached(range: KeyRange): Promise<Reached> {
+    this.#sharedRead ??= Promise.resolve().then(() => {
+      this.#sharedRead = null;
+      return this.#readReached(range);
+    });
+    const reached = this.#sharedRead.catch(() => this.#readReached(range));
+    this.calls.holdWritesUntil(reached);
+    return reached;
+  }
+
+  async #readReached(range: KeyRange): Promise<Reached> {
+    const { encode, decode } = this.#options.messages.Range;
+    const request = encode(revisionRequest(range));
+    return reachedOf(
+      decode(await this.calls.call('read', '/etcdserverpb.KV/Range', request, { timeout: MAX_TIMER_MS })),
+    );
+  }
+}

@@ -1,0 +1,210 @@
+/**
+ * Watches keys over changing connections. A server only knows its own stream, so the client remembers how far it got and
+ * continues there on the next member.
+ */
+
+import type { WatchResponse } from '../../generated/etcdserverpb/rpc.ts';
+import { type Event, Event_EventType as EventType } from '../../generated/mvccpb/kv.ts';
+import { GrpcCode, GrpcError } from '../../grpc/status.ts';
+import { changeOf } from '../../store/entry.ts';
+import type { KeyRange } from '../../store/keyspace.ts';
+import type { Change } from '../../store/types.ts';
+import type { Clock } from '../../support/clock.ts';
+import { ClientError, misused } from '../../support/error.ts';
+import { LinkedController } from '../../support/linked-controller.ts';
+import { MAX_LOGINS } from './calls.ts';
+import type { Connection, Connections } from './connections.ts';
+import { grpcFailure } from './failure.ts';
+import { type Messages, type Reached, revisionOf, revisionRequest } from './wire.ts';
+
+const REVISION_MS = 5_000;
+const FIRST_PAUSE_MS = 20;
+const MAX_PAUSE_MS = 1_000;
+/** A timer that is never due: Node then waits for the loop over the watch. */
+const LONG_MS = 2 ** 31 - 1;
+
+export interface WatchedRange {
+  readonly range: KeyRange;
+  /** Length of the store's prefix, which the program does not see. */
+  readonly prefixBytes: number;
+  readonly messages: Pick<Messages, 'Range' | 'Watch'>;
+  readonly streams: Connections;
+  readonly clock: Clock;
+  /** The first revision to report, or what a majority tells now: the watch reports what comes after that. */
+  readonly from: number | Promise<Reached>;
+  /** The cluster that a revision in `from` belongs to; 0n: unknown. */
+  readonly clusterId: bigint;
+  readonly previous: boolean;
+  readonly signal: AbortSignal | undefined;
+  /** Aborted when the store is closed. */
+  readonly closed: AbortSignal;
+  readonly isBackground: boolean;
+  /** Whether `from` may be the compacted revision, whose deletions etcd has removed, but Polder has not. Default: false. */
+  readonly fromCompacted?: boolean;
+}
+
+export async function* watchChanges(watched: WatchedRange): AsyncGenerator<Change, void, void> {
+  const { signal, closed, isBackground } = watched;
+  const ended = new LinkedController(signal, closed);
+  const awake = isBackground ? null : setInterval(() => undefined, LONG_MS);
+  try {
+    const from = await Promise.race([watched.from, untilAborted(ended.signal)]);
+    yield* new Watch(watched, ended.signal).changes(from);
+  } catch (error) {
+    if (!ended.signal.aborted) throw error;
+  } finally {
+    if (awake !== null) clearInterval(awake);
+    ended.release();
+  }
+  // The program ended it. Otherwise the changes to come would be lost silently.
+  if (signal?.aborted !== true && closed.aborted) throw closed.reason;
+}
+
+function untilAborted(signal: AbortSignal): Promise<never> {
+  return new Promise((_, reject) => {
+    if (signal.aborted) reject(signal.reason);
+    signal.addEventListener('abort', () => reject(signal.reason), { once: true });
+  });
+}
+
+class Watch {
+  readonly #watched: WatchedRange;
+  readonly #ended: AbortSignal;
+  /** All changes before this revision were reported. */
+  #next = 1;
+  #clusterId: bigint;
+  #pauseMs = FIRST_PAUSE_MS;
+  /**
+   * Number of revisions that are requested again. If exactly `#next` was compacted, etcd accepts the watch, but has already
+   * removed that revision's deletions.
+   */
+  #overlap: number;
+  /** Whether a majority has just told the revision to begin with. */
+  #isChecked: boolean;
+  /** Number of refused attempts since the last change. */
+  #refusals = 0;
+
+  constructor(watched: WatchedRange, ended: AbortSignal) {
+    this.#watched = watched;
+    this.#ended = ended;
+    this.#clusterId = watched.clusterId;
+    this.#overlap = watched.fromCompacted === true ? 0 : 1;
+    this.#isChecked = typeof watched.from !== 'number';
+  }
+
+  async *changes(from: number | Reached): AsyncGenerator<Change, void, void> {
+    const { streams, clock } = this.#watched;
+    if (typeof from === 'number') this.#next = from;
+    else [this.#next, this.#clusterId] = [from.revision + 1, from.clusterId];
+    while (!this.#ended.aborted) {
+      const connection = await streams.connection(this.#ended);
+      try {
+        if (!this.#isChecked) await this.#checkHistory(connection);
+        this.#isChecked = false;
+        yield* this.#changesFrom(connection);
+        // The server ended the stream without an error.
+      } catch (error) {
+        if (error instanceof ClientError || this.#ended.aborted) throw error;
+        this.#onFailure(connection, error);
+      }
+      await clock.sleep(this.#pauseMs * (0.5 + clock.random() / 2), this.#ended, true);
+      this.#pauseMs = Math.min(MAX_PAUSE_MS, this.#pauseMs * 2);
+    }
+  }
+
+  #onFailure(connection: Connection, error: unknown): void {
+    const { code, remedy, text } = grpcFailure(error);
+    if (code === 'Unauthenticated' || code === 'PermissionDenied') {
+      // Servers also refuse watches whose login has expired.
+      if (++this.#refusals > MAX_LOGINS)
+        throw new ClientError(code, 'notApplied', `The watch was refused: ${text}.`, { cause: error });
+      return connection.forgetLogin();
+    }
+    if (remedy !== 'none' || code === 'Timeout' || code === 'Unknown') {
+      return this.#watched.streams.leave(connection, text);
+    }
+    throw new ClientError(code, 'notApplied', `The watch failed: ${text}.`, { cause: error });
+  }
+
+  /**
+   * Servers accept a watch from a revision that they have not reached, and stay silent. So a store that was restored would
+   * look like one without changes. The read asks a majority, because this member may only be behind.
+   */
+  async #checkHistory(connection: Connection): Promise<void> {
+    const limits = { timeoutMs: REVISION_MS, signal: this.#ended };
+    const { messages, range } = this.#watched;
+    const request = messages.Range.encode(revisionRequest(range));
+    const answer = messages.Range.decode(await connection.call('/etcdserverpb.KV/Range', request, limits, true));
+    this.#checkCluster(answer.header?.clusterId);
+    const revision = revisionOf(answer);
+    if (revision >= this.#next - 1) return;
+    const text = `The store went back to revision ${revision}, but the watch had reached ${this.#next - 1}. It was restored.`;
+    throw new ClientError('Reset', 'notApplied', `${text} Read the current state, and watch from there.`);
+  }
+
+  #checkCluster(id = 0n): void {
+    if (this.#clusterId === 0n) this.#clusterId = id;
+    if (id === this.#clusterId) return;
+    const text = 'The member belongs to another cluster than before, or to one that was restored from a backup.';
+    throw new ClientError('Reset', 'notApplied', `${text} Read the current state, and watch from there.`);
+  }
+
+  async *#changesFrom(connection: Connection): AsyncGenerator<Change, void, void> {
+    for await (const bytes of connection.stream('/etcdserverpb.Watch/Watch', this.#request(), this.#ended)) {
+      const answer = this.#watched.messages.Watch.decode(bytes);
+      if (answer.canceled) this.#throwCanceled(answer);
+      this.#checkCluster(answer.header?.clusterId);
+      if (answer.created) continue;
+      this.#pauseMs = FIRST_PAUSE_MS;
+      this.#refusals = 0;
+      this.#overlap = 1;
+      // An answer without events says how far the member has looked. Other answers may have a revision that is ahead of
+      // events to come.
+      if (answer.events.length === 0) this.#next = Math.max(this.#next, revisionOf(answer) + 1);
+      else yield* this.#report(answer.events);
+    }
+  }
+
+  /** A revision's events are always in one answer. */
+  *#report(events: readonly Event[]): Generator<Change, void, void> {
+    for (const [at, event] of events.entries()) {
+      const revision = Number(event.kv?.modRevision);
+      if (revision < this.#next) continue;
+      const isLast = events[at + 1]?.kv?.modRevision !== event.kv?.modRevision;
+      if (isLast) this.#next = revision + 1;
+      yield this.#change(event, revision, isLast);
+    }
+  }
+
+  #change({ type, kv, prevKv }: Event, revision: number, isLast: boolean): Change {
+    if (kv === undefined) throw new GrpcError(GrpcCode.internal, 'the server sent an event without a key');
+    const event = { key: kv.key, revision, isLast, previous: prevKv ?? null };
+    return changeOf(type === EventType.DELETE ? event : { ...event, kv }, this.#watched.prefixBytes);
+  }
+
+  #request(): Uint8Array {
+    return this.#watched.messages.Watch.encode({
+      ...this.#watched.range,
+      startRevision: BigInt(Math.max(1, this.#next - this.#overlap)),
+      progressNotify: true,
+      filters: [],
+      prevKv: this.#watched.previous,
+      watchId: 0n,
+      fragment: false,
+    });
+  }
+
+  #throwCanceled({ compactRevision, cancelReason }: WatchResponse): never {
+    if (/range is empty/.test(cancelReason))
+      throw misused('The span of the watch is empty: its end is not after its start.');
+    if (compactRevision === 0n) {
+      const isPermission = /permission denied|auth/.test(cancelReason);
+      const code = isPermission ? GrpcCode.permissionDenied : GrpcCode.unavailable;
+      throw new GrpcError(code, cancelReason || 'the server ended the watch');
+    }
+    const from = Number(compactRevision) + 1;
+    const text = `The changes from revision ${this.#next} on were removed by a compaction.`;
+    const advice = `Read the current state, and watch from there. The oldest revision that can still be watched is ${from}.`;
+    throw new ClientError('Compacted', 'notApplied', `${text} ${advice}`, { from });
+  }
+}

@@ -1,0 +1,180 @@
+/** Translates calls and answers between this package's form and etcd's messages. */
+
+import {
+  type Compare,
+  DeleteRangeRequest,
+  DeleteRangeResponse,
+  PutRequest,
+  PutResponse,
+  RangeRequest,
+  RangeResponse,
+  type RequestOp,
+  type ResponseHeader,
+  type ResponseOp,
+  Compare_CompareResult as Result,
+  RangeRequest_SortOrder as SortOrder,
+  RangeRequest_SortTarget as SortTarget,
+  Compare_CompareTarget as Target,
+  TxnRequest,
+  TxnResponse,
+  type WatchCreateRequest,
+  WatchRequest,
+  WatchResponse,
+} from '../../generated/etcdserverpb/rpc.ts';
+import type { StoreAnswer, StoreComparison, StoreRequest } from '../../store/basic-store.ts';
+import type { KeyRange } from '../../store/keyspace.ts';
+import type { MemberOperation } from '../in-process/embedded-member.ts';
+
+interface Codec<Request, Response> {
+  readonly encode: (request: Request) => Uint8Array;
+  readonly decode: (answer: Uint8Array) => Response;
+}
+
+interface Answered {
+  readonly header: ResponseHeader | undefined;
+}
+
+/** Encodes and decodes the messages of the services KV and Watch, by the names of their methods. */
+export interface Messages {
+  readonly Range: Codec<RangeRequest, RangeResponse>;
+  readonly Put: Codec<PutRequest, Answered>;
+  readonly DeleteRange: Codec<DeleteRangeRequest, DeleteRangeResponse>;
+  readonly Txn: Codec<TxnRequest, TxnResponse>;
+  readonly Watch: Codec<WatchCreateRequest, WatchResponse>;
+}
+
+/** For gRPC. Without calls at its top level, bundlers can leave it out of web pages. */
+export const protobufMessages: Messages = {
+  Range: {
+    encode: (request) => RangeRequest.encode(request).finish(),
+    decode: (answer) => RangeResponse.decode(answer),
+  },
+  Put: {
+    encode: (request) => PutRequest.encode(request).finish(),
+    decode: (answer) => PutResponse.decode(answer),
+  },
+  DeleteRange: {
+    encode: (request) => DeleteRangeRequest.encode(request).finish(),
+    decode: (answer) => DeleteRangeResponse.decode(answer),
+  },
+  Txn: {
+    encode: (request) => TxnRequest.encode(request).finish(),
+    decode: (answer) => TxnResponse.decode(answer),
+  },
+  Watch: {
+    encode: (value) => WatchRequest.encode({ requestUnion: { $case: 'createRequest', value } }).finish(),
+    decode: (answer) => WatchResponse.decode(answer),
+  },
+};
+
+/** A call as one of several in a transaction. Its kind also names the method that makes it alone. */
+export type WireRequest = NonNullable<RequestOp['request']>;
+
+export const METHODS = {
+  requestRange: 'Range',
+  requestPut: 'Put',
+  requestDeleteRange: 'DeleteRange',
+  requestTxn: 'Txn',
+} as const satisfies Record<WireRequest['$case'], keyof Messages>;
+
+export function requestToWire(request: StoreRequest, mayBeOld = false): WireRequest {
+  switch (request.type) {
+    case 'put': {
+      const { key, value, lease } = request;
+      return {
+        $case: 'requestPut',
+        value: { key, value, lease, prevKv: false, ignoreValue: false, ignoreLease: false },
+      };
+    }
+    case 'range':
+      return { $case: 'requestRange', value: rangeRequest(request, mayBeOld) };
+    case 'deleteRange': {
+      const { key, rangeEnd = NONE } = request;
+      return { $case: 'requestDeleteRange', value: { key, rangeEnd, prevKv: false } };
+    }
+    case 'txn': {
+      const { compare, success, failure } = request;
+      const toWire = (operation: StoreRequest): RequestOp => ({ request: requestToWire(operation) });
+      const value = { compare: compare.map(compareToWire), success: success.map(toWire), failure: failure.map(toWire) };
+      return { $case: 'requestTxn', value };
+    }
+  }
+}
+
+const NONE = new Uint8Array(0);
+
+function rangeRequest(
+  {
+    key,
+    rangeEnd = NONE,
+    limit = 0,
+    revision = 0,
+    keysOnly = false,
+  }: Omit<Extract<MemberOperation, { type: 'range' }>, 'type'>,
+  serializable: boolean,
+): RangeRequest {
+  return {
+    key,
+    rangeEnd,
+    limit: BigInt(limit),
+    revision: BigInt(revision),
+    sortOrder: SortOrder.NONE,
+    sortTarget: SortTarget.KEY,
+    serializable,
+    keysOnly,
+    countOnly: false,
+    minModRevision: 0n,
+    maxModRevision: 0n,
+    minCreateRevision: 0n,
+    maxCreateRevision: 0n,
+  };
+}
+
+/** Asks a majority for the store's revision. A user who may read the range may also read its first key. */
+export function revisionRequest({ key }: KeyRange): RangeRequest {
+  return { ...rangeRequest({ key }, false), countOnly: true };
+}
+
+const RESULTS = { equal: Result.EQUAL, greater: Result.GREATER, less: Result.LESS };
+
+const TARGETS = {
+  version: [Target.VERSION, 'version'],
+  create: [Target.CREATE, 'createRevision'],
+  mod: [Target.MOD, 'modRevision'],
+  lease: [Target.LEASE, 'lease'],
+  value: [Target.VALUE, 'value'],
+} as const;
+
+function compareToWire({ key, rangeEnd, result, target: name, value }: StoreComparison): Compare {
+  const [target, $case] = TARGETS[name];
+  const targetUnion = { $case, value: typeof value === 'number' ? BigInt(value) : value } as Compare['targetUnion'];
+  return { key, rangeEnd, result: RESULTS[result], target, targetUnion };
+}
+
+/** `revision`: of the transaction that the answer is a part of. */
+export function answerFromWire(
+  answer: Partial<RangeResponse & DeleteRangeResponse & TxnResponse>,
+  revision = revisionOf(answer),
+): StoreAnswer {
+  const { kvs = [], more = false, count = 0n, deleted = 0n, succeeded = false, responses = [] } = answer;
+  return { revision, kvs, more, count, deleted: Number(deleted), succeeded, read: responses.flatMap(rangesIn) };
+}
+
+function rangesIn({ response }: ResponseOp): readonly RangeResponse[] {
+  if (response?.$case === 'responseTxn') return response.value.responses.flatMap(rangesIn);
+  return response?.$case === 'responseRange' ? [response.value] : [];
+}
+
+/** How far a cluster has got. */
+export interface Reached {
+  readonly clusterId: bigint;
+  readonly revision: number;
+}
+
+export function reachedOf(answer: Partial<Answered>): Reached {
+  return { clusterId: answer.header?.clusterId ?? 0n, revision: revisionOf(answer) };
+}
+
+export function revisionOf({ header }: Partial<Answered>): number {
+  return Number(header?.revision ?? 0n);
+}
