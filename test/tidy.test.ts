@@ -195,12 +195,10 @@ describe('imports across packages', () => {
   );
 
   test('no file imports from the src or dist of another package by relative path', () => {
-    // The lab takes the types of the live view's messages from the command, which depends on the lab.
-    const isAllowed = ({ path, target }: { path: string; target: string }) =>
+    const isAllowed = ({ path }: { path: string }) =>
       path.startsWith('bench/') ||
       // Vite compiles only the relative imports of its configuration, and Node 22.12 strips no types.
-      path === 'vitest.config.ts' ||
-      (path.startsWith('packages/lab/') && target === 'packages/cli/src/lab/live/state.ts');
+      path === 'vitest.config.ts';
     const crossing = code
       .flatMap((path) => relativeImportsOf(path).map((target) => ({ path, target })))
       .filter(({ path, target }) => {

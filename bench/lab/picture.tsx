@@ -2,8 +2,8 @@
 import { render } from 'preact';
 import { Ring } from '../../packages/lab/src/ring/ring.tsx';
 import { cutBetween } from '../../packages/lab/src/ring/river.ts';
-import { Film, type Flight, type MemberState } from '../../packages/lab/src/run/film.ts';
 import { paceAt } from '../../packages/lab/src/run/pace.ts';
+import { type Flight, type MemberState, Recording } from '../../packages/lab/src/run/recording.ts';
 import { sceneAt } from '../../packages/lab/src/run/scene.ts';
 
 export interface PictureOptions {
@@ -28,14 +28,14 @@ async function timesOf({ members, flights, frames, isCut }: PictureOptions): Pro
   const box = document.createElement('div');
   box.className = 'stage';
   stage.replaceChildren(box);
-  const film = filmOf(members, flights, isCut);
+  const recording = recordingOf(members, flights, isCut);
   const times: number[] = [];
   let atUs = FLIGHT_US;
   for (let frame = 0; frame < WARM_UP + frames; frame++) {
     await new Promise(requestAnimationFrame);
     const startMs = performance.now();
-    const pace = paceAt(film, atUs);
-    const scene = sceneAt(film, atUs, pace);
+    const pace = paceAt(recording, atUs);
+    const scene = sceneAt(recording, atUs, pace);
     render(<Ring scene={scene} />, box);
     box.getBoundingClientRect();
     if (frame >= WARM_UP) times.push(performance.now() - startMs);
@@ -49,8 +49,8 @@ async function timesOf({ members, flights, frames, isCut }: PictureOptions): Pro
 }
 
 /** A leader that copies an entry to the others, and as many messages in flight at any time. It is long enough for a few hundred frames. */
-function filmOf(size: number, inFlight: number, isCut: boolean): Film {
-  const film = new Film(size);
+function recordingOf(size: number, inFlight: number, isCut: boolean): Recording {
+  const recording = new Recording(size);
   const endUs = 20 * FLIGHT_US;
   const ids = Array.from({ length: size }, (_, i) => i + 1);
   const log = [1, 2].map((index) => ({ index, term: 2, text: `x=${index}` }));
@@ -89,7 +89,7 @@ function filmOf(size: number, inFlight: number, isCut: boolean): Film {
       facts: [],
     };
   });
-  film.add({
+  recording.add({
     endUs,
     events: [],
     hashes: [],
@@ -103,7 +103,7 @@ function filmOf(size: number, inFlight: number, isCut: boolean): Film {
     history: [],
     ending: null,
   });
-  return film;
+  return recording;
 }
 
 Object.assign(globalThis, { timesOf });

@@ -28,7 +28,7 @@ describe('docs/FUNDAMENTALS.md', () => {
 
   test('links to lessons that exist', () => {
     const lessons = [...page.matchAll(/#lessons\/(\w+)/g)].map(([, lesson = '']) => lesson);
-    const exists = (lesson: string) => existsSync(`${folder}../../packages/lab/src/rooms/lessons/lessons/${lesson}.ts`);
+    const exists = (lesson: string) => existsSync(`${folder}../../packages/lab/src/views/lessons/lessons/${lesson}.ts`);
     expect(lessons.length).toBeGreaterThanOrEqual(7);
     expect(lessons.filter((lesson) => !exists(lesson))).toEqual([]);
   });

@@ -6,7 +6,7 @@ import { expectAccessible, lacksChromium, PHONE, serveLab, WIDE } from './lab-pa
 
 const read = (file: string): string => readFileSync(new URL(`../../${file}`, import.meta.url), 'utf8');
 const TRACE = read('test/traces/no-room-for-a-peers-snapshot.trace.json');
-const LOG = read('packages/lab/src/rooms/runs/examples/orders.shiviz');
+const LOG = read('packages/lab/src/views/runs/examples/orders.shiviz');
 const HISTORY = `{:process 0, :type :invoke, :f :write, :value 3}
 {:process 0, :type :ok, :f :write, :value 3}
 {:process 1, :type :invoke, :f :read, :value nil}

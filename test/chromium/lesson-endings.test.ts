@@ -40,7 +40,7 @@ describe.skipIf(lacksChromium)('the end of a lesson', () => {
   test.each(Object.entries(ENDINGS))('"%s" leads to a view that has its subject', async (lesson, subject) => {
     const page = await lab.open(`#lessons/${lesson}/99`);
     await page.locator('.lesson a[aria-keyshortcuts="B"]').click();
-    await page.locator('.room:not(.room-lessons) .words').getByText(subject).first().waitFor();
+    await page.locator('.view:not(.view-lessons) .words').getByText(subject).first().waitFor();
     expect(await page.locator('.notice').innerText()).toBe('');
     await page.close();
   });

@@ -26,8 +26,8 @@ export function opened(file: string | null, scenario: ServedScenario | null): Op
     files.set(`/${path}`, contentOf(file));
     fields.push(`view=${encodeURIComponent(`${path}/${basename(file)}`)}`);
   }
-  const room = file === null ? 'cluster' : 'runs';
-  return { fragment: fields.length === 0 ? '' : `#${room}?${fields.join('&')}`, files };
+  const view = file === null ? 'cluster' : 'runs';
+  return { fragment: fields.length === 0 ? '' : `#${view}?${fields.join('&')}`, files };
 }
 
 function contentOf(path: string): Buffer {

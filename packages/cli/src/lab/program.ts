@@ -70,7 +70,7 @@ async function ownScenario(flags: ScenarioFlags): Promise<ServedScenario | null>
 
 /**
  * Returns a function that finds the cluster's present members. null: none was named, and the one started last does not run.
- * The other rooms of the page need no cluster.
+ * The other views of the page need no cluster.
  */
 async function clusterOf(flags: ClusterFlags, terminal: Terminal): Promise<(() => Located) | null> {
   const isNamed = flags.endpoints !== undefined || flags.data !== undefined;

@@ -67,7 +67,7 @@ export async function beginning(setup: Setup, engine: Engine, tap: Tap): Promise
   }
   const trace = parseTrace(await unpacked(course.slice('trace-'.length)));
   const own = campaigns[trace.scenario];
-  const zoo = own === undefined ? await import('../rooms/zoo/stagings.ts') : null;
+  const zoo = own === undefined ? await import('../views/zoo/stagings.ts') : null;
   const staged = await zoo?.stagedCampaign(trace.scenario, setup.keepsRule === true);
   const campaign = own ?? staged?.campaign;
   if (campaign === undefined) throw new Error(`The page does not have the scenario "${trace.scenario}" of this trace.`);

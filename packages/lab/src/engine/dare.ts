@@ -6,7 +6,7 @@ import { type ByteReader, type ByteWriter, defined, utf8 } from '@polder/core';
 import { type Actor, kv, raft } from '@polder/core/simulation';
 import { groupsOf } from '../ring/river.ts';
 import { WRITERS } from '../run/dare.ts';
-import type { Link } from '../run/film.ts';
+import type { Link } from '../run/recording.ts';
 import { type AnyScenario, CLIENTS, type Inside } from './engine.ts';
 import { clusterOf } from './raft.ts';
 import type { AnyRun } from './recorder.ts';
@@ -141,9 +141,9 @@ export class Writers implements Actor<unknown> {
    * could arrive late and put an old number back, in a cluster without any bug.
    */
   #ask(client: number, writer: Writer): void {
-    const shore = this.#shoreOf(client);
-    const [member] = shore;
-    if (member === undefined || shore.includes(writer.member)) return;
+    const side = this.#sideOf(client);
+    const [member] = side;
+    if (member === undefined || side.includes(writer.member)) return;
     const { read } = writer;
     // A client reads again when it gives up a write, or when the other one has written since its read began.
     const writes = read !== null && writer.member === 0 && writer.askedUs > this.#state.last.atUs;
@@ -159,17 +159,17 @@ export class Writers implements Actor<unknown> {
   }
 
   /** Returns the running members on the client's side of the water: the newest leader first, then the nearest ones. */
-  #shoreOf(client: number): number[] {
+  #sideOf(client: number): number[] {
     const { simulation } = this.#run;
     const { ids, network, size } = simulation;
     const home = defined(WRITERS[client], 'there are two clients').homeOf(size);
     const cuts = ids.flatMap((from) => ids.flatMap((to): Link[] => (network.isBlocked(from, to) ? [[from, to]] : [])));
-    const shore = groupsOf(size, cuts).find((group) => group.includes(home)) ?? [];
+    const side = groupsOf(size, cuts).find((group) => group.includes(home)) ?? [];
     const rankOf = (id: number): number => {
       const status = simulation.member(id).status() as { readonly leads?: boolean; readonly term?: number } | null;
       const apart = Math.abs(id - home);
       return status?.leads === true ? -1 - (status.term ?? 0) : Math.min(apart, size - apart);
     };
-    return shore.filter((id) => simulation.member(id).alive).sort((a, b) => rankOf(a) - rankOf(b));
+    return side.filter((id) => simulation.member(id).alive).sort((a, b) => rankOf(a) - rankOf(b));
   }
 }

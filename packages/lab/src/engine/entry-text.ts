@@ -1,6 +1,6 @@
 /** What an entry of a replicated store writes, in a few characters. */
 import { decodeKvRequest, type Entry, type KvRequest, type RequestOp, text } from '@polder/core';
-import type { LogEntry } from '../run/film.ts';
+import type { LogEntry } from '../run/recording.ts';
 
 const EMPTY = new Uint8Array();
 

@@ -1,7 +1,7 @@
-/** One run in the engine, with its film. */
+/** One run in the engine, with its recording. */
 import { type Fault, type ProtocolTypes, type QueuedFrame, Timeline } from '@polder/core/simulation';
 import type { Change, TimedChange } from '../run/changes.ts';
-import type { FilmPart, Link } from '../run/film.ts';
+import type { Link, RecordingPart } from '../run/recording.ts';
 import { CLIENTS } from './engine.ts';
 import { type AnyRun, type Language, Recorder } from './recorder.ts';
 
@@ -36,11 +36,11 @@ export class Lane {
   }
 
   get endUs(): number {
-    return this.#recorder.film.endUs;
+    return this.#recorder.recording.endUs;
   }
 
   get isOver(): boolean {
-    return this.#recorder.film.ending !== null;
+    return this.#recorder.recording.ending !== null;
   }
 
   /** All that was changed in the run, in order. */
@@ -49,7 +49,7 @@ export class Lane {
   }
 
   /** Runs ahead by at most this many events. Returns what is new. */
-  run(untilUs: number, events: number): FilmPart {
+  run(untilUs: number, events: number): RecordingPart {
     this.#listen(() => {
       const timeline = this.#timeline;
       timeline.seek(timeline.known);
@@ -64,7 +64,7 @@ export class Lane {
   }
 
   /** Changes the run at this time. What was known after it is forgotten. */
-  change(atUs: number, change: Change): FilmPart {
+  change(atUs: number, change: Change): RecordingPart {
     this.#listen(() => {
       const event = this.#rewind(atUs);
       this.#deeds = [...this.#deeds.filter((deed) => deed.atUs <= atUs), { atUs, change, event }];
@@ -79,7 +79,7 @@ export class Lane {
   /** Goes to the last event until this time, with the changes until then and no later ones. Returns that event. */
   #rewind(atUs: number): number {
     const timeline = this.#timeline;
-    const event = timeline.seek(this.#recorder.film.eventAt(atUs));
+    const event = timeline.seek(this.#recorder.recording.eventAt(atUs));
     const since = this.#deeds.filter((deed) => deed.event === event);
     if (event === 0 || since.every((deed) => deed.atUs <= atUs)) return event;
     // The timeline has one checkpoint for all changes between two events. An empty change before it drops it.
@@ -90,13 +90,13 @@ export class Lane {
     return event;
   }
 
-  /** Returns what it takes to run the last events before this time again, without disturbing the film. */
+  /** Returns what it takes to run the last events before this time again, without disturbing the recording. */
   before(atUs: number): {
     readonly timeline: Timeline<ProtocolTypes>;
     readonly changed: number[];
     readonly event: number;
   } {
-    const event = this.#recorder.film.eventAt(atUs);
+    const event = this.#recorder.recording.eventAt(atUs);
     // A violation interrupts a member's turn, and then the run cannot be copied.
     if (this.isOver) this.#timeline.seek(Math.max(0, event - 1));
     return {

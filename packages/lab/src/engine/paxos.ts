@@ -1,7 +1,7 @@
 /** Multi-Paxos: the cluster of the page, and what its messages say. */
 import { decodeFrame, type PaxosMessage, paxosCodec } from '@polder/core';
 import { generalPaxos, kv, type PaxosSimulationOptions, paxos, paxosStorm, scenario } from '@polder/core/simulation';
-import type { MemberState } from '../run/film.ts';
+import type { MemberState } from '../run/recording.ts';
 import { type AnyScenario, CLIENTS, type Engine, LATENCY, type Tap, TIMING } from './engine.ts';
 import { commandText, entriesText } from './entry-text.ts';
 import type { Wording } from './recorder.ts';

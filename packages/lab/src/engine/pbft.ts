@@ -1,6 +1,6 @@
 /** PBFT: the cluster of the page, and what its messages say. */
 import { direct, type Json, kv, longPbft, pbft, scenario } from '@polder/core/simulation';
-import type { LogEntry, MemberState } from '../run/film.ts';
+import type { LogEntry, MemberState } from '../run/recording.ts';
 import { type AnyScenario, CLIENTS, type Engine, LATENCY } from './engine.ts';
 import type { Wording } from './recorder.ts';
 

@@ -1,7 +1,7 @@
 /** Raft: the cluster of the page, and what its messages say. */
 import { decodeFrame, type RaftMessage, raftCodec } from '@polder/core';
 import { kv, type RaftSimulationOptions, type RaftTypes, raft, type Scenario, scenario } from '@polder/core/simulation';
-import type { MemberState } from '../run/film.ts';
+import type { MemberState } from '../run/recording.ts';
 import { type AnyScenario, CLIENTS, type Engine, type Inside, LATENCY, TIMING } from './engine.ts';
 import { commandText, entriesText } from './entry-text.ts';
 import type { Wording } from './recorder.ts';

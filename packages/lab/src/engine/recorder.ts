@@ -1,12 +1,10 @@
-/** Records a run as a film while it goes ahead. What runs again after going back is known already and is ignored. */
+/** Records a run as a recording while it goes ahead. What runs again after going back is known already and is ignored. */
 import type { HistoryEvent } from '@polder/core/checkers';
 import { printableText } from '@polder/core/clocks';
 import type { Fault, Json, ProtocolTypes, QueuedFrame, RaftTypes, Run } from '@polder/core/simulation';
 import {
   type Deciding,
   type Fact,
-  Film,
-  type FilmPart,
   type Link,
   type LogEntry,
   latest,
@@ -14,8 +12,10 @@ import {
   type Membership,
   type Moment,
   NEW_MEMBER,
+  Recording,
+  type RecordingPart,
   type Tone,
-} from '../run/film.ts';
+} from '../run/recording.ts';
 import type { Watcher } from './watch.ts';
 
 /** What a message says, in the words of the page. */
@@ -62,7 +62,7 @@ const LONGEST_LINE = 300;
 const BANK = 0.4;
 
 export class Recorder implements Watcher {
-  readonly film: Film;
+  readonly recording: Recording;
   readonly #run: () => AnyRun;
   readonly #language: Language;
   #part = newPart();
@@ -77,10 +77,10 @@ export class Recorder implements Watcher {
   constructor(run: () => AnyRun, language: Language, origin?: Recorder) {
     this.#run = run;
     this.#language = language;
-    this.film = origin === undefined ? new Film(run().simulation.size) : origin.film.copy();
-    this.#states = this.#statesAt(this.film.endUs);
+    this.recording = origin === undefined ? new Recording(run().simulation.size) : origin.recording.copy();
+    this.#states = this.#statesAt(this.recording.endUs);
     if (origin === undefined) {
-      const decides = language.decidingOf?.(this.film.size);
+      const decides = language.decidingOf?.(this.recording.size);
       if (decides !== undefined) for (const id of run().simulation.ids) this.#note(id, { decides });
       for (const id of run().simulation.ids) this.#look(id);
     } else {
@@ -91,10 +91,10 @@ export class Recorder implements Watcher {
   }
 
   /** Returns what was recorded since the last call. */
-  take(): FilmPart {
-    const part: FilmPart = { ...this.#part, endUs: Math.max(this.film.endUs, this.#nowUs) };
+  take(): RecordingPart {
+    const part: RecordingPart = { ...this.#part, endUs: Math.max(this.recording.endUs, this.#nowUs) };
     this.#part = newPart();
-    this.film.add(part);
+    this.recording.add(part);
     return part;
   }
 
@@ -113,7 +113,7 @@ export class Recorder implements Watcher {
   #noteHistory(): void {
     const { clients } = this.#run();
     if (clients === null) return;
-    const known = this.film.history.length + this.#part.history.length;
+    const known = this.recording.history.length + this.#part.history.length;
     for (const event of clients.history.slice(known)) {
       this.#part.history.push(event.type === 'invoke' ? { ...event, member: clients.memberOf(event.process) } : event);
       if (event.f === 'read' && event.type !== 'invoke') this.#noteAnswer(event);
@@ -144,9 +144,9 @@ export class Recorder implements Watcher {
   /** Forgets what comes after the present moment, runs `alter`, which changes the run, and records what it does. */
   change(alter: () => void): void {
     this.take();
-    this.film.cut(this.#nowUs);
+    this.recording.cut(this.#nowUs);
     this.#states = this.#statesAt(this.#nowUs);
-    this.#savedIndex = this.film.moments.reduce((saved, { index }) => Math.max(saved, index), 0);
+    this.#savedIndex = this.recording.moments.reduce((saved, { index }) => Math.max(saved, index), 0);
     this.#steps = this.#run().simulation.steps;
     this.#isChanging = true;
     alter();
@@ -157,7 +157,7 @@ export class Recorder implements Watcher {
   /** Notes that a frame in flight will arrive at these times. */
   onRedirected({ timeUs, event: { from, member } }: QueuedFrame, arrivesUs: readonly number[]): void {
     const atUs = this.#nowUs;
-    const due = this.film.flights.findLast(
+    const due = this.recording.flights.findLast(
       (flight) => flight.from === from && flight.to === member && flight.arrivesUs.includes(timeUs),
     );
     if (due === undefined) return;
@@ -178,7 +178,7 @@ export class Recorder implements Watcher {
     const [firstUs] = arrivesUs;
     if (firstUs !== undefined) this.#typicalUs = firstUs - sentUs;
     const lost = firstUs === undefined ? { atUs: sentUs + Math.round(BANK * this.#typicalUs), share: BANK } : null;
-    const id = this.film.flights.length + this.#part.flights.length;
+    const id = this.recording.flights.length + this.#part.flights.length;
     const { kind, content } = this.#read(frame);
     const [sender = NEW_MEMBER, receiver = NEW_MEMBER] = [this.#states[from], this.#states[to]];
     const wording = this.#language.wordingOf(frame, sender, kind, content, receiver);
@@ -221,7 +221,7 @@ export class Recorder implements Watcher {
     this.#part.faults.push({ atUs, fault });
     const member = 'member' in fault ? fault.member : 0;
     if (fault.type === 'partition' || fault.type === 'heal') {
-      const before = this.#part.cuts.at(-1) ?? this.film.cuts.at(-1);
+      const before = this.#part.cuts.at(-1) ?? this.recording.cuts.at(-1);
       const links: readonly Link[] = fault.type === 'heal' ? [] : [...(before?.links ?? []), ...fault.links];
       this.#part.cuts.push({ atUs, links });
     }
@@ -231,10 +231,10 @@ export class Recorder implements Watcher {
 
   /** The faults end between two steps, the last of which is recorded. */
   #isKnown(atUs: number, fault: Fault): boolean {
-    const isSameFault = (each: FilmPart['faults'][number]): boolean =>
+    const isSameFault = (each: RecordingPart['faults'][number]): boolean =>
       each.atUs === atUs && JSON.stringify(each.fault) === JSON.stringify(fault);
     const isEarlier = this.#run().simulation.steps < this.#steps;
-    return isEarlier || this.#part.faults.some(isSameFault) || this.film.faults.some(isSameFault);
+    return isEarlier || this.#part.faults.some(isSameFault) || this.recording.faults.some(isSameFault);
   }
 
   /** Called when a member votes for a candidate whose election is not decided yet. */
@@ -270,7 +270,7 @@ export class Recorder implements Watcher {
   }
 
   #statesAt(atUs: number): MemberState[] {
-    return this.film.members.map((states) => latest(states, atUs) ?? NEW_MEMBER);
+    return this.recording.members.map((states) => latest(states, atUs) ?? NEW_MEMBER);
   }
 
   /** Notes how a member is now, and what that means for all. */
@@ -323,7 +323,7 @@ export class Recorder implements Watcher {
     const idsOf = (isIn: (member: (typeof members)[number]) => boolean) => members.filter(isIn).map(({ id }) => id);
     const voters = [idsOf(({ votes }) => votes), ...(joint ? [idsOf(({ voted }) => voted)] : [])];
     const learners = idsOf(({ votes, voted }) => !votes && !voted);
-    const isUsual = !joint && voters[0]?.length === this.film.size;
+    const isUsual = !joint && voters[0]?.length === this.recording.size;
     const found = isUsual ? null : { voters, learners };
     this.#memberships.set(configuration, found);
     return found;
@@ -353,7 +353,7 @@ export class Recorder implements Watcher {
   }
 }
 
-function newPart(): Mutable<FilmPart> {
+function newPart(): Mutable<RecordingPart> {
   return {
     endUs: 0,
     events: [],

@@ -23,8 +23,8 @@ export function useFrames(run: RunStore, isResting: boolean): void {
 }
 
 function stepOn(run: RunStore): void {
-  const { film } = run;
-  if (film === null || !run.isPlaying.peek()) return;
+  const { recording } = run;
+  if (recording === null || !run.isPlaying.peek()) return;
   // Messages that were sent together arrive soon after each other: that is one step.
-  run.advance(nextStep(film, run.atUs.peek() + film.typicalUs / 3, 1, false), STEP_MS / 1_000);
+  run.advance(nextStep(recording, run.atUs.peek() + recording.typicalUs / 3, 1, false), STEP_MS / 1_000);
 }

@@ -1,4 +1,4 @@
-/** The frame around all rooms: header, words, picture, time. */
+/** The frame around all views: header, words, picture, time. */
 import { batch, useSignal, useSignalEffect } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
@@ -14,20 +14,20 @@ import { takeDrops } from './drops.ts';
 import { useFrames } from './frames.ts';
 import { Icon, Logo } from './icons.tsx';
 import { onKey } from './keys.ts';
-import { ROOMS, type Room, type RoomEntry } from './rooms.ts';
 import { hasShareSheet, share } from './share.ts';
 import { ThemeButton } from './theme-button.tsx';
+import { VIEWS, type View, type ViewEntry } from './views.ts';
 
-const [FIRST] = ROOMS as readonly [RoomEntry, ...RoomEntry[]];
+const [FIRST] = VIEWS as readonly [ViewEntry, ...ViewEntry[]];
 
-const entryOf = (room: string): RoomEntry => ROOMS.find(({ id }) => id === room) ?? FIRST;
+const entryOf = (view: string): ViewEntry => VIEWS.find(({ id }) => id === view) ?? FIRST;
 
 export function Page({ run }: { readonly run: RunStore }): JSX.Element {
-  const room = useSignal(FIRST.id);
+  const view = useSignal(FIRST.id);
   useEffect(() => {
     const follow = (): void => {
       // The page itself writes its address while a run is shown.
-      if (location.hash !== written) batch(() => openAddress(run, room));
+      if (location.hash !== written) batch(() => openAddress(run, view));
     };
     follow();
     addEventListener('hashchange', follow);
@@ -40,31 +40,31 @@ export function Page({ run }: { readonly run: RunStore }): JSX.Element {
   useSignalEffect(() => {
     // Only the dare can show Ann and Ben, and it can show no other run.
     const right = run.setup.value.variant === 'dare' ? 'dare' : 'cluster';
-    if (room.value !== (right === 'dare' ? 'cluster' : 'dare')) return;
-    room.value = right;
+    if (view.value !== (right === 'dare' ? 'cluster' : 'dare')) return;
+    view.value = right;
     write(`#${right}`);
   });
   useEffect(() => takeDrops((file) => void openFile(run, file)), []);
-  const entry = entryOf(room.value);
+  const entry = entryOf(view.value);
   useFrames(run, entry.isReal === true);
   useSignalEffect(() => {
     // A moving picture would change the address all the time.
-    if (entryOf(room.value).isReal === true || run.isPlaying.value || run.scene.value === null) return;
-    write(run.address(room.value));
+    if (entryOf(view.value).isReal === true || run.isPlaying.value || run.scene.value === null) return;
+    write(run.address(view.value));
   });
   return (
     <>
-      <Header run={run} room={entry} />
+      <Header run={run} view={entry} />
       <main>
-        <RoomFrame key={entry.id} entry={entry} run={run} />
+        <ViewFrame key={entry.id} entry={entry} run={run} />
       </main>
     </>
   );
 }
 
-/** Shows a file in its room, whichever room is open. */
+/** Shows a file in its view, whichever view is open. */
 async function openFile(run: RunStore, file: File): Promise<void> {
-  const { openDropped } = await import('../rooms/runs/room.tsx');
+  const { openDropped } = await import('../views/runs/view.tsx');
   openDropped(run, file);
   if (!location.hash.startsWith('#runs')) location.hash = '#runs';
 }
@@ -78,17 +78,17 @@ function write(address: string): void {
   history.replaceState(null, '', address);
 }
 
-function openAddress(run: RunStore, room: { value: string }): void {
+function openAddress(run: RunStore, view: { value: string }): void {
   try {
-    const { room: id, plan, atUs, engine, pick, view, code } = parseAddress(location.hash);
+    const { view: id, plan, atUs, engine, pick, viewState, code } = parseAddress(location.hash);
     const { scenario: name = '', members } = plan.setup;
     if (code !== undefined) keepScenario({ name, members, code });
-    room.value = ROOMS.some((entry) => entry.id === id) ? id : FIRST.id;
+    view.value = VIEWS.some((entry) => entry.id === id) ? id : FIRST.id;
     if (atUs !== null) run.open(plan, atUs, engine);
     else if (code !== undefined) run.begin(plan.setup);
-    else if (view === '') enter(run, room.value, plan.setup);
+    else if (viewState === '') enter(run, view.value, plan.setup);
     run.pick.value = pick;
-    run.view.value = view;
+    run.viewState.value = viewState;
     written = null;
   } catch (error) {
     run.begin(run.setup.value);
@@ -96,22 +96,22 @@ function openAddress(run: RunStore, room: { value: string }): void {
   }
 }
 
-function RoomFrame({ entry, run }: { readonly entry: RoomEntry; readonly run: RunStore }): JSX.Element {
-  const [room, setRoom] = useState<Room | null>(() => {
+function ViewFrame({ entry, run }: { readonly entry: ViewEntry; readonly run: RunStore }): JSX.Element {
+  const [view, setView] = useState<View | null>(() => {
     const loaded = entry.load();
     return loaded instanceof Promise ? null : loaded;
   });
   useEffect(() => {
-    if (room === null) void Promise.resolve(entry.load()).then(setRoom);
+    if (view === null) void Promise.resolve(entry.load()).then(setView);
   }, []);
-  const Time = room?.Time;
+  const Time = view?.Time;
   return (
-    <section class={`room room-${entry.id}`} aria-label={entry.name}>
-      <div class="words">{room !== null && <room.Words run={run} />}</div>
-      <div class="stage">{room !== null && <room.Stage run={run} />}</div>
+    <section class={`view view-${entry.id}`} aria-label={entry.name}>
+      <div class="words">{view !== null && <view.Words run={run} />}</div>
+      <div class="stage">{view !== null && <view.Stage run={run} />}</div>
       <div class="time">
         {Time !== undefined && <Time run={run} />}
-        {room !== null && Time === undefined && (
+        {view !== null && Time === undefined && (
           <>
             <Transport run={run} />
             <Strip run={run} />
@@ -144,12 +144,12 @@ type SaveDialogView = typeof import('../save/save-dialog.tsx').SaveDialog;
 
 interface HeaderProps {
   readonly run: RunStore;
-  readonly room: RoomEntry;
+  readonly view: ViewEntry;
 }
 
 const OWN_SCENARIO = 'Only your computer has this scenario, so others cannot open a link. Send the run as a page.';
 
-function Header({ run, room }: HeaderProps): JSX.Element {
+function Header({ run, view }: HeaderProps): JSX.Element {
   const SetupDialog = useSignal<SetupDialogView | null>(null);
   const isCopied = useSignal(false);
   const [saving, setSaving] = useState<{ readonly Dialog: SaveDialogView; readonly reason: string } | null>(null);
@@ -162,9 +162,9 @@ function Header({ run, room }: HeaderProps): JSX.Element {
     SetupDialog.value = (await import('./setup-dialog.tsx')).SetupDialog;
   };
   const send = async (): Promise<void> => {
-    write(run.address(room.id));
-    if (room.hasRun && isOwn(location.hash)) return save(OWN_SCENARIO);
-    // A room without a run needs no scenario.
+    write(run.address(view.id));
+    if (view.hasRun && isOwn(location.hash)) return save(OWN_SCENARIO);
+    // A view without a run needs no scenario.
     isCopied.value = await share(run, location.hash.replace(/\bown=\d+&|&scenario=[^&]*/g, ''));
     setTimeout(() => (isCopied.value = false), 2_000);
   };
@@ -174,14 +174,14 @@ function Header({ run, room }: HeaderProps): JSX.Element {
         <Logo />
         <span>Polder</span>
       </a>
-      <Rooms room={room} />
-      {room.isReal !== true && (
+      <Views view={view} />
+      {view.isReal !== true && (
         <>
           <button type="button" class="text setup" aria-keyshortcuts="S" onClick={() => void openSetup()}>
             <span>
               {titleOf(run.setup.value)}
               <span class="detail">
-                , {run.film?.size ?? members} replicas, {what}
+                , {run.recording?.size ?? members} replicas, {what}
               </span>
               {bug !== undefined && ', with a bug'}
             </span>
@@ -203,31 +203,31 @@ function Header({ run, room }: HeaderProps): JSX.Element {
       </button>
       <ThemeButton />
       {saving !== null && (
-        <saving.Dialog run={run} room={room} reason={saving.reason} onClose={() => setSaving(null)} />
+        <saving.Dialog run={run} view={view} reason={saving.reason} onClose={() => setSaving(null)} />
       )}
       {SetupDialog.value !== null && <SetupDialog.value run={run} onClose={() => (SetupDialog.value = null)} />}
     </header>
   );
 }
 
-/** The list of rooms. In a narrow window it is a menu, which the browser opens and closes. */
-function Rooms({ room }: Pick<HeaderProps, 'room'>): JSX.Element {
+/** The list of views. In a narrow window it is a menu, which the browser opens and closes. */
+function Views({ view }: Pick<HeaderProps, 'view'>): JSX.Element {
   // The page's server puts its secret into the address exactly if it watches a cluster.
   const canWatch = new URLSearchParams(location.search).has('secret');
-  const listed = ROOMS.filter(({ id, isReady, isReal }) => id === room.id || (isReady && (canWatch || !isReal)));
+  const listed = VIEWS.filter(({ id, isReady, isReal }) => id === view.id || (isReady && (canWatch || !isReal)));
   const menu = useRef<HTMLDivElement>(null);
   const published = publicAddress();
   return (
-    <nav aria-label="Rooms">
-      <button type="button" class="text menu" popovertarget="rooms">
-        {room.name}
+    <nav aria-label="Views">
+      <button type="button" class="text menu" popovertarget="views">
+        {view.name}
       </button>
-      <div id="rooms" popover="auto" ref={menu}>
+      <div id="views" popover="auto" ref={menu}>
         {listed.map(({ id, name }) => (
           <a
             key={id}
             href={`#${id}`}
-            aria-current={id === room.id ? 'page' : undefined}
+            aria-current={id === view.id ? 'page' : undefined}
             onClick={() => menu.current?.togglePopover(false)}
           >
             {name}

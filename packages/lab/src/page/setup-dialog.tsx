@@ -2,11 +2,11 @@
 import { useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
-import { HEAD_BYTES, rejectForeignFile } from '../rooms/runs/file-kind.ts';
 import { ownScenario } from '../run/own-scenario.ts';
 import { PROTOCOLS, type ProtocolId, type Setup } from '../run/setup.ts';
 import type { RunStore } from '../run/store.ts';
 import { setupOfTrace } from '../run/trace-link.ts';
+import { HEAD_BYTES, rejectForeignFile } from '../views/runs/file-kind.ts';
 
 export interface SetupDialogProps {
   readonly run: RunStore;

@@ -1,6 +1,6 @@
 /** What the file of a run contains, and how it gets there. `polder hunt` writes the same. */
-import type { Opened } from '../rooms/runs/opened.ts';
-import type { Told } from '../rooms/runs/told.ts';
+import type { Opened } from '../views/runs/opened.ts';
+import type { Told } from '../views/runs/told.ts';
 
 export interface ReportContent {
   /** A run that was played; or a file of another kind as the page shows it. */

@@ -2,7 +2,7 @@ import '../page/tokens.css';
 import '../page/page.css';
 import '../ring/ring.css';
 import '../strip/strip.css';
-import '../rooms/runs/runs.css';
+import '../views/runs/runs.css';
 import './report.css';
 import { render } from 'preact';
 import { startTheme } from '../page/theme.ts';

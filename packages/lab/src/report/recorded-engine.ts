@@ -1,9 +1,10 @@
 /** An engine that only knows one finished run. */
-import type { FilmPart } from '../run/film.ts';
+
 import type { ToPage } from '../run/messages.ts';
+import type { RecordingPart } from '../run/recording.ts';
 import type { Engine } from '../run/store.ts';
 
-export function recordedEngine(size: number, part: FilmPart): Engine {
+export function recordedEngine(size: number, part: RecordingPart): Engine {
   let tell: (message: ToPage) => void = () => {};
   return {
     listen: (onMessage) => {

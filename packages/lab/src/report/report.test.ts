@@ -1,13 +1,13 @@
 import { readFileSync } from 'node:fs';
 import { beforeAll, describe, expect, test } from 'vitest';
-import { replay } from '../rooms/runs/replay.ts';
-import type { Told } from '../rooms/runs/told.ts';
 import { sceneAt } from '../run/scene.ts';
 import { setupOfTrace } from '../run/trace-link.ts';
+import { replay } from '../views/runs/replay.ts';
+import type { Told } from '../views/runs/told.ts';
 import { contentOf, reportOf } from './content.ts';
 import { savedRun } from './saved-run.ts';
 
-const TRACE = readFileSync(new URL('../rooms/runs/examples/stale-read.trace.json', import.meta.url), 'utf8');
+const TRACE = readFileSync(new URL('../views/runs/examples/stale-read.trace.json', import.meta.url), 'utf8');
 
 describe('a saved run', () => {
   let told: Told;
@@ -20,8 +20,8 @@ describe('a saved run', () => {
 
   const looksAt = (content: Told, atUs: number) => {
     const { run, files, story } = savedRun({ shown: { told: content }, hints: [], link: '' });
-    if (run?.film == null) expect.fail('it is a run');
-    const leaders = sceneAt(run.film, atUs, 0).members.filter(({ role }) => role === 'leader');
+    if (run?.recording == null) expect.fail('it is a run');
+    const leaders = sceneAt(run.recording, atUs, 0).members.filter(({ role }) => role === 'leader');
     return { leaders: leaders.map(({ name, term }) => `${name} ${term}`), finding: files.opened.value?.finding, story };
   };
 

@@ -8,11 +8,11 @@ import { Logo } from '../page/icons.tsx';
 import { onKey } from '../page/keys.ts';
 import { ThemeButton } from '../page/theme-button.tsx';
 import { Ring } from '../ring/ring.tsx';
-import type { Files } from '../rooms/runs/files.ts';
-import { Chosen, Controls, Diagram, Overview, Told } from '../rooms/runs/viewer.tsx';
 import type { RunStore } from '../run/store.ts';
 import { Strip } from '../strip/strip.tsx';
 import { Transport } from '../strip/transport.tsx';
+import type { Files } from '../views/runs/files.ts';
+import { Chosen, Controls, Diagram, Overview, Told } from '../views/runs/viewer.tsx';
 import type { ReportContent } from './content.ts';
 import { markUntil, type Saved, savedRun, timeOfMark } from './saved-run.ts';
 
@@ -33,7 +33,7 @@ export function Report({ content }: { readonly content: ReportContent }): JSX.El
         <ThemeButton />
       </header>
       <main>
-        <section class={`room report${run === null ? ' still' : ''}`}>
+        <section class={`view report${run === null ? ' still' : ''}`}>
           <div class="words">
             <Words files={files} run={run} story={story} content={content} />
           </div>

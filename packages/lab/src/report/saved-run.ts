@@ -1,14 +1,14 @@
 /** From the content of a report to what its parts draw. */
 import { essenceOf, type ToldMoment } from '@polder/core/simulation';
-import { timeAt } from '../rooms/runs/axis.ts';
-import { Files } from '../rooms/runs/files.ts';
-import { LAST_MOMENTS, numbered, openedOf, type Told } from '../rooms/runs/told.ts';
-import { storyOf } from '../rooms/runs/trace-chart.ts';
 import { FIRST_SETUP } from '../run/setup.ts';
 import { RunStore } from '../run/store.ts';
+import { timeAt } from '../views/runs/axis.ts';
+import { Files } from '../views/runs/files.ts';
+import { LAST_MOMENTS, numbered, openedOf, type Told } from '../views/runs/told.ts';
+import { storyOf } from '../views/runs/trace-chart.ts';
 import type { ReportContent } from './content.ts';
-import { filmOfSteps } from './film-of-steps.ts';
 import { recordedEngine } from './recorded-engine.ts';
+import { recordingOfSteps } from './recording-of-steps.ts';
 
 export interface Saved {
   readonly files: Files;
@@ -42,9 +42,9 @@ export function savedRun({ shown }: ReportContent): Saved {
 }
 
 function runOf(told: Told): RunStore {
-  const film = filmOfSteps(told);
-  const run = new RunStore(recordedEngine(told.members, film));
-  run.open({ setup: FIRST_SETUP, changes: [], first: null }, film.endUs, '');
+  const recording = recordingOfSteps(told);
+  const run = new RunStore(recordedEngine(told.members, recording));
+  run.open({ setup: FIRST_SETUP, changes: [], first: null }, recording.endUs, '');
   return run;
 }
 

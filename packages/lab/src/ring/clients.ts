@@ -15,7 +15,7 @@ export interface ClientShape extends Point {
 
 const halfOf = (isNarrow: boolean): number => (isNarrow ? 19 : 27);
 
-/** The first client stands on the left, the second on the right. There is no room for more. */
+/** The first client stands on the left, the second on the right. There is no space for more. */
 export function clientShapes(clients: readonly SceneClient[], layout: Layout): ClientShape[] {
   return clients.slice(0, 2).map((client, i) => clientShape(client, i === 0 ? -1 : 1, layout));
 }

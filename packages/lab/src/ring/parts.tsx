@@ -1,12 +1,12 @@
 /** The parts of the picture that stand still: replicas, links and water. */
 import type { JSX } from 'preact';
-import type { Link } from '../run/film.ts';
+import type { Link } from '../run/recording.ts';
 import type { ClientShape } from './clients.ts';
 import type { Layout, Point } from './layout.ts';
 import { pointed } from './names.tsx';
 import type { River } from './river.ts';
 import type { ChordShape, ReadShape, ReplicaShape } from './shapes.ts';
-import type { ShoreShape } from './shores.ts';
+import type { SideLabelShape } from './sides.ts';
 
 /** Makes a shape a button for pointers, keys and screen readers, if it does anything. */
 function button(label: string, onPress: (() => void) | undefined) {
@@ -196,7 +196,7 @@ function Canal({ from, to }: { readonly from: Point; readonly to: Point }): JSX.
   );
 }
 
-export function Shore({ shore: { x, y, lines, goesOn } }: { readonly shore: ShoreShape }): JSX.Element {
+export function SideLabel({ side: { x, y, lines, goesOn } }: { readonly side: SideLabelShape }): JSX.Element {
   const width = Math.max(...lines.map(({ length }) => length)) * (lines.length > 1 ? 6.6 : 7.4) + 16;
   const height = lines.length > 1 ? 34 : 28;
   return (
@@ -220,7 +220,7 @@ export function Water({
 }): JSX.Element {
   return (
     <g class="water" {...button('The network is cut. Press Enter to heal it.', onHeal)}>
-      <path class="shore" stroke-width={river.width + 3} d={river.path} />
+      <path class="water-edge" stroke-width={river.width + 3} d={river.path} />
       <path class="bed" stroke-width={river.width} d={river.path} />
       {river.ripples.map(({ x, y }) => (
         <path key={`${x} ${y}`} class="ripple" d={`M${(x - 9).toFixed(1)} ${y.toFixed(1)}q4.5 -5 9 0t9 0`} />

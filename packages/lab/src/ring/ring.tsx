@@ -1,6 +1,6 @@
 /**
  * The picture of one moment: replicas on a ring, and what they send each other. It draws any `Scene`, of the simulator
- * or of a real cluster. What people may do with it is up to the room: without a callback, a part cannot be pressed.
+ * or of a real cluster. What people may do with it is up to the view: without a callback, a part cannot be pressed.
  */
 import { useSignal } from '@preact/signals';
 import type { JSX, SVGAttributes } from 'preact';
@@ -8,16 +8,16 @@ import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { drawOn } from '../page/drawings.ts';
 import { useSize } from '../page/size.ts';
 import { themeChanges } from '../page/theme.ts';
-import type { Link } from '../run/film.ts';
+import type { Link } from '../run/recording.ts';
 import type { Scene } from '../run/scene.ts';
 import { keptElements } from './kept-elements.ts';
 import { layoutOf, type Point } from './layout.ts';
 import { drawArcs, drawMessages, type Palette, readPalette } from './messages.ts';
 import { pointed } from './names.tsx';
-import { Chord, Client, Replica, Shore, Water } from './parts.tsx';
+import { Chord, Client, Replica, SideLabel, Water } from './parts.tsx';
 import { cutBetween, sideOf } from './river.ts';
 import { type MessageShape, messageLabel, type RingShapes, ringShapes } from './shapes.ts';
-import { type ShoreShape, shoreShapes } from './shores.ts';
+import { type SideLabelShape, sideLabelShapes } from './sides.ts';
 
 export interface RingActions {
   readonly onReplica?: (member: number) => void;
@@ -35,22 +35,22 @@ export interface RingProps extends RingActions {
   /** Whether the picture stands still. Then keys reach each message. */
   readonly isStill?: boolean;
   /** Whether each side of a cut says what it can do. Lessons leave that to those who guess. */
-  readonly namesShores?: boolean;
+  readonly labelsSides?: boolean;
 }
 
-export function Ring({ scene, picked = '', isStill = false, namesShores = false, ...actions }: RingProps): JSX.Element {
+export function Ring({ scene, picked = '', isStill = false, labelsSides = false, ...actions }: RingProps): JSX.Element {
   const { box, size } = useSize();
   const members = scene?.members.length ?? 0;
   const hasClients = scene?.clients !== undefined;
   const layout = useMemo(() => layoutOf(members, size.value, hasClients), [members, size.value, hasClients]);
   const shapes = scene !== null && members > 0 && size.value.width > 0 ? ringShapes(scene, layout) : null;
-  const river = namesShores ? (shapes?.river ?? null) : null;
-  const shores = scene === null || river === null ? [] : shoreShapes(scene, layout, river);
+  const river = labelsSides ? (shapes?.river ?? null) : null;
+  const sides = scene === null || river === null ? [] : sideLabelShapes(scene, layout, river);
   return (
     <div class="ring" ref={box}>
       {shapes !== null && (
         <>
-          <Drawing shapes={shapes} shores={shores} actions={actions} />
+          <Drawing shapes={shapes} sides={sides} actions={actions} />
           <Messages shapes={shapes} picked={picked} />
           {isStill && actions.onMessage !== undefined && (
             <Grips messages={shapes.messages} picked={picked} onMessage={actions.onMessage} />
@@ -105,11 +105,11 @@ function usePointer(shapes: RingShapes, actions: RingActions): { drawn: Line | n
 
 interface DrawingProps {
   readonly shapes: RingShapes;
-  readonly shores: readonly ShoreShape[];
+  readonly sides: readonly SideLabelShape[];
   readonly actions: RingActions;
 }
 
-function Drawing({ shapes, shores, actions }: DrawingProps): JSX.Element {
+function Drawing({ shapes, sides, actions }: DrawingProps): JSX.Element {
   const { layout, river, chords, replicas, clients, label } = shapes;
   const { drawn, events } = usePointer(shapes, actions);
   const present = useRef(actions);
@@ -156,8 +156,8 @@ function Drawing({ shapes, shores, actions }: DrawingProps): JSX.Element {
           ),
         );
       })}
-      {shores.map((shore, i) => (
-        <Shore key={i} shore={shore} />
+      {sides.map((side, i) => (
+        <SideLabel key={i} side={side} />
       ))}
       {drawn !== null && <path class="cutting" d={`M${drawn[0].x} ${drawn[0].y}L${drawn[1].x} ${drawn[1].y}`} />}
     </svg>

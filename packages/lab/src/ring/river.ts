@@ -1,5 +1,5 @@
 /** A cut network is water: a river that separates the replicas. */
-import type { Link } from '../run/film.ts';
+import type { Link } from '../run/recording.ts';
 import { isCut } from '../run/scene.ts';
 import { distance, type Layout, type Point } from './layout.ts';
 

@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest';
-import type { Link } from '../run/film.ts';
+import type { Link } from '../run/recording.ts';
 import type { Scene, SceneFlight, SceneMember } from '../run/scene.ts';
 import { layoutOf } from './layout.ts';
 import { cutBetween, groupsOf, riverOf } from './river.ts';
 import { ringShapes } from './shapes.ts';
-import { shoreShapes } from './shores.ts';
+import { sideLabelShapes } from './sides.ts';
 
 const WIDE = { width: 904, height: 700 };
 const PHONE = { width: 358, height: 324 };
@@ -100,7 +100,7 @@ describe('a client that reads', () => {
     expect(readAt(3, 'x=1').label).toContain('A client has heard from it: x=1.');
   });
 
-  test.each([1, 2, 3, 4, 5])('has room for its bubble at replica %i', (id) => {
+  test.each([1, 2, 3, 4, 5])('has space for its bubble at replica %i', (id) => {
     for (const size of [WIDE, PHONE]) {
       const { x = -1, width = 0, y = -1 } = readAt(id, 'no answer', size).read ?? {};
       expect(Math.min(x, y)).toBeGreaterThanOrEqual(0);
@@ -166,7 +166,7 @@ describe('the river', () => {
 });
 
 test.each([WIDE, { width: 628, height: 592 }, PHONE, { width: 366, height: 350 }])(
-  'in a picture $width pixels wide, the label of a shore covers no replica, wherever the river flows',
+  'in a picture $width pixels wide, the label of a side covers no replica, wherever the river flows',
   (size) => {
     for (const clients of [undefined, []]) {
       const layout = layoutOf(5, size, clients !== undefined);
@@ -174,7 +174,7 @@ test.each([WIDE, { width: 628, height: 592 }, PHONE, { width: 366, height: 350 }
       for (const group of [1, 2, 3, 4, 5].flatMap((id) => [[id], [id, (id % 5) + 1]])) {
         const cuts = cutBetween(group, 5);
         const river = riverOf(layout, cuts) ?? expect.fail('there is no river');
-        for (const { x, y } of shoreShapes(scene({ cuts, ...(clients && { clients }) }), layout, river)) {
+        for (const { x, y } of sideLabelShapes(scene({ cuts, ...(clients && { clients }) }), layout, river)) {
           const gap = (place: { x: number; y: number }): number =>
             Math.hypot(Math.max(0, Math.abs(place.x - x) - halfX), Math.max(0, Math.abs(place.y - y) - halfY));
           expect(Math.min(...layout.places.map(gap)), `cut off: ${group.join()}`).toBeGreaterThanOrEqual(layout.halo);

@@ -1,5 +1,5 @@
 /** From a moment of a run to the shapes of its picture. */
-import type { Link, Membership, Read, Tone } from '../run/film.ts';
+import type { Link, Membership, Read, Tone } from '../run/recording.ts';
 import { isCut, nameOf, type Scene, type SceneFlight, type SceneMember } from '../run/scene.ts';
 import { type ClientShape, clientShapes } from './clients.ts';
 import { between, chordOf, type Layout, type Place, type Point } from './layout.ts';
@@ -10,7 +10,7 @@ export type Look = 'follower' | 'candidate' | 'leader' | 'alone' | 'stopped';
 export interface CellShape extends Point {
   readonly width: number;
   readonly text: string;
-  /** `earlier` is the sign for entries that have no room. */
+  /** `earlier` is the sign for entries that have no space. */
   readonly look: 'saved' | 'waiting' | 'lost' | 'earlier';
 }
 
@@ -98,10 +98,10 @@ const CELLS_MAX = 3;
 const TEXT_MAX = 12;
 /** How much is shown of what a replica remembers, beside it and below it. */
 const LINES = { beside: { count: 4, length: 24 }, below: { count: 2, length: 13 } } as const;
-/** Room for entries under a replica, in pixels, in a ring of up to five replicas and in a fuller one. */
+/** Space for entries under a replica, in pixels, in a ring of up to five replicas and in a fuller one. */
 const NARROW_CELLS = { few: 118, many: 82 } as const;
 const EARLIER = { text: '…', look: 'earlier', width: 12 } as const;
-/** In a narrow picture, a client takes this much of the room beside the first replica. */
+/** In a narrow picture, a client takes this much of the space beside the first replica. */
 const CLIENT_WIDTH = 44;
 /** Half of the width of a role with its term, under a replica. */
 const WITH_TERM = 64;
@@ -216,7 +216,7 @@ function readShape(
   return { x: inside, y: top, width, height, text, isAnswered, tip, root };
 }
 
-/** Shows the newest entries for which there is room, and a sign before them if there are more. */
+/** Shows the newest entries for which there is space, and a sign before them if there are more. */
 function cellShapes(
   log: SceneMember['log'],
   corner: Point,
@@ -229,14 +229,14 @@ function cellShapes(
   const gap = isNarrow ? 4 : 5;
   const widthOf = (text: string): number => Math.round(text.length * (isNarrow ? 6.6 : 7.4) + (isNarrow ? 11 : 14));
   const below = NARROW_CELLS[places.length > 5 ? 'many' : 'few'];
-  const room = side === 'below' ? below : (side === 'right' ? width - corner.x : corner.x) - edge;
+  const space = side === 'below' ? below : (side === 'right' ? width - corner.x : corner.x) - edge;
   const newest = log.slice(-CELLS_MAX).map(({ text, isSaved, isLost }): Omit<CellShape, keyof Point> => {
     const short = shortened(text, TEXT_MAX);
     return { text: short, look: isLost === true ? 'lost' : isSaved ? 'saved' : 'waiting', width: widthOf(short) };
   });
   const lengthOf = (row: typeof newest): number => row.reduce((sum, { width }) => sum + width + gap, -gap);
   const rows = newest.map((_, i) => (newest.length - i < log.length ? [EARLIER, ...newest.slice(i)] : newest));
-  const cells = rows.find((row) => lengthOf(row) <= room) ?? (log.length === 0 ? [] : [EARLIER]);
+  const cells = rows.find((row) => lengthOf(row) <= space) ?? (log.length === 0 ? [] : [EARLIER]);
   const used = lengthOf(cells);
   const centred = Math.max(0, Math.min(width - used, corner.x - used / 2));
   let x = side === 'right' ? corner.x : side === 'left' ? corner.x - used : centred;
@@ -311,9 +311,9 @@ function messageShape(flight: SceneFlight, layout: Layout, river: River | null, 
   // The engine does not know the river. What it loses on the way stops at the bank.
   const bank = flight.lost !== null && river !== null ? bankShare(river, start, end) / flight.lost.share : 1;
   const length = Math.max(1, Math.hypot(end.x - start.x, end.y - start.y));
-  // A word needs room before the water.
-  const room = bank === 1 || word === '' ? 0 : (layout.isNarrow ? 10 : 18) / length;
-  const at = between(start, end, Math.max(0, Math.min(1, share * bank - room)));
+  // A word needs space before the water.
+  const space = bank === 1 || word === '' ? 0 : (layout.isNarrow ? 10 : 18) / length;
+  const at = between(start, end, Math.max(0, Math.min(1, share * bank - space)));
   const along = { x: (end.x - start.x) / length, y: (end.y - start.y) / length };
   // Keep left, so that those who meet can be told apart.
   const aside = layout.isNarrow ? 2.5 : 4;

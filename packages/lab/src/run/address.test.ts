@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { type Address, formatAddress, parseAddress } from './address.ts';
 
 const FULL: Address = {
-  room: 'cluster',
+  view: 'cluster',
   plan: {
     setup: { protocol: 'raft', members: 5, seed: 7, course: 'calm', variant: 'joining' },
     changes: [
@@ -32,7 +32,7 @@ const FULL: Address = {
   atUs: 1_234,
   pick: 'B',
   engine: 'k3f9',
-  view: 'a&b=c~d',
+  viewState: 'a&b=c~d',
 };
 
 describe('an address', () => {
@@ -53,13 +53,13 @@ describe('an address', () => {
   });
 
   test('is optional in all its parts', () => {
-    const { plan, atUs, room } = parseAddress('#lessons');
-    expect({ room, atUs, changes: plan.changes }).toEqual({ room: 'lessons', atUs: null, changes: [] });
+    const { plan, atUs, view } = parseAddress('#lessons');
+    expect({ view, atUs, changes: plan.changes }).toEqual({ view: 'lessons', atUs: null, changes: [] });
   });
 
-  test('may say in its path what a room shows', () => {
-    const { room, view, atUs } = parseAddress('#lessons/quorums/2');
-    expect({ room, view, atUs }).toEqual({ room: 'lessons', view: 'quorums/2', atUs: null });
+  test('may say in its path what a view shows', () => {
+    const { view, viewState, atUs } = parseAddress('#lessons/quorums/2');
+    expect({ view, viewState, atUs }).toEqual({ view: 'lessons', viewState: 'quorums/2', atUs: null });
   });
 
   test.each([

@@ -4,15 +4,15 @@
  *
  *   #cluster?raft=5&seed=7&do=400000:stop2~410000:start2&at=512000&pick=B&engine=k3f9
  *
- * A room with moments of its own has short links, whose path says what it shows: #lessons/quorums/2.
+ * A view with moments of its own has short links, whose path says what it shows: #lessons/quorums/2.
  */
 import type { Change, TimedChange } from './changes.ts';
-import type { Link } from './film.ts';
 import type { Plan } from './messages.ts';
+import type { Link } from './recording.ts';
 import { FIRST_SETUP, PROTOCOLS, type ProtocolId, type Setup, VARIANTS } from './setup.ts';
 
 export interface Address {
-  readonly room: string;
+  readonly view: string;
   readonly plan: Plan;
   /** The moment that is shown; null: the run plays from its first election. */
   readonly atUs: number | null;
@@ -21,14 +21,14 @@ export interface Address {
   /** The hash of the run until this moment. Another version of the engine would hardly have the same. */
   readonly engine: string;
   /** What only the present view knows. */
-  readonly view: string;
+  readonly viewState: string;
   /** Where the code of the scenario is. Only the address that `polder lab --scenario` prints contains it. */
   readonly code?: string;
 }
 
 const MEMBERS_MAX = 11;
 
-export function formatAddress({ room, plan, atUs, pick, engine, view }: Address): string {
+export function formatAddress({ view, plan, atUs, pick, engine, viewState }: Address): string {
   const { setup, changes, first } = plan;
   const fields: [string, string][] = [
     [setup.protocol, String(setup.members)],
@@ -41,24 +41,24 @@ export function formatAddress({ room, plan, atUs, pick, engine, view }: Address)
     ['first', first === null ? '' : [first.forkUs, ...first.changes.map(formatChange)].join('~')],
     ['at', atUs === null ? '' : String(Math.round(atUs))],
     ['pick', pick],
-    ['view', encodeURIComponent(view)],
+    ['view', encodeURIComponent(viewState)],
     ['engine', engine],
   ];
   const given = fields.filter(([, value]) => value !== '').map(([name, value]) => `${name}=${value}`);
-  return `#${room}?${given.join('&')}`;
+  return `#${view}?${given.join('&')}`;
 }
 
 /** Reads an address. Throws an error with a sentence for people if it is damaged. */
 export function parseAddress(hash: string): Address {
   const [path = '', query = ''] = hash.replace(/^#/, '').split('?', 2);
-  const [room = '', ...view] = path.split('/');
+  const [view = '', ...viewState] = path.split('/');
   const fields = new URLSearchParams(query);
   const setup = setupOf(fields);
   // How many members a hunted run has depends on its seed.
   const members = setup.course === 'calm' ? setup.members : MEMBERS_MAX;
   const first = fields.get('first')?.split('~') ?? null;
   return {
-    room,
+    view,
     plan: {
       setup,
       changes: changesOf(fields.get('do')?.split('~') ?? [], members),
@@ -67,7 +67,7 @@ export function parseAddress(hash: string): Address {
     atUs: fields.has('at') ? numberOf(fields.get('at') ?? '', 1e12) : null,
     pick: /^([A-K]|\d{1,9})$/.exec(fields.get('pick') ?? '')?.[0] ?? '',
     engine: fields.get('engine') ?? '',
-    view: fields.get('view') ?? view.join('/'),
+    viewState: fields.get('view') ?? viewState.join('/'),
     ...(fields.has('code') ? { code: fields.get('code') ?? '' } : {}),
   };
 }

@@ -1,6 +1,6 @@
 /** What clients asked and heard in a run, and how two people at the ring show it. */
 import type { HistoryEvent } from '@polder/core/checkers';
-import type { Film } from './film.ts';
+import type { Recording } from './recording.ts';
 import type { SceneClient } from './scene.ts';
 
 export interface Asked {
@@ -18,7 +18,7 @@ export interface Asked {
 }
 
 /** Returns what clients asked, in the order in which they began. `members` are the replicas that they asked. */
-export function askedIn({ history }: Film, members: readonly number[]): readonly Asked[] {
+export function askedIn({ history }: Recording, members: readonly number[]): readonly Asked[] {
   const begun = history.filter(({ type }) => type === 'invoke');
   return begun.map(({ index, process, f, key, value, time }, i) => {
     const end = history.find((event) => event.index > index && event.process === process);

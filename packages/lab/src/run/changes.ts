@@ -1,5 +1,5 @@
 /** What a person does to a run. A link contains the list, so that it shows the same run to others. */
-import type { Link } from './film.ts';
+import type { Link } from './recording.ts';
 
 export type Change =
   | { readonly type: 'stop'; readonly member: number }

@@ -1,6 +1,6 @@
 /** What the page and the engine's worker say to each other. */
 import type { Change, TimedChange } from './changes.ts';
-import type { FilmPart } from './film.ts';
+import type { RecordingPart } from './recording.ts';
 import type { Setup } from './setup.ts';
 
 /** A run with what was changed in it, and perhaps an earlier run from which it was forked. */
@@ -35,7 +35,7 @@ export type ToPage =
   | { readonly type: 'opened'; readonly size: number; readonly opening: number }
   /** All changes of the plan have been made. */
   | { readonly type: 'replayed' }
-  | { readonly type: 'part'; readonly lane: Lane; readonly part: FilmPart }
+  | { readonly type: 'part'; readonly lane: Lane; readonly part: RecordingPart }
   /** The run is another one after this time. */
   | { readonly type: 'changed'; readonly atUs: number }
   /** Lane 1 is now a copy of lane 0. */

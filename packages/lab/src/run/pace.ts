@@ -1,5 +1,5 @@
 /** How fast a run is shown: slowly while messages say something, faster while the members only wait. */
-import { type Film, latest } from './film.ts';
+import { latest, type Recording } from './recording.ts';
 
 /** A message that says something takes about this long to cross the picture. */
 const CROSSING_S = 0.85;
@@ -10,17 +10,17 @@ const LONG_SILENCE = 40;
 const SILENCE_S = 1.2;
 
 /** Returns how much virtual time passes in a second, in microseconds. */
-export function paceAt(film: Film, atUs: number): number {
-  const slowUs = film.typicalUs / CROSSING_S;
-  const speaks = film.flightsAt(atUs).some(({ word }) => word !== '');
+export function paceAt(recording: Recording, atUs: number): number {
+  const slowUs = recording.typicalUs / CROSSING_S;
+  const speaks = recording.flightsAt(atUs).some(({ word }) => word !== '');
   if (speaks) return slowUs;
   // When all members have stopped, the silence lasts until a person ends it.
-  const isDead = !film.members.some((states) => latest(states, atUs)?.up === true);
-  const silenceUs = isDead ? 0 : film.silenceAt(atUs);
-  return silenceUs > LONG_SILENCE * film.typicalUs ? silenceUs / SILENCE_S : slowUs * WAITING;
+  const isDead = !recording.members.some((states) => latest(states, atUs)?.up === true);
+  const silenceUs = isDead ? 0 : recording.silenceAt(atUs);
+  return silenceUs > LONG_SILENCE * recording.typicalUs ? silenceUs / SILENCE_S : slowUs * WAITING;
 }
 
-/** What a room says about a moment. */
+/** What a view says about a moment. */
 export interface Narration {
   readonly text: string;
   /** How long the run stands still when the text appears, in seconds. */

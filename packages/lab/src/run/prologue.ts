@@ -4,8 +4,8 @@
  * another member loses patience.
  */
 import type { Change } from './changes.ts';
-import type { Film } from './film.ts';
 import type { Plan } from './messages.ts';
+import type { Recording } from './recording.ts';
 import { FIRST_SETUP, PROTOCOLS } from './setup.ts';
 
 export type Opening =
@@ -18,14 +18,15 @@ const LEADS_US = 60_000;
 /** Members that have not done anything by then wait for people. */
 const QUIET_US = 1_000_000;
 
-export function opening(film: Film, { setup, changes }: Plan): Opening {
+export function opening(recording: Recording, { setup, changes }: Plan): Opening {
   if (setup.course === 'hunt') return { type: 'show', atUs: 0 };
   // People open a trace to see what it broke, and that is its last event.
-  if (setup.course !== 'calm') return film.ending === null ? { type: 'wait' } : { type: 'show', atUs: film.endUs };
-  if (PROTOCOLS[setup.protocol].isPlain) return firstRequest(film);
-  if (setup.variant === 'dare') return firstWrite(film);
-  const elected = film.moments.find(({ type }) => type === 'elected');
-  if (elected === undefined || film.endUs < elected.atUs + LEADS_US) return { type: 'wait' };
+  if (setup.course !== 'calm')
+    return recording.ending === null ? { type: 'wait' } : { type: 'show', atUs: recording.endUs };
+  if (PROTOCOLS[setup.protocol].isPlain) return firstRequest(recording);
+  if (setup.variant === 'dare') return firstWrite(recording);
+  const elected = recording.moments.find(({ type }) => type === 'elected');
+  if (elected === undefined || recording.endUs < elected.atUs + LEADS_US) return { type: 'wait' };
   // Some protocols have a leader from the beginning.
   if (elected.atUs === 0) return { type: 'show', atUs: LEADS_US };
   const { member } = elected;
@@ -33,25 +34,25 @@ export function opening(film: Film, { setup, changes }: Plan): Opening {
     const restart = [{ type: 'stop', member } as const, { type: 'start', member } as const];
     return { type: 'change', atUs: elected.atUs + LEADS_US, changes: restart };
   }
-  const asks = film.moments.find(({ type, atUs }) => type === 'asks' && atUs > elected.atUs + LEADS_US);
+  const asks = recording.moments.find(({ type, atUs }) => type === 'asks' && atUs > elected.atUs + LEADS_US);
   return asks === undefined ? { type: 'wait' } : { type: 'show', atUs: asks.atUs };
 }
 
 /** The dare opens with a leader, which is just being asked to write. */
-function firstWrite({ history, endUs }: Film): Opening {
+function firstWrite({ history, endUs }: Recording): Opening {
   const first = history.find(({ f }) => f === 'cas');
   if (first !== undefined) return { type: 'show', atUs: first.time };
   return endUs < QUIET_US ? { type: 'wait' } : { type: 'show', atUs: 0 };
 }
 
 /** Members that need no leader mostly wait until a client asks for something. */
-function firstRequest({ history, flights, endUs }: Film): Opening {
+function firstRequest({ history, flights, endUs }: Recording): Opening {
   const [atUs] = [history[0]?.time, flights[0]?.sentUs].filter((each) => each !== undefined).sort((a, b) => a - b);
   if (atUs !== undefined) return { type: 'show', atUs };
   return endUs < QUIET_US ? { type: 'wait' } : { type: 'show', atUs: 0 };
 }
 
-/** What `opening` finds for the first run of the room Cluster. So the page need not look for it. */
+/** What `opening` finds for the first run of the Cluster view. So the page need not look for it. */
 export const FIRST_OPENING = { restartUs: 156_699, member: 1, atUs: 291_914 } as const;
 
 export function firstPlan(): Plan {

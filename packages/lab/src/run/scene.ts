@@ -1,11 +1,11 @@
 /** One moment of a run, as views draw it. */
 import type { Fault } from '@polder/core/simulation';
-import { type Film, type Flight, type Link, type LogEntry, latest, type MemberState } from './film.ts';
+import { type Flight, type Link, type LogEntry, latest, type MemberState, type Recording } from './recording.ts';
 
 export interface SceneEntry extends LogEntry {
   /** Whether a majority has it, so that no failure of a minority can undo it. */
   readonly isSaved: boolean;
-  /** Whether a mistake has undone it, although it was saved. Only a room can know. */
+  /** Whether a mistake has undone it, although it was saved. Only a view can know. */
   readonly isLost?: boolean;
 }
 
@@ -58,7 +58,7 @@ export interface Scene {
   readonly showsTerms?: boolean;
   /** The member that the picture points out. */
   readonly marked?: number;
-  /** At most two clients, which a room adds. The ring keeps room for them even if the list is empty. */
+  /** At most two clients, which a view adds. The ring keeps space for them even if the list is empty. */
   readonly clients?: readonly SceneClient[];
 }
 
@@ -150,10 +150,10 @@ export function leaderOf({ members }: Scene): SceneMember | null {
 }
 
 /** Returns what there was at this time. Lost messages remain for `lingerUs`. */
-export function sceneAt(film: Film, atUs: number, lingerUs: number): Scene {
-  const cuts = latest(film.cuts, atUs)?.links ?? [];
-  const states = film.members.map((each) => latest(each, atUs));
-  const voters = states.find((state) => state?.role === 'leader')?.membership?.voters[0]?.length ?? film.size;
+export function sceneAt(recording: Recording, atUs: number, lingerUs: number): Scene {
+  const cuts = latest(recording.cuts, atUs)?.links ?? [];
+  const states = recording.members.map((each) => latest(each, atUs));
+  const voters = states.find((state) => state?.role === 'leader')?.membership?.voters[0]?.length ?? recording.size;
   const majority = states[1]?.decides?.quorum ?? Math.floor(voters / 2) + 1;
   const saved = savedEntries(states);
   const reachedBy = reachOf(runningOf(states), cuts);
@@ -169,15 +169,15 @@ export function sceneAt(film: Film, atUs: number, lingerUs: number): Scene {
       reaches: reachedBy(id),
       isHeard: isHeard(states, cuts, id),
       title: titleOf(state, id),
-      patience: state.up && state.role !== 'leader' && mayAsk(state, id) ? patienceAt(film, id, atUs) : null,
-      lies: lies(film, id, atUs),
+      patience: state.up && state.role !== 'leader' && mayAsk(state, id) ? patienceAt(recording, id, atUs) : null,
+      lies: lies(recording, id, atUs),
     };
   });
   return {
     atUs,
     majority,
     members,
-    flights: film.flightsAt(atUs, lingerUs).flatMap((each) => copiesAt(each, atUs)),
+    flights: recording.flightsAt(atUs, lingerUs).flatMap((each) => copiesAt(each, atUs)),
     cuts,
   };
 }
@@ -189,7 +189,7 @@ export function markingLost(scene: Scene, text: string): Scene {
 }
 
 /** A member that starts again is honest. */
-function lies({ faults }: Film, member: number, atUs: number): boolean {
+function lies({ faults }: Recording, member: number, atUs: number): boolean {
   const isLie = (fault: Fault): boolean => fault.type === 'control' && fault.command.type === 'equivocate';
   const last = faults.findLast(({ atUs: sinceUs, fault }) => {
     return sinceUs <= atUs && 'member' in fault && fault.member === member && (fault.type === 'crash' || isLie(fault));
@@ -221,8 +221,8 @@ function titleOf(state: MemberState, id: number): string {
   return state.membership?.learners.includes(id) === true ? 'learner' : 'not a member';
 }
 
-function patienceAt(film: Film, member: number, atUs: number): number | null {
-  const patience = latest(film.patience[member] ?? [], atUs);
+function patienceAt(recording: Recording, member: number, atUs: number): number | null {
+  const patience = latest(recording.patience[member] ?? [], atUs);
   if (patience === null || !Number.isFinite(patience.untilUs)) return null;
   const whole = patience.untilUs - patience.atUs;
   return whole <= 0 ? 0 : Math.max(0, Math.min(1, (patience.untilUs - atUs) / whole));

@@ -34,7 +34,7 @@ export interface Setup {
 
 /**
  * Calm clusters of Raft that lessons and the dare need. In them, a run continues after a broken promise, to show what follows.
- * `full-messages`: a message carries writes of one term only, as if it had no room for more. `leases`: leaders answer
+ * `full-messages`: a message carries writes of one term only, as if it had no space for more. `leases`: leaders answer
  * reads under a lease. `joining`: three members start, and the others wait to be added. `dare`: two
  * clients write in turn.
  */

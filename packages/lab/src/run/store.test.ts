@@ -156,7 +156,7 @@ test('a change in the past keeps the run that people have seen', async () => {
   await settle();
   expect(run.forkUs.value).toBe(beganUs + 50_000);
   expect(run.first?.members[2]?.at(-1)?.up).toBe(true);
-  expect(run.film?.members[2]?.at(-1)?.up).toBe(false);
+  expect(run.recording?.members[2]?.at(-1)?.up).toBe(false);
 });
 
 describe('a link', () => {
@@ -197,11 +197,11 @@ test('a mistake of the zoo breaks a promise in the page: half of the members is 
   const { run, settle } = await opened({ ...CALM, members: 4, seed: 63, bug: 's1-half-elects' });
   run.cut(cutBetween([1, 2], 4));
   await settle();
-  while (run.film?.ending === null && run.film.endUs < 5e6) {
-    run.seek(run.film.endUs);
+  while (run.recording?.ending === null && run.recording.endUs < 5e6) {
+    run.seek(run.recording.endUs);
     await settle();
   }
-  expect(run.film?.ending?.violation?.rule).toBe('Election Safety');
+  expect(run.recording?.ending?.violation?.rule).toBe('Election Safety');
 });
 
 test('of runs that are opened in quick succession, the last one is shown', async () => {
@@ -232,23 +232,23 @@ test('a trace is played, and its link contains it', async () => {
   const setup = await setupOfTrace(text, null);
   const { run } = await opened(setup);
   expect(run.notice.value).toBe('');
-  expect(run.film?.size).toBe(JSON.parse(text).members);
-  expect(run.atUs.value).toBe(run.film?.endUs);
+  expect(run.recording?.size).toBe(JSON.parse(text).members);
+  expect(run.atUs.value).toBe(run.recording?.endUs);
   expect(parseAddress(run.address('runs')).plan.setup).toEqual(setup);
 });
 
 test.each(['raft', 'paxos', 'pbft', 'registers'] as const)(
-  'a hunted run of %s is a film to its end',
+  'a hunted run of %s is a recording to its end',
   async (protocol) => {
     const { run, settle } = newRun();
     run.begin({ protocol, members: 3, seed: 4, course: 'hunt' });
     await settle();
-    while (run.film?.ending === null) {
-      run.seek(run.film.endUs);
+    while (run.recording?.ending === null) {
+      run.seek(run.recording.endUs);
       await settle();
     }
-    expect(run.film?.ending).toEqual({ violation: null });
-    expect(run.film?.history.length).toBeGreaterThan(20);
-    expect(run.film?.faults.length).toBeGreaterThan(5);
+    expect(run.recording?.ending).toEqual({ violation: null });
+    expect(run.recording?.history.length).toBeGreaterThan(20);
+    expect(run.recording?.faults.length).toBeGreaterThan(5);
   },
 );

@@ -1,15 +1,15 @@
 /**
  * The run that the page shows, for all views. A view reads the signals and calls the methods; nothing else talks to the
- * engine. `scene` is the present moment, `film` the whole run.
+ * engine. `scene` is the present moment, `recording` the whole run.
  */
 import { batch, computed, type ReadonlySignal, signal } from '@preact/signals';
 import { formatAddress } from './address.ts';
 import type { Change, TimedChange } from './changes.ts';
-import { Film, type Link } from './film.ts';
 import { ownChanges, type Plan, type ToEngine, type ToPage } from './messages.ts';
 import { codeOf } from './own-scenario.ts';
 import { type Narration, paceAt, Reader } from './pace.ts';
 import { FIRST_OPENING, firstPlan, opening } from './prologue.ts';
+import { type Link, Recording } from './recording.ts';
 import { type Scene, sceneAt } from './scene.ts';
 import { FIRST_SETUP, type Setup } from './setup.ts';
 
@@ -20,7 +20,7 @@ const LINGER_S = 0.9;
 /** In the dare, people follow the clients rather than each message, so it plays this many times faster. */
 const DARE_SPEED = 2.3;
 
-type Narrator = (scene: Scene, film: Film) => Narration;
+type Narrator = (scene: Scene, recording: Recording) => Narration;
 
 /** The engine's worker, or in tests what takes its place. */
 export interface Engine {
@@ -38,15 +38,15 @@ interface Wanted {
 }
 
 /** Returns a moment as the page shows it: lost messages remain for a while. */
-export function shownScene(film: Film, atUs: number): Scene {
-  return sceneAt(film, atUs, LINGER_S * paceAt(film, atUs));
+export function shownScene(recording: Recording, atUs: number): Scene {
+  return sceneAt(recording, atUs, LINGER_S * paceAt(recording, atUs));
 }
 
 export class RunStore {
   readonly #engine: Engine;
   readonly #plan = signal<Plan>({ setup: FIRST_SETUP, changes: [], first: null });
-  /** Films grow in place, so that long runs need not be copied. The list is a new one whenever one of them has grown. */
-  readonly #films = signal<readonly Film[]>([]);
+  /** Recordings grow in place, so that long runs need not be copied. The list is a new one whenever one of them has grown. */
+  readonly #recordings = signal<readonly Recording[]>([]);
   readonly #atUs = signal(0);
   readonly #isPlaying = signal(true);
   #wanted: Wanted | null = null;
@@ -70,8 +70,8 @@ export class RunStore {
 
   /** The selected replica or message: its letter, or the number of its flight. Empty: none. */
   readonly pick = signal('');
-  /** What only the present room knows, and what belongs into its address. */
-  readonly view = signal('');
+  /** What only the present view knows, and what belongs into its address. */
+  readonly viewState = signal('');
   /** A sentence about something that went wrong. Empty: nothing did. */
   readonly notice = signal('');
   /** What the members did just before the moment for which `explain` was called last. */
@@ -82,14 +82,14 @@ export class RunStore {
   readonly isPlaying: ReadonlySignal<boolean> = this.#isPlaying;
   readonly atUs: ReadonlySignal<number> = this.#atUs;
   readonly scene: ReadonlySignal<Scene | null> = computed(() => {
-    const { film } = this;
+    const { recording } = this;
     const atUs = this.#atUs.value;
-    return film === null || this.#isSearching.value ? null : shownScene(film, atUs);
+    return recording === null || this.#isSearching.value ? null : shownScene(recording, atUs);
   });
   /** The first change that only the present run has, if it made a difference to the run that was forked; or null. */
   readonly partedUs: ReadonlySignal<number | null> = computed(() => {
     const [own] = ownChanges(this.#plan.value);
-    return this.first === null || this.film?.equals(this.first) !== false ? null : (own?.atUs ?? null);
+    return this.first === null || this.recording?.equals(this.first) !== false ? null : (own?.atUs ?? null);
   });
   readonly forkUs: ReadonlySignal<number | null> = computed(() => this.#plan.value.first?.forkUs ?? null);
 
@@ -105,13 +105,13 @@ export class RunStore {
   }
 
   /** The whole run, or null until the engine has started. Who reads it in a view is told when it grows. */
-  get film(): Film | null {
-    return this.#films.value[0] ?? null;
+  get recording(): Recording | null {
+    return this.#recordings.value[0] ?? null;
   }
 
   /** The run from which the present one was forked, or null. */
-  get first(): Film | null {
-    return this.#films.value[1] ?? null;
+  get first(): Recording | null {
+    return this.#recordings.value[1] ?? null;
   }
 
   // ── which run ───────────────────────────────────────────────────────────────────────────────────────────────────
@@ -129,7 +129,7 @@ export class RunStore {
   open(plan: Plan, atUs: number | null, engine: string): void {
     batch(() => {
       this.#plan.value = plan;
-      this.#films.value = [];
+      this.#recordings.value = [];
       this.#atUs.value = 0;
       this.#isPlaying.value = false;
       this.#isSearching.value = true;
@@ -157,16 +157,16 @@ export class RunStore {
   }
 
   /** Everything that a link needs to show the same. */
-  address(room: string): string {
-    const event = this.#films.value[0]?.eventAt(this.#atUs.value) ?? 0;
-    const engine = (this.#films.value[0]?.hashes[event - 1] ?? 0).toString(36);
+  address(view: string): string {
+    const event = this.#recordings.value[0]?.eventAt(this.#atUs.value) ?? 0;
+    const engine = (this.#recordings.value[0]?.hashes[event - 1] ?? 0).toString(36);
     return formatAddress({
-      room,
+      view,
       plan: this.#plan.value,
       atUs: this.#atUs.value,
       pick: this.pick.value,
       engine,
-      view: this.view.value,
+      viewState: this.viewState.value,
     });
   }
 
@@ -184,7 +184,7 @@ export class RunStore {
 
   /** Shows this moment, or the last one that is known. */
   seek(atUs: number): void {
-    const endUs = this.#films.value[0]?.endUs ?? 0;
+    const endUs = this.#recordings.value[0]?.endUs ?? 0;
     this.#atUs.value = Math.round(Math.max(0, Math.min(atUs, endUs)));
     this.#seenUs = Math.max(this.#seenUs, this.#atUs.value);
     this.#askFor(this.#atUs.value);
@@ -197,32 +197,32 @@ export class RunStore {
 
   /** Lets this much real time pass. */
   tick(seconds: number): void {
-    const [film] = this.#films.peek();
-    if (film === undefined || !this.#isPlaying.peek()) return;
-    const wantedUs = paceAt(film, this.#atUs.peek()) * (this.setup.peek().variant === 'dare' ? DARE_SPEED : 1);
+    const [recording] = this.#recordings.peek();
+    if (recording === undefined || !this.#isPlaying.peek()) return;
+    const wantedUs = paceAt(recording, this.#atUs.peek()) * (this.setup.peek().variant === 'dare' ? DARE_SPEED : 1);
     // Changes of pace are gentle.
     this.#paceUs += (wantedUs - this.#paceUs) * Math.min(1, seconds * 5);
     this.advance(this.#atUs.peek() + this.#paceUs * seconds, seconds);
-    if (film.ending === null || this.#atUs.peek() < film.endUs) return;
+    if (recording.ending === null || this.#atUs.peek() < recording.endUs) return;
     this.pause();
     this.#stoppedAtEnd = true;
   }
 
   /** Plays on to this moment, `seconds` after the last call, unless people are still reading. */
   advance(toUs: number, seconds: number): void {
-    const [film] = this.#films.peek();
+    const [recording] = this.#recordings.peek();
     // Just after a change, the engine has not come back to the present yet. Playing never goes backwards.
-    if (film === undefined || film.endUs < this.#atUs.peek()) return;
+    if (recording === undefined || recording.endUs < this.#atUs.peek()) return;
     const shown = this.scene.peek();
     const tell = this.#narrator;
     if (tell !== null && shown !== null) {
-      const next = sceneAt(film, Math.round(Math.min(toUs, film.endUs)), 0);
-      if (!this.#reader.allows(tell(shown, film), tell(next, film), seconds)) return;
+      const next = sceneAt(recording, Math.round(Math.min(toUs, recording.endUs)), 0);
+      if (!this.#reader.allows(tell(shown, recording), tell(next, recording), seconds)) return;
     }
     this.seek(toUs);
   }
 
-  /** Lets the run wait for those who read what the room says. The room calls the result when it closes. */
+  /** Lets the run wait for those who read what the view says. The view calls the result when it closes. */
   narrate(narrator: Narrator): () => void {
     this.#narrator = narrator;
     return () => {
@@ -234,9 +234,9 @@ export class RunStore {
 
   /** Changes the run now, or at a later moment. A change drops all that were planned for after it. */
   change(change: Change, atUs = this.#atUs.peek()): void {
-    const film = this.#films.peek()[0];
-    if (film === undefined) return;
-    if (film.ending !== null && this.#atUs.peek() >= film.endUs) {
+    const recording = this.#recordings.peek()[0];
+    if (recording === undefined) return;
+    if (recording.ending !== null && this.#atUs.peek() >= recording.endUs) {
       this.notice.value = 'This run is over. Go back in time to change it.';
       return;
     }
@@ -296,22 +296,22 @@ export class RunStore {
     if (!this.#isOpened && message.type !== 'failed') return;
     switch (message.type) {
       case 'opened':
-        this.#films.value = [new Film(message.size)];
+        this.#recordings.value = [new Recording(message.size)];
         return;
       case 'replayed':
         this.#isReplayed = true;
         return this.#onGrown();
       case 'part':
-        this.#films.value[message.lane]?.add(message.part);
+        this.#recordings.value[message.lane]?.add(message.part);
         return this.#onGrown();
       case 'changed':
-        this.#films.value[0]?.cut(message.atUs);
+        this.#recordings.value[0]?.cut(message.atUs);
         // The end was that of the run before the change.
         if (this.#stoppedAtEnd) this.play();
         return;
       case 'forked': {
-        const [film] = this.#films.value;
-        if (film !== undefined) this.#films.value = [film, film.copy()];
+        const [recording] = this.#recordings.value;
+        if (recording !== undefined) this.#recordings.value = [recording, recording.copy()];
         return;
       }
       case 'explained':
@@ -330,7 +330,7 @@ export class RunStore {
 
   #onGrown(): void {
     batch(() => {
-      this.#films.value = [...this.#films.value];
+      this.#recordings.value = [...this.#recordings.value];
       if (!this.#isReplayed) return;
       if (this.#isOpening) this.#findOpening();
       if (this.#wanted !== null) this.#findWanted(this.#wanted);
@@ -339,10 +339,10 @@ export class RunStore {
 
   /** Goes on looking for the moment at which a new run is opened. */
   #findOpening(): void {
-    const [film] = this.#films.value;
-    if (film === undefined) return;
-    const found = opening(film, this.#plan.value);
-    if (found.type === 'wait') return this.#askFor(film.endUs);
+    const [recording] = this.#recordings.value;
+    if (recording === undefined) return;
+    const found = opening(recording, this.#plan.value);
+    if (found.type === 'wait') return this.#askFor(recording.endUs);
     this.#isOpening = found.type === 'change';
     this.#isSearching.value = this.#isOpening;
     this.#atUs.value = found.atUs;
@@ -351,13 +351,13 @@ export class RunStore {
   }
 
   #findWanted({ atUs, engine, plays }: Wanted): void {
-    const [film] = this.#films.value;
-    if (film === undefined || (film.endUs < atUs && film.ending === null)) return this.#askFor(atUs);
+    const [recording] = this.#recordings.value;
+    if (recording === undefined || (recording.endUs < atUs && recording.ending === null)) return this.#askFor(atUs);
     this.#wanted = null;
     this.#isSearching.value = false;
     this.seek(atUs);
     if (plays) this.play();
-    const hash = (film.hashes[film.eventAt(atUs) - 1] ?? 0).toString(36);
+    const hash = (recording.hashes[recording.eventAt(atUs) - 1] ?? 0).toString(36);
     if (engine === '' || engine === hash) return;
     this.notice.value = 'The engine has changed since this link was made, so the run may not be the same.';
   }

@@ -19,8 +19,8 @@ export function publicAddress(): string | null {
 export function linkTo(address: string, here: string, published: string | null): string {
   const home = published === null || isOwn(address) ? here : published;
   const [, path] = /^#lessons\b\/?([^?]*)/.exec(address) ?? [];
-  const view = path === undefined ? '' : (fieldsOf(address).get('view') ?? path);
-  const [, lesson, step = '1'] = /^([\w-]+)(?:\/(\d+))?$/.exec(view) ?? [];
+  const viewState = path === undefined ? '' : (fieldsOf(address).get('view') ?? path);
+  const [, lesson, step = '1'] = /^([\w-]+)(?:\/(\d+))?$/.exec(viewState) ?? [];
   // No server sees a fragment, so only the lesson's own page can give a link the lesson's title and picture.
   return lesson === undefined ? home + address : new URL(`lessons/${lesson}.html#${step}`, home).href;
 }

@@ -1,4 +1,4 @@
-/** Turns what a room shows into one SVG that looks the same without the page. */
+/** Turns what a view shows into one SVG that looks the same without the page. */
 import { drawingOf } from '../page/drawings.ts';
 import { type Attributes, svgElement, xmlText } from './svg.ts';
 import { SvgPen } from './svg-pen.ts';
@@ -16,7 +16,7 @@ const LEFT_OUT = '.unseen, .grip, .gap, .controls, .overview, input, select, .ro
 const MARGIN = 32;
 const TITLE = { size: 22, line: 30 } as const;
 const SMALL = { size: 12, line: 18 } as const;
-/** A longer link would need more room than the picture. */
+/** A longer link would need more space than the picture. */
 const LINK_LINES = 24;
 const TOO_LONG =
   'The link to this run is too long to print. Save the picture as SVG to click it, or the run as a page.';

@@ -4,18 +4,18 @@ import type { JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
 import { Act } from '../page/act.tsx';
 import type { RunStore } from '../run/store.ts';
-import { type SavedRoom, savePicture } from './save-picture.ts';
+import { type SavedView, savePicture } from './save-picture.ts';
 import { saveRun } from './save-run.ts';
 
 export interface SaveDialogProps {
   readonly run: RunStore;
-  readonly room: SavedRoom;
+  readonly view: SavedView;
   /** Why the dialog has opened, if people asked for something else. Otherwise empty. */
   readonly reason: string;
   readonly onClose: () => void;
 }
 
-export function SaveDialog({ run, room, reason, onClose }: SaveDialogProps): JSX.Element {
+export function SaveDialog({ run, view, reason, onClose }: SaveDialogProps): JSX.Element {
   const dialog = useRef<HTMLDialogElement>(null);
   const isBusy = useSignal(false);
   useEffect(() => {
@@ -42,25 +42,25 @@ export function SaveDialog({ run, room, reason, onClose }: SaveDialogProps): JSX
       <h2 id="save-title">Save as a file</h2>
       <p>{isBusy.value ? 'Preparing the file…' : reason || 'Each file opens without the lab.'}</p>
       <div class="acts">
-        {room.hasRun && (
+        {view.hasRun && (
           <Act
             icon="clock"
             label="The run, as a page"
             shortcut="R"
-            onClick={() => void save(() => saveRun(run, room.id))}
+            onClick={() => void save(() => saveRun(run, view.id))}
           />
         )}
         <Act
           icon="write"
           label="The picture, as SVG"
           shortcut="V"
-          onClick={() => void save(() => savePicture(run, room, 'svg'))}
+          onClick={() => void save(() => savePicture(run, view, 'svg'))}
         />
         <Act
           icon="write"
           label="The picture, as PNG"
           shortcut="P"
-          onClick={() => void save(() => savePicture(run, room, 'png'))}
+          onClick={() => void save(() => savePicture(run, view, 'png'))}
         />
         <Act icon="back" label="Cancel" shortcut="Escape" onClick={() => dialog.current?.close()} />
       </div>

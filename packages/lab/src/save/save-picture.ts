@@ -1,7 +1,8 @@
-/** Saves what the room shows as a picture. */
-import { openFiles, presentLink } from '../rooms/runs/open-files.ts';
+/** Saves what the view shows as a picture. */
+
 import { titleOf } from '../run/setup.ts';
 import type { RunStore } from '../run/store.ts';
+import { openFiles, presentLink } from '../views/runs/open-files.ts';
 import { download, fileNameOf } from './download.ts';
 import { linkForOthers } from './link-for-others.ts';
 import { paintSvg } from './paint-svg.ts';
@@ -10,20 +11,20 @@ import { pictureOf } from './picture.ts';
 /** So many pixels for each one of the page, so that prints are sharp. */
 const SCALE = 2;
 
-export interface SavedRoom {
+export interface SavedView {
   readonly id: string;
   readonly name: string;
   /** Whether it shows the run of the page. */
   readonly hasRun: boolean;
 }
 
-export async function savePicture(run: RunStore, room: SavedRoom, format: 'svg' | 'png'): Promise<void> {
+export async function savePicture(run: RunStore, view: SavedView, format: 'svg' | 'png'): Promise<void> {
   const stage = document.querySelector('.stage');
   if (stage === null) return;
   const heading = document.querySelector<HTMLElement>('.words h1')?.innerText.replace(/\s+/g, ' ').trim() ?? '';
-  const title = heading === '' ? room.name : heading;
-  const address = room.id === 'runs' ? await presentLink() : room.id === 'live' ? '' : run.address(room.id);
-  const picture = pictureOf(stage, { title, about: aboutOf(run, room), link: linkForOthers(address) });
+  const title = heading === '' ? view.name : heading;
+  const address = view.id === 'runs' ? await presentLink() : view.id === 'live' ? '' : run.address(view.id);
+  const picture = pictureOf(stage, { title, about: aboutOf(run, view), link: linkForOthers(address) });
   const name = fileNameOf(title, format);
   if (format === 'svg') {
     const text = new XMLSerializer().serializeToString(picture);
@@ -35,10 +36,10 @@ export async function savePicture(run: RunStore, room: SavedRoom, format: 'svg' 
   download(name, blob);
 }
 
-function aboutOf(run: RunStore, { id, name, hasRun }: SavedRoom): string {
+function aboutOf(run: RunStore, { id, name, hasRun }: SavedView): string {
   if (id === 'runs') return `Polder lab: ${openFiles.opened.peek()?.name ?? name}`;
   // A lesson with a picture of its own does not show the run of the page.
   if (!hasRun || (id === 'lessons' && document.querySelector('.stage .ring') === null)) return `Polder lab, ${name}`;
-  const { setup, film, atUs } = run;
-  return `Polder lab: ${titleOf(setup.value)}, ${film?.size ?? 0} replicas, seed ${setup.value.seed}, after ${(atUs.value / 1e6).toFixed(3)} s`;
+  const { setup, recording, atUs } = run;
+  return `Polder lab: ${titleOf(setup.value)}, ${recording?.size ?? 0} replicas, seed ${setup.value.seed}, after ${(atUs.value / 1e6).toFixed(3)} s`;
 }

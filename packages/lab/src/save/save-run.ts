@@ -1,22 +1,22 @@
-/** Saves the run of the page, or the file of the room Runs, as a page in one file. */
+/** Saves the run of the page, or the file of the Runs view, as a page in one file. */
 
 import { type ReportContent, reportOf } from '../report/content.ts';
-import { openFiles, presentLink, presentRun } from '../rooms/runs/open-files.ts';
-import type { Opened, ToRoom } from '../rooms/runs/opened.ts';
 import type { RunStore } from '../run/store.ts';
+import { openFiles, presentLink, presentRun } from '../views/runs/open-files.ts';
+import type { Opened, ToView } from '../views/runs/opened.ts';
 import { download, fileNameOf } from './download.ts';
 import { linkForOthers } from './link-for-others.ts';
 
 /** Of longer runs, only the end is saved. */
 const STEPS_MAX = 30_000;
 
-export async function saveRun(run: RunStore, room: string): Promise<void> {
-  const isFile = room === 'runs';
+export async function saveRun(run: RunStore, view: string): Promise<void> {
+  const isFile = view === 'runs';
   const opened = isFile ? openFiles.opened.peek() : await tellRun(run);
   if (opened === null) throw new Error('Open a file first. There is nothing to save yet.');
   const { told } = opened;
   const shown = told === null ? { opened } : { told: { ...told, steps: told.steps.slice(-STEPS_MAX) } };
-  const link = isFile ? await presentLink() : run.address(room);
+  const link = isFile ? await presentLink() : run.address(view);
   const content: ReportContent = { shown, hints: [], link: linkForOthers(link) };
   const response = await fetch('./report.html');
   if (!response.ok) throw new Error('The page has no template for runs. Build it with: npm run lab');
@@ -26,9 +26,9 @@ export async function saveRun(run: RunStore, room: string): Promise<void> {
 
 /** Plays the run again in a worker, which notes what happens. */
 function tellRun(run: RunStore): Promise<Opened> {
-  const worker = new Worker(new URL('../rooms/runs/worker.ts', import.meta.url), { type: 'module' });
+  const worker = new Worker(new URL('../views/runs/worker.ts', import.meta.url), { type: 'module' });
   return new Promise<Opened>((resolve, reject) => {
-    worker.onmessage = ({ data }: MessageEvent<ToRoom>) => {
+    worker.onmessage = ({ data }: MessageEvent<ToView>) => {
       if (data.type === 'opened') resolve(data.opened);
       if (data.type === 'failed') reject(new Error(data.sentence));
     };

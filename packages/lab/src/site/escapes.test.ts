@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { LESSONS } from '../rooms/lessons/catalog.ts';
+import { LESSONS } from '../views/lessons/catalog.ts';
 import { pagesOf } from './pages.ts';
 
 const TEMPLATES = { lab: '<!-- about -->', lesson: '<title></title><!-- about --><!-- text -->' };

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { LESSONS } from '../rooms/lessons/catalog.ts';
+import { LESSONS } from '../views/lessons/catalog.ts';
 import { pagesOf, publicAddressOf } from './pages.ts';
 
 const read = (path: string): string => readFileSync(new URL(path, import.meta.url), 'utf8');

@@ -3,9 +3,9 @@
  * page. The build calls this in Node. `npm run site` adds the pictures later, at the comments "preview" and "picture".
  */
 import type { Words } from '../ring/names.tsx';
-import { LESSONS } from '../rooms/lessons/catalog.ts';
-import { type AnyLesson, titleOf } from '../rooms/lessons/lesson.ts';
 import { nameOf } from '../run/scene.ts';
+import { LESSONS } from '../views/lessons/catalog.ts';
+import { type AnyLesson, titleOf } from '../views/lessons/lesson.ts';
 
 /** Returns where GitHub Pages publishes a repository, given as OWNER/NAME, or null if there is none. */
 export function publicAddressOf(repository = ''): string | null {

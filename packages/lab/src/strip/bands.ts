@@ -1,5 +1,5 @@
 /** Who led when: the whole run as coloured bands. */
-import { type Film, latest } from '../run/film.ts';
+import { latest, type Recording } from '../run/recording.ts';
 import { isHeard } from '../run/scene.ts';
 
 export interface Band {
@@ -11,19 +11,19 @@ export interface Band {
 }
 
 /** Returns bands in the order in which they begin. Two leaders at once have a band each. */
-export function bandsOf(film: Film): Band[] {
-  const times = new Set([0, ...film.cuts.map(({ atUs }) => atUs)]);
-  for (const states of film.members) {
+export function bandsOf(recording: Recording): Band[] {
+  const times = new Set([0, ...recording.cuts.map(({ atUs }) => atUs)]);
+  for (const states of recording.members) {
     for (const [i, { atUs, up, role, paused }] of states.entries()) {
       const before = states[i - 1];
       if (before?.up !== up || before.role !== role || before.paused !== paused) times.add(atUs);
     }
   }
-  const ordered = [...times].filter((atUs) => atUs < film.endUs).sort((a, b) => a - b);
+  const ordered = [...times].filter((atUs) => atUs < recording.endUs).sort((a, b) => a - b);
   const open = new Map<string, { type: Band['type']; member: number; fromUs: number }>();
   const bands: Band[] = [];
   for (const atUs of ordered) {
-    const present = new Map(rulers(film, atUs).map((ruler) => [`${ruler.type}${ruler.member}`, ruler]));
+    const present = new Map(rulers(recording, atUs).map((ruler) => [`${ruler.type}${ruler.member}`, ruler]));
     for (const [key, band] of open) {
       if (present.has(key)) continue;
       bands.push({ ...band, toUs: atUs });
@@ -31,13 +31,13 @@ export function bandsOf(film: Film): Band[] {
     }
     for (const [key, ruler] of present) if (!open.has(key)) open.set(key, { ...ruler, fromUs: atUs });
   }
-  for (const band of open.values()) bands.push({ ...band, toUs: film.endUs });
+  for (const band of open.values()) bands.push({ ...band, toUs: recording.endUs });
   return bands.sort((a, b) => a.fromUs - b.fromUs || a.member - b.member);
 }
 
-function rulers(film: Film, atUs: number): Pick<Band, 'type' | 'member'>[] {
-  const states = film.members.map((each) => latest(each, atUs));
-  const cuts = latest(film.cuts, atUs)?.links ?? [];
+function rulers(recording: Recording, atUs: number): Pick<Band, 'type' | 'member'>[] {
+  const states = recording.members.map((each) => latest(each, atUs));
+  const cuts = latest(recording.cuts, atUs)?.links ?? [];
   const leaders = states.flatMap((state, member) => (state?.up === true && state.role === 'leader' ? [member] : []));
   if (leaders.length > 0) {
     return leaders.map((member) => ({ type: isHeard(states, cuts, member) ? 'leads' : 'alone', member }));

@@ -18,24 +18,24 @@ async function split() {
   await settle();
   run.seek(900_000);
   await settle();
-  const { film, first } = run;
-  if (film === null || first === null) expect.fail('there is no fork');
-  return { run, film, first };
+  const { recording, first } = run;
+  if (recording === null || first === null) expect.fail('there is no fork');
+  return { run, recording, first };
 }
 
 describe('the strip', () => {
   test('shows two leaders at once, and which of them nobody hears', async () => {
-    const { film } = await split();
-    const late = bandsOf(film).filter(({ toUs }) => toUs > 650_000);
+    const { recording } = await split();
+    const late = bandsOf(recording).filter(({ toUs }) => toUs > 650_000);
     expect(late.map(({ type }) => type)).toEqual(expect.arrayContaining(['leads', 'alone']));
     const ends = new Map(late.map((band) => [band.type, band.toUs]));
-    expect(ends.get('alone')).toBeLessThan(film.endUs);
+    expect(ends.get('alone')).toBeLessThan(recording.endUs);
   });
 
   test('shows the first run above the fork, from which the present one comes', async () => {
-    const { run, film, first } = await split();
+    const { run, recording, first } = await split();
     const { forkUs, partedUs } = { forkUs: run.forkUs.value, partedUs: run.partedUs.value };
-    const shapes = stripShapes({ film, first, forkUs, partedUs, fromUs: 0, toUs: 1_300_000, width: 1_300 });
+    const shapes = stripShapes({ recording, first, forkUs, partedUs, fromUs: 0, toUs: 1_300_000, width: 1_300 });
     expect(shapes.fork).toEqual({ x: 650, partedX: 650 });
     expect(shapes.bands.every(({ x }) => x >= 650)).toBe(true);
     expect(shapes.past[0]?.x).toBe(0);
@@ -51,16 +51,16 @@ describe('the strip', () => {
 
 describe('a step', () => {
   test('goes to what one can see next, and back again', async () => {
-    const { film } = await split();
+    const { recording } = await split();
     const times = [700_000];
-    for (let i = 0; i < 20; i++) times.push(nextStep(film, times[i] ?? 0, 1, false));
+    for (let i = 0; i < 20; i++) times.push(nextStep(recording, times[i] ?? 0, 1, false));
     expect(times).toEqual([...new Set(times)].sort((a, b) => a - b));
-    for (let i = 20; i > 1; i--) expect(nextStep(film, times[i] ?? 0, -1, false)).toBe(times[i - 1]);
+    for (let i = 20; i > 1; i--) expect(nextStep(recording, times[i] ?? 0, -1, false)).toBe(times[i - 1]);
   });
 
   test('goes to elections, faults and saved writes if only these matter', async () => {
-    const { film } = await split();
-    const next = nextStep(film, 640_000, 1, true);
-    expect(film.moments.find(({ atUs }) => atUs === next)).toMatchObject({ type: 'fault', text: 'partition' });
+    const { recording } = await split();
+    const next = nextStep(recording, 640_000, 1, true);
+    expect(recording.moments.find(({ atUs }) => atUs === next)).toMatchObject({ type: 'fault', text: 'partition' });
   });
 });

@@ -1,12 +1,12 @@
-/** From a film to the shapes of the strip under the picture. */
-import type { Film, Moment } from '../run/film.ts';
+/** From a recording to the shapes of the strip under the picture. */
+import type { Moment, Recording } from '../run/recording.ts';
 import { nameOf } from '../run/scene.ts';
 import { type Band, bandsOf } from './bands.ts';
 
 export interface StripInput {
-  readonly film: Film;
+  readonly recording: Recording;
   /** The run from which the present one was forked, or null. */
-  readonly first: Film | null;
+  readonly first: Recording | null;
   readonly forkUs: number | null;
   readonly partedUs: number | null;
   /** The time from the left to the right end. */
@@ -47,18 +47,18 @@ const SAVED_MAX = 40;
 const GAP = 1.5;
 
 export function stripShapes(input: StripInput): StripShapes {
-  const { film, first, forkUs, partedUs, fromUs, toUs, width } = input;
+  const { recording, first, forkUs, partedUs, fromUs, toUs, width } = input;
   const x = (atUs: number): number => Math.max(0, Math.min(width, ((atUs - fromUs) / (toUs - fromUs)) * width));
   const isVisible = (aUs: number, bUs: number): boolean => bUs > fromUs && aUs < toUs;
   // Until the fork both runs are one, and the first one shows it.
   const ownUs = forkUs ?? 0;
-  const bands = bandsOf(film)
+  const bands = bandsOf(recording)
     .map((band) => ({ ...band, fromUs: Math.max(ownUs, band.fromUs) }))
     .filter((band) => band.toUs > band.fromUs && isVisible(band.fromUs, band.toUs));
   const rows = rowsOf(bands);
   // Of some protocols, the page does not know what a leader would mean.
-  const isPlain = film.members.some(([state]) => state?.state !== undefined);
-  const pools = poolsOf(film).filter((pool) => pool.toUs > ownUs && isVisible(pool.fromUs, pool.toUs));
+  const isPlain = recording.members.some(([state]) => state?.state !== undefined);
+  const pools = poolsOf(recording).filter((pool) => pool.toUs > ownUs && isVisible(pool.fromUs, pool.toUs));
   return {
     ticks: ticksOf(input),
     bands: bands
@@ -71,7 +71,7 @@ export function stripShapes(input: StripInput): StripShapes {
             .filter((band) => isVisible(band.fromUs, band.toUs))
             .map((band) => bandShape(band, x, 0)),
     pools: pools.map((pool) => ({ x: x(pool.fromUs), width: x(pool.toUs) - x(pool.fromUs) })),
-    marks: markedMoments(film.moments)
+    marks: markedMoments(recording.moments)
       .filter(({ type, atUs }) => type !== 'asks' && type !== 'elected' && atUs >= ownUs && isVisible(atUs, atUs + 1))
       .map(({ type, atUs, text, member }) => ({
         x: x(atUs),
@@ -114,7 +114,7 @@ function textOf({ type, member }: Band): string {
   return type === 'none' ? 'no leader' : '';
 }
 
-function poolsOf({ cuts, endUs }: Film): { readonly fromUs: number; readonly toUs: number }[] {
+function poolsOf({ cuts, endUs }: Recording): { readonly fromUs: number; readonly toUs: number }[] {
   const pools: { fromUs: number; toUs: number }[] = [];
   let fromUs: number | null = null;
   for (const { atUs, links } of cuts) {

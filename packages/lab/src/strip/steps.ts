@@ -1,24 +1,24 @@
 /** Finds the next moment at which something can be seen. */
-import { countUntil, type Film } from '../run/film.ts';
+import { countUntil, type Recording } from '../run/recording.ts';
 
 /** Returns the time of the next or previous event that one can see, or of one worth stopping at. */
-export function nextStep(film: Film, atUs: number, direction: 1 | -1, isImportant: boolean): number {
-  const candidates = isImportant ? importantTimes(film) : visibleTimes(film, atUs, direction);
+export function nextStep(recording: Recording, atUs: number, direction: 1 | -1, isImportant: boolean): number {
+  const candidates = isImportant ? importantTimes(recording) : visibleTimes(recording, atUs, direction);
   const times = [...new Set(candidates)].sort((a, b) => a - b);
   const passed = countUntil(times, atUs, (each) => each);
-  if (direction === 1) return times[passed] ?? film.endUs;
+  if (direction === 1) return times[passed] ?? recording.endUs;
   const before = times[passed - 1] === atUs ? passed - 2 : passed - 1;
   return times[before] ?? 0;
 }
 
-function importantTimes({ moments, ending, endUs }: Film): number[] {
+function importantTimes({ moments, ending, endUs }: Recording): number[] {
   const times = moments.filter(({ type }) => type !== 'asks').map(({ atUs }) => atUs);
   return ending === null ? times : [...times, endUs];
 }
 
 /** Messages that leave or arrive, and members that change, near this time. */
-function visibleTimes(film: Film, atUs: number, direction: 1 | -1): number[] {
-  const { events, flights, members } = film;
+function visibleTimes(recording: Recording, atUs: number, direction: 1 | -1): number[] {
+  const { events, flights, members } = recording;
   const now = countUntil(flights, atUs, ({ sentUs }) => sentUs);
   const near = flights.slice(Math.max(0, now - 200), now + 50);
   const sent = near.map(({ sentUs }) => sentUs);
@@ -27,7 +27,7 @@ function visibleTimes(film: Film, atUs: number, direction: 1 | -1): number[] {
     const index = countUntil(states, atUs, (state) => state.atUs);
     return states.slice(Math.max(0, index - 2), index + 1).map((state) => state.atUs);
   });
-  const times = [...sent, ...arrived, ...changed].filter((each) => each <= film.endUs);
+  const times = [...sent, ...arrived, ...changed].filter((each) => each <= recording.endUs);
   const isThere = times.some((each) => (direction === 1 ? each > atUs : each < atUs));
   return isThere ? times : events;
 }

@@ -3,7 +3,7 @@ import { useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useMemo, useRef } from 'preact/hooks';
 import { useSize } from '../page/size.ts';
-import type { Film } from '../run/film.ts';
+import type { Recording } from '../run/recording.ts';
 import type { RunStore } from '../run/store.ts';
 import { type BandShape, type StripShapes, stripShapes, windowEnd } from './shapes.ts';
 import { following, type Span, zoomed } from './zoom.ts';
@@ -67,32 +67,35 @@ interface Zoom {
 /** Returns what part of the run is visible: all of it, as far as people have come, until they zoom. */
 function useSpan(run: RunStore): Zoom {
   const chosen = useSignal<Span | null>(null);
-  const reached = useRef<{ film: Film | null; atUs: number }>({ film: null, atUs: 0 });
-  const { film } = run;
+  const reached = useRef<{ recording: Recording | null; atUs: number }>({ recording: null, atUs: 0 });
+  const { recording } = run;
   const atUs = run.atUs.value;
-  if (reached.current.film !== film) reached.current = { film, atUs: 0 };
+  if (reached.current.recording !== recording) reached.current = { recording, atUs: 0 };
   reached.current.atUs = Math.max(reached.current.atUs, atUs);
-  const wholeUs = film === null ? 1 : (wholeOf(film) ?? windowEnd(reached.current.atUs, film.typicalUs));
+  const wholeUs = recording === null ? 1 : (wholeOf(recording) ?? windowEnd(reached.current.atUs, recording.typicalUs));
   const span = chosen.value === null ? { fromUs: 0, toUs: wholeUs } : following(chosen.value, atUs);
   const zoomBy = (factor: number, centreUs: number): void => {
-    chosen.value = zoomed(span, centreUs, factor, wholeUs, film?.typicalUs ?? 1);
+    chosen.value = zoomed(span, centreUs, factor, wholeUs, recording?.typicalUs ?? 1);
   };
   return { span, zoomBy };
 }
 
-/** Films grow in place, so their ends tell whether there is something new to draw. */
+/** Recordings grow in place, so their ends tell whether there is something new to draw. */
 function useShapes(run: RunStore, { fromUs, toUs }: Span, width: number): StripShapes | null {
-  const { film, first } = run;
+  const { recording, first } = run;
   const forkUs = run.forkUs.value;
   const partedUs = run.partedUs.value;
   return useMemo(
-    () => (film === null || width === 0 ? null : stripShapes({ film, first, forkUs, partedUs, fromUs, toUs, width })),
-    [film, film?.endUs, film?.events.length, first?.endUs, fromUs, toUs, width, forkUs, partedUs],
+    () =>
+      recording === null || width === 0
+        ? null
+        : stripShapes({ recording, first, forkUs, partedUs, fromUs, toUs, width }),
+    [recording, recording?.endUs, recording?.events.length, first?.endUs, fromUs, toUs, width, forkUs, partedUs],
   );
 }
 
 /** Returns the length of a run that has ended, or null while it can grow. */
-function wholeOf({ ending, endUs }: Film): number | null {
+function wholeOf({ ending, endUs }: Recording): number | null {
   return ending === null ? null : endUs;
 }
 

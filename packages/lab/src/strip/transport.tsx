@@ -9,14 +9,14 @@ const QUICK_US = 2_000;
 
 export function Transport({ run }: { readonly run: RunStore }): JSX.Element {
   const isPlaying = run.isPlaying.value;
-  const isQuick = (run.film?.typicalUs ?? 0) < QUICK_US;
+  const isQuick = (run.recording?.typicalUs ?? 0) < QUICK_US;
   const clock = isQuick
     ? `${(run.atUs.value / 1e3).toFixed(isPlaying ? 1 : 3)} ms`
     : `${(run.atUs.value / 1e6).toFixed(isPlaying ? 2 : 3)} s`;
   const step = (direction: 1 | -1, isImportant: boolean): void => {
-    const { film } = run;
+    const { recording } = run;
     run.pause();
-    if (film !== null) run.seek(nextStep(film, run.atUs.value, direction, isImportant));
+    if (recording !== null) run.seek(nextStep(recording, run.atUs.value, direction, isImportant));
   };
   return (
     <div class="transport">

@@ -1,7 +1,7 @@
 /** Finds the first thing that people can see happen in one of two worlds, and not in the other. */
 import type { Words } from '../ring/names.tsx';
 import { type Asked, askedIn, valueText } from '../run/asked.ts';
-import { type Film, latest, type MemberState } from '../run/film.ts';
+import { latest, type MemberState, type Recording } from '../run/recording.ts';
 
 /** Two runs with the same clients and the same faults. The replicas of one keep a rule, and those of the other do not. */
 export interface Worlds<Each> {
@@ -40,15 +40,15 @@ interface Happening {
 /**
  * Returns the first difference until `untilUs`, or null. What happens in both worlds within the time of one
  * message is no difference: a rule shifts many events by a few milliseconds, and nobody can see that. So both
- * films must be known a little beyond `untilUs`.
+ * recordings must be known a little beyond `untilUs`.
  */
-export function firstDifference(films: Worlds<Film>, untilUs: number): Difference | null {
-  const size = Math.min(films.withRule.size, films.withoutRule.size);
-  const endUs = films.withoutRule.ending === null ? Number.POSITIVE_INFINITY : films.withoutRule.endUs;
-  const [kept = [], broken = []] = [films.withRule, films.withoutRule].map((film) =>
-    happeningsOf(film).filter(({ atUs, member }) => atUs <= endUs && member <= size),
+export function firstDifference(recordings: Worlds<Recording>, untilUs: number): Difference | null {
+  const size = Math.min(recordings.withRule.size, recordings.withoutRule.size);
+  const endUs = recordings.withoutRule.ending === null ? Number.POSITIVE_INFINITY : recordings.withoutRule.endUs;
+  const [kept = [], broken = []] = [recordings.withRule, recordings.withoutRule].map((recording) =>
+    happeningsOf(recording).filter(({ atUs, member }) => atUs <= endUs && member <= size),
   );
-  const toleranceUs = flightUs(films.withRule);
+  const toleranceUs = flightUs(recordings.withRule);
   const near = (one: Happening, others: readonly Happening[]): Happening[] =>
     others.filter(({ subject, atUs }) => subject === one.subject && Math.abs(atUs - one.atUs) <= toleranceUs);
   const firstOf = (own: readonly Happening[], others: readonly Happening[]): Happening | undefined =>
@@ -66,19 +66,19 @@ export function firstDifference(films: Worlds<Film>, untilUs: number): Differenc
   return { atUs: Math.min(seenUs, untilUs), words, member: first.member, request: first.request ?? null };
 }
 
-/** Returns how long the first messages of a run take. Unlike `typicalUs`, this does not change while a film grows. */
-function flightUs({ flights }: Film): number {
+/** Returns how long the first messages of a run take. Unlike `typicalUs`, this does not change while a recording grows. */
+function flightUs({ flights }: Recording): number {
   return Math.max(0, ...flights.slice(0, 8).map(({ sentUs, arrivesUs: [atUs = sentUs] }) => atUs - sentUs));
 }
 
 /** Returns them in the order of time. Of those at the same moment, what matters most to people comes first. */
-function happeningsOf(film: Film): Happening[] {
+function happeningsOf(recording: Recording): Happening[] {
   const all = [
-    ...askedIn(film, []).flatMap((asked, request) => answerOf(asked, request, flightUs(film))),
-    ...decisionsOf(film),
-    ...film.members.flatMap(resignationsOf),
-    ...repliesOf(film),
-    ...film.members.flatMap(copiesOf),
+    ...askedIn(recording, []).flatMap((asked, request) => answerOf(asked, request, flightUs(recording))),
+    ...decisionsOf(recording),
+    ...recording.members.flatMap(resignationsOf),
+    ...repliesOf(recording),
+    ...recording.members.flatMap(copiesOf),
   ];
   return all.sort((a, b) => a.atUs - b.atUs);
 }
@@ -97,7 +97,7 @@ function answerOf({ f, key, value, end }: Asked, request: number, messageUs: num
 }
 
 /** Who wins an election, and who calls a write saved. */
-function decisionsOf({ moments, members, size }: Film): Happening[] {
+function decisionsOf({ moments, members, size }: Recording): Happening[] {
   return moments.flatMap(({ atUs, type, member, text }): Happening[] => {
     const common = { atUs, member, who: [member], subject: `${type} ${type === 'saved' ? text : member}` };
     if (type === 'saved') return [{ ...common, does: [`calls ${spaced(text)} saved`], otherwise: 'does not' }];
@@ -118,7 +118,7 @@ function resignationsOf(states: readonly MemberState[], member: number): Happeni
 }
 
 /** Who says yes or no to a replica that wants to lead. The picture shows that while the message is on its way. */
-function repliesOf({ flights, members }: Film): Happening[] {
+function repliesOf({ flights, members }: Recording): Happening[] {
   return flights.flatMap(({ from, to, word, tone, sentUs, arrivesUs, lost }) => {
     if (word !== tone || (tone !== 'yes' && tone !== 'no')) return [];
     const seenUs = Math.round((sentUs + (lost?.atUs ?? arrivesUs[0] ?? sentUs)) / 2);

@@ -1,7 +1,7 @@
 /** Runs the second world in an engine of its own. It has no time of its own: views show it at the time of the page's run. */
 import { effect } from '@preact/signals';
-import type { Film } from '../run/film.ts';
 import type { Plan } from '../run/messages.ts';
+import type { Recording } from '../run/recording.ts';
 import { storeWithWorker } from '../run/start.ts';
 import type { RunStore } from '../run/store.ts';
 
@@ -9,14 +9,14 @@ let other: RunStore | null = null;
 let opened = '';
 
 /**
- * Returns the film of this plan, or null until it is known up to `untilUs`. A view that calls this is drawn again then.
+ * Returns the recording of this plan, or null until it is known up to `untilUs`. A view that calls this is drawn again then.
  * There is one other world at a time, so all views must ask for the same one. Its failures become notices of `run`.
  */
-export function otherWorld(run: RunStore, plan: Plan, untilUs: number): Film | null {
+export function otherWorld(run: RunStore, plan: Plan, untilUs: number): Recording | null {
   other ??= start(run);
   const store = other;
   const wanted = JSON.stringify([plan, untilUs]);
-  const { film } = store;
+  const { recording } = store;
   if (wanted !== opened) {
     opened = wanted;
     // Signals must not change while a view is drawn.
@@ -24,11 +24,11 @@ export function otherWorld(run: RunStore, plan: Plan, untilUs: number): Film | n
     return null;
   }
   const isWanted = JSON.stringify(store.plan) === JSON.stringify(plan);
-  return isWanted && store.scene.value !== null && film !== null && isKnown(film, untilUs) ? film : null;
+  return isWanted && store.scene.value !== null && recording !== null && isKnown(recording, untilUs) ? recording : null;
 }
 
-/** Whether a film has everything until this time. */
-export function isKnown({ endUs, ending }: Film, untilUs: number): boolean {
+/** Whether a recording has everything until this time. */
+export function isKnown({ endUs, ending }: Recording, untilUs: number): boolean {
   return endUs >= untilUs || ending !== null;
 }
 

@@ -12,7 +12,7 @@ export interface TwoWorldsProps {
   readonly difference: Difference | null;
   /** What the replicas of each world do, in a few words. */
   readonly notes?: Worlds<string>;
-  /** What the room has to say instead of the difference, such as how the runs end. */
+  /** What the view has to say instead of the difference, such as how the runs end. */
   readonly outcome?: Words | null;
 }
 

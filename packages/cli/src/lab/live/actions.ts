@@ -1,8 +1,9 @@
 /** Stops and starts members, and cuts links between them. Only clusters that were started with --breakable allow it. */
+
+import type { LiveAction } from '@polder/lab/live-api.d.ts';
 import { askControl } from '../../cluster/control.ts';
 import type { Located } from '../../cluster/locate.ts';
 import { fetchStatus, type LinkFault } from '../../cluster/member-http.ts';
-import type { LiveAction } from './state.ts';
 import { LiveError, type Visitor } from './visitor.ts';
 
 const TIMEOUT_MS = 10_000;

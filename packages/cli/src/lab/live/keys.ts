@@ -1,6 +1,6 @@
 /** Reads keys, values and leases in small pieces, because a store can be larger than the page's memory. */
 import { afterPrefix, type EtcdClient, type EtcdResponse } from '@polder/client/etcd';
-import type { LiveHistory, LiveKey, LiveKeys, LiveLeases, LiveValue } from './state.ts';
+import type { LiveHistory, LiveKey, LiveKeys, LiveLeases, LiveValue } from '@polder/lab/live-api.d.ts';
 
 const ROWS = 40;
 /** Each prefix needs a read of its own. */

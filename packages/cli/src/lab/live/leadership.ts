@@ -1,5 +1,5 @@
 /** Remembers who led during the last hour. */
-import type { Reign } from './state.ts';
+import type { LeaderPeriod } from '@polder/lab/live-api.d.ts';
 
 export const HOUR_MS = 3_600_000;
 /** Observations further apart than this leave open what happened between them. */
@@ -7,9 +7,9 @@ const APART_MS = 5_000;
 const MAX_REIGNS = 500;
 
 export class Leadership {
-  #reigns: Reign[] = [];
+  #reigns: LeaderPeriod[] = [];
 
-  get reigns(): readonly Reign[] {
+  get reigns(): readonly LeaderPeriod[] {
     return this.#reigns;
   }
 

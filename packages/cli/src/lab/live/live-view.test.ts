@@ -1,12 +1,12 @@
 /** The live view with real members in this process. */
 import { request as httpRequest } from 'node:http';
 import { EtcdClient } from '@polder/client/etcd';
+import type { LiveHistory, LiveKeys, LiveLeases, LiveState } from '@polder/lab/live-api.d.ts';
 import { type Member, startMember } from '@polder/server';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import type { Located } from '../../cluster/locate.ts';
 import { type PageServer, servePage } from '../page-server.ts';
 import { LiveView, PAGE_HEADER } from './live-view.ts';
-import type { LiveHistory, LiveKeys, LiveLeases, LiveState } from './state.ts';
 import { ClusterWatch } from './watch.ts';
 
 const OWN: Record<string, string> = {};

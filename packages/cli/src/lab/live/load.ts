@@ -1,6 +1,7 @@
 /** How fast the members answer, from their counters at `/metrics`. */
+
+import type { LatencySample, LiveLoad } from '@polder/lab/live-api.d.ts';
 import { HOUR_MS } from './leadership.ts';
-import type { LiveLoad, Slowness } from './state.ts';
 
 /** Requests that take longer are counted as slow. It is the bound of a bucket. */
 export const SLOW_MS = 256;
@@ -70,7 +71,7 @@ export function quantileMs(histogram: Histogram, share: number): number | null {
 /** Compares the members' counters with those before, and keeps an hour of what was slow. */
 export class Load {
   #before: ReadonlyMap<string, Counters> = new Map();
-  #slowness: Slowness[] = [];
+  #slowness: LatencySample[] = [];
   #roundTrips: ReadonlyMap<string, number> = new Map();
   #load: LiveLoad | null = null;
 
@@ -78,7 +79,7 @@ export class Load {
     return this.#load;
   }
 
-  get slowness(): readonly Slowness[] {
+  get slowness(): readonly LatencySample[] {
     return this.#slowness;
   }
 

@@ -1,7 +1,8 @@
 /** From the members' answers to what the page shows. */
+
+import type { LiveMember, LiveRole, LiveState } from '@polder/lab/live-api.d.ts';
 import type { Located } from '../../cluster/locate.ts';
 import { isMember, type MemberStatus } from '../../cluster/member-http.ts';
-import type { LiveMember, LiveRole, LiveState } from './state.ts';
 
 export interface Observed {
   readonly members: readonly LiveMember[];

@@ -1,9 +1,10 @@
 /** What the server remembers and counts, without members. */
+
+import type { LiveMember, LiveState } from '@polder/lab/live-api.d.ts';
 import { expect, test } from 'vitest';
 import { HOUR_MS, Leadership } from './leadership.ts';
 import { Load, parseCounters, quantileMs, since } from './load.ts';
 import { followed } from './observe.ts';
-import type { LiveMember, LiveState } from './state.ts';
 import { ClusterWatch } from './watch.ts';
 
 test('remembers an hour of who led, and for how long nobody did', () => {

@@ -1,12 +1,12 @@
 /** Asks the members how they are, as long as somebody wants to know. */
 import { PolderMember } from '@polder/client/polder';
+import type { LiveState } from '@polder/lab/live-api.d.ts';
 import { credentialsFor } from '../../cluster/credentials.ts';
 import type { Located } from '../../cluster/locate.ts';
 import { fetchStatus, type MemberStatus } from '../../cluster/member-http.ts';
 import { Leadership } from './leadership.ts';
 import { type Counters, Load, parseCounters } from './load.ts';
 import { followed, observe } from './observe.ts';
-import type { LiveState } from './state.ts';
 import { isWelcome } from './visitor.ts';
 
 const EVERY_MS = 1_000;

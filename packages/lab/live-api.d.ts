@@ -1,0 +1,126 @@
+/** The JSON that the Live view exchanges with the server of `polder lab`, which imports these types. */
+
+export interface LiveState {
+  /** When the members were polled, as `Date.now()`. */
+  readonly atMs: number;
+  readonly members: readonly LiveMember[];
+  /** Links that are cut, as 1-based indexes into `members`. */
+  readonly cuts: readonly (readonly [from: number, to: number])[];
+  /** The quorum size. */
+  readonly majority: number;
+  readonly may: { readonly cut: boolean; readonly stop: boolean };
+  /** null until the load was measured twice. */
+  readonly load: LiveLoad | null;
+  readonly past: LivePast;
+}
+
+/** An unreachable member keeps its last known term and log indexes. */
+export interface LiveMember {
+  readonly name: string;
+  readonly address: string;
+  /** null if the member is unreachable. */
+  readonly role: LiveRole | null;
+  /** Whether its process runs; null if no supervisor reports it. */
+  readonly isRunning: boolean | null;
+  readonly isVoter: boolean;
+  readonly term: number;
+  /** The 1-based index of its leader in `LiveState.members`, or 0. */
+  readonly leader: number;
+  readonly commit: number;
+  readonly applied: number;
+  readonly lastIndex: number;
+  readonly keys: number;
+  /** Members to which it has a connection, itself included. */
+  readonly reaches: readonly number[];
+  /** Why it rejects writes for lack of space, or null. */
+  readonly whyNoSpace: string | null;
+  /** The round-trip time from the leader; null for the leader itself, and until it is measured. */
+  readonly roundTripMs: number | null;
+}
+
+/** `joining` waits to be added to the cluster, `learner` has no vote. */
+export type LiveRole = 'follower' | 'precandidate' | 'candidate' | 'leader' | 'learner' | 'joining';
+
+export interface LiveLoad {
+  readonly writesPerSecond: number;
+  readonly readsPerSecond: number;
+  /** The 99th percentile of request latency; null without requests. */
+  readonly slowestMs: number | null;
+}
+
+/** The last hour. Data is only collected while a page is open. */
+export interface LivePast {
+  readonly reigns: readonly LeaderPeriod[];
+  readonly slowness: readonly LatencySample[];
+}
+
+/** A period with one leader, or with none. */
+export interface LeaderPeriod {
+  readonly fromMs: number;
+  readonly toMs: number;
+  /** The member's name, or '' if nobody led. */
+  readonly leader: string;
+  readonly term: number;
+}
+
+export interface LatencySample {
+  readonly atMs: number;
+  /** The maximum of `LiveLoad.slowestMs` since the previous sample. */
+  readonly slowestMs: number;
+  /** Number of requests that took longer than `SLOW_MS`. */
+  readonly slow: number;
+}
+
+/** A page of keys. Everything before the next `/` is one row. */
+export interface LiveKeys {
+  readonly rows: readonly LiveKey[];
+  /** Where the next page begins, in base64url. null: this is the last one. */
+  readonly next: string | null;
+}
+
+export interface LiveKey {
+  /** The key's bytes, or those of the prefix, in base64url. */
+  readonly id: string;
+  readonly text: string;
+  readonly isPrefix: boolean;
+  readonly version: number;
+}
+
+/** Values of one key, the newest first. */
+export interface LiveHistory {
+  readonly key: string;
+  readonly values: readonly LiveValue[];
+  /** The revision before which older values can be read. null: there are none. */
+  readonly before: number | null;
+  /** Whether older values were removed by a compaction. */
+  readonly isCompacted: boolean;
+}
+
+export interface LiveValue {
+  readonly revision: number;
+  readonly version: number;
+  /** The value as text, or its bytes in hexadecimal if it is binary. Long values are truncated. */
+  readonly text: string;
+  readonly isText: boolean;
+  readonly sizeBytes: number;
+  readonly lease: string | null;
+}
+
+export interface LiveLeases {
+  readonly leases: readonly LiveLease[];
+  /** The number of leases that are not listed. */
+  readonly more: number;
+}
+
+export interface LiveLease {
+  readonly id: string;
+  readonly remainingSeconds: number;
+  readonly grantedSeconds: number;
+  readonly keys: readonly string[];
+  readonly moreKeys: number;
+}
+
+export type LiveAction =
+  | { readonly type: 'stop' | 'start'; readonly member: string }
+  /** From now on exactly these links are cut. Members are identified by index, as in `LiveState.cuts`. */
+  | { readonly type: 'cut'; readonly links: readonly (readonly [from: number, to: number])[] };

@@ -1,0 +1,88 @@
+/**
+ * The views of the page. A new view is one folder in `views/` and one line here; README.md says how it gets its data.
+ * A view is loaded when it is first opened.
+ */
+import type { ComponentType } from 'preact';
+import type { RunStore } from '../run/store.ts';
+import { view as dare } from '../views/dare/view.tsx';
+
+export interface ViewProps {
+  readonly run: RunStore;
+}
+
+/** A view fills the same places as all others, so that the picture never moves. */
+export interface View {
+  /** The left column: what happens, and what one can do about it. */
+  readonly Words: ComponentType<ViewProps>;
+  /** The picture. */
+  readonly Stage: ComponentType<ViewProps>;
+  /** What stands under both. Default: the buttons and the strip of the simulated run. */
+  readonly Time?: ComponentType<ViewProps>;
+}
+
+export interface ViewEntry {
+  /** Its name in the address. */
+  readonly id: string;
+  readonly name: string;
+  readonly load: () => View | Promise<View>;
+  /** Whether the header lists it. Others can be opened by their address while they are being built. */
+  readonly isReady: boolean;
+  /** Whether it shows the run of the page, or one of a file. */
+  readonly hasRun: boolean;
+  /** Whether it shows a real cluster. Then the simulated run rests, and neither the header nor the link is about it. */
+  readonly isReal?: boolean;
+}
+
+export const VIEWS: readonly ViewEntry[] = [
+  { id: 'dare', name: 'Dare', load: () => dare, isReady: true, hasRun: true },
+  {
+    id: 'cluster',
+    name: 'Cluster',
+    load: async () => (await import('../views/cluster/view.tsx')).view,
+    isReady: true,
+    hasRun: true,
+  },
+  {
+    id: 'lessons',
+    name: 'Lessons',
+    load: async () => (await import('../views/lessons/view.tsx')).view,
+    isReady: true,
+    hasRun: true,
+  },
+  {
+    id: 'zoo',
+    name: 'Bug zoo',
+    load: async () => (await import('../views/zoo/view.tsx')).view,
+    isReady: true,
+    hasRun: true,
+  },
+  {
+    id: 'runs',
+    name: 'Runs',
+    load: async () => (await import('../views/runs/view.tsx')).view,
+    isReady: true,
+    hasRun: true,
+  },
+  {
+    id: 'levels',
+    name: 'Consistency',
+    load: async () => (await import('../views/levels/view.tsx')).view,
+    isReady: true,
+    hasRun: false,
+  },
+  {
+    id: 'load',
+    name: 'Load',
+    load: async () => (await import('../views/load/view.tsx')).view,
+    isReady: true,
+    hasRun: false,
+  },
+  {
+    id: 'live',
+    name: 'Live',
+    load: async () => (await import('../views/live/view.tsx')).view,
+    isReady: true,
+    hasRun: false,
+    isReal: true,
+  },
+];

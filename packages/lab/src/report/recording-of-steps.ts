@@ -1,0 +1,168 @@
+/** Turns the account of a run into a recording, so that the ring and the strip can show a run that is not simulated here. */
+import type { AccountStep, Json } from '@polder/core/simulation';
+import {
+  type Cuts,
+  type Flight,
+  type Link,
+  type MemberState,
+  type Moment,
+  NEW_MEMBER,
+  type RecordingPart,
+  type Role,
+  type Tone,
+} from '../run/recording.ts';
+import type { Told } from '../views/runs/told.ts';
+
+const ROLES: readonly string[] = ['follower', 'precandidate', 'candidate', 'leader'] satisfies Role[];
+/** How far a lost message gets. */
+const BANK = 0.4;
+
+type Fields = { readonly [name: string]: Json };
+
+export function recordingOfSteps({ steps, members, history, violation }: Told): RecordingPart {
+  const ids = Array.from({ length: members }, (_, i) => i + 1);
+  // Of protocols without roles, what the members remember is shown as text.
+  const hasRoles = steps.some(
+    ({ event }) =>
+      event.type === 'changed' && event.changes.some(({ field, after }) => field === 'role' && isRole(after)),
+  );
+  return {
+    endUs: Math.max(1, steps.at(-1)?.atUs ?? 0, violation?.atUs ?? 0),
+    events: [...new Set(steps.map(({ atUs }) => atUs))],
+    hashes: [],
+    members: ids.flatMap((member) => statesOf(steps, member, hasRoles).map((state) => [member, state] as const)),
+    patience: [],
+    flights: flightsOf(steps, hasRoles),
+    redirected: [],
+    cuts: cutsOf(steps),
+    moments: steps.flatMap(momentOf),
+    faults: steps.flatMap(({ atUs, event }) => (event.type === 'fault' ? [{ atUs, fault: event.fault }] : [])),
+    history,
+    ending: { violation },
+  };
+}
+
+function flightsOf(steps: readonly AccountStep[], hasRoles: boolean): Flight[] {
+  const took = steps.flatMap(({ atUs, event }) => (event.type === 'received' ? atUs - event.sentUs : []));
+  const usualUs = took.sort((a, b) => a - b)[took.length >> 1] ?? 1_000;
+  return steps.flatMap(({ atUs, member, event }, id) => {
+    if (event.type !== 'sent') return [];
+    const { to, message, arrivesUs } = event;
+    const lost = arrivesUs.length > 0 ? null : { atUs: atUs + Math.round(BANK * usualUs), share: BANK };
+    const [word, tone] = wordingOf(message.kind, message.content, hasRoles);
+    return {
+      id,
+      from: member,
+      to,
+      sentUs: atUs,
+      arrivesUs,
+      lost,
+      turned: null,
+      kind: message.kind,
+      word,
+      tone,
+      facts: [],
+    };
+  });
+}
+
+/** How the ring of the lab words the messages of elections. Other messages of these protocols are routine. */
+const WORDS: Readonly<Record<string, readonly [word: string, tone: Tone]>> = {
+  requestVote: ['vote?', 'ask'],
+  prepare: ['promise?', 'ask'],
+  voteReply: ['vote', 'yes'],
+  promise: ['yes', 'yes'],
+  append: ['', 'lead'],
+  accept: ['', 'lead'],
+  appended: ['', 'quiet'],
+  accepted: ['', 'quiet'],
+  register: ['', 'quiet'],
+  registered: ['', 'quiet'],
+};
+
+function wordingOf(kind: string, content: Json, hasRoles: boolean): readonly [word: string, tone: Tone] {
+  const hasEntries = typeof content === 'object' && content !== null && 'entries' in content;
+  return (hasRoles && !hasEntries ? WORDS[kind] : undefined) ?? [kind, 'entry'];
+}
+
+function cutsOf(steps: readonly AccountStep[]): Cuts[] {
+  const cuts: Cuts[] = [];
+  for (const { atUs, event } of steps) {
+    if (event.type !== 'fault') continue;
+    const { fault } = event;
+    const before: readonly Link[] = cuts.at(-1)?.links ?? [];
+    if (fault.type === 'heal') cuts.push({ atUs, links: [] });
+    if (fault.type === 'partition') cuts.push({ atUs, links: [...before, ...fault.links] });
+  }
+  return cuts;
+}
+
+function momentOf({ atUs, member, event }: AccountStep): Moment[] {
+  const moment = { atUs, member, index: 0 };
+  if (event.type === 'leads' && event.leads) return [{ ...moment, type: 'elected', text: '' }];
+  if (event.type === 'fault') return [{ ...moment, type: 'fault', text: event.fault.type }];
+  return event.type === 'violation' ? [{ ...moment, type: 'violation', text: event.sentence }] : [];
+}
+
+// ── States ────────────────────────────────────────────────────────────────────────────────────────────────────────
+
+function statesOf(steps: readonly AccountStep[], member: number, hasRoles: boolean): MemberState[] {
+  const own = steps.filter((step) => step.member === member);
+  let fields = firstFields(own);
+  let state = drawn(NEW_MEMBER, fields, hasRoles);
+  const states = [state];
+  for (const [i, { atUs, event }] of own.entries()) {
+    if (event.type === 'changed')
+      fields = event.changes.reduce((all, { field, after }) => withField(all, field, after), fields);
+    else if (event.type === 'leads') fields = { ...fields, role: event.leads ? 'leader' : 'follower' };
+    else if (event.type === 'fault') {
+      const { type } = event.fault;
+      if (type === 'crash' || type === 'wipe') state = { ...state, up: false, role: 'follower' };
+      else if (type === 'restart') {
+        fields = firstFields(own.slice(i + 1));
+        state = { ...state, up: true, paused: false };
+      } else if (type === 'pause' || type === 'resume') state = { ...state, paused: type === 'pause' };
+      else continue;
+    } else if (event.type === 'stopped') state = { ...state, up: false };
+    else continue;
+    state = { ...drawn(state, fields, hasRoles), atUs };
+    states.push(state);
+  }
+  return states;
+}
+
+const isRole = (value: Json | undefined): value is Role => typeof value === 'string' && ROLES.includes(value);
+
+function drawn(state: MemberState, fields: Fields, hasRoles: boolean): MemberState {
+  const role = isRole(fields['role']) ? fields['role'] : 'follower';
+  const term = Number(fields['term'] ?? 0) || 0;
+  if (hasRoles) return { ...state, role: state.up ? role : 'follower', term };
+  const { role: _, ...rest } = fields;
+  const lines = Object.entries(rest).map(
+    ([name, value]) => `${name}: ${typeof value === 'string' ? value : JSON.stringify(value)}`,
+  );
+  return { ...state, role: state.up && role === 'leader' ? role : 'follower', state: lines };
+}
+
+/** An account tells only changes. What changes first was there from the start. */
+function firstFields(steps: readonly AccountStep[]): Fields {
+  const seen = new Set<string>();
+  let fields: Fields = {};
+  for (const { event } of steps) {
+    if (event.type === 'fault' && event.fault.type === 'crash') break;
+    for (const { field, before } of event.type === 'changed' ? event.changes : []) {
+      if (!seen.has(field) && before !== null) fields = withField(fields, field, before);
+      seen.add(field);
+    }
+  }
+  return fields;
+}
+
+/** `field` is a path such as `transactions.5.decision`. */
+function withField(fields: Fields, field: string, value: Json): Fields {
+  const [name = '', ...rest] = field === '' ? ['state'] : field.split('.');
+  if (rest.length === 0) return { ...fields, [name]: value };
+  const inner = fields[name];
+  const isObject = typeof inner === 'object' && inner !== null && !Array.isArray(inner);
+  return { ...fields, [name]: withField(isObject ? (inner as Fields) : {}, rest.join('.'), value) };
+}

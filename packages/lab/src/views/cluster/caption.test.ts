@@ -1,0 +1,188 @@
+import { describe, expect, test } from 'vitest';
+import { newRun } from '../../engine/session.test-support.ts';
+import { layoutOf } from '../../ring/layout.ts';
+import { spoken as text } from '../../ring/names.tsx';
+import { cutBetween, riverOf } from '../../ring/river.ts';
+import { sideLabelShapes } from '../../ring/sides.ts';
+import { DARE_SETUP } from '../../run/dare.ts';
+import { enter } from '../../run/entering.ts';
+import { leaderOf, type Scene } from '../../run/scene.ts';
+import { FIRST_SETUP } from '../../run/setup.ts';
+import type { RunStore } from '../../run/store.ts';
+import { actionsOf } from './actions.ts';
+import { captionOf, narrationOf, withWaitingWrites } from './caption.ts';
+
+async function story(act: (run: RunStore, scene: Scene) => void, setup = FIRST_SETUP): Promise<string[]> {
+  const { run, settle } = newRun();
+  run.begin(setup);
+  await settle();
+  const told: string[] = [];
+  let hasActed = false;
+  for (let frame = 0; frame < 60 * 18; frame++) {
+    const scene = run.scene.value;
+    if (scene === null) expect.fail('nothing is shown');
+    const { main } = captionOf(scene);
+    if (told.at(-1) !== text(main)) told.push(text(main));
+    if (!hasActed && scene.members.some(({ isHeard }) => isHeard) && scene.flights.length === 0) {
+      act(run, scene);
+      hasActed = true;
+    }
+    run.tick(1 / 60);
+    await settle();
+  }
+  return told;
+}
+
+describe('the caption', () => {
+  test('tells an election, a stopped leader and the next election', async () => {
+    const told = await story((run) => run.stop(2));
+    expect(told.slice(0, 5)).toEqual([
+      'Nobody leads. B is the first to lose patience. It asks who would vote for it.',
+      'Nobody leads yet. B asks the others for their vote.',
+      'B has three votes, a majority. Now it leads.',
+      'B leads. Its messages keep the others patient.',
+      'B has stopped. The others wait to hear from a leader.',
+    ]);
+    expect(told.slice(-2)).toEqual([
+      expect.stringMatching(/^[ACDE] has three votes, a majority\. Now it leads\.$/),
+      expect.stringMatching(/^[ACDE] leads\. Its messages keep the others patient\.$/),
+    ]);
+  });
+
+  test('speaks of promises in Paxos, never of votes', async () => {
+    const told = (await story(() => {}, { ...FIRST_SETUP, protocol: 'paxos' })).join(' ');
+    expect(told).toMatch(/has three promises, a majority/);
+    expect(told).not.toMatch(/vote/);
+  });
+
+  test('says that seven replicas of PBFT decide with five', async () => {
+    const { run, settle } = newRun();
+    const changes = [5, 6, 7].map((member) => ({ atUs: 50_000, change: { type: 'stop', member } as const }));
+    run.open({ setup: { ...FIRST_SETUP, protocol: 'pbft', members: 7 }, changes, first: null }, 60_000, '');
+    await settle();
+    const scene = run.scene.value ?? expect.fail('nothing is shown');
+    expect(text(captionOf(scene).more)).toBe(
+      'Four of seven are too few. Some may lie, so it takes five to save anything.',
+    );
+    expect(scene.members.filter(({ isHeard }) => isHeard)).toEqual([]);
+  });
+
+  test('tells how a write is saved', async () => {
+    const told = await story((run) => run.change({ type: 'write', member: 2, value: 1 }));
+    expect(told.slice(-2)).toEqual(['B copies x = 1 to the others.', 'x = 1 is saved. B leads.']);
+  });
+
+  test('tells that a cut leader only thinks it leads', async () => {
+    const told = await story((run) => run.cut(cutBetween([1, 2], 5)));
+    expect(told).toContain('The network is cut. B still thinks it leads, but only A can hear it.');
+  });
+});
+
+/** The first run, with a function that plays it until its caption matches. */
+async function watching() {
+  const { run, settle } = newRun();
+  run.begin(FIRST_SETUP);
+  await settle();
+  const scene = (): Scene => withWaitingWrites(run.scene.value ?? expect.fail('nothing is shown'), run.recording);
+  const told = (): string => text([...captionOf(scene()).main, ' ', ...captionOf(scene()).more]);
+  /** Returns how many seconds it took. */
+  const until = async (sentence: RegExp): Promise<number> => {
+    let frames = 0;
+    for (; !sentence.test(told()); frames++) {
+      if (frames > 1_200) expect.fail(`the caption never matches ${sentence}; it is "${told()}"`);
+      run.tick(1 / 20);
+      await settle();
+    }
+    return frames / 20;
+  };
+  return { run, settle, scene, told, until };
+}
+
+test('the run stands still while people read who has won the election', async () => {
+  const { run, until } = await watching();
+  run.narrate(narrationOf);
+  await until(/^B has three votes/);
+  const wonUs = run.atUs.value;
+  for (let frame = 0; frame < 30; frame++) run.tick(1 / 20);
+  expect(run.atUs.value).toBe(wonUs);
+  await until(/^B leads/);
+});
+
+test('a cut has its story: one side goes on, and the write of the other travels when the network heals', async () => {
+  const { run, settle, scene, told, until } = await watching();
+  const press = async (key: string): Promise<void> => {
+    const action = actionsOf(
+      scene(),
+      run.changes.value.filter(({ change }) => change.type === 'write').length + 1,
+    ).find(({ shortcut }) => shortcut === key);
+    run.change(action?.change ?? expect.fail(`no button has the key ${key}`));
+    await settle();
+  };
+  await until(/^B leads/);
+  await press('P');
+  await until(/^The network is cut\. [CDE] has a majority and goes on\. A and B are cut off, and no majority/);
+  const layout = layoutOf(5, { width: 904, height: 724 });
+  const sides = sideLabelShapes(scene(), layout, riverOf(layout, scene().cuts) ?? expect.fail('there is no river'));
+  expect(sides.flatMap(({ lines }) => lines)).toEqual(['2 of 5 · writes wait', '3 of 5 · goes on']);
+  await press('W');
+  await press('V');
+  await until(/ copies x = 2 /);
+  await until(/x = 1 waits there until the network heals/);
+  expect(leaderOf(scene())?.log).toMatchObject([{ text: 'x=2', isSaved: true }]);
+  await press('H');
+  expect(told()).toMatch(/^x = 1 has waited at A\. Now it can travel to [CDE]/);
+  await until(/^x = 1 is saved/);
+});
+
+test('quick writes stay in one run and in order, although the engine answers late', async () => {
+  const { run, settle, scene, until } = await watching();
+  await until(/^B leads/);
+  for (let value = 1; value <= 6; value++) {
+    run.change({ type: 'write', member: 2, value });
+    run.tick(0.05);
+    // The page has heard that the run is another one from here, and not yet how it goes on.
+    run.recording?.cut(run.changes.value.at(-1)?.atUs ?? 0);
+    run.tick(0.05);
+    if (value % 2 === 0) await settle();
+  }
+  await until(/^x = 6 is saved/);
+  expect(run.first).toBeNull();
+  expect(leaderOf(scene())?.log.map((entry) => entry.text)).toEqual(['x=1', 'x=2', 'x=3', 'x=4', 'x=5', 'x=6']);
+});
+
+describe('who enters the cluster', () => {
+  test('from a lesson does not see the rest of the lesson happen', async () => {
+    const { run, settle } = newRun();
+    const changes = [200_000, 500_000].map((atUs, i) => ({ atUs, change: { type: 'stop', member: i + 2 } as const }));
+    run.open({ setup: FIRST_SETUP, changes, first: null }, 300_000, '');
+    await settle();
+    enter(run, 'cluster', FIRST_SETUP);
+    await settle();
+    expect(run.atUs.value).toBe(300_000);
+    run.seek(600_000);
+    expect(run.scene.value?.members.map(({ up }) => up)).toEqual([true, false, true, true, true]);
+  });
+
+  test('from the dare leaves Ann and Ben behind', async () => {
+    const { run, settle } = newRun();
+    enter(run, 'dare', FIRST_SETUP);
+    await settle();
+    expect(run.setup.value).toEqual(DARE_SETUP);
+    enter(run, 'cluster', FIRST_SETUP);
+    expect(run.setup.value).toEqual(FIRST_SETUP);
+  });
+});
+
+describe('the buttons', () => {
+  test('name their target, and offer what makes sense now', async () => {
+    const { run, settle } = newRun();
+    run.begin(FIRST_SETUP);
+    await settle();
+    const labels = () => (run.scene.value === null ? [] : actionsOf(run.scene.value, 4).map(({ label }) => label));
+    expect(labels()).toEqual(['Stop B', 'Cut the network', 'Write x = 4']);
+    run.stop(1);
+    run.cut(cutBetween([1, 2], 5));
+    await settle();
+    expect(labels()).toEqual(['Stop B', 'Heal the network', 'Write x = 4 to B', 'Write x = 4 to C', 'Bring back A']);
+  });
+});

@@ -1,0 +1,98 @@
+/** One message: what it says, who sent it in which state, and four things that can happen to it. */
+import type { JSX } from 'preact';
+import { Act } from '../../page/act.tsx';
+import { Sentence } from '../../ring/names.tsx';
+import { type Fact, latest } from '../../run/recording.ts';
+import { nameOf, type Scene, type SceneFlight } from '../../run/scene.ts';
+import type { RunStore } from '../../run/store.ts';
+import { spaced } from './caption.ts';
+
+export interface MessagePanelProps {
+  readonly run: RunStore;
+  readonly scene: Scene;
+  readonly flight: SceneFlight;
+}
+
+export function MessagePanel({ run, scene, flight }: MessagePanelProps): JSX.Element {
+  const { from, to, facts, word, lost } = flight;
+  const says = word === '' ? 'says that it is alive' : `says “${spaced(word)}”`;
+  return (
+    <>
+      <div class="caption" aria-live="polite">
+        <h1>
+          <Sentence words={[from, ` ${says} to `, to, lost === null ? '.' : '. It never arrives.']} scene={scene} />
+        </h1>
+        <table class="facts">
+          <tbody>
+            <Facts title="Message" facts={[['name', flight.kind], ...facts]} />
+            <Facts title={`${nameOf(from)} when it sent this`} facts={senderFacts(run, flight)} />
+          </tbody>
+        </table>
+      </div>
+      <div class="acts">
+        {fatesOf(run, flight).map(({ icon, label, shortcut, arrivesUs }) => (
+          <Act
+            key={shortcut}
+            icon={icon}
+            label={label}
+            shortcut={shortcut}
+            onClick={() => decide(run, flight, arrivesUs)}
+          />
+        ))}
+        <Act icon="back" label="Back" shortcut="Escape" onClick={() => (run.pick.value = '')} />
+      </div>
+    </>
+  );
+}
+
+function Facts({ title, facts }: { readonly title: string; readonly facts: readonly Fact[] }): JSX.Element {
+  return (
+    <>
+      <tr>
+        <th colspan={2} scope="colgroup">
+          {title}
+        </th>
+      </tr>
+      {facts.map(([name, value]) => (
+        <tr key={name}>
+          <td>{name}</td>
+          <td>{value}</td>
+        </tr>
+      ))}
+    </>
+  );
+}
+
+function senderFacts({ recording }: RunStore, { from, sentUs }: SceneFlight): Fact[] {
+  const state = latest(recording?.members[from] ?? [], sentUs);
+  if (state === null) return [];
+  const log = state.log.map(({ text }) => text).filter((text) => text !== '');
+  return [
+    ['role', state.role],
+    ['term', String(state.term)],
+    ['log', log.length === 0 ? 'empty' : log.slice(-4).join(', ')],
+  ];
+}
+
+/** A delayed message needs this many times as long as usual. */
+const DELAY = 6;
+
+function fatesOf({ recording, atUs }: RunStore, { arrivesUs, isLost, copy }: SceneFlight) {
+  const dueUs = arrivesUs[copy];
+  if (dueUs === undefined || isLost) return [];
+  const usualUs = Math.round(recording?.typicalUs ?? 0);
+  return [
+    { icon: 'drop', label: 'Drop it', shortcut: 'D', arrivesUs: [] },
+    { icon: 'clock', label: 'Delay it', shortcut: 'Z', arrivesUs: [dueUs + DELAY * usualUs] },
+    { icon: 'repeat', label: 'Deliver it twice', shortcut: 'V', arrivesUs: [dueUs, dueUs + usualUs] },
+    { icon: 'deliver', label: 'Deliver it now', shortcut: 'N', arrivesUs: [Math.round(atUs.value) + 1] },
+  ] as const;
+}
+
+function decide(run: RunStore, flight: SceneFlight, arrivesUs: readonly number[]): void {
+  const { from, to, copy } = flight;
+  const dueUs = flight.arrivesUs[copy];
+  if (dueUs !== undefined) run.change({ type: 'message', from, to, dueUs, arrivesUs });
+  run.pick.value = '';
+  run.play();
+}

@@ -1,0 +1,53 @@
+/** Says what the clients of a protocol see that the page knows nothing else about. */
+import type { HistoryEvent } from '@polder/core/checkers';
+import { countUntil } from '../../run/recording.ts';
+import { printableText, valueText } from '../runs/words.ts';
+
+export interface PlainCaption {
+  readonly main: string;
+  readonly more: string;
+}
+
+export function plainCaption(history: readonly HistoryEvent[], atUs: number): PlainCaption {
+  const past = history.slice(
+    0,
+    countUntil(history, atUs, ({ time }) => time),
+  );
+  const last = past.at(-1);
+  if (last === undefined) return { main: 'No client has asked for anything yet.', more: HINT };
+  const count = (type: HistoryEvent['type']): number => past.filter((event) => event.type === type).length;
+  const open = count('invoke') - count('ok') - count('fail') - count('info');
+  const parts = [
+    `${count('ok')} answered`,
+    ...(count('fail') > 0 ? [`${count('fail')} failed`] : []),
+    ...(count('info') > 0 ? [`${count('info')} unknown`] : []),
+    ...(open > 0 ? [`${open} waiting`] : []),
+  ];
+  return { main: sentenceOf(last), more: `Requests so far: ${parts.join(', ')}.` };
+}
+
+const HINT = 'Click a replica to stop it, or draw a line through the ring to cut the network.';
+
+function sentenceOf({ type, process, f, key, value }: HistoryEvent): string {
+  const terms = termsOf(value);
+  const name = [terms.level, printableText(f), printableText(key)].filter((part) => part !== '').join(' ');
+  switch (type) {
+    case 'invoke':
+      return `Client ${process} asks: ${name}${terms.value === null ? '' : ` ${valueText(terms.value)}`}.`;
+    case 'ok':
+      return `Client ${process} has its answer to ${name}: ${valueText(terms.value)}.`;
+    case 'fail':
+      return `Client ${process} hears that ${name} has failed.`;
+    case 'info':
+      return `Client ${process} gives up. Nobody knows whether ${name} happened.`;
+    default:
+      return type satisfies never;
+  }
+}
+
+/** Requests to registers choose their level, and carry tokens that say nothing to people. */
+function termsOf(value: unknown): { readonly level: string; readonly value: unknown } {
+  if (typeof value !== 'object' || value === null || !('level' in value) || !('v' in value))
+    return { level: '', value: value ?? null };
+  return { level: String(value.level), value: value.v };
+}

@@ -1,0 +1,74 @@
+/** What happens in a protocol whose messages and states the page shows as text. */
+import './plain.css';
+import type { JSX } from 'preact';
+import { useEffect } from 'preact/hooks';
+import { Act } from '../../page/act.tsx';
+import type { ViewProps } from '../../page/views.ts';
+import type { Scene } from '../../run/scene.ts';
+import { actionsOf, protagonist } from './actions.ts';
+import { plainCaption } from './plain-caption.ts';
+import { seedHuntOf } from './seed-hunt.ts';
+
+export function PlainWords({ run, scene }: ViewProps & { readonly scene: Scene }): JSX.Element {
+  const hunt = seedHuntOf(run);
+  useEffect(() => () => hunt.search.stop(), []);
+  const { main, more } = plainCaption(run.recording?.history ?? [], scene.atUs);
+  const { id, name, up } = protagonist(scene);
+  const isHunting = hunt.search.isWaiting.value;
+  const trials = [...hunt.search.trials.value.values()];
+  const broken = trials.find(({ isFailure }) => isFailure);
+  const hunted =
+    broken === undefined ? `${trials.length} seeds have kept every promise.` : `Seed ${broken.seed} breaks a promise.`;
+  const hope =
+    broken === undefined
+      ? 'The first that breaks one will open here.'
+      : 'It opens as soon as it is as short as possible.';
+  return (
+    <>
+      <div class="caption" aria-live="polite">
+        <h1>{isHunting ? hunted : main}</h1>
+        <p class="more">{isHunting ? hope : more}</p>
+      </div>
+      <div class="acts">
+        {isHunting ? (
+          <Act icon="stop" label="Stop the hunt" shortcut="G" onClick={() => hunt.search.stop()} />
+        ) : (
+          <Act icon="repeat" label="Hunt for a broken promise" shortcut="G" onClick={() => hunt.find()} />
+        )}
+        {actionsOf(scene, 0)
+          .filter(({ change }) => change.type !== 'write')
+          .map(({ change, ...act }) => (
+            <Act key={act.shortcut} {...act} onClick={() => run.change(change)} />
+          ))}
+        {up && (
+          <Act
+            icon="drop"
+            label={`Cut the power of ${name}`}
+            shortcut="O"
+            onClick={() => run.change({ type: 'power', member: id })}
+          />
+        )}
+      </div>
+      <States scene={scene} />
+    </>
+  );
+}
+
+/** The whole states. The picture has space for a few short lines of them. */
+function States({ scene }: { readonly scene: Scene }): JSX.Element {
+  return (
+    <section class="states" aria-label="What each replica remembers" tabIndex={0}>
+      <h2>What each replica remembers</h2>
+      <table>
+        <tbody>
+          {scene.members.map(({ id, name, up, state = [] }) => (
+            <tr key={id}>
+              <th scope="row">{name}</th>
+              <td>{up ? state.join(', ') || 'nothing' : 'stopped'}</td>
+            </tr>
+          ))}
+        </tbody>
+      </table>
+    </section>
+  );
+}

@@ -1,0 +1,6 @@
+/** A cluster that one can watch and break. */
+import type { View } from '../../page/views.ts';
+import { Stage } from './stage.tsx';
+import { Words } from './words.tsx';
+
+export const view: View = { Words, Stage };

@@ -1,0 +1,109 @@
+import type { JSX } from 'preact';
+import { useEffect, useState } from 'preact/hooks';
+import { Act } from '../../page/act.tsx';
+import type { ViewProps } from '../../page/views.ts';
+import { Sentence } from '../../ring/names.tsx';
+import type { Recording } from '../../run/recording.ts';
+import { type Scene, withNames } from '../../run/scene.ts';
+import { PROTOCOLS } from '../../run/setup.ts';
+import { actionsOf } from './actions.ts';
+import { captionOf, narrationOf, withWaitingWrites } from './caption.ts';
+import { MembersTable } from './members-table.tsx';
+import { MessagePanel } from './message-panel.tsx';
+
+export function Words({ run }: ViewProps): JSX.Element | null {
+  const scene = run.scene.value;
+  const { course, protocol } = run.setup.value;
+  // Runs with faults of their own change too often to wait for each sentence.
+  const isTold = course === 'calm' && !PROTOCOLS[protocol].isPlain;
+  useEffect(() => (isTold ? run.narrate(narrationOf) : undefined), [isTold]);
+  if (scene === null || scene.members.length === 0) return <div class="caption" />;
+  const flight = scene.flights.find(({ id }) => String(id) === run.pick.value);
+  if (flight !== undefined) return <MessagePanel run={run} scene={scene} flight={flight} />;
+  const { recording } = run;
+  if (recording !== null && recording.ending !== null && scene.atUs >= recording.endUs)
+    return <Ending run={run} ending={recording.ending} />;
+  if (PROTOCOLS[protocol].isPlain) return <Plain run={run} scene={scene} />;
+  const { main, more } = captionOf(withWaitingWrites(scene, recording));
+  const written = run.changes.value.filter(({ change }) => change.type === 'write').length;
+  return (
+    <>
+      <div class="caption" aria-live="polite">
+        <h1>
+          <Sentence words={main} scene={scene} />
+        </h1>
+        <p class="more">
+          <Sentence words={more} scene={scene} />
+        </p>
+      </div>
+      <div class="acts">
+        {actionsOf(scene, written + 1).map(({ change, ...act }) => (
+          <Act key={act.shortcut} {...act} onClick={() => run.change(change)} />
+        ))}
+      </div>
+      {!run.isPlaying.value && <Explanation run={run} />}
+      <MembersTable scene={scene} />
+    </>
+  );
+}
+
+type PlainView = typeof import('./plain-words.tsx').PlainWords;
+
+/** Most people never need it, so it is loaded when it is. */
+function Plain({ run, scene }: ViewProps & { readonly scene: Scene }): JSX.Element {
+  const [Plain, setPlain] = useState<PlainView | null>(null);
+  useEffect(() => void import('./plain-words.tsx').then(({ PlainWords }) => setPlain(() => PlainWords)), []);
+  if (Plain === null) return <div class="caption" />;
+  return (
+    <>
+      <Plain run={run} scene={scene} />
+      {!run.isPlaying.value && <Explanation run={run} />}
+    </>
+  );
+}
+
+/** What the members have just done, for those who want to know exactly. */
+function Explanation({ run }: ViewProps): JSX.Element {
+  const atUs = run.atUs.value;
+  useEffect(() => {
+    // While somebody drags through time, only the last moment is explained.
+    const soon = setTimeout(() => run.explain(), 150);
+    return () => clearTimeout(soon);
+  }, [atUs]);
+  return (
+    <ol class="explanation" aria-label="What happened, the last event first">
+      {run.explained.value.toReversed().map((sentence, i) => (
+        <li key={`${i}${sentence}`}>{sentence}</li>
+      ))}
+    </ol>
+  );
+}
+
+/** The end of a run that was hunted or recorded. Calm runs never end. */
+function Ending({ run, ending }: ViewProps & { readonly ending: NonNullable<Recording['ending']> }): JSX.Element {
+  const { violation } = ending;
+  const main = violation === null ? 'This run is over. It kept every promise.' : `${violation.rule} is broken.`;
+  return (
+    <>
+      <div class="caption" aria-live="polite">
+        <h1 class={violation === null ? '' : 'broken'}>{main}</h1>
+        {violation !== null && <p class="more">{withNames(violation.sentence)}</p>}
+      </div>
+      <div class="acts">
+        <Act
+          icon="clock"
+          label="Watch it from the beginning"
+          shortcut="Home"
+          onClick={() => {
+            run.seek(0);
+            run.play();
+          }}
+        />
+        {violation !== null && (
+          <Act icon="link" label="See why" shortcut="Enter" onClick={() => (location.hash = run.address('runs'))} />
+        )}
+      </div>
+      <Explanation run={run} />
+    </>
+  );
+}

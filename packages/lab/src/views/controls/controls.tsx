@@ -1,0 +1,63 @@
+/** Switches and sliders of the views in which people set conditions. */
+import type { JSX } from 'preact';
+import './controls.css';
+
+export interface SwitchProps {
+  readonly label: string;
+  /** What it does, in a few words. */
+  readonly detail: string;
+  readonly shortcut: string;
+  readonly isOn: boolean;
+  readonly onChange: (isOn: boolean) => void;
+}
+
+export function Switch({ label, detail, shortcut, isOn, onChange }: SwitchProps): JSX.Element {
+  return (
+    <button
+      type="button"
+      role="switch"
+      class="toggle"
+      aria-checked={isOn}
+      aria-keyshortcuts={shortcut}
+      onClick={() => onChange(!isOn)}
+    >
+      <i class="track" />
+      <span>
+        {label}
+        <small>{detail}</small>
+      </span>
+      <kbd aria-hidden="true">{shortcut}</kbd>
+    </button>
+  );
+}
+
+export interface SliderProps {
+  readonly label: string;
+  readonly value: number;
+  readonly min: number;
+  readonly max: number;
+  readonly step?: number;
+  /** The value for people, with its unit. */
+  readonly text: string;
+  readonly onChange: (value: number) => void;
+}
+
+export function Slider({ label, value, min, max, step = 1, text, onChange }: SliderProps): JSX.Element {
+  return (
+    <label class="slider">
+      <span>{label}</span>
+      <span class="value" aria-hidden="true">
+        {text}
+      </span>
+      <input
+        type="range"
+        min={min}
+        max={max}
+        step={step}
+        value={value}
+        aria-valuetext={text}
+        onInput={({ currentTarget }) => onChange(currentTarget.valueAsNumber)}
+      />
+    </label>
+  );
+}

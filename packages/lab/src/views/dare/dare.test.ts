@@ -1,0 +1,298 @@
+import { draw, scaled } from '@polder/core';
+import { describe, expect, test } from 'vitest';
+import { newRun } from '../../engine/session.test-support.ts';
+import { spoken } from '../../ring/names.tsx';
+import { cutBetween } from '../../ring/river.ts';
+import { parseAddress } from '../../run/address.ts';
+import { DARE_BUG, DARE_SETUP } from '../../run/dare.ts';
+import { leaderOf } from '../../run/scene.ts';
+import type { RunStore } from '../../run/store.ts';
+import { movesOf, stop } from './moves.ts';
+import { scoreAt, stoppedLeaders } from './score.ts';
+import { dareScene, resultOf, toldAt } from './story.ts';
+
+/** How many seeds the searches try. */
+const SEEDS = 8;
+/** Random walks have 1 to this many moves. */
+const LONGEST_WALK = 8;
+const seeds = Array.from({ length: SEEDS }, (_, i) => i + 1);
+
+function viewOf(run: RunStore) {
+  const recording = run.recording ?? expect.fail('there is no recording');
+  const scene = run.scene.value ?? expect.fail('nothing is shown');
+  expect(run.notice.value).toBe('');
+  const score = scoreAt(recording, scene.atUs);
+  const hasBug = run.setup.value.bug !== undefined;
+  return {
+    recording,
+    scene: dareScene(scene, score),
+    score,
+    told: spoken(toldAt(recording, scene, score, hasBug).words),
+    result: (who: 'You' | 'Somebody') => resultOf(who, stoppedLeaders(recording, scene.atUs), score, hasBug),
+  };
+}
+
+async function visit(seed: number, hasBug = false) {
+  const { run, settle } = newRun();
+  run.begin({ ...DARE_SETUP, seed, ...(hasBug ? { bug: DARE_BUG } : {}) });
+  await settle();
+  const view = () => viewOf(run);
+  const moves = () => movesOf(run, view().scene);
+  const wait = async (us: number): Promise<void> => {
+    await settle();
+    for (let left = us; left > 0; left -= 100_000) {
+      run.seek(run.atUs.value + Math.min(left, 100_000));
+      await settle();
+    }
+  };
+  const press = async (label: RegExp): Promise<void> => {
+    (moves().find((move) => label.test(move.label)) ?? expect.fail(`seed ${seed}: no button ${label}`)).onClick();
+    await settle();
+  };
+  /** Waits until a write is confirmed. */
+  const recover = async (): Promise<void> => {
+    const before = view().score.confirmed.length;
+    for (let i = 0; view().score.confirmed.length === before; i++) {
+      expect(i, `no write is confirmed: ${run.address('dare')}`).toBeLessThan(100);
+      await wait(50_000);
+    }
+  };
+  return { run, view, moves, wait, press, recover };
+}
+
+describe('without the bug', () => {
+  test('Ann and Ben write the next number in turn', async () => {
+    const { view, wait } = await visit(DARE_SETUP.seed);
+    await wait(500_000);
+    const writes = view().score.confirmed.slice(0, 4);
+    expect(writes.map(({ value }) => value)).toEqual([1, 2, 3, 4]);
+    expect(writes.map(({ writer }) => writer).join('')).toMatch(/^(0101|1010)$/);
+  });
+
+  test.each(seeds)('no stops and cuts lose a confirmed write: seed %i', async (seed) => {
+    const { run, view, wait, recover } = await visit(seed);
+    let draws = 0;
+    const below = (bound: number): number => scaled(draw(seed, 0, 0, draws++), bound);
+    const startAll = () => view().scene.members.forEach(({ id, up }) => void (up || run.start(id)));
+    for (let move = 0; move < 14; move++) {
+      const any = 1 + below(5);
+      const deeds = [
+        () => run.stop(leaderOf(view().scene)?.id ?? any),
+        () => run.stop(any),
+        () =>
+          run.cut(
+            cutBetween(
+              [any, 1 + below(5)].filter((id, i) => i === 0 || id !== any),
+              5,
+            ),
+          ),
+        () => run.cut([]),
+        startAll,
+      ];
+      deeds[below(deeds.length)]?.();
+      await wait(1 + below(500_000));
+    }
+    run.cut([]);
+    startAll();
+    await recover();
+    await recover();
+    const { score, recording } = view();
+    expect(recording.ending).toBeNull();
+    expect(score.lost, run.address('dare')).toEqual([]);
+    const values = score.confirmed.map(({ value }) => value);
+    expect(new Set(values).size).toBe(values.length);
+  });
+
+  test('a cut lets one client wait while the other goes on, and both write after it', async () => {
+    const { view, wait, press } = await visit(DARE_SETUP.seed);
+    await wait(200_000);
+    await press(/^Cut the network/);
+    await wait(900_000);
+    const waiting = view().score.turns.findIndex((turn) => turn !== null && view().scene.atUs - turn.sinceUs > 700_000);
+    const writers = () => view().score.confirmed.map(({ writer }) => writer);
+    expect(writers().slice(-3)).toEqual(Array(3).fill(1 - waiting));
+    expect(view().scene.clients?.[waiting]?.says).toMatch(/ … 0\.[7-9]\d s$/);
+    expect(view().told).toMatch(new RegExp(`${['Ann', 'Ben'][waiting]} waits\\.$`));
+    await press(/^Heal the network/);
+    await wait(700_000);
+    expect(writers().slice(-3)).toContain(waiting);
+  });
+
+  test('with too few computers the main button brings back the stopped ones, also when none runs', async () => {
+    const { run, view, moves, wait, press, recover } = await visit(DARE_SETUP.seed);
+    for (let stopped = 0; stopped < 3; stopped++) {
+      await recover();
+      await press(/^Stop [A-E], which leads$/);
+    }
+    expect(moves()[0]).toMatchObject({ label: expect.stringMatching(/^Bring back ., . and .$/), look: 'main' });
+    for (const { id, up } of view().scene.members) if (up) run.stop(id);
+    await wait(1);
+    for (let frame = 0; frame < 100; frame++) run.tick(0.1);
+    expect(view().told).toMatch(/^0 of 5 run, and that is no majority/);
+    await press(/^Bring back/);
+    await recover();
+    expect(view().result('You')).toMatch(/^You stopped 3 leaders\. They lost 0 of \d+ writes\.$/);
+  });
+});
+
+type Visit = Awaited<ReturnType<typeof visit>>;
+
+/** Presses the main button until a write is confirmed. It may offer a stop only while writes are being confirmed. */
+async function followMainButton({ run, view, moves, wait }: Visit, story: string): Promise<void> {
+  const pressed: string[] = [];
+  const where = () => `${story}, then [${pressed.join('; ')}]: ${run.address('dare')}`;
+  for (;;) {
+    const [main, ...others] = moves();
+    expect(main?.look, where()).toBe('main');
+    expect(others.map(({ look }) => look)).not.toContain('main');
+    if (main === undefined) return;
+    if (main.label.startsWith('Stop')) {
+      const before = view().score.confirmed.length;
+      for (let i = 0; moves()[0]?.label === main.label; i++) {
+        if (view().score.confirmed.length > before) return;
+        expect(i, `no write is confirmed: ${where()}`).toBeLessThan(50);
+        await wait(50_000);
+      }
+    } else {
+      main.onClick();
+      // No time passes here, so the button alone must end each wait.
+      await wait(0);
+    }
+    expect(pressed.push(main.label), `the main button leads nowhere: ${where()}`).toBeLessThan(10);
+  }
+}
+
+describe.each([false, true])('the main button leads to a confirmed write (bug: %s)', (hasBug) => {
+  const hasBugButton = ({ moves }: Visit): boolean => moves().some(({ shortcut }) => shortcut === 'B');
+  const faultButtons = ({ moves }: Visit) =>
+    moves().filter(({ look, shortcut }) => look !== 'idle' && shortcut !== 'B');
+
+  test.each([0, 400_000])('after every sequence of up to three buttons, %i µs apart', async (gapUs) => {
+    const sequences: number[][] = [[]];
+    for (const sequence of sequences) {
+      const visitor = await visit(DARE_SETUP.seed, hasBug);
+      const labels: string[] = [];
+      for (const choice of sequence) {
+        const move = faultButtons(visitor)[choice] ?? expect.fail('the same moves give the same buttons');
+        labels.push(move.label);
+        move.onClick();
+        await visitor.wait(gapUs);
+      }
+      expect(hasBugButton(visitor), labels.join('; ')).toBe(hasBug || sequence.length >= 2);
+      if (sequence.length < 3) sequences.push(...faultButtons(visitor).map((_, i) => [...sequence, i]));
+      await followMainButton(visitor, labels.join('; '));
+    }
+    expect(sequences.length).toBeGreaterThan(14);
+  });
+
+  test.each(seeds)('after random buttons, clicks, cuts and rewinds: seed %i', async (seed) => {
+    let draws = 0;
+    const below = (bound: number): number => scaled(draw(seed, 1, 0, draws++), bound);
+    for (let length = 1; length <= LONGEST_WALK; length++) {
+      const visitor = await visit(seed * 100 + length, hasBug);
+      const { run, view, wait } = visitor;
+      for (let count = 1; count <= length; count++) {
+        if (below(6) === 0) run.seek(run.atUs.value - below(200_000));
+        const member = view().scene.members[below(5)] ?? expect.fail('there are five members');
+        const side = [...new Set([member.id, 1 + below(5)])];
+        const buttons = faultButtons(visitor);
+        // The bug has ended the run.
+        if (buttons.length === 0) break;
+        const kind = below(7);
+        if (kind < 3) buttons[below(buttons.length)]?.onClick();
+        else if (kind === 3) run.cut(cutBetween(side, 5));
+        else if (kind === 4) run.cut(cutBetween(side, 5).filter(() => below(3) > 0));
+        else if (member.up) stop(run, member.id);
+        else run.start(member.id);
+        await wait(below(2) * below(500_000));
+        expect(hasBugButton(visitor), run.address('dare')).toBe(hasBug || count >= 2);
+      }
+      await followMainButton(visitor, `seed ${seed}, ${length} moves`);
+    }
+  });
+});
+
+test.each([
+  ['a cut', (run: RunStore) => run.cut(cutBetween([2, 3], 5))],
+  ['two stops', (run: RunStore) => [2, 3].forEach((id) => run.stop(id))],
+])('the main button leads to a confirmed write after %s before the first election', async (name, move) => {
+  const visitor = await visit(DARE_SETUP.seed);
+  visitor.run.seek(0);
+  move(visitor.run);
+  await visitor.wait(0);
+  await followMainButton(visitor, name);
+});
+
+test('a move in the past drops a later one, also if no event lies between them', async () => {
+  const { run, view, wait } = await visit(DARE_SETUP.seed);
+  const { events } = view().recording;
+  const quietUs = events.find((atUs, i) => atUs > run.atUs.value && (events[i + 1] ?? 0) > atUs + 10) ?? 0;
+  for (const [afterUs, member] of [
+    [1, 2],
+    [5, 3],
+    [3, 4],
+  ] as const) {
+    run.seek(quietUs + afterUs);
+    run.stop(member);
+    await wait(0);
+  }
+  await wait(100_000);
+  expect(view().scene.members.map(({ up }) => up)).toEqual([true, false, true, false, true]);
+  expect(view().recording.faults.map(({ atUs }) => atUs - quietUs)).toEqual([1, 3]);
+});
+
+test('after a stop and a cut that leave no majority, the main button heals the network', async () => {
+  const { view, moves, wait, press, recover } = await visit(DARE_SETUP.seed);
+  await press(/^Stop/);
+  await recover();
+  await press(/^Cut/);
+  await wait(300_000);
+  expect(view().told).toMatch(/^No side of the water has a majority/);
+  expect(moves().map(({ label }) => label)).toEqual([
+    'Heal the network',
+    'No leader has a majority',
+    'Bring back A',
+    'Give them a bug in a new run: confirm before copying',
+  ]);
+});
+
+describe('with the bug', () => {
+  test.each(seeds)('the first stop loses a write, and the run goes on: seed %i', async (seed) => {
+    const { run, view, wait, press, recover } = await visit(seed, true);
+    await wait((seed * 37_001) % 900_000);
+    await press(/^Stop [A-E], which leads$/);
+    for (let i = 0; i < 300 && view().score.lost.length === 0; i++) await wait(10_000);
+    const { score, scene, told } = view();
+    const { writer, value } = score.lost.at(-1) ?? expect.fail(`nothing is lost: ${run.address('dare')}`);
+    expect(scene.clients?.[writer]).toMatchObject({ says: `You said ${value} was saved!`, mood: 'protests' });
+    expect(told).toMatch(/^The number is back at \d+\./);
+    expect(scene.members.filter(({ log }) => log[0]?.text === `x=${value}`)).toMatchObject([{ up: false }]);
+    await press(/^Bring back/);
+    await wait(400_000);
+    await recover();
+    expect(view().recording.ending).toBeNull();
+  });
+});
+
+test.each([false, true])('a link gives the same counts, and names no write (bug: %s)', async (hasBug) => {
+  const { run, view, wait, press, recover } = await visit(3, hasBug);
+  for (const label of [/^Stop/, /^Bring back/, /^Stop/, /^Bring back/, /^Cut/, /^Heal/]) {
+    await press(label);
+    await wait(600_000);
+    await recover();
+  }
+  const address = run.address('dare');
+  expect(address.length).toBeLessThan(260);
+  const other = newRun();
+  const { plan, atUs, engine } = parseAddress(address);
+  other.run.open(plan, atUs, engine);
+  await other.settle();
+  expect(viewOf(other.run).score).toEqual(view().score);
+  expect(other.run.linkedUs.value).toBe(atUs);
+  const { lost, confirmed } = view().score;
+  expect(lost.length > 0).toBe(hasBug);
+  const did = hasBug ? 'gave them a bug, stopped' : 'stopped';
+  expect(viewOf(other.run).result('Somebody')).toBe(
+    `Somebody ${did} 2 leaders and lost ${lost.length} of ${confirmed.length} writes. Can you?`,
+  );
+});

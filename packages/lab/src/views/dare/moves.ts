@@ -1,0 +1,137 @@
+/** What a visitor of the dare can do now. */
+import type { ActProps } from '../../page/act.tsx';
+import { groupsOf } from '../../ring/river.ts';
+import { DARE_BUG, DARE_SETUP, WRITERS } from '../../run/dare.ts';
+import { leaderOf, type Scene } from '../../run/scene.ts';
+import type { RunStore } from '../../run/store.ts';
+import { uncopiedAt } from './score.ts';
+import { cutOf } from './story.ts';
+
+export interface Move extends ActProps {
+  readonly look: string;
+}
+
+const MOVES_BEFORE_BUG = 2;
+/** Without a leader this long after the last move, the main button repairs instead of waiting for an election. */
+const STALLED_US = 700_000;
+
+/** How often each visitor has skipped a wait. To the visitor that is a move, but it leaves no change in the run. */
+const skips = new WeakMap<RunStore, number>();
+
+/** The stop that waits for its moment, or null. */
+function plannedStop(run: RunStore): number | null {
+  const last = run.changes.value.at(-1);
+  return last?.change.type === 'stop' && run.isPlanned(last) ? last.change.member : null;
+}
+
+/** With the bug, a leader is stopped when it has just confirmed a write without copies, so that the first try works. */
+export function stop(run: RunStore, member: number): void {
+  const { recording } = run;
+  if (plannedStop(run) === member) return;
+  const waits = recording !== null && run.setup.value.bug === DARE_BUG && run.isPlaying.value;
+  run.change({ type: 'stop', member }, (waits ? uncopiedAt(recording, member, run.atUs.value) : null) ?? undefined);
+}
+
+/** Begins a run that differs from the present one. */
+export function beginAgain(run: RunStore, hasBug: boolean): void {
+  const seed = (run.setup.value.seed + 1) % 2 ** 32;
+  run.begin({ ...DARE_SETUP, seed, ...(hasBug ? { bug: DARE_BUG } : {}) });
+}
+
+/**
+ * Returns the buttons under the caption. The first is the main one, and is never idle: while no write can be confirmed,
+ * it repairs the cause. `knowsBug`: the visitor has seen the bug's button before.
+ */
+export function movesOf(run: RunStore, scene: Scene, knowsBug = false): Move[] {
+  const { recording } = run;
+  const isOver = recording?.ending != null && scene.atUs >= recording.endUs;
+  const bug = toggleBug(run);
+  if (isOver) return [{ ...bug, look: 'main' }];
+  const [main, ...others] = faultMoves(run, scene);
+  const offersBug = knowsBug || run.setup.value.bug !== undefined || countMoves(run) >= MOVES_BEFORE_BUG;
+  return [{ ...main, look: 'main' }, ...others, ...(offersBug ? [bug] : [])];
+}
+
+/** Counts skips, changes, and changes that the visitor has undone by going back in time. */
+function countMoves(run: RunStore): number {
+  const { changes, first } = run.plan;
+  return new Set([...changes, ...(first?.changes ?? [])]).size + (skips.get(run) ?? 0);
+}
+
+function toggleBug(run: RunStore): Move {
+  const hasBug = run.setup.value.bug !== undefined;
+  const move = { shortcut: 'B', onClick: () => beginAgain(run, !hasBug) };
+  return hasBug
+    ? { ...move, icon: 'repeat', label: 'Take the bug out, in a new run', look: 'bug on' }
+    : { ...move, icon: 'write', label: 'Give them a bug in a new run: confirm before copying', look: 'bug' };
+}
+
+function faultMoves(run: RunStore, scene: Scene): [Move, ...Move[]] {
+  const stopped = scene.members.filter(({ up }) => !up);
+  const start: Move = {
+    icon: 'start',
+    label: stopped.length === 0 ? 'All computers are running' : `Bring back ${listNames(stopped)}`,
+    shortcut: 'R',
+    look: stopped.length === 0 ? 'idle' : '',
+    onClick: () => stopped.forEach(({ id }) => run.start(id)),
+  };
+  const network: Move =
+    scene.cuts.length > 0
+      ? { icon: 'heal', label: 'Heal the network', shortcut: 'H', look: '', onClick: () => run.cut([]) }
+      : { icon: 'cut', label: 'Cut the network', shortcut: 'P', look: '', onClick: () => run.cut(cutOf(scene)) };
+  const stopLeader = stopping(run, scene);
+  if (scene.members.length - stopped.length < scene.majority) return [start, network, stopLeader];
+  // Once it has appeared, the button stays, so that the others keep their places.
+  const wasNeeded = stopped.length > 0 || run.changes.value.some(({ change }) => change.type === 'start');
+  const last = wasNeeded ? [start] : [];
+  if (!canConfirm(scene)) return [network, stopLeader, ...last];
+  if (isStalled(run, scene)) {
+    if (scene.cuts.length > 0) return [network, stopLeader, ...last];
+    if (stopped.length > 0) return [start, network, stopLeader];
+  }
+  return [stopLeader.look === 'idle' ? skipping(run) : stopLeader, network, ...last];
+}
+
+/** Whether a client shares its side of the partition with a majority of running members that all reach each other. */
+function canConfirm({ members, cuts, majority }: Scene): boolean {
+  return groupsOf(members.length, cuts).some((side) => {
+    const running = members.filter(({ id, up }) => up && side.includes(id));
+    const hasClient = WRITERS.some(({ homeOf }) => side.includes(homeOf(members.length)));
+    return hasClient && running.length >= majority && running.every(({ reaches }) => reaches.length === running.length);
+  });
+}
+
+/** A majority is not always enough for an election: a new cluster needs four of five members for its first one. */
+function isStalled(run: RunStore, scene: Scene): boolean {
+  const changedUs = run.changes.value.findLast(({ atUs }) => atUs <= scene.atUs)?.atUs ?? 0;
+  return leaderOf(scene) === null && scene.atUs > changedUs + STALLED_US;
+}
+
+function stopping(run: RunStore, scene: Scene): Move {
+  const leader = leaderOf(scene);
+  const idle = { icon: 'stop', shortcut: 'K', look: 'idle', onClick: () => {} } as const;
+  if (plannedStop(run) !== null) return { ...idle, label: 'Waiting for the next “saved” …' };
+  if (leader === null) return { ...idle, label: 'No leader has a majority' };
+  return { ...idle, label: `Stop ${leader.name}, which leads`, look: '', onClick: () => stop(run, leader.id) };
+}
+
+/** Skips a wait that ends by itself: for a planned stop, or for an election. */
+function skipping(run: RunStore): Move {
+  const plannedUs = plannedStop(run) === null ? undefined : run.changes.value.at(-1)?.atUs;
+  const onClick = (): void => {
+    const { recording } = run;
+    const nowUs = run.atUs.value;
+    const elected = recording?.moments.find(({ type, atUs }) => type === 'elected' && atUs > nowUs);
+    // Just after a change, the recording may end before the present moment.
+    const toUs = Math.min(plannedUs ?? elected?.atUs ?? Infinity, recording?.endUs ?? 0);
+    skips.set(run, (skips.get(run) ?? 0) + 1);
+    if (toUs > nowUs) run.seek(toUs);
+    run.play();
+  };
+  const label = plannedUs === undefined ? 'Skip to the next leader' : 'Skip to the stop, at the next “saved”';
+  return { icon: 'rightMost', label, shortcut: 'N', look: '', onClick };
+}
+
+function listNames(members: Scene['members']): string {
+  return new Intl.ListFormat('en-GB').format(members.map(({ name }) => name));
+}

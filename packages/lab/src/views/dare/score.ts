@@ -1,0 +1,99 @@
+/** What Ann and Ben have heard until a moment. The counters and bubbles come from their history alone. */
+import { CLIENTS } from '../../engine/engine.ts';
+import { WRITERS } from '../../run/dare.ts';
+import { countUntil, latest, type Recording } from '../../run/recording.ts';
+
+export interface Write {
+  readonly writer: number;
+  readonly value: number;
+  /** When it was confirmed, and by which member. */
+  readonly atUs: number;
+  readonly member: number;
+}
+
+export interface Loss extends Write {
+  /** When somebody read a smaller number, and which. */
+  readonly seenUs: number;
+  readonly read: number;
+}
+
+export interface Turn {
+  readonly sinceUs: number;
+  /** When its present operation began. */
+  readonly askedUs: number;
+  /** The member that has the operation, or 0 after an operation failed. */
+  readonly member: number;
+  /** The number that it writes, or null while it reads. */
+  readonly value: number | null;
+}
+
+export interface Score {
+  readonly confirmed: readonly Write[];
+  readonly lost: readonly Loss[];
+  /** For each client, the turn in which it waits, or null. */
+  readonly turns: readonly (Turn | null)[];
+}
+
+/** Most frames have the same history as the one before. */
+const known = new WeakMap<object, Score>();
+
+export function scoreAt({ history }: Recording, atUs: number): Score {
+  const count = countUntil(history, atUs, ({ time }) => time);
+  const last = history[count - 1] ?? history;
+  const score = known.get(last) ?? scoreOf(history.slice(0, count));
+  known.set(last, score);
+  return score;
+}
+
+/** A write is lost when a read that began after its confirmation returns a smaller number. */
+function scoreOf(history: Recording['history']): Score {
+  const confirmed: Write[] = [];
+  const lost: Loss[] = [];
+  const turns: (Turn | null)[] = WRITERS.map(() => null);
+  /** The confirmed writes that are not lost, and the highest of them. */
+  let kept: Write[] = [];
+  let highest = 0;
+  for (const { process, type, value, time, member = 0 } of history) {
+    const writer = process % CLIENTS;
+    const turn = turns[writer];
+    const written = Array.isArray(value) ? Number(value[1]) : null;
+    if (turn === undefined) continue;
+    if (type === 'invoke') turns[writer] = { sinceUs: turn?.sinceUs ?? time, askedUs: time, member, value: written };
+    else if (turn === null) continue;
+    else if (type !== 'ok') turns[writer] = { ...turn, member: 0 };
+    else if (written !== null) {
+      const write = { writer, value: written, atUs: time, member: turn.member };
+      confirmed.push(write);
+      kept.push(write);
+      highest = Math.max(highest, written);
+      turns[writer] = null;
+    } else if (Number(value) < highest) {
+      const read = Number(value);
+      const gone = kept.filter((write) => write.value > read && write.atUs < turn.askedUs);
+      lost.push(...gone.map((write) => ({ ...write, seenUs: time, read })));
+      kept = kept.filter((write) => !gone.includes(write));
+    }
+  }
+  return { confirmed, lost, turns };
+}
+
+/** How often a member was stopped while it led. */
+export function stoppedLeaders({ faults, members }: Recording, untilUs: number): number {
+  return faults.filter(({ atUs, fault }) => {
+    if (fault.type !== 'crash' || atUs > untilUs) return false;
+    return latest(members[fault.member] ?? [], atUs - 1)?.role === 'leader';
+  }).length;
+}
+
+/**
+ * Returns the next moment at which this leader has confirmed a write and sent no copy of it. null: the recording has none. The
+ * engine is a few writes ahead of what is shown.
+ */
+export function uncopiedAt(recording: Recording, leader: number, fromUs: number): number | null {
+  const found = scoreAt(recording, recording.endUs).confirmed.find(({ atUs, member, value }) => {
+    if (atUs < fromUs || member !== leader) return false;
+    const isCopy = (word: string): boolean => word.split(' ')[0] === `x=${value}`;
+    return !recording.flights.some(({ from, sentUs, word }) => from === leader && sentUs <= atUs + 1 && isCopy(word));
+  });
+  return found === undefined ? null : found.atUs + 1;
+}

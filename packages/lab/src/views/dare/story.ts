@@ -1,0 +1,144 @@
+/** What the dare shows and says at a moment. */
+import type { Words } from '../../ring/names.tsx';
+import { cutBetween, groupsOf } from '../../ring/river.ts';
+import { WRITERS } from '../../run/dare.ts';
+import type { Link, Recording } from '../../run/recording.ts';
+import { leaderOf, type Scene, type SceneClient, type SceneMember } from '../../run/scene.ts';
+import type { Loss, Score } from './score.ts';
+
+/** A client protests for this long. */
+const PROTEST_US = 200_000;
+/** The winner of an election, or a member that stops itself, is the news for this long. */
+const NEWS_US = 60_000;
+
+/** Returns the scene with Ann and Ben in it, and with the one number that each computer has instead of its log. */
+export function dareScene(scene: Scene, score: Score): Scene {
+  const newest = scene.members.map(({ log }) => log.toSorted((a, b) => numberOf(a) - numberOf(b)).at(-1));
+  const members = scene.members.map((member, i): SceneMember => {
+    const entry = newest[i];
+    if (entry === undefined) return member;
+    const value = numberOf(entry);
+    const copies = newest.filter((other) => other !== undefined && numberOf(other) >= value).length;
+    const isSaved = copies >= scene.majority && !score.lost.some((loss) => loss.value === value);
+    return { ...member, log: [{ ...entry, isSaved }] };
+  });
+  // What the water swallows would hide the sides.
+  const flights = scene.flights.map((flight) => (flight.lost === null ? flight : { ...flight, word: '' }));
+  return {
+    ...scene,
+    members,
+    flights,
+    showsTerms: false,
+    clients: WRITERS.map(({ name }, i) => ({ name, ...clientOf(i, scene, score) })),
+  };
+}
+
+function numberOf({ text }: { readonly text: string }): number {
+  return Number(text.slice('x='.length));
+}
+
+function clientOf(writer: number, scene: Scene, score: Score): Omit<SceneClient, 'name'> {
+  const loss = freshLosses(scene, score).findLast((each) => each.writer === writer);
+  if (loss !== undefined) return { says: `You said ${loss.value} was saved!`, mood: 'protests', member: 0 };
+  const turn = score.turns[writer] ?? null;
+  if (turn !== null) {
+    const member = scene.members[turn.member - 1]?.up === true ? turn.member : 0;
+    const does = turn.value !== null && member !== 0 ? `writes ${turn.value}` : 'waits';
+    return { says: `${does} … ${((scene.atUs - turn.sinceUs) / 1e6).toFixed(2)} s`, mood: 'waits', member };
+  }
+  const last = score.confirmed.findLast((each) => each.writer === writer);
+  if (last === undefined || score.lost.some(({ atUs }) => atUs === last.atUs))
+    return { says: '', mood: 'waits', member: 0 };
+  return { says: `${last.value} is saved`, mood: 'saved', member: 0 };
+}
+
+function freshLosses({ atUs }: Scene, { lost }: Score): readonly Loss[] {
+  return lost.filter(({ seenUs }) => atUs < seenUs + PROTEST_US);
+}
+
+export interface Told {
+  readonly words: Words;
+  /** How long the run stands still when this sentence appears, in seconds. */
+  readonly stillS?: number;
+}
+
+export function toldAt(recording: Recording, scene: Scene, score: Score, hasBug: boolean): Told {
+  const { members, majority } = scene;
+  const loss = freshLosses(scene, score).at(-1);
+  if (loss !== undefined) {
+    const back = `The number is back at ${loss.read}. `;
+    return { words: [back, loss.member, ` said “${loss.value} is saved” before a majority had a copy.`], stillS: 4 };
+  }
+  const quitter = members.find(({ id, up, atUs }) => {
+    if (up || scene.atUs > atUs + NEWS_US) return false;
+    return !recording.faults.some(
+      ({ fault, atUs: faultUs }) => faultUs === atUs && 'member' in fault && fault.member === id,
+    );
+  });
+  if (quitter !== undefined && hasBug)
+    return { words: [quitter.id, ' finds that what it took for saved differs from the others. It stops itself.'] };
+  const running = members.filter(({ up }) => up).length;
+  if (running < majority) {
+    const few = `${running} of ${members.length} ${running === 1 ? 'runs' : 'run'}, and that is no majority.`;
+    return { words: [`${few} Nobody is told “saved”, so Ann and Ben wait.`] };
+  }
+  const leader = leaderOf(scene);
+  const groups = groupsOf(members.length, scene.cuts);
+  const goesOn = groups.find((group) => group.filter((id) => members[id - 1]?.up === true).length >= majority);
+  if (goesOn === undefined) return { words: ['No side of the water has a majority. Ann and Ben wait.'] };
+  if (leader === null) {
+    const why =
+      groups.length > 1
+        ? 'The side with the majority has no leader. It elects'
+        : 'The leader is gone. The others elect';
+    return { words: [`${why} a new one, while Ann and Ben wait.`] };
+  }
+  const elected = recording.moments.findLast(({ type, atUs }) => type === 'elected' && atUs <= scene.atUs);
+  const isNews = elected !== undefined && scene.atUs < elected.atUs + NEWS_US;
+  if (isNews && score.confirmed.some(({ atUs }) => atUs < elected.atUs)) {
+    const why = hasBug
+      ? 'Does it have the last number?'
+      : 'Any majority includes somebody who has the last saved number.';
+    return { words: [leader.id, ` wins with ${leader.votes.length} of ${members.length} votes. ${why}`], stillS: 2 };
+  }
+  return { words: groups.length > 1 ? cutWords(scene, goesOn) : ledWords(scene, leader, hasBug) };
+}
+
+function ledWords({ majority, members }: Scene, { id }: SceneMember, hasBug: boolean): Words {
+  if (hasBug)
+    return [
+      'With the bug, ',
+      id,
+      ' says “saved” at once and sends the copies later. A stop now waits for the moment in between.',
+    ];
+  const when = ` says “saved” only when a majority, ${majority} of ${members.length}, has a copy.`;
+  return ['Ann and Ben write the next number in turn. ', id, when];
+}
+
+function cutWords({ members }: Scene, goesOn: readonly number[]): Words {
+  const waiting = WRITERS.filter(({ homeOf }) => !goesOn.includes(homeOf(members.length))).map(({ name }) => name);
+  const only = 'Only the side with a majority may say “saved”, so the two sides never disagree.';
+  if (waiting.length === 0) return [only];
+  return [`${only} ${waiting.join(' and ')} ${waiting.length === 1 ? 'waits' : 'wait'}.`];
+}
+
+/** Returns a cut that leaves the leader and one client with a minority, and the other client with the rest. */
+export function cutOf(scene: Scene): readonly Link[] {
+  const size = scene.members.length;
+  const leader = leaderOf(scene)?.id ?? 1;
+  const homes = WRITERS.map(({ homeOf }) => homeOf(size));
+  const length = Math.max(1, scene.majority - 1);
+  const minorities = scene.members
+    .map(({ id }) => Array.from({ length }, (_, i) => ((id - 1 + i) % size) + 1))
+    .filter((group) => homes.filter((home) => group.includes(home)).length === 1);
+  return cutBetween(minorities.findLast((group) => group.includes(leader)) ?? minorities[0] ?? [leader], size);
+}
+
+/** The last line: as the visitor reads it, as the visitor sends it, and as others read it. */
+export function resultOf(who: 'You' | 'I' | 'Somebody', leaders: number, score: Score, hasBug: boolean): string {
+  const { lost, confirmed } = score;
+  const stopped = `${hasBug ? 'gave them a bug and ' : ''}stopped ${leaders} ${leaders === 1 ? 'leader' : 'leaders'}`;
+  const writes = `lost ${lost.length} of ${confirmed.length} ${confirmed.length === 1 ? 'write' : 'writes'}.`;
+  if (who === 'You') return `You ${stopped}. They ${writes}`;
+  return `${who} ${hasBug ? stopped.replace(' and', ',') : stopped} and ${writes} Can you?`;
+}

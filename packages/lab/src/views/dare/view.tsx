@@ -1,0 +1,152 @@
+/** The first screen: five computers keep one number, and the visitor tries to make them lose it. */
+import type { JSX } from 'preact';
+import { useEffect, useState } from 'preact/hooks';
+import { Act } from '../../page/act.tsx';
+import { share } from '../../page/share.ts';
+import type { View, ViewProps } from '../../page/views.ts';
+import { Sentence, spoken } from '../../ring/names.tsx';
+import { Ring } from '../../ring/ring.tsx';
+import type { Recording } from '../../run/recording.ts';
+import type { Scene } from '../../run/scene.ts';
+import { MembersTable } from '../cluster/members-table.tsx';
+import './dare.css';
+import { beginAgain, movesOf, stop } from './moves.ts';
+import { scoreAt, stoppedLeaders } from './score.ts';
+import { dareScene, resultOf, toldAt } from './story.ts';
+
+export const view: View = { Words, Stage };
+
+function Stage({ run }: ViewProps): JSX.Element {
+  const { recording } = run;
+  const scene = run.scene.value;
+  return (
+    <Ring
+      scene={scene === null || recording === null ? null : dareScene(scene, scoreAt(recording, scene.atUs))}
+      labelsSides
+      onReplica={(member) => (scene?.members[member - 1]?.up === true ? stop(run, member) : run.start(member))}
+      onCut={(links) => run.cut(links)}
+      onHeal={() => run.cut([])}
+    />
+  );
+}
+
+function Words({ run }: ViewProps): JSX.Element {
+  const { recording } = run;
+  const scene = run.scene.value;
+  const score = recording === null || scene === null ? null : scoreAt(recording, scene.atUs);
+  const [confirmed, lost] = [score?.confirmed.length ?? 0, score?.lost.length ?? 0];
+  const hasBug = run.setup.value.bug !== undefined;
+  // Who has met the bug keeps its button in later runs.
+  const [knowsBug, setKnowsBug] = useState(false);
+  useEffect(() => setKnowsBug(knowsBug || hasBug), [hasBug]);
+  useEffect(
+    () =>
+      run.narrate((now, whole) => {
+        const { words, stillS = 0 } = toldAt(whole, now, scoreAt(whole, now.atUs), hasBug);
+        return { text: spoken(words), stillS };
+      }),
+    [hasBug],
+  );
+  return (
+    <>
+      <h1 class="dare">
+        Five computers keep one number. <span>Make them lose it.</span>
+      </h1>
+      <div class="score">
+        <p class="kept">
+          <strong>{confirmed}</strong> {confirmed === 1 ? 'write' : 'writes'} confirmed
+        </p>
+        <p class={lost > 0 ? 'broken' : ''}>
+          <strong>{lost}</strong> of them lost
+        </p>
+      </div>
+      {recording !== null && scene !== null && (
+        <Play run={run} recording={recording} scene={scene} knowsBug={knowsBug} />
+      )}
+    </>
+  );
+}
+
+interface PlayProps extends ViewProps {
+  readonly recording: Recording;
+  readonly scene: Scene;
+  readonly knowsBug: boolean;
+}
+
+function Play({ run, recording, scene, knowsBug }: PlayProps): JSX.Element {
+  const hasBug = run.setup.value.bug !== undefined;
+  const score = scoreAt(recording, scene.atUs);
+  const leaders = stoppedLeaders(recording, scene.atUs);
+  const linkedUs = run.linkedUs.value;
+  const isOver = recording.ending !== null && scene.atUs >= recording.endUs;
+  const words = isOver
+    ? ['The bug has damaged their data, and they cannot go on.']
+    : toldAt(recording, scene, score, hasBug).words;
+  const told = (
+    <p class="told" aria-live="polite">
+      <Sentence words={words} scene={scene} />
+    </p>
+  );
+  if (linkedUs !== null)
+    return (
+      <div class="play">
+        <Invitation run={run} recording={recording} atUs={linkedUs} />
+        {told}
+      </div>
+    );
+  return (
+    <div class="play">
+      {told}
+      <div class="acts">
+        {movesOf(run, scene, knowsBug).map((move, i) => (
+          <Act key={i} {...move} />
+        ))}
+      </div>
+      {(leaders > 0 || score.lost.length > 0) && (
+        <p class={score.lost.length > 0 ? 'result lost' : 'result'}>
+          {resultOf('You', leaders, score, hasBug)} <Share run={run} text={resultOf('I', leaders, score, hasBug)} />
+        </p>
+      )}
+      <MembersTable scene={scene} />
+    </div>
+  );
+}
+
+const COPIED_MS = 2_000;
+
+function Share({ run, text }: ViewProps & { readonly text: string }): JSX.Element {
+  const [isCopied, setCopied] = useState(false);
+  const send = async (): Promise<void> => {
+    setCopied(await share(run, run.address('dare'), text));
+    setTimeout(() => setCopied(false), COPIED_MS);
+  };
+  return (
+    <button type="button" aria-live="polite" onClick={() => void send()}>
+      {isCopied ? 'Copied' : 'Share this run'}
+    </button>
+  );
+}
+
+/** What somebody sees who has opened a link. */
+function Invitation({
+  run,
+  recording,
+  atUs,
+}: ViewProps & { readonly recording: Recording; readonly atUs: number }): JSX.Element {
+  const hasBug = run.setup.value.bug !== undefined;
+  const watch = (): void => {
+    run.seek(0);
+    run.play();
+  };
+  return (
+    <>
+      <p class="told invites">
+        {resultOf('Somebody', stoppedLeaders(recording, atUs), scoreAt(recording, atUs), hasBug)}
+      </p>
+      <div class="acts">
+        <Act icon="start" label="Try it in a new run" shortcut="N" look="main" onClick={() => beginAgain(run, false)} />
+        <Act icon="clock" label="Watch what they did" shortcut="Home" onClick={watch} />
+      </div>
+    </>
+  );
+}

@@ -1,0 +1,161 @@
+/** The cues of lessons, and ways to look at what they show. */
+import { cutBetween } from '../../ring/river.ts';
+import type { MemberChanges } from '../../run/changes.ts';
+import type { Flight, Moment, Recording } from '../../run/recording.ts';
+import { nameOf, type Scene, type SceneMember, sceneAt } from '../../run/scene.ts';
+import type { Cue, Seen } from './lesson.ts';
+
+export const stop = (member: number): Cue => ({ type: 'change', change: { type: 'stop', member } });
+export const start = (member: number): Cue => ({ type: 'change', change: { type: 'start', member } });
+export const write = (member: number, value: number): Cue => ({
+  type: 'change',
+  change: { type: 'write', member, value },
+});
+export const read = (member: number): Cue => ({ type: 'change', change: { type: 'read', member } });
+/** Lets a clock run at this share of the right speed. */
+export const slowClock = (member: number, percent: number): Cue => ({
+  type: 'change',
+  change: { type: 'clock', member, percent },
+});
+/** Asks the leader to change, in one step, who belongs to the cluster. */
+export const members = (leader: number, changes: Partial<MemberChanges>): Cue => ({
+  type: 'change',
+  change: { type: 'members', member: leader, add: [], promote: [], remove: [], ...changes },
+});
+export const differ: Cue = { type: 'difference' };
+export const wait = (ms: number): Cue => ({ type: 'wait', ms });
+
+/** Separates these replicas from the others. */
+export const cutOff = (group: readonly number[], members: number): Cue => ({
+  type: 'change',
+  change: { type: 'cut', links: cutBetween(group, members) },
+});
+export const heal: Cue = { type: 'change', change: { type: 'cut', links: [] } };
+
+function moment(name: string, isIt: (moment: Moment) => boolean): Cue {
+  const find: Extract<Cue, { type: 'event' }>['find'] = (recording, afterUs) =>
+    recording.moments.find((each) => each.atUs > afterUs && isIt(each))?.atUs ?? null;
+  return { type: 'event', name, find };
+}
+
+export const someoneAsks = moment('a replica asks for votes', ({ type }) => type === 'asks');
+export const someoneLeads = moment('a leader is elected', ({ type }) => type === 'elected');
+export const leads = (member: number): Cue =>
+  moment(`${nameOf(member)} is elected`, (each) => each.type === 'elected' && each.member === member);
+export const saved = (value: number): Cue =>
+  moment(`x = ${value} is saved`, ({ type, text }) => type === 'saved' && text === `x=${value}`);
+
+/** Time passes until the members are as `isSo` wants them. `name` says how. */
+export function until(name: string, isSo: (states: Scene) => boolean): Cue {
+  return { type: 'event', name, find: (recording, afterUs) => firstScene(recording, afterUs, isSo) };
+}
+
+/** Time passes until the leader has heard from these replicas that they have what it sent them. */
+export function confirmed(leader: number, followers: readonly number[]): Cue {
+  const name = `${followers.map(nameOf).join(' and ')} confirm their copies to ${nameOf(leader)}`;
+  const find = (recording: Recording, afterUs: number): number | null => {
+    const times = followers.map((follower) => {
+      const arrivals = recording.flights
+        .filter(({ from, to, word }) => from === follower && to === leader && word === 'got it')
+        .flatMap(({ arrivesUs }) => arrivesUs.filter((atUs) => atUs > afterUs));
+      return Math.min(...arrivals);
+    });
+    const lastUs = Math.max(...times);
+    return Number.isFinite(lastUs) ? lastUs : null;
+  };
+  return { type: 'event', name, find };
+}
+
+/** Members change only at events. */
+function firstScene(recording: Recording, afterUs: number, isSo: (scene: Scene) => boolean): number | null {
+  const times = recording.members.flatMap((states) => states.map(({ atUs }) => atUs)).filter((atUs) => atUs > afterUs);
+  return [...new Set(times)].sort((a, b) => a - b).find((atUs) => isSo(sceneAt(recording, atUs, 0))) ?? null;
+}
+
+/** All replicas follow a leader. */
+export const calm = until('all replicas follow a leader', ({ members }) =>
+  members.every(({ leader, up }) => !up || (leader !== 0 && members[leader - 1]?.isHeard === true)),
+);
+
+const text = (value: number): string => `x=${value}`;
+
+export function member({ members }: Scene, id: number): SceneMember {
+  return members[id - 1] as SceneMember;
+}
+
+/** The replicas whose log has this value. */
+export function copiesOf({ members }: Scene, value: number): number[] {
+  return members.filter(({ log }) => log.some((entry) => entry.text === text(value))).map(({ id }) => id);
+}
+
+export function isSaved({ members }: Scene, value: number): boolean {
+  return members.some(({ log }) => log.some((entry) => entry.text === text(value) && entry.isSaved));
+}
+
+/** Returns when a value was saved, or infinity if it was not. */
+export function savedAtUs({ moments }: Recording, value: number): number {
+  return moments.find((each) => each.type === 'saved' && each.text === text(value))?.atUs ?? Number.POSITIVE_INFINITY;
+}
+
+/** Whether the client that wrote this value knows that it is saved. */
+export function isAnswered({ history }: Recording, { atUs }: Scene, value: number): boolean {
+  return history.some(({ type, time, value: written }) => type === 'ok' && time <= atUs && written === value);
+}
+
+/** What the client that reads at this replica has heard, or null. */
+export function answerAt(scene: Scene, id: number): string | null {
+  return member(scene, id).read?.answer ?? null;
+}
+
+/** Who has agreed to elect this replica. */
+export function votesFor({ members }: Scene, id: number): string {
+  return members
+    .filter((voter) => members[id - 1]?.votes.includes(voter.id))
+    .map((voter) => voter.id)
+    .join();
+}
+
+/** The members that vote, as this one knows. While the voters change, those of both groups. */
+export function votersFor(scene: Scene, id: number): string {
+  const all = scene.members.map((each) => each.id);
+  const { voters } = member(scene, id).membership ?? { voters: [all] };
+  return all.filter((each) => voters.some((group) => group.includes(each))).join();
+}
+
+/** The replicas that lead and that a majority hears. */
+export function leadersOf({ members }: Scene): number[] {
+  return members.filter(({ isHeard }) => isHeard).map(({ id }) => id);
+}
+
+/** The replicas that ask for votes, or whether they may. */
+export function requestsOf({ members }: Scene): number[] {
+  return members.filter(({ up, role }) => up && (role === 'precandidate' || role === 'candidate')).map(({ id }) => id);
+}
+
+export function running({ members }: Scene): number[] {
+  return members.filter(({ up }) => up).map(({ id }) => id);
+}
+
+/** The values that a replica has, oldest first. */
+export function valuesOf(scene: Scene, id: number): string {
+  return member(scene, id)
+    .log.map((entry) => entry.text)
+    .join(' ');
+}
+
+/** Whether all replicas have these values. */
+export function haveAll(scene: Scene, ...values: readonly number[]): boolean {
+  return values.every((value) => copiesOf(scene, value).length === scene.members.length);
+}
+
+/** The messages with this text that are sent until the answer has been seen. */
+export function messagesOf({ recording, start: { atUs }, end }: Seen, word: string): Flight[] {
+  return recording.flights.filter((each) => each.word === word && each.sentUs >= atUs && each.sentUs <= end.atUs);
+}
+
+/** What the first replica sends the other to write, in the order of time. */
+export function entriesSent({ recording, start: { atUs }, end }: Seen, from: number, to: number): string[] {
+  return recording.flights
+    .filter((each) => each.from === from && each.to === to && each.sentUs >= atUs && each.sentUs <= end.atUs)
+    .flatMap(({ word, tone }) => (tone === 'entry' ? [word] : []));
+}

@@ -1,0 +1,276 @@
+/** Runs each lesson, and checks that it says what the run does. */
+import { existsSync, readFileSync } from 'node:fs';
+import { describe, expect, test } from 'vitest';
+import { newRun } from '../../engine/session.test-support.ts';
+import type { Size } from '../../page/size.ts';
+import { layoutOf } from '../../ring/layout.ts';
+import type { Words } from '../../ring/names.tsx';
+import { ringShapes } from '../../ring/shapes.ts';
+import type { Plan } from '../../run/messages.ts';
+import { paceAt } from '../../run/pace.ts';
+import type { Recording } from '../../run/recording.ts';
+import { isCut, nameOf, type Scene, sceneAt } from '../../run/scene.ts';
+import { firstDifference } from '../../worlds/difference.ts';
+import { LESSONS } from './catalog.ts';
+import { answerAt, member } from './cues.ts';
+import type { Lesson } from './lesson.ts';
+import { drawnScene, runOf } from './place.ts';
+import { rehearse } from './rehearse.ts';
+import { besideOf, drawnWorlds } from './worlds.ts';
+
+async function project(plan: Plan, untilUs: number): Promise<Recording> {
+  const { run, settle } = newRun();
+  run.open(plan, untilUs, '');
+  await settle();
+  return run.recording ?? expect.fail(run.notice.value);
+}
+
+async function shown(lesson: Lesson) {
+  const schedule = await rehearse(lesson, project);
+  const recordings: Recording[] = [];
+  for (const { first } of schedule.runs) {
+    const { plan, last } = runOf(lesson, schedule, first);
+    recordings.push(await project(plan, schedule.steps[last]?.[1] ?? 0));
+  }
+  return {
+    schedule,
+    recordingOf: (step: number) => recordings[schedule.runs.findLastIndex(({ first }) => first <= step)],
+  };
+}
+
+/** Those with a picture of their own have tests beside it. */
+const inRing = LESSONS.filter((lesson) => 'setup' in lesson);
+const rehearsals = new Map(inRing.map((lesson) => [lesson, shown(lesson)]));
+
+/** How long it takes to watch this part of a run. */
+function seconds(recording: Recording, fromUs: number, toUs: number): number {
+  let watched = 0;
+  for (let atUs = fromUs; atUs < toUs; atUs += paceAt(recording, atUs) / 30) watched += 1 / 30;
+  return watched;
+}
+
+const text = (words: Words): string => words.map((part) => (typeof part === 'number' ? nameOf(part) : part)).join('');
+const sentences = (words: string): number => words.split(/[.?!](?: |$)/).filter((each) => each !== '').length;
+
+/** The size of the picture in windows that are 1440, 1024 and 390 pixels wide. */
+const STAGES = [
+  { width: 904, height: 724 },
+  { width: 560, height: 592 },
+  { width: 358, height: 400 },
+] as const;
+
+/** Checks that each replica shows its log, or says that it leaves something out. Returns all boxes and bubbles. */
+function expectDrawn(scene: Scene, size: Size): string[] {
+  const { replicas, clients } = ringShapes(scene, layoutOf(scene.members.length, size, scene.clients !== undefined));
+  for (const { id, name, cells } of replicas) {
+    const log = member(scene, id).log.map((entry) => entry.text);
+    const whole = cells.length === log.length && cells[0]?.look !== 'earlier';
+    const expected = whole ? log : ['…', ...log.slice(log.length - cells.length + 1)];
+    const where = `${name} in a picture of ${size.width} pixels`;
+    expect(
+      cells.map((cell) => cell.text),
+      where,
+    ).toEqual(expected);
+    expect(
+      cells.filter(({ x, width }) => x < 0 || x + width > size.width),
+      where,
+    ).toEqual([]);
+  }
+  const bubbles = [...replicas.map(({ read }) => read), ...clients.map(({ bubble }) => bubble)];
+  return [...replicas.flatMap(({ cells }) => cells), ...bubbles].flatMap((each) => each?.text ?? []);
+}
+
+describe.each(inRing.map((lesson) => [lesson.id, lesson] as const))('the lesson "%s"', (_, lesson) => {
+  test.each(lesson.steps.map((step, i) => [step.name, step, i] as const))(
+    '"%s" is what the run does',
+    async (_, step, i) => {
+      const rehearsal = rehearsals.get(lesson);
+      if (rehearsal === undefined) expect.fail('it is not rehearsed');
+      const { recordingOf, schedule } = await rehearsal;
+      const recording = recordingOf(i) ?? expect.fail('each step has a recording');
+      const [startUs, endUs] = schedule.steps[i] as readonly [number, number];
+      const seen = { recording, start: sceneAt(recording, startUs, 0), end: sceneAt(recording, endUs, 0) };
+      const wrong = Object.entries(step.claims).filter(([, isSo]) => !isSo(seen));
+      const advice = `In seed ${lesson.setup.seed} this is not so. Correct the step, or choose another seed`;
+      expect(
+        wrong.map(([claim]) => claim),
+        advice,
+      ).toEqual([]);
+      const right = step.question.options.filter(([, isRight]) => isRight(seen));
+      expect(
+        right.map(([option]) => option),
+        'The run must agree with exactly one answer',
+      ).toHaveLength(1);
+      expect(
+        step.question.options.filter(([, , whyNot]) => whyNot === undefined),
+        'Each wrong answer says why',
+      ).toEqual(right);
+      expect(seconds(recording, startUs, endUs), 'Nobody watches longer').toBeLessThan(12);
+    },
+  );
+
+  test.each(lesson.steps.map((step, i) => [step.name, step, i] as const))(
+    '"%s" is what the picture shows',
+    async (_, step, index) => {
+      const { recordingOf, schedule } = await (rehearsals.get(lesson) ?? expect.fail('it is not rehearsed'));
+      const recording = recordingOf(index) ?? expect.fail('each step has a recording');
+      const place = { lesson, schedule, index, step, number: 0 };
+      const [start, end] = (schedule.steps[index] ?? []).map((atUs) =>
+        drawnScene(place, recording, sceneAt(recording, atUs, 0)),
+      );
+      if (start === undefined || end === undefined) expect.fail('each step has two moments');
+      for (const size of STAGES) {
+        const [before, after] = [expectDrawn(start, size), expectDrawn(end, size)];
+        expect(before.join(), 'No read is answered before the guess').not.toMatch(/I get/);
+        for (const [value] of text(step.because).replaceAll('\u00a0', '').matchAll(/x=\d/g)) {
+          const isInLog = end.members.some(({ log }) => log.some((entry) => entry.text === value));
+          if (isInLog) expect(after, `The answer speaks of ${value}`).toContain(value);
+        }
+        const heard = end.members
+          .map(({ id }) => answerAt(sceneAt(recording, end.atUs, 0), id))
+          .find((each) => each !== null);
+        if (heard !== undefined) expect(after).toContain(`I get ${heard.replace('=', ' = ')}`);
+      }
+      for (const { clients = [], cuts, members } of [start, end]) {
+        // Ann stands beside the last replica, and Ben beside the second one.
+        const across = clients.filter((client, i) => isCut(cuts, i === 0 ? members.length : 2, client.member));
+        expect(across, 'No client talks across the water').toEqual([]);
+      }
+      const words = [text(step.says), step.question.asks, text(step.because)].join(' ');
+      const { replicas } = ringShapes(end, layoutOf(recording.size, STAGES[2]));
+      if (/term \d|its term/.test(words)) expect(replicas[0]?.term, 'Set showsTerms').toMatch(/^term/);
+      const marked = replicas.flatMap(({ cells }) => cells).filter(({ look }) => look === 'lost');
+      expect(marked.length > 0, 'What the text calls lost is marked').toBe(/saved write is lost/.test(words));
+      if (!/client/i.test(words)) return;
+      const speaking = [start, end].flatMap(({ clients = [] }) => clients).filter(({ says }) => says !== '');
+      expect(speaking, 'The text speaks of a client. Set hasClients').not.toEqual([]);
+    },
+  );
+});
+
+/** The size of one of two worlds in the same windows. */
+const WORLDS = [
+  { width: 444, height: 450 },
+  { width: 306, height: 450 },
+  { width: 356, height: 300 },
+] as const;
+
+test('steps with two worlds stop at the first difference, and name it', async () => {
+  const told: Record<string, { difference: string; withRule: string; withoutRule: string }> = {};
+  for (const [lesson, rehearsal] of rehearsals) {
+    const { recordingOf, schedule } = await rehearsal;
+    for (const [index, step] of lesson.steps.entries()) {
+      if (step.worlds === undefined) continue;
+      const place = { lesson, schedule, index, step, number: 0 };
+      const [startUs, endUs] = schedule.steps[index] as readonly [number, number];
+      const { plan, recordingsOf } = besideOf(place, step.worlds);
+      const recordings = recordingsOf(
+        recordingOf(index) ?? expect.fail('each step has a recording'),
+        await project(plan, endUs),
+      );
+      const { atUs, words } = firstDifference(recordings, endUs) ?? expect.fail(`"${step.name}" has no difference`);
+      // A later step may show what has come of a difference that people have seen.
+      const isSeen = Object.values(told).some(({ difference }) => difference === text(words));
+      if (!isSeen) expect([startUs, endUs], step.name).toContain(atUs);
+      expect(recordings.withRule.ending, step.name).toBe(null);
+      const { withRule, withoutRule } = drawnWorlds(place, recordings, endUs);
+      for (const size of WORLDS) for (const scene of [withRule, withoutRule]) expectDrawn(scene, size);
+      told[`${lesson.id}/${index + 1}`] = {
+        difference: text(words),
+        withRule: summaryOf(withRule),
+        withoutRule: summaryOf(withoutRule),
+      };
+    }
+  }
+  expect(told).toMatchInlineSnapshot(`
+    {
+      "elections/4": {
+        "difference": "Without the rule, D votes for E; with the rule, it does not.",
+        "withRule": "A leads",
+        "withoutRule": "A leads",
+      },
+      "figure8/3": {
+        "difference": "Without the rule, B calls x = 1 saved; with the rule, it does not.",
+        "withRule": "B leads",
+        "withoutRule": "B leads, x=1 saved",
+      },
+      "figure8/5": {
+        "difference": "Without the rule, B calls x = 1 saved; with the rule, it does not.",
+        "withRule": "E leads",
+        "withoutRule": "E leads, x=1 lost, x=2 saved",
+      },
+      "membership/4": {
+        "difference": "With the rule, C stops leading; without the rule, it does not.",
+        "withRule": "A leads, x=1 saved, x=2 saved",
+        "withoutRule": "A leads, C leads, x=1 saved, x=2 saved, x=3 saved",
+      },
+      "pbft/2": {
+        "difference": "Without the rule, C calls x = 2 saved; with the rule, it does not.",
+        "withRule": "A leads, Ann: Save x = 1, 3, Ben: Save x = 2",
+        "withoutRule": "A leads, x=1 saved, x=2 saved, Ann: Save x = 1, 3, Ben: Save x = 2",
+      },
+      "quorums/6": {
+        "difference": "Without the rule, a client hears that x = 1 is saved; with the rule, it still waits.",
+        "withRule": "A leads, Ben: No answer",
+        "withoutRule": "A leads, x=1 lost, Ben: x = 1 is saved",
+      },
+      "reads/3": {
+        "difference": "Without the rule, a client reads x = 1; with the rule, it still waits.",
+        "withRule": "A leads, x=1 saved, x=2 saved, Ann: x = 2 is saved, Ben: What is x?",
+        "withoutRule": "A leads, x=1 saved, x=2 saved, Ann: x = 2 is saved, Ben: I get x = 1",
+      },
+    }
+  `);
+});
+
+/** Says who leads in a picture, which writes it shows as saved or lost, and what its clients say. */
+function summaryOf({ members, clients = [] }: Scene): string {
+  const entries = members.flatMap(({ log }) => log).filter(({ isSaved, isLost }) => isSaved || isLost === true);
+  return [
+    ...members.filter(({ role }) => role === 'leader').map(({ name }) => `${name} leads`),
+    ...new Set(entries.map((entry) => `${entry.text} ${entry.isLost === true ? 'lost' : 'saved'}`)),
+    ...clients.filter(({ says }) => says !== '').map(({ name, says }) => `${name}: ${says}`),
+  ].join(', ');
+}
+
+test.each(LESSONS.map((lesson) => [lesson.id, lesson] as const))('the lesson "%s" is short', (_, lesson) => {
+  expect(lesson.steps.length).toBeGreaterThanOrEqual(3);
+  expect(lesson.steps.length).toBeLessThanOrEqual(6);
+  for (const { says, question, because } of lesson.steps) {
+    for (const [, , whyNot = ''] of question.options) expect(sentences(whyNot), whyNot).toBeLessThanOrEqual(1);
+    expect(sentences(text(says)), text(says)).toBeLessThanOrEqual(2);
+    expect(sentences(text(because)), text(because)).toBeLessThanOrEqual(2);
+  }
+});
+
+test.each(LESSONS)('the lesson $id names a file that exists', ({ source: { file } }) => {
+  expect(existsSync(new URL(`../../../../../${file}`, import.meta.url)), file).toBe(true);
+});
+
+test('docs/LEARN.md lists the lessons, in their order', () => {
+  const page = readFileSync(new URL('../../../../../docs/LEARN.md', import.meta.url), 'utf8');
+  const table = page.split('| subject |')[1]?.split('\n\n')[0] ?? '';
+  expect([...table.matchAll(/`(\w+)`/g)].map(([, id]) => id)).toEqual(LESSONS.map(({ id }) => id));
+});
+
+test('the page knows when everything happens in the lessons', async () => {
+  const schedules: string[] = [];
+  for (const [{ id }, rehearsal] of rehearsals) {
+    const { runs, steps } = (await rehearsal).schedule;
+    const texts = runs.map(({ first, changes }) => {
+      const lines = changes.map((change) => JSON.stringify(change)).join(',\n');
+      return `{ "first": ${first}, "changes": [\n${lines}\n] }`;
+    });
+    schedules.push(`"${id}": { "runs": [${texts.join(', ')}], "steps": ${JSON.stringify(steps)} }`);
+  }
+  const written = `/** When everything in the lessons happens. Written by lessons.test.ts. */
+import type { Schedule } from './rehearse.ts';
+
+export const SCHEDULES: Readonly<Record<string, Schedule>> = JSON.parse(\`{
+${schedules.join(',\n')}
+}\`);
+`;
+  const advice =
+    'The engine has moved events of the lessons. Run "npx vitest run --project lab packages/lab/src/views/lessons --update"';
+  await expect(written, advice).toMatchFileSnapshot('schedules.ts');
+});

@@ -1,0 +1,145 @@
+import { type PictureLesson, type Shown, say } from '../lesson.ts';
+import type { Frame, Part, Setting } from '../pictures/calls/recording.ts';
+import { countAt, statesAt, type World } from '../pictures/timeline/timeline.ts';
+
+const crowd = { type: 'crowd', seed: 1 } as const;
+const FIXED: Setting = { ...crowd, title: 'Wait one second', growth: 'constant', jitter: 'none' };
+const LONGER: Setting = { ...crowd, title: 'Wait longer each time', growth: 'exponential', jitter: 'none' };
+const SPREAD: Setting = { ...crowd, title: 'Wait longer, and at random', growth: 'exponential', jitter: 'full' };
+const RANDOM: Setting = { ...crowd, title: 'Wait at random, up to one second', growth: 'constant', jitter: 'full' };
+
+/** The question comes just before the service has started again. */
+const begin = (...worlds: readonly Setting[]): readonly Part[] => [
+  { type: 'begin', worlds, atS: 0.5 },
+  { type: 'run', untilS: 3.3 },
+];
+const toTheEnd: Part = { type: 'run', untilS: 18 };
+
+/** The world that the question is about. */
+const asked = ({ end }: Shown<Frame>): World => end.worlds.at(-1) as World;
+const answered = (seen: Shown<Frame>): number => countAt(asked(seen), seen.end.atMs, 'call', 'answered');
+/** How often the service breaks down after it has stopped for the first time. */
+const breakdowns = (world: World | undefined): number =>
+  world === undefined
+    ? Number.NaN
+    : statesAt(world, 'service', Infinity).filter(({ state }) => state === 'down').length - 1;
+const comesBack = (seen: Shown<Frame>): boolean => breakdowns(asked(seen)) === 0 && answered(seen) === 40;
+const staysDown = (seen: Shown<Frame>): boolean => breakdowns(asked(seen)) > 1 && answered(seen) === 0;
+const helpsSome = (seen: Shown<Frame>): boolean => !comesBack(seen) && answered(seen) > 0;
+/** The seconds at which any client calls. */
+const waves = ({ calls }: World): string => [...new Set(calls.map(({ fromMs }) => fromMs / 1_000))].join();
+
+export const backoff: PictureLesson<'calls'> = {
+  id: 'backoff',
+  name: 'In step',
+  term: 'back-off and jitter',
+  about: 'When should a client try again?',
+  source: {
+    paper: 'Beyer and others, “Site Reliability Engineering” (2016)',
+    section: 'chapter 22, “Addressing Cascading Failures”',
+    file: 'packages/resilience/src/retry/retry-core.ts',
+  },
+  picture: 'calls',
+  view: { link: '#load?view=herd', text: 'Try back-off and jitter yourself' },
+  steps: [
+    {
+      name: 'Every second',
+      before: begin(FIXED),
+      says: say`A service stops, and the calls of 40 clients fail: each row is a client, and tries again every second. The service breaks down if it has more than ten calls at once.`,
+      question: {
+        asks: 'The service starts again. What happens?',
+        options: [
+          ['It answers all of them', comesBack, 'It could do 40 calls in a second, but not 40 in the same moment.'],
+          [
+            'It answers ten each second',
+            helpsSome,
+            'Nothing holds the other 30 back, and the breakdown ends the first ten calls, too.',
+          ],
+          ['It breaks down again and again', staysDown],
+        ],
+      },
+      shows: [toTheEnd],
+      because: say`All have failed in the same moment and wait equally long, so all return in the same moment. This is called a thundering herd.`,
+      claims: {
+        'all 40 call in each whole second, and at no other time': (seen) =>
+          waves(asked(seen)).startsWith('1,2,3,4,5,') && asked(seen).calls.length === 40 * 18,
+      },
+    },
+    {
+      name: 'Wait longer',
+      before: begin(FIXED, LONGER),
+      says: say`In the lower picture, each client doubles its wait after a failure: 1, 2, 4, then 8 seconds. This is exponential back-off.`,
+      question: {
+        asks: 'Does the lower service come back, and stay up?',
+        options: [
+          [
+            'Yes, it has time to recover',
+            comesBack,
+            'It does recover between the waves, and stands idle until the next one.',
+          ],
+          [
+            'It answers more with each wave',
+            helpsSome,
+            'No wave is smaller than the one before: each has all 40 calls.',
+          ],
+          ['No, it still breaks down', staysDown],
+        ],
+      },
+      shows: [toTheEnd],
+      because: say`There are fewer waves, but each is as high as before. Clients that follow the same rule stay in step.`,
+      claims: {
+        'they wait 1, 2, 4 and 8 seconds': (seen) => waves(asked(seen)) === '1,2,4,8,16',
+        'each wave has 40 calls': (seen) => asked(seen).calls.length === 5 * 40,
+      },
+    },
+    {
+      name: 'Spread out',
+      before: begin(LONGER, SPREAD),
+      says: say`In the lower picture, each client draws its wait at random: up to 1, 2, 4, then 8 seconds. This chance is called jitter.`,
+      question: {
+        asks: 'The clients now wait less on average. Does the lower service come back?',
+        options: [
+          ['Yes, and it answers all', comesBack],
+          [
+            'Only after more breakdowns',
+            helpsSome,
+            'That takes eleven calls at once, and chance seldom brings so many together.',
+          ],
+          ['No, it gets even more calls', staysDown, 'What breaks it is the calls at one moment, not their total.'],
+        ],
+      },
+      shows: [toTheEnd],
+      because: say`The calls arrive a few at a time, so the service stays up. Each client that has its answer stops calling, and leaves more room for the rest.`,
+      claims: {
+        'without jitter it breaks down': ({ end }) => breakdowns(end.worlds[0]) > 1,
+        'no two retries come in the same moment': (seen) =>
+          waves(asked(seen)).split(',').length === asked(seen).calls.length - 39,
+      },
+    },
+    {
+      name: 'Chance alone',
+      before: begin(SPREAD, RANDOM),
+      says: say`Perhaps chance is all it takes. In the lower picture, each wait is random, but never grows: it is always less than a second.`,
+      question: {
+        asks: 'Does the lower service come back?',
+        options: [
+          ['Yes, the calls are spread out', comesBack, 'They are spread evenly, but over too short a time.'],
+          ['Only after more breakdowns', helpsSome, 'The waits never grow, so each new start meets the same crowd.'],
+          ['No, it breaks down each time', staysDown],
+        ],
+      },
+      shows: [toTheEnd],
+      because: say`The clients send about 80 calls a second, twice what the service can do. Jitter breaks up the waves, and growing waits thin out the calls: it takes both.`,
+      claims: {
+        'there are about 80 calls a second': (seen) =>
+          Math.abs(asked(seen).calls.filter(({ fromMs }) => fromMs >= 8_000).length / 10 - 80) < 8,
+        'with growing waits it stays up': ({ end }) => breakdowns(end.worlds[0]) === 0,
+      },
+    },
+  ],
+  learned: [
+    'Clients that fail together come back together, and can bring a recovering service down.',
+    'Back-off makes each wait longer than the last. That means fewer calls, but still in step.',
+    'Jitter makes each wait random. Use both, as Polder’s retries do by default.',
+  ],
+};

@@ -1,0 +1,165 @@
+import { type PictureLesson, type Shown, say } from '../lesson.ts';
+import type { Frame, Part, Setting } from '../pictures/calls/recording.ts';
+import { type Call, statesAt, type World } from '../pictures/timeline/timeline.ts';
+
+const NONE: Setting = { type: 'caller', title: 'Without a breaker', breaker: 'none' };
+const CLOSES: Setting = { type: 'caller', title: 'A breaker that just closes again', breaker: 'closes' };
+const PROBES: Setting = { type: 'caller', title: 'With Polder’s breaker', breaker: 'probes' };
+
+const run = (untilS: number): Part => ({ type: 'run', untilS });
+
+const [ABOVE, BELOW] = [0, 1] as const;
+const worldOf = ({ end }: Shown<Frame>, world: number): World => end.worlds[world] as World;
+/** The calls that begin while the answer is shown. */
+const callsOf = (seen: Shown<Frame>, world: number): readonly Call[] =>
+  worldOf(seen, world).calls.filter(({ fromMs }) => fromMs > seen.start.atMs && fromMs <= seen.end.atMs);
+const sent = (seen: Shown<Frame>, world: number): number =>
+  callsOf(seen, world).filter(({ outcome }) => outcome !== 'refused').length;
+const allAre = (seen: Shown<Frame>, world: number, outcome: Call['outcome']): boolean =>
+  callsOf(seen, world).length > 0 && callsOf(seen, world).every((call) => call.outcome === outcome);
+const statesOf = (seen: Shown<Frame>): string =>
+  statesAt(worldOf(seen, BELOW), 'breaker', seen.end.atMs)
+    .map(({ state }) => state)
+    .join();
+/** For how many seconds the breaker is open, each time. */
+const pauses = (seen: Shown<Frame>): number[] =>
+  statesAt(worldOf(seen, BELOW), 'breaker', Infinity).flatMap(({ state, fromMs }, i, all) =>
+    state === 'open' ? Math.round(((all[i + 1]?.fromMs ?? Infinity) - fromMs) / 1_000) : [],
+  );
+
+export const breaker: PictureLesson<'calls'> = {
+  id: 'breaker',
+  name: 'A pause',
+  term: 'circuit breakers',
+  about: 'How does a caller learn that a service is back?',
+  source: {
+    paper: 'Nygard, “Release It!” (second edition, 2018)',
+    section: 'chapter 5, “Stability Patterns”',
+    file: 'packages/resilience/src/breaker/breaker-core.ts',
+  },
+  picture: 'calls',
+  view: { link: '#load', text: 'Try a breaker under load yourself' },
+  steps: [
+    {
+      name: 'Open',
+      before: [{ type: 'begin', worlds: [NONE, PROBES], atS: 0 }, run(3.5)],
+      says: say`A service hangs, so each call waits for a second and times out. The lower caller has a breaker: after three such failures it opens, like a switch that cuts the current.`,
+      question: {
+        asks: 'The breaker is open. What happens to the next calls?',
+        options: [
+          [
+            'They wait until it closes',
+            (seen) => allAre(seen, BELOW, 'answered'),
+            'Waiting calls would pile up, and all reach the service at once.',
+          ],
+          [
+            'They time out, too',
+            (seen) => allAre(seen, BELOW, 'failed'),
+            'Open does not mean that calls pass: an open switch lets nothing through.',
+          ],
+          ['They fail at once', (seen) => allAre(seen, BELOW, 'refused')],
+        ],
+      },
+      shows: [run(6.3)],
+      because: say`The breaker refuses them without asking the service. The caller loses no time, and the service gets a pause.`,
+      claims: {
+        'the breaker has opened after three failures': (seen) =>
+          statesOf(seen) === 'closed,open' &&
+          worldOf(seen, BELOW).calls.filter(({ outcome, toMs }) => outcome === 'failed' && toMs <= seen.start.atMs)
+            .length === 3,
+        'without it, each call takes a second and fails': (seen) =>
+          allAre(seen, ABOVE, 'failed') && callsOf(seen, ABOVE).every(({ fromMs, toMs }) => toMs - fromMs === 1_000),
+      },
+    },
+    {
+      name: 'Half-open',
+      before: [{ type: 'begin', worlds: [CLOSES, PROBES], atS: 6.3 }],
+      says: say`After three seconds the pause is over, but the service still hangs. The upper breaker just closes again, and the lower one becomes half-open.`,
+      question: {
+        asks: 'How many calls does the half-open breaker let through?',
+        options: [
+          ['None', (seen) => sent(seen, BELOW) === 0, 'Without a call, it could never learn that the service is back.'],
+          ['One', (seen) => sent(seen, BELOW) === 1],
+          [
+            'Every second one',
+            (seen) => sent(seen, BELOW) > 1,
+            'Half-open is a state between open and closed, not a share of the calls.',
+          ],
+        ],
+      },
+      shows: [run(8.6)],
+      because: say`One call, the probe, tests the service, and the others are still refused. The upper breaker sends six calls into the time-out to learn the same.`,
+      claims: {
+        'the pause takes three seconds': (seen) => pauses(seen)[0] === 3,
+        'the upper breaker sends six calls': (seen) => sent(seen, ABOVE) === 6,
+        'the probe fails': (seen) => statesOf(seen) === 'closed,open,half-open,open',
+      },
+    },
+    {
+      name: 'The price',
+      before: [{ type: 'begin', worlds: [NONE, PROBES], atS: 8.6 }, run(10.1)],
+      says: say`The probe has failed, so the breaker is open again, for twice as long. Now the service recovers.`,
+      question: {
+        asks: 'What happens to the next calls of the caller with the breaker?',
+        options: [
+          [
+            'They are answered',
+            (seen) => allAre(seen, BELOW, 'answered'),
+            'Nobody tells the breaker that the service is back.',
+          ],
+          ['They are still refused', (seen) => allAre(seen, BELOW, 'refused')],
+          [
+            'They time out',
+            (seen) => allAre(seen, BELOW, 'failed'),
+            'Only calls that are sent can time out, and an open breaker sends none.',
+          ],
+        ],
+      },
+      shows: [run(13.6)],
+      because: say`A breaker knows only the results of its own calls. This is its price: it refuses calls that would have worked, as the upper picture shows.`,
+      claims: {
+        'the second pause is twice as long': (seen) => pauses(seen).join() === '3,6',
+        'without a breaker they are answered': (seen) => allAre(seen, ABOVE, 'answered'),
+      },
+    },
+    {
+      name: 'Closed',
+      before: [],
+      says: say`The second pause is over. The next call is a probe again, and this time the service answers it.`,
+      question: {
+        asks: 'What does the breaker do then?',
+        options: [
+          [
+            'It closes, and all calls pass',
+            (seen) => statesOf(seen).endsWith('half-open,closed') && allAre(seen, BELOW, 'answered'),
+          ],
+          [
+            'It stays half-open',
+            (seen) => statesOf(seen).endsWith('half-open'),
+            'Half-open lasts only until the probe has a result.',
+          ],
+          [
+            'It pauses once more, for less',
+            (seen) => statesOf(seen).endsWith(',open'),
+            'Only a failure opens a breaker.',
+          ],
+        ],
+      },
+      shows: [run(16)],
+      because: say`A good probe closes the breaker, and it counts failures from zero again. All in all, far fewer calls have waited for a time-out than without it.`,
+      claims: {
+        'less than a third as many calls have timed out': ({ end }) => {
+          const [above = 0, below = 0] = end.worlds.map(
+            ({ calls }) => calls.filter(({ outcome }) => outcome === 'failed').length,
+          );
+          return below * 3 < above;
+        },
+      },
+    },
+  ],
+  learned: [
+    'Closed: calls pass, and the breaker counts failures. Open: calls fail at once.',
+    'Half-open: after a pause, a probe tests the service. Success closes the breaker, and failure opens it for longer.',
+    'A breaker makes no call succeed. It makes failing cheap, and notices a recovery late.',
+  ],
+};

@@ -1,0 +1,157 @@
+import { type PictureLesson, type Shown, say } from '../lesson.ts';
+import { linesOf } from '../pictures/clocks/log.ts';
+import type { Frame, Part } from '../pictures/clocks/recording.ts';
+
+const [A, B, C] = [1, 2, 3] as const;
+
+const CUSTOMER = { type: 'send', at: A, text: 'customer', minute: 4 } as const;
+const AT_B = { type: 'receive', at: B, text: 'customer', minute: 5 } as const;
+const BACKUP = { type: 'event', at: A, text: 'backup', minute: 7 } as const;
+const ORDER = { type: 'send', at: B, text: 'order', minute: 6 } as const;
+const ORDER_AT_C = { type: 'receive', at: C, text: 'order', minute: 8 } as const;
+const AT_C = { type: 'receive', at: C, text: 'customer', minute: 9 } as const;
+
+const sort = (by: NonNullable<Frame['sortedBy']>): Part => ({ type: 'sort', by });
+
+/** The log as it stands in the picture. */
+const logOf = ({ end }: Shown<Frame>) => linesOf(end, end.sortedBy ?? 'computer');
+/** The number of a line in it, from 0, or NaN. */
+function lineOf(seen: Shown<Frame>, { at, text }: { readonly at: number; readonly text: string }): number {
+  const line = logOf(seen).findIndex(({ event }) => event.at === at && event.text === text);
+  return line < 0 ? Number.NaN : line;
+}
+const early = (seen: Shown<Frame>): number => logOf(seen).filter(({ isEarly }) => isEarly).length;
+const isOrderFirst = (seen: Shown<Frame>): boolean => lineOf(seen, ORDER_AT_C) < lineOf(seen, AT_C);
+
+export const causality: PictureLesson<'clocks'> = {
+  id: 'causality',
+  name: 'Cause and effect',
+  term: 'causal history',
+  about: 'How can an order arrive before its customer?',
+  source: {
+    paper: 'Lamport, “Time, Clocks, and the Ordering of Events in a Distributed System” (1978)',
+    section: 'section “The Partial Ordering”',
+    file: 'packages/core/src/clocks/vector-clock.ts',
+  },
+  picture: 'clocks',
+  view: { link: '#runs?view=log', text: 'See causes in a real log' },
+  steps: [
+    {
+      name: 'Too early',
+      before: [{ type: 'begin', clock: 'wall' }, sort('computer'), CUSTOMER, AT_B, ORDER, BACKUP],
+      says: say`${A} creates a customer, and sends the news to ${B} and ${C}. ${B} takes her first order, and sends it to ${C}, which writes the bills.`,
+      question: {
+        asks: 'No message is lost. Can the order reach C before its customer?',
+        options: [
+          [
+            'No, it was sent later',
+            (seen) => !isOrderFirst(seen),
+            'The two take different ways, and one way can be slow.',
+          ],
+          [
+            'No, C gets both together',
+            (seen) => Number.isNaN(lineOf(seen, AT_C)),
+            'The network does not know that the two belong together.',
+          ],
+          ['Yes', isOrderFirst],
+        ],
+      },
+      shows: [ORDER_AT_C, AT_C],
+      because: say`Here the message from ${A} is slow, and the order overtakes it. ${C} must write a bill for a customer that it does not know.`,
+      claims: {
+        'the order was sent after the customer': ({ end }) =>
+          end.events[0]?.text === 'customer' && end.events[2]?.text === 'order',
+      },
+    },
+    {
+      name: 'By the time',
+      before: [],
+      says: say`To find out what went wrong, you join the logs of the three computers. Each line has the time on the clock of its computer.`,
+      question: {
+        asks: 'You sort the log by time. Which line comes first?',
+        options: [
+          [
+            'A sends the customer',
+            (seen) => lineOf(seen, CUSTOMER) === 0,
+            'That did happen first, but sorting believes the clocks.',
+          ],
+          ['B gets the customer', (seen) => lineOf(seen, AT_B) === 0],
+          [
+            'C gets the order',
+            (seen) => lineOf(seen, ORDER_AT_C) === 0,
+            'The order is early only for C, whose clock is even a little fast.',
+          ],
+        ],
+      },
+      shows: [sort('wall')],
+      because: say`The clock of ${B} is slow. So this log says that ${B} took the order before the customer existed, and blames the wrong computer.`,
+      claims: {
+        'the order stands above the creation of its customer': (seen) => lineOf(seen, ORDER) < lineOf(seen, CUSTOMER),
+        'both lines of B are marked as too early': (seen) => early(seen) === 2,
+      },
+    },
+    {
+      name: 'By counting',
+      before: [{ type: 'clock', clock: 'lamport' }],
+      says: say`Now each line has a Lamport clock, too: a number that is higher than all that its computer has seen.`,
+      question: {
+        asks: 'You sort by that number. What does C get first in the log?',
+        options: [
+          [
+            'The customer, as it should',
+            (seen) => !isOrderFirst(seen),
+            'A clock records what happened, and does not change when messages arrive.',
+          ],
+          ['Still the order', isOrderFirst],
+          [
+            'Both have the same number',
+            (seen) => logOf(seen).at(-1)?.event.lamport === logOf(seen).at(-2)?.event.lamport,
+            'Each event of one computer gets a higher number than the one before.',
+          ],
+        ],
+      },
+      shows: [sort('lamport')],
+      because: say`Now no line stands above its cause, so the log tells the truth: ${B} did nothing wrong, and ${C} really got the order first.`,
+      claims: {
+        'no line stands above its cause': (seen) => early(seen) === 0 && lineOf(seen, CUSTOMER) < lineOf(seen, ORDER),
+      },
+    },
+    {
+      name: 'The causes',
+      before: [
+        { type: 'clock', clock: 'vector' },
+        { type: 'mark', events: [ORDER_AT_C, BACKUP], pasts: false },
+      ],
+      says: say`A vector clock counts the known events of ${A}, ${B} and ${C}. It is 2\u00a00\u00a00 at the backup, and 1\u00a02\u00a01 where ${C} gets the order.`,
+      question: {
+        asks: 'The backup stands above the order. Can it have affected the order?',
+        options: [
+          [
+            'Yes, it stands above it',
+            ({ start }) => start.relation === 'after',
+            'Every cause stands above its effect, but not all that stands above is a cause.',
+          ],
+          ['No, the order never heard of it', ({ start }) => start.relation === 'concurrent'],
+          [
+            'No, the order caused the backup',
+            ({ start }) => start.relation === 'before',
+            'Then the backup would count events of B and C, but it has 0 for both.',
+          ],
+        ],
+      },
+      shows: [{ type: 'mark', events: [ORDER_AT_C], pasts: true }],
+      because: say`The order knows one event of ${A}, and the backup is the second. Only the events that are not faded can have led to it: they are its causal history.`,
+      claims: {
+        'the backup stands above the order': (seen) => lineOf(seen, BACKUP) < lineOf(seen, ORDER),
+        'the backup has 2 0 0, and the order at C 1 2 1': ({ end }) =>
+          end.events[3]?.vector.join() === '2,0,0' && end.events[4]?.vector.join() === '1,2,1',
+        'its history is the customer at A and B, and the order': ({ end }) => end.known.join() === '0,1,2,4',
+      },
+    },
+  ],
+  learned: [
+    'An effect can arrive before its cause. A store with causal consistency holds it back until the cause is there.',
+    'A log that is sorted by time can lie, if clocks differ by more than a message takes. Sorted by Lamport clocks, each cause stands above its effects.',
+    'The causal history of an event is all that can have led to it, and a vector clock names it.',
+  ],
+};

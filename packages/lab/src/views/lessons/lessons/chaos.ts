@@ -1,0 +1,213 @@
+import { type PictureLesson, type Shown, say } from '../lesson.ts';
+import type { Frame, Test } from '../pictures/seeds/recording.ts';
+import { type Call, lostAt, statesAt, type World } from '../pictures/timeline/timeline.ts';
+
+const [A, B, C] = [1, 2, 3] as const;
+
+const HASTY = 's1-half-commits';
+const FORGETFUL = 'r2-acknowledged-before-durable';
+const SEED = 11;
+
+const CALM: Test = { title: 'With the bug, and nothing breaks', bug: HASTY, trouble: 'none' };
+const CUTS: Test = { title: 'With the bug, and random cuts', bug: HASTY, trouble: 'cuts' };
+const REPAIRED: Test = { title: 'Repaired, with random cuts', bug: null, trouble: 'cuts' };
+const DISK_CUTS: Test = { title: 'With the disk bug, and random cuts', bug: FORGETFUL, trouble: 'cuts' };
+const DISK_POWER: Test = { title: 'With the disk bug, and power failures', bug: FORGETFUL, trouble: 'power' };
+const FAILING = { ...CUTS, title: `Seed ${SEED}, with the bug`, seed: SEED };
+
+/** How many runs of this search fail, or NaN if not all 20 have run. */
+function failures({ end }: Shown<Frame>, { title }: Test): number {
+  const failed = end.searches.find(({ test }) => test.title === title)?.failed;
+  return failed?.length === 20 ? failed.filter(Boolean).length : Number.NaN;
+}
+
+const some = (count: number): boolean => count > 0 && count < 20;
+const verdictOf = ({ end }: Shown<Frame>, run: number): World['verdict'] => end.timeline?.worlds[run]?.verdict;
+const failsAgain = (seen: Shown<Frame>): boolean => verdictOf(seen, 1)?.isBroken === true;
+const isSameMoment = (seen: Shown<Frame>): boolean => verdictOf(seen, 0)?.atMs === verdictOf(seen, 1)?.atMs;
+
+function markedLost({ timeline }: Frame, run: number): Call[] {
+  const world = timeline?.worlds[run];
+  return timeline === null || world === undefined ? [] : lostAt(world, timeline.atMs);
+}
+
+/** Whether a leader gets a write and calls it saved, all while it is cut off. `calls` narrows down which writes count. */
+function savesAlone({ end }: Shown<Frame>, run: number, calls?: readonly Call[]): boolean {
+  const world = end.timeline?.worlds[run];
+  if (world === undefined) return false;
+  const isAlone = (name: string, atMs: number) => statesAt(world, name, atMs).at(-1)?.state === 'leads, cut off';
+  return (calls ?? world.calls).some(
+    ({ outcome, fromMs, toMs }) =>
+      outcome === 'answered' && world.bands.some(({ name }) => isAlone(name, fromMs) && isAlone(name, toMs)),
+  );
+}
+
+export const chaos: PictureLesson<'seeds'> = {
+  id: 'chaos',
+  name: 'Break things',
+  term: 'chaos tests and seeds',
+  about: 'How do you find a bug that needs bad luck?',
+  source: {
+    paper: 'Zhou and others, “FoundationDB: A Distributed Unbundled Transactional Key Value Store” (2021)',
+    section: '§4',
+    file: 'packages/core/src/verification/simulation/search/run.ts',
+  },
+  picture: 'seeds',
+  view: { link: '#zoo', text: 'Find a bug yourself' },
+  steps: [
+    {
+      name: 'A calm test',
+      before: [
+        { type: 'searches', tests: [CALM] },
+        { type: 'runs', runs: [{ ...CALM, title: 'The five replicas in run 1', seed: 1 }] },
+      ],
+      says: say`This Raft has a bug: a leader calls a write saved when only two of five have it. A test runs it 20 times, and checks that nothing saved is lost.`,
+      question: {
+        asks: 'No replica stops, and the network works. How many runs fail?',
+        options: [
+          ['None', (seen) => failures(seen, CALM) === 0],
+          [
+            'Some',
+            (seen) => some(failures(seen, CALM)),
+            'Luck with delays is not enough: the leader must be replaced.',
+          ],
+          [
+            'All',
+            (seen) => failures(seen, CALM) === 20,
+            'The bug is in each run, but the other copies follow a moment later.',
+          ],
+        ],
+      },
+      shows: [{ type: 'run' }, { type: 'search' }],
+      because: say`While nothing breaks, the leader stays and every write reaches all five. Code for bad days is not tested on good ones.`,
+      claims: {
+        'one replica leads all the time, and writes are saved': ({ end }) =>
+          end.timeline?.worlds.every(
+            ({ bands, calls }) => bands.flatMap(({ states }) => states).length === 6 && calls.length > 10,
+          ) === true,
+      },
+    },
+    {
+      name: 'At random',
+      before: [{ type: 'searches', tests: [CALM, CUTS] }],
+      says: say`Now the test cuts the network, at random times and places. This is a chaos test.`,
+      question: {
+        asks: 'How many of the 20 runs fail now?',
+        options: [
+          ['None', (seen) => failures(seen, CUTS) === 0, 'Nobody aims at the bug, but chance tries many moments.'],
+          ['Some', (seen) => some(failures(seen, CUTS))],
+          ['All', (seen) => failures(seen, CUTS) === 20, 'Most cuts miss the leader, or heal before it is replaced.'],
+        ],
+      },
+      shows: [{ type: 'search' }, { type: 'runs', runs: [{ ...FAILING, title: `Run ${SEED}` }] }, { type: 'run' }],
+      because: say`In run 11, the leader ${A} is cut off with ${B}, and calls a write saved. The other three elect ${C}, which has never heard of it.`,
+      claims: {
+        'run 11 fails': (seen) =>
+          seen.end.searches[1]?.failed[SEED - 1] === true && verdictOf(seen, 0)?.isBroken === true,
+        'a leader that is cut off calls a write saved': (seen) => savesAlone(seen, 0),
+        'that write is marked as lost': (seen) => savesAlone(seen, 0, markedLost(seen.end, 0)),
+        'in the end A and B are cut off, and C leads': ({ end }) =>
+          end.timeline?.worlds[0]?.bands.map(({ states }) => states.at(-1)?.state).join() ===
+          'cut off,cut off,leads,follows,follows',
+      },
+    },
+    {
+      name: 'The seed',
+      before: [
+        { type: 'searches', tests: [] },
+        { type: 'runs', runs: [FAILING, { ...FAILING, title: `Seed ${SEED} once more` }] },
+      ],
+      says: say`The test runs in a simulator. All its chance, each cut and each delay, is computed from one number: the seed, here 11.`,
+      question: {
+        asks: 'You run seed 11 twice. What does the second run do?',
+        options: [
+          [
+            'It passes, as most runs do',
+            (seen) => !failsAgain(seen),
+            'On real machines it might, because their delays and clocks never repeat.',
+          ],
+          [
+            'It fails, at another moment',
+            (seen) => failsAgain(seen) && !isSameMoment(seen),
+            'The clocks are simulated, too, so nothing is left that could differ.',
+          ],
+          ['It fails at the same moment', (seen) => failsAgain(seen) && isSameMoment(seen)],
+        ],
+      },
+      shows: [{ type: 'run' }],
+      because: say`The same code with the same seed gives the same run, message for message. So one number is a whole bug report, and you can replay it in a debugger.`,
+      claims: {
+        'both runs mark the loss, but not before it happens': ({ start, end }) =>
+          [0, 1].every((run) => markedLost(start, run).length === 0 && markedLost(end, run).length > 0),
+        'the two runs are the same': ({ end }) => end.hashes.length === 2 && end.hashes[0] === end.hashes[1],
+      },
+    },
+    {
+      name: 'The repair',
+      before: [
+        { type: 'searches', tests: [] },
+        { type: 'runs', runs: [FAILING, { ...REPAIRED, title: `Seed ${SEED}, repaired`, seed: SEED }] },
+      ],
+      says: say`In the lower picture, the bug is repaired: a write is saved only when three of five have it. The seed is 11 again.`,
+      question: {
+        asks: 'What does the lower run do?',
+        options: [
+          [
+            'It fails at the same moment',
+            (seen) => failsAgain(seen) && isSameMoment(seen),
+            'The seed fixes the bad luck, not what the code makes of it.',
+          ],
+          [
+            'It fails a little later',
+            (seen) => failsAgain(seen) && !isSameMoment(seen),
+            'Cuts can delay the writes of a correct Raft, but never lose a saved one.',
+          ],
+          ['It passes', (seen) => !failsAgain(seen)],
+        ],
+      },
+      shows: [{ type: 'run' }],
+      because: say`A leader that is cut off now saves nothing. Changed code can take another path with the same seed, so run all seeds again after a repair.`,
+      claims: {
+        'no leader that is cut off saves a write': (seen) => savesAlone(seen, 0) && !savesAlone(seen, 1),
+        'the repaired run has cuts, too': ({ end }) =>
+          end.timeline?.worlds[1]?.bands.some(({ states }) =>
+            states.some(({ state }) => state === 'leads, cut off'),
+          ) === true,
+        'the repaired run marks no loss': ({ end }) => markedLost(end, 1).length === 0,
+        'the runs differ': ({ end }) => end.hashes[0] !== end.hashes[1],
+      },
+    },
+    {
+      name: 'No proof',
+      before: [{ type: 'searches', tests: [REPAIRED, DISK_CUTS] }],
+      says: say`The repaired code passes all 20 seeds. Here is another bug: a replica says that it has a write before its disk has it.`,
+      question: {
+        asks: 'Do the random cuts find the disk bug?',
+        options: [
+          [
+            'Yes, in some runs',
+            (seen) => some(failures(seen, DISK_CUTS)),
+            'A replica that is cut off keeps its memory, and its disk catches up.',
+          ],
+          [
+            'Yes, in all runs',
+            (seen) => failures(seen, DISK_CUTS) === 20,
+            'The test sees only lost writes, not the careless code.',
+          ],
+          ['No', (seen) => failures(seen, DISK_CUTS) === 0],
+        ],
+      },
+      shows: [{ type: 'search' }, { type: 'searches', tests: [REPAIRED, DISK_CUTS, DISK_POWER] }, { type: 'search' }],
+      because: say`This bug shows only when the power fails, as in the third test. A chaos test finds only what its kinds of trouble can reach, so passing it is no proof.`,
+      claims: {
+        'the repaired code passes all seeds': (seen) => failures(seen, REPAIRED) === 0,
+        'power failures find the bug': (seen) => some(failures(seen, DISK_POWER)),
+      },
+    },
+  ],
+  learned: [
+    'Bugs in the handling of failures hide from calm tests. So break things at random, and check a guarantee in each run.',
+    'In a simulator, a seed repeats a run exactly. Always print the seed of a failure.',
+    'Runs that pass prove nothing about other runs. Use many seeds, and many kinds of trouble.',
+  ],
+};

@@ -1,0 +1,178 @@
+import { type PictureLesson, type Shown, say } from '../lesson.ts';
+import type { ClockEvent, Frame, Part } from '../pictures/clocks/recording.ts';
+
+const [A, B, C] = [1, 2, 3] as const;
+
+const types: Part = { type: 'event', at: A, text: 'types', minute: 4 };
+const asks: Part = { type: 'send', at: A, text: 'Lunch?', minute: 5 };
+const hears = { type: 'receive', at: B, text: 'Lunch?', minute: 6 } as const;
+const answers: Part = { type: 'send', at: B, text: 'Yes', minute: 7 };
+const isAnswered: Part = { type: 'receive', at: A, text: 'Yes', minute: 8 };
+const notes = { type: 'event', at: C, text: 'note', minute: 20 } as const;
+
+const eventOf = ({ events }: Frame, at: number, text: string): ClockEvent | undefined =>
+  events.find((event) => event.at === at && event.text === text);
+const last = ({ end }: Shown<Frame>): ClockEvent | undefined => end.events.at(-1);
+const vector = (frame: Frame, at: number, text: string): string | undefined =>
+  eventOf(frame, at, text)?.vector.join(' ');
+
+/** Which of the two messages comes first for somebody who sorts them by the clocks on the wall. */
+function firstByWall({ end }: Shown<Frame>): string {
+  const [question = '', answer = ''] = [eventOf(end, A, 'Lunch?')?.wall, eventOf(end, B, 'Yes')?.wall];
+  return question === answer ? 'none' : question < answer ? 'question' : 'answer';
+}
+
+export const clocks: PictureLesson<'clocks'> = {
+  id: 'clocks',
+  name: 'Clocks',
+  term: 'Lamport and vector clocks',
+  about: 'How can computers tell what came first?',
+  source: {
+    paper: 'Lamport, “Time, Clocks, and the Ordering of Events in a Distributed System” (1978)',
+    section: 'section “Logical Clocks”',
+    file: 'packages/core/src/clocks/lamport-clock.ts',
+  },
+  picture: 'clocks',
+  view: { link: '#runs?view=log', text: 'See vector clocks order a real log' },
+  steps: [
+    {
+      name: 'Wrong clocks',
+      before: [{ type: 'begin', clock: 'wall' }, types, asks, hears],
+      says: say`${A}, ${B} and ${C} are computers. Each dot is an event, with the time on the clock of its computer.`,
+      question: {
+        asks: 'B answers “Yes”. A sorts both messages by their time. Which one comes first?',
+        options: [
+          [
+            '“Lunch?”',
+            (seen) => firstByWall(seen) === 'question',
+            'It did happen first, but the two times come from different clocks.',
+          ],
+          ['“Yes”', (seen) => firstByWall(seen) === 'answer'],
+          [
+            'They have the same time',
+            (seen) => firstByWall(seen) === 'none',
+            'Each message has the time on its sender’s clock, and these differ.',
+          ],
+        ],
+      },
+      shows: [answers, isAnswered],
+      because: say`The clock of ${B} is four minutes slow, so its answer seems older than the question. Clocks always differ, though rarely that much.`,
+      claims: {
+        'the message reaches B before the time at which it was sent': ({ start }) =>
+          eventOf(start, A, 'Lunch?')?.wall === '12:05' && eventOf(start, B, 'Lunch?')?.wall === '12:02',
+      },
+    },
+    {
+      name: 'Count instead',
+      before: [{ type: 'begin', clock: 'lamport' }, types, asks, { ...hears, isAsked: true }],
+      says: say`The same again, but now each computer counts its events. A message carries the number of its sender, here 2.`,
+      question: {
+        asks: 'For B this is the first event. Which number does it get?',
+        options: [
+          [
+            '1, because it is the first of B',
+            (seen) => last(seen)?.lamport === 1,
+            'Then the message would seem to arrive before it was sent.',
+          ],
+          [
+            '2, like the message',
+            (seen) => last(seen)?.lamport === 2,
+            'With the same number, sending and receiving would have no order.',
+          ],
+          ['3, one more than the message', (seen) => last(seen)?.lamport === 3],
+        ],
+      },
+      shows: [{ type: 'mark', events: [hears], pasts: false }],
+      because: say`${B} takes the higher number, and adds one. This is a Lamport clock: an answer always has a higher number than its question.`,
+      claims: {
+        'the message has the number 2': ({ start }) => eventOf(start, A, 'Lunch?')?.lamport === 2,
+      },
+    },
+    {
+      name: 'Low numbers',
+      before: [answers, isAnswered, { ...notes, isAsked: true }],
+      says: say`Much later, ${C} makes a note. It has not heard from the others.`,
+      question: {
+        asks: 'Which number does the note get?',
+        options: [
+          [
+            '6, because it is the last event',
+            (seen) => last(seen)?.lamport === 6,
+            'Only you see all events: there is no counter that all computers share.',
+          ],
+          [
+            '5, like the last event of A',
+            (seen) => last(seen)?.lamport === 5,
+            'Numbers travel only with messages, and C has got none.',
+          ],
+          ['1, because C has heard of nothing', (seen) => last(seen)?.lamport === 1],
+        ],
+      },
+      shows: [{ type: 'mark', events: [notes], pasts: false }],
+      because: say`${C} can count only what it knows. So a lower number does not mean that something happened earlier.`,
+      claims: {
+        'the last event of A has the number 5': ({ end }) => eventOf(end, A, 'Yes')?.lamport === 5,
+      },
+    },
+    {
+      name: 'Who knows what',
+      before: [{ type: 'clock', clock: 'vector' }],
+      says: say`Now each event has three numbers: how many events of ${A}, of ${B} and of ${C} are known there. This is a vector clock.`,
+      question: {
+        asks: 'The last event of A has 3\u00a02\u00a00. What does A know of C?',
+        options: [
+          ['Nothing', ({ end }) => eventOf(end, A, 'Yes')?.vector[C - 1] === 0],
+          [
+            'Its note',
+            ({ end }) => eventOf(end, A, 'Yes')?.vector[C - 1] === 1,
+            'The note has happened, but no message has carried it to A.',
+          ],
+          [
+            'The numbers do not say that',
+            ({ end }) => eventOf(end, A, 'Yes') === undefined,
+            'A single number would not, but a vector has a count for each computer.',
+          ],
+        ],
+      },
+      shows: [{ type: 'mark', events: [isAnswered as typeof hears], pasts: true }],
+      because: say`The last number is for ${C}, and it is 0. What ${A} does know is framed: two earlier events of its own, and two of ${B}.`,
+      claims: {
+        'the last event of A has 3 2 0': ({ start }) => vector(start, A, 'Yes') === '3 2 0',
+        'it knows two earlier events of A, and two of B': ({ end }) =>
+          end.known.map((i) => end.events[i]?.at).join() === '1,1,2,2,1',
+      },
+    },
+    {
+      name: 'Neither first',
+      before: [{ type: 'mark', events: [answers as typeof hears, notes], pasts: false }],
+      says: say`The answer of ${B} has 2\u00a02\u00a00, and the note of ${C} has 0\u00a00\u00a01.`,
+      question: {
+        asks: 'What do these numbers say about the two?',
+        options: [
+          [
+            'The answer came first',
+            ({ end }) => end.relation === 'before',
+            'Then the note would count the two events of B, but it has a 0 there.',
+          ],
+          [
+            'The note came first',
+            ({ end }) => end.relation === 'after',
+            'Then the answer would count the note, but it has a 0 for C.',
+          ],
+          ['Neither knew of the other', ({ end }) => end.relation === 'concurrent'],
+        ],
+      },
+      shows: [{ type: 'mark', events: [answers as typeof hears, notes], pasts: true }],
+      because: say`Each has a 0 where the other one counts. Such events are called concurrent: neither can have caused the other.`,
+      claims: {
+        'the answer has 2 2 0, and the note 0 0 1': ({ start }) =>
+          vector(start, B, 'Yes') === '2 2 0' && vector(start, C, 'note') === '0 0 1',
+      },
+    },
+  ],
+  learned: [
+    'Clocks of computers differ. So their times do not tell what came first.',
+    'With Lamport clocks, what follows from an event has a higher number. But a higher number does not mean that it follows.',
+    'Vector clocks also show which events knew nothing of each other. So a store notices when two people change the same thing.',
+  ],
+};

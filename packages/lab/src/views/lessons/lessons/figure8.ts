@@ -1,0 +1,237 @@
+import {
+  calm,
+  confirmed,
+  copiesOf,
+  cutOff,
+  differ,
+  heal,
+  isSaved,
+  leadersOf,
+  leads,
+  member,
+  running,
+  saved,
+  savedAtUs,
+  start,
+  stop,
+  until,
+  valuesOf,
+  votesFor,
+  wait,
+  write,
+} from '../cues.ts';
+import { type Check, type Cue, type Lesson, RAFT_PAPER, say } from '../lesson.ts';
+
+const [A, B, C, D, E] = [1, 2, 3, 4, 5] as const;
+
+const SETUP = { protocol: 'raft', members: 5, seed: 941, course: 'calm', variant: 'full-messages' } as const;
+const COUNTING = { ...SETUP, bug: 'r1-commits-by-counting' } as const;
+const WORLDS = {
+  withRule: { setup: SETUP, note: 'B counts only its own term' },
+  withoutRule: { setup: COUNTING, note: 'B counts all copies' },
+};
+
+/** A leaves x = 1 on B only. */
+const BEGUN: readonly Cue[] = [
+  calm,
+  wait(30),
+  cutOff([A, B], 5),
+  wait(10),
+  write(A, 1),
+  wait(30),
+  stop(A),
+  heal,
+  wait(15),
+];
+const ELECTED: readonly Cue[] = [leads(E), wait(5)];
+/** A replica that stops here takes along what it has sent and what has not arrived. */
+const ANOTHER: readonly Cue[] = [write(E, 2), wait(2), cutOff([E], 5), stop(E), heal, wait(15)];
+const SENT: readonly Cue[] = [leads(B), wait(5), write(B, 3)];
+/** In the end, B has had time to count the copies. */
+const COPIED: readonly Cue[] = [...SENT, confirmed(B, [C, D]), wait(1)];
+const RETURNED: readonly Cue[] = [cutOff([B], 5), stop(B), heal, start(E), leads(E)];
+const REPLACED: readonly Cue[] = [
+  until('C and D have x = 2', (scene) => [C, D].every((id) => copiesOf(scene, 2).includes(id))),
+  wait(40),
+];
+
+const isKept: Check = ({ end }) => [C, D].every((id) => valuesOf(end, id) === 'x=1');
+const isReplaced: Check = ({ end }) => [C, D].every((id) => valuesOf(end, id) === 'x=2');
+const haveBoth: Check = ({ end }) => [C, D].every((id) => valuesOf(end, id).split(' ').length === 2);
+
+export const figure8: Lesson = {
+  id: 'figure8',
+  name: 'An old write',
+  term: 'Raft’s commit rule',
+  about: 'When is an earlier leader’s write safe?',
+  source: { paper: RAFT_PAPER, section: '§5.4.2 and Figure 8', file: 'packages/core/src/consensus/raft/rules.ts' },
+  setup: SETUP,
+  showsTerms: true,
+  steps: [
+    {
+      name: 'Begun',
+      before: BEGUN,
+      says: say`${A} led and got x = 1. It could copy that only to ${B}, and then it stopped.`,
+      question: {
+        asks: 'Can E lead, although it lacks x = 1?',
+        options: [
+          ['Yes, C and D vote for it', ({ end }) => member(end, E).role === 'leader'],
+          [
+            'No, only B can lead now',
+            ({ end }) => member(end, B).role === 'leader',
+            'A leader needs only a log as new as those of its voters, not the newest of all.',
+          ],
+          [
+            'No, they wait for A',
+            ({ end }) => end.members.every(({ role }) => role !== 'leader'),
+            'Four replicas run, and three votes are enough.',
+          ],
+        ],
+      },
+      shows: ELECTED,
+      because: say`${B} refuses, because its log has more. But ${C}, ${D} and ${E} are three of five, and none of them has heard of x = 1.`,
+      claims: {
+        'only A and B have x = 1': ({ start: before }) => copiesOf(before, 1).join() === '1,2',
+        'C and D vote for E, and B does not': ({ end }) => votesFor(end, E) === '3,4,5',
+      },
+    },
+    {
+      name: 'Copied',
+      before: ANOTHER,
+      says: say`${E} got x = 2, and stopped before it could copy it. So ${B}, ${C} and ${D} elect ${B}.`,
+      question: {
+        asks: 'What does B do with x = 1?',
+        options: [
+          ['It copies x = 1 to C and D', ({ end }) => copiesOf(end, 1).join() === '1,2,3,4'],
+          [
+            'It removes x = 1, as A is gone',
+            ({ end }) => !copiesOf(end, 1).includes(B),
+            'B cannot know whether A has called x = 1 saved, so a leader never removes a write.',
+          ],
+          [
+            'It keeps x = 1 until A returns',
+            ({ end }) => copiesOf(end, 1).join() === '1,2',
+            'A may never return, and B needs nothing from it.',
+          ],
+        ],
+      },
+      shows: [...SENT, until('C and D have x = 1', (scene) => copiesOf(scene, 1).length === 4)],
+      because: say`A new leader copies its whole log. Next comes x = 3, which has just arrived.`,
+      claims: {
+        'only E has x = 2': ({ start: before }) => copiesOf(before, 2).join() === '5',
+        'B leads': ({ end }) => leadersOf(end).join() === '2',
+        'only B has x = 3': ({ end }) => copiesOf(end, 3).join() === '2',
+      },
+    },
+    {
+      name: 'Still hollow',
+      worlds: WORLDS,
+      before: [],
+      says: say`${B}, ${C} and ${D} have x = 1, a majority. But it is from term 2, the second election, and ${B} leads in term 4.`,
+      question: {
+        asks: 'Does B call x = 1 saved?',
+        options: [
+          [
+            'Yes, three of five have it',
+            ({ end }) => isSaved(end, 1),
+            'A majority is enough only for a write from the leader’s own term.',
+          ],
+          ['No, its box stays hollow', ({ end }) => !isSaved(end, 1) && copiesOf(end, 1).length === 4],
+          [
+            'No, B removes it',
+            ({ end }) => !copiesOf(end, 1).includes(B),
+            'A leader never removes a write from its own log.',
+          ],
+        ],
+      },
+      shows: [differ],
+      because: say`${B} counts copies only of writes from its own term, such as x = 3. Next, you will see why.`,
+      claims: {
+        'x = 1 is from term 2': ({ start: before }) => member(before, B).log[0]?.term === 2,
+        'B leads in term 4, from which x = 3 is': ({ start: before }) =>
+          member(before, B).term === 4 && member(before, B).log[1]?.term === 4,
+      },
+    },
+    {
+      name: 'Replaced',
+      before: RETURNED,
+      says: say`${B} stopped, and ${E} returned. ${C} and ${D} elected it, because its last write is from term 3, and theirs from term 2.`,
+      question: {
+        asks: 'What happens to x = 1 on C and D?',
+        options: [
+          ['It stays', isKept, 'Three copies do not protect it: C and D have voted for a leader that lacks it.'],
+          ['E replaces it with x = 2', isReplaced],
+          ['They keep both writes', haveBoth, 'Each place in the log holds one write, and both want the first place.'],
+        ],
+      },
+      shows: REPLACED,
+      because: say`Followers copy the log of their leader. No harm is done, because ${B} had not called x = 1 saved.`,
+      claims: {
+        'C and D have voted for E': ({ start: before }) => votesFor(before, E) === '3,4,5',
+        'C and D have x = 1 from term 2': ({ start: before }) =>
+          [C, D].every((id) => member(before, id).log.at(-1)?.term === 2),
+        'E has x = 2 from term 3': ({ start: before }) => member(before, E).log.at(-1)?.term === 3,
+        'x = 1 was never saved': ({ recording }) => savedAtUs(recording, 1) === Number.POSITIVE_INFINITY,
+      },
+    },
+    {
+      name: 'The mistake',
+      setup: COUNTING,
+      worlds: WORLDS,
+      before: [...BEGUN, ...ELECTED, ...ANOTHER, ...COPIED, ...RETURNED],
+      says: say`Both worlds again. Without the rule, ${B} counted the copies and called x = 1 saved, so its boxes are solid.`,
+      question: {
+        asks: 'E leads again. Is x = 1 safe where B has called it saved?',
+        options: [
+          ['Yes, as it is saved', isKept, 'Calling it saved changes no vote, and E has still never heard of x = 1.'],
+          ['No, E replaces it again', isReplaced],
+          [
+            'Yes, C and D keep both writes',
+            haveBoth,
+            'Each place in the log holds one write, and both want the first place.',
+          ],
+        ],
+      },
+      shows: REPLACED,
+      loses: 1,
+      because: say`Without the rule a saved write is lost, although only two of five replicas have stopped. With it, x = 1 is replaced, too, but nobody has relied on it.`,
+      claims: {
+        'x = 1 is saved at first': ({ start: before }) => isSaved(before, 1),
+        'A and B have stopped': ({ end }) => running(end).join() === '3,4,5',
+      },
+    },
+    {
+      name: 'The rule',
+      setup: SETUP,
+      before: [...BEGUN, ...ELECTED, ...ANOTHER, ...COPIED],
+      says: say`With the rule again. But this time ${B} does not stop, and sends x = 3, a write from its own term.`,
+      question: {
+        asks: 'Which write is saved first?',
+        options: [
+          [
+            'x = 1, as it is older',
+            ({ recording }) => savedAtUs(recording, 1) < savedAtUs(recording, 3),
+            'Age does not help: the copies of x = 1 alone never make it safe.',
+          ],
+          [
+            'x = 3, and x = 1 never',
+            ({ recording }) => savedAtUs(recording, 1) === Number.POSITIVE_INFINITY,
+            'Nobody can have x = 3 without x = 1, which comes before it in the log.',
+          ],
+          ['Both at the same time', ({ recording }) => savedAtUs(recording, 1) === savedAtUs(recording, 3)],
+        ],
+      },
+      shows: [saved(3), wait(20), start(E), until('E has x = 3', (scene) => copiesOf(scene, 3).includes(E)), wait(20)],
+      because: say`Nobody who has x = 3 votes for ${E}. So x = 3 is safe, and with it all that comes before it.`,
+      claims: {
+        'E follows B': ({ end }) => member(end, E).leader === B,
+        'E has x = 1 and x = 3, but no x = 2': ({ end }) => valuesOf(end, E) === 'x=1 x=3',
+      },
+    },
+  ],
+  learned: [
+    'A leader counts copies only of writes from its own term.',
+    'Once such a write is saved, so is all that comes before it in the log.',
+    'This is Figure 8 of the Raft paper. Without the rule, a cluster loses saved writes, though rarely.',
+  ],
+};

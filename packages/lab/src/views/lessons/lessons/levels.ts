@@ -1,0 +1,173 @@
+import type { Level } from '@polder/core/registers';
+import { type PictureLesson, type Shown, say } from '../lesson.ts';
+import type { Frame, Part } from '../pictures/registers/recording.ts';
+
+const [A, B, C, D, E] = [1, 2, 3, 4, 5] as const;
+
+/** Until then, everything that was sent has arrived. */
+const LATER_US = 200_000;
+
+const cut: Part = { type: 'cut', left: 2, afterUs: LATER_US };
+const heal: Part = { type: 'cut', left: 0, afterUs: LATER_US };
+const write = (member: number, level: Level): Extract<Part, { type: 'write' }> => {
+  return { type: 'write', member, level, afterUs: LATER_US };
+};
+const read = (member: number, level: Level, ...others: readonly Level[]): Part => {
+  return { type: 'read', member, level, levels: [...others, level] };
+};
+
+const held = ({ moment }: Frame): string => moment.held.map(({ value }) => value).join('');
+
+/** What a read gets: its value, or null if it is refused. */
+const gets = ({ moment }: Frame, member: number, level: Level): string | null =>
+  moment.answers[level][member - 1]?.value ?? null;
+/** How long a read takes, in whole milliseconds, as in the picture. */
+const waitsMs = ({ moment }: Frame, member: number, level: Level): number =>
+  Math.round((moment.answers[level][member - 1]?.afterUs ?? 0) / 1_000);
+
+/** What the client that reads in this step gets. */
+function answer({ end }: Shown<Frame>): string | null {
+  return end.read === null ? '' : gets(end, end.read.member, end.read.level);
+}
+
+export const levels: PictureLesson<'registers'> = {
+  id: 'levels',
+  name: 'Consistency levels',
+  term: 'eventual, causal, strong',
+  about: 'How old may an answer be?',
+  source: {
+    paper: 'Terry and others, “Session Guarantees for Weakly Consistent Replicated Data” (1994)',
+    section: '§3.1',
+    file: 'packages/core/src/registers/coordinator.ts',
+  },
+  picture: 'registers',
+  view: { link: '#levels', text: 'Try all levels yourself' },
+  steps: [
+    {
+      name: 'At once',
+      before: [cut, write(D, 'strong')],
+      says: say`Five replicas keep a copy of x. The network is cut, so x = 2 has reached only ${C}, ${D} and ${E}.`,
+      question: {
+        asks: 'A client reads x at A, and wants an answer at once. What does it get?',
+        options: [
+          ['1, the old value', (seen) => answer(seen) === '1'],
+          [
+            '2, the new value',
+            (seen) => answer(seen) === '2',
+            'No message crosses the water, so A has never heard of the 2.',
+          ],
+          ['No answer', (seen) => answer(seen) === null, 'This read needs nobody else, so the cut does not stop it.'],
+        ],
+      },
+      shows: [read(A, 'eventual')],
+      because: say`${A} says what it has, and cannot know that there is something newer. This level is called eventual, because the new value comes in the end.`,
+      claims: {
+        'C, D and E have x = 2': ({ start }) => held(start) === '11222',
+        'A answers at once': ({ end }) => waitsMs(end, A, 'eventual') === 0,
+      },
+    },
+    {
+      name: 'Ask the others',
+      before: [],
+      says: say`The client can also ask for a strong read. Then ${A} first asks a majority, three of the five, for the newest value.`,
+      question: {
+        asks: 'What does a strong read at A get?',
+        options: [
+          [
+            '1, the old value',
+            (seen) => answer(seen) === '1',
+            'A will not give its own value until a majority has confirmed that none is newer.',
+          ],
+          ['2, the new value', (seen) => answer(seen) === '2', 'All three copies of the 2 are behind the water.'],
+          ['No answer', (seen) => answer(seen) === null],
+        ],
+      },
+      shows: [read(A, 'strong', 'eventual')],
+      because: say`${A} reaches only ${B}, and two are no majority. A strong read gets no answer rather than an old one.`,
+      claims: {
+        'strong reads at A and B are refused': ({ end }) =>
+          gets(end, A, 'strong') === null && gets(end, B, 'strong') === null,
+        'strong reads at C get 2': ({ end }) => gets(end, C, 'strong') === '2',
+      },
+    },
+    {
+      name: 'Your own write',
+      before: [heal, { ...write(D, 'eventual'), moments: 1 }],
+      says: say`The network works again. A client has just written x = 3 at ${D}, and the others do not have it yet.`,
+      question: {
+        asks: 'The same client reads at A, with the level causal. What does it get?',
+        options: [
+          [
+            '2, because A has nothing newer',
+            (seen) => answer(seen) === '2',
+            'An eventual read gets that, but this client has told A of its write.',
+          ],
+          ['3, after a short wait', (seen) => answer(seen) === '3' && waitsMs(seen.end, A, 'causal') > 0],
+          ['No answer', (seen) => answer(seen) === null, 'The network works, so the 3 is already on its way to A.'],
+        ],
+      },
+      shows: [read(A, 'causal', 'eventual')],
+      because: say`With causal, you always find what you have written or read before. The client says what it knows, and ${A} waits until it knows that, too.`,
+      claims: {
+        'only D has x = 3': ({ start }) => held(start) === '22232',
+        'an eventual read gets 2': ({ end }) => gets(end, A, 'eventual') === '2',
+      },
+    },
+    {
+      name: 'The price',
+      before: [{ type: 'continue' }],
+      says: say`Now all replicas have x = 3, so all levels give the same answer.`,
+      question: {
+        asks: 'Which read takes longest?',
+        options: [
+          ['Eventual', ({ end }) => slowest(end) === 'eventual', 'An eventual read never waits for another replica.'],
+          [
+            'Causal',
+            ({ end }) => slowest(end) === 'causal',
+            'A causal read waits only if A lacks something that the client knows.',
+          ],
+          ['Strong', ({ end }) => slowest(end) === 'strong'],
+        ],
+      },
+      shows: [read(A, 'strong', 'eventual', 'causal')],
+      because: say`A strong read asks a majority each time, even if nothing has changed. The others find all they need at ${A}.`,
+      claims: {
+        'all have x = 3': ({ start }) => held(start) === '33333',
+        'the others are answered at once': ({ end }) =>
+          waitsMs(end, A, 'eventual') === 0 && waitsMs(end, A, 'causal') === 0,
+      },
+    },
+    {
+      name: 'Weaker writes',
+      before: [cut, write(A, 'eventual')],
+      says: say`The network is cut once more. ${A} accepts x = 4 with the level eventual, which needs no majority.`,
+      question: {
+        asks: 'What does a strong read at D get?',
+        options: [
+          ['3', (seen) => answer(seen) === '3'],
+          [
+            '4, the newest value',
+            (seen) => answer(seen) === '4',
+            'The 4 is only on A and B, and a majority can do without both.',
+          ],
+          ['No answer', (seen) => answer(seen) === null, 'D reaches C and E, and three are a majority.'],
+        ],
+      },
+      shows: [read(D, 'strong', 'eventual')],
+      because: say`Strong reads are sure to find only strong writes, because both ask a majority. ${D} hears of x = 4 when the network works again.`,
+      claims: {
+        'only A and B have x = 4': ({ start }) => held(start) === '44333',
+      },
+    },
+  ],
+  learned: [
+    'Eventual: an answer at once, which may be old.',
+    'Causal: never older than what you have seen yourself.',
+    'Strong: the newest strong write, or no answer. It needs a majority, and takes longer.',
+    'There is also weak, which is like eventual, but a write can be lost with its replica.',
+  ],
+};
+
+function slowest(frame: Frame): Level {
+  return frame.levels.reduce((most, level) => (waitsMs(frame, A, level) > waitsMs(frame, A, most) ? level : most));
+}

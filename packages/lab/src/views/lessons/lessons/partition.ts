@@ -1,0 +1,155 @@
+import {
+  calm,
+  copiesOf,
+  cutOff,
+  heal,
+  isAnswered,
+  isSaved,
+  leadersOf,
+  member,
+  running,
+  saved,
+  someoneLeads,
+  stop,
+  valuesOf,
+  wait,
+  write,
+} from '../cues.ts';
+import { type Lesson, say } from '../lesson.ts';
+
+const [A, B, C, D, E] = [1, 2, 3, 4, 5] as const;
+
+export const partition: Lesson = {
+  id: 'partition',
+  name: 'A cut network',
+  term: 'partitions and CAP',
+  about: 'What can clients do on either side?',
+  source: {
+    paper:
+      'Gilbert and Lynch, “Brewer’s Conjecture and the Feasibility of Consistent, Available, Partition-Tolerant Web Services” (2002)',
+    section: '§3.1',
+    file: 'packages/core/src/consensus/raft/raft.ts',
+  },
+  setup: { protocol: 'raft', members: 5, seed: 22, course: 'calm' },
+  hasClients: true,
+  steps: [
+    {
+      name: 'Small side',
+      before: [calm, wait(30), cutOff([B, C], 5), wait(20)],
+      says: say`The water cuts the network, and each side has a client. ${C} still thinks it leads, but only ${B} can hear it.`,
+      question: {
+        asks: 'A client asks C to write x = 1. What does it hear?',
+        options: [
+          [
+            '“Saved”',
+            ({ recording, end }) => isAnswered(recording, end, 1),
+            'That could be untrue: the other side may give this place in the log to another write.',
+          ],
+          ['Nothing yet', ({ recording, end }) => !isAnswered(recording, end, 1) && copiesOf(end, 1).length > 0],
+          [
+            '“Ask the other side”',
+            ({ end }) => copiesOf(end, 1).length === 0,
+            'C does not know of the cut: to C, the others are only slow.',
+          ],
+        ],
+      },
+      shows: [write(C, 1), wait(60)],
+      because: say`Two of five are no majority. ${C} cannot know what the other side does, so it promises nothing.`,
+      claims: {
+        'C thinks that it leads': ({ start: scene }) =>
+          member(scene, C).role === 'leader' && leadersOf(scene).length === 0,
+        'B and C have x = 1': ({ end }) => copiesOf(end, 1).join() === '2,3',
+      },
+    },
+    {
+      name: 'Large side',
+      before: [],
+      says: say`The other client is on the side of ${A}, ${D} and ${E}. Nobody leads there.`,
+      question: {
+        asks: 'Can that client write x = 2?',
+        options: [
+          [
+            'Yes, after an election',
+            ({ recording, end }) => isAnswered(recording, end, 2) && leadersOf(end).length === 1,
+          ],
+          [
+            'No, C is the leader',
+            ({ end }) => leadersOf(end).length === 0,
+            'A leader that the majority cannot hear is replaced, whatever it thinks itself.',
+          ],
+          [
+            'No, x = 1 comes first',
+            ({ recording, end }) => leadersOf(end).length === 1 && !isAnswered(recording, end, 2),
+            'This side has never heard of x = 1, so it cannot wait for it.',
+          ],
+        ],
+      },
+      shows: [someoneLeads, wait(15), write(A, 2), saved(2), wait(30)],
+      because: say`Three replicas elect ${A} and save the write. This side works on as if nothing had happened.`,
+      claims: {
+        'A leads': ({ end }) => leadersOf(end).join() === '1',
+        'x = 1 still waits': ({ recording, end }) => !isAnswered(recording, end, 1) && !isSaved(end, 1),
+      },
+    },
+    {
+      name: 'No majority',
+      before: [stop(E), wait(25)],
+      says: say`${E} stops. Now there are two replicas on either side.`,
+      question: {
+        asks: 'Where can clients write x = 3?',
+        options: [
+          [
+            'On the side of A',
+            ({ end }) => isSaved(end, 3),
+            'A still thinks it leads, but a leader needs three copies of each write.',
+          ],
+          [
+            'On both sides',
+            ({ end }) => isSaved(end, 3) && isSaved(end, 1),
+            'Then each side would have another x, and clients would get answers that contradict each other.',
+          ],
+          ['Nowhere', ({ end }) => copiesOf(end, 3).length > 0 && !isSaved(end, 3) && !isSaved(end, 1)],
+        ],
+      },
+      shows: [write(A, 3), wait(60)],
+      because: say`No side has three. Raft rather stands still than let two sides save different things.`,
+      claims: {
+        'four run': ({ end }) => running(end).length === 4,
+        'nobody is answered': ({ recording, end }) => !isAnswered(recording, end, 3) && !isAnswered(recording, end, 1),
+      },
+    },
+    {
+      name: 'Healed',
+      before: [heal, wait(2)],
+      says: say`The water is gone, and four replicas hear each other. The clients of x = 1 and x = 3 still wait.`,
+      question: {
+        asks: 'What do these two clients hear?',
+        options: [
+          ['Both hear “saved”', ({ recording, end }) => isAnswered(recording, end, 1) && isAnswered(recording, end, 3)],
+          [
+            'Only that of x = 3',
+            ({ recording, end }) => !isAnswered(recording, end, 1) && isAnswered(recording, end, 3),
+            'x = 1 went to the old leader, but C has kept it and knows the new one now.',
+          ],
+          [
+            'Neither gets an answer',
+            ({ recording, end }) => !isAnswered(recording, end, 1) && !isAnswered(recording, end, 3),
+            'Both clients still wait, and four replicas are enough to save their writes.',
+          ],
+        ],
+      },
+      shows: [saved(1), wait(60)],
+      because: say`There is a majority again, and ${C} passes x = 1 on to the leader. The writes were late, but nobody was told anything wrong.`,
+      claims: {
+        'each write is in the log once': ({ end }) => valuesOf(end, A).split(' ').length === 3,
+        'all that run have both': ({ end }) =>
+          running(end).every((id) => copiesOf(end, 1).includes(id) && copiesOf(end, 3).includes(id)),
+      },
+    },
+  ],
+  learned: [
+    'Only a side with a majority can save writes.',
+    'The other side gives no answer rather than a wrong one.',
+    'This is the choice of CAP. A store that is cut answers everywhere, or never contradicts itself.',
+  ],
+};

@@ -1,0 +1,131 @@
+import {
+  calm,
+  copiesOf,
+  cutOff,
+  heal,
+  isSaved,
+  leadersOf,
+  member,
+  running,
+  someoneLeads,
+  start,
+  stop,
+  until,
+  wait,
+  write,
+} from '../cues.ts';
+import { type Lesson, say } from '../lesson.ts';
+
+const [A, B, C, D, E] = [1, 2, 3, 4, 5] as const;
+
+export const paxos: Lesson = {
+  id: 'paxos',
+  name: 'Paxos',
+  term: 'ballots in Multi-Paxos',
+  about: 'Who finishes what a leader has begun?',
+  source: {
+    paper: 'Lamport, “Paxos Made Simple” (2001)',
+    section: '§2.2',
+    file: 'packages/core/src/consensus/paxos/candidacy.ts',
+  },
+  setup: { protocol: 'paxos', members: 5, seed: 82, course: 'calm' },
+  showsTerms: true,
+  steps: [
+    {
+      name: 'Promises',
+      before: [calm, wait(30)],
+      says: say`This cluster runs Paxos. ${C} leads, because a majority promised to follow its number, which is shown as its term.`,
+      question: {
+        asks: 'C stops. Which number does the next leader take?',
+        options: [
+          [
+            'The same',
+            ({ start: before, end }) => leadersOf(end).some((id) => member(end, id).term === member(before, C).term),
+            'Replicas could then not tell the old leader’s messages from the new one’s.',
+          ],
+          [
+            'A higher one',
+            ({ start: before, end }) => leadersOf(end).some((id) => member(end, id).term > member(before, C).term),
+          ],
+          [
+            'None, nobody can lead now',
+            ({ end }) => leadersOf(end).length === 0,
+            'Four replicas run, and three promises are enough.',
+          ],
+        ],
+      },
+      shows: [stop(C), someoneLeads, calm, wait(20)],
+      because: say`${A} asks for promises with a higher number. Who gives one ignores all lower numbers from then on.`,
+      claims: {
+        'C leads at first': ({ start: before }) => leadersOf(before).join() === '3',
+        'A leads': ({ end }) => leadersOf(end).join() === '1',
+        'A asks for promises': ({ recording, start: { atUs } }) =>
+          recording.flights.some(({ from, kind, sentUs }) => from === A && kind === 'prepare' && sentUs > atUs),
+      },
+    },
+    {
+      name: 'Half done',
+      before: [cutOff([A, B], 5), wait(10), write(A, 1), wait(30), stop(A), heal, wait(15)],
+      says: say`${A} got x = 1, copied it to ${B} only, and stopped. ${B}, ${D} and ${E} still run.`,
+      question: {
+        asks: 'What happens to x = 1?',
+        options: [
+          [
+            'It is lost',
+            ({ end }) => !isSaved(end, 1) && leadersOf(end).length === 1,
+            'It could be lost if the next leader did not hear from B, but here it needs B.',
+          ],
+          ['It waits for A', ({ end }) => leadersOf(end).length === 0, 'A may never return, and B has the write, too.'],
+          ['The next leader finishes it', ({ end }) => isSaved(end, 1) && leadersOf(end).length === 1],
+        ],
+      },
+      shows: [
+        someoneLeads,
+        until('all that run have x = 1', (scene) => [B, D, E].every((id) => copiesOf(scene, 1).includes(id))),
+        wait(50),
+      ],
+      because: say`${D} needs three promises to lead, so also that of ${B}. With it, ${B} tells what it has accepted, and ${D} finishes that first.`,
+      claims: {
+        'only A and B have x = 1 at first': ({ start: before }) => copiesOf(before, 1).join() === '1,2',
+        'D leads, and B has promised it that': ({ recording, start: { atUs }, end }) =>
+          leadersOf(end).join() === '4' &&
+          recording.flights.some(
+            ({ from, to, kind, sentUs }) => from === B && to === D && kind === 'promise' && sentUs > atUs,
+          ),
+        'B, D and E run': ({ end }) => running(end).join() === '2,4,5',
+      },
+    },
+    {
+      name: 'The old number',
+      before: [start(A), wait(2)],
+      says: say`${A} returns. It led once, with a lower number.`,
+      question: {
+        asks: 'Does it lead again?',
+        options: [
+          [
+            'Yes, the others know it',
+            ({ end }) => leadersOf(end).join() === '1',
+            'They know it by its old number, which they have promised to ignore.',
+          ],
+          ['No, it follows', ({ end }) => leadersOf(end).length === 1 && member(end, A).leader === leadersOf(end)[0]],
+          [
+            'Two lead for a while',
+            ({ end }) => end.members.filter(({ role }) => role === 'leader').length === 2,
+            'A replica always starts as a follower, and soon hears the higher number.',
+          ],
+        ],
+      },
+      shows: [until('A follows', (scene) => leadersOf(scene).includes(member(scene, A).leader)), wait(45)],
+      because: say`A majority has promised to ignore lower numbers. So an old leader cannot finish anything, and two leaders cannot contradict each other.`,
+      claims: {
+        'A had a lower number': ({ start: before }) =>
+          leadersOf(before).some((id) => member(before, id).term > member(before, A).term),
+      },
+    },
+  ],
+  learned: [
+    'To lead, a replica needs promises from a majority, for a number higher than all before.',
+    'A promise says what was accepted before. The new leader finishes that first.',
+    'Lower numbers are ignored, so old leaders do no harm.',
+  ],
+};

@@ -1,0 +1,227 @@
+import type { Recording } from '../../../run/recording.ts';
+import type { Scene } from '../../../run/scene.ts';
+import {
+  answerAt,
+  copiesOf,
+  differ,
+  isSaved,
+  leadersOf,
+  member,
+  read,
+  someoneLeads,
+  until,
+  valuesOf,
+  wait,
+  write,
+} from '../cues.ts';
+import { type Cue, type Lesson, type Seen, say } from '../lesson.ts';
+
+const [A, B, C, D] = [1, 2, 3, 4] as const;
+
+const THREE = { protocol: 'pbft', members: 3, seed: 12, course: 'calm' } as const;
+const FOUR = { ...THREE, members: 4 } as const;
+
+const lie = (liar: number): Cue => ({ type: 'change', change: { type: 'lie', member: liar } });
+
+/** The simulator ends a run when two honest replicas contradict each other. */
+const contradiction: Cue = {
+  type: 'event',
+  name: 'two replicas contradict each other',
+  find: ({ ending, endUs }) => (ending?.violation?.rule === 'Agreement' ? endUs : null),
+};
+
+/** The writes that this replica has saved. */
+const savedBy = (scene: Scene, id: number): string =>
+  member(scene, id)
+    .log.filter(({ isSaved }) => isSaved)
+    .map(({ text }) => text)
+    .join();
+
+/** The answers that have arrived at this replica for its client, in the order of time. */
+function answersFor(at: number, { recording, start, end }: Seen): { from: number; word: string; atUs: number }[] {
+  return recording.flights
+    .filter(({ kind, to, sentUs }) => kind === 'reply' && to === at && sentUs >= start.atUs)
+    .flatMap(({ from, word, arrivesUs }) => arrivesUs.map((atUs) => ({ from, word, atUs })))
+    .filter(({ atUs }) => atUs <= end.atUs)
+    .sort((a, b) => a.atUs - b.atUs);
+}
+
+/** How many replicas had given the answer that the client of D believes. The one of D itself does not travel. */
+function supporters(seen: Seen): number {
+  const believedUs = believedAtUs(seen.recording, seen);
+  const answer = answerAt(seen.end, D);
+  const others = answersFor(D, seen).filter(({ word, atUs }) => word === answer && atUs <= believedUs);
+  return 1 + new Set(others.map(({ from }) => from)).size;
+}
+
+function believedAtUs({ history }: Recording, { start, end }: Seen): number {
+  return (
+    history.find(({ f, type, time }) => f === 'read' && type === 'ok' && time > start.atUs && time <= end.atUs)?.time ??
+    0
+  );
+}
+
+export const pbft: Lesson = {
+  id: 'pbft',
+  name: 'A liar',
+  term: 'PBFT',
+  about: 'How many replicas does it take if one of them lies?',
+  source: {
+    paper: 'Castro and Liskov, “Practical Byzantine Fault Tolerance” (1999)',
+    section: '§4.2',
+    file: 'packages/core/src/consensus/pbft/ordering.ts',
+  },
+  setup: THREE,
+  hasClients: true,
+  // The run of the last step is over.
+  view: { link: '#cluster?pbft=4&seed=12&at=90000', text: 'Break a cluster of PBFT yourself' },
+  steps: [
+    {
+      name: 'Three replicas',
+      before: [wait(60), lie(A), wait(30)],
+      says: say`Three replicas keep the same data, and two of them are a majority. But ${A}, which leads, lies.`,
+      question: {
+        asks: 'Two clients write x = 1 and x = 2. A tells B only of the first, and C only of the second. What do B and C save?',
+        options: [
+          [
+            'Nothing',
+            ({ end }) => savedBy(end, B) === '' && savedBy(end, C) === '',
+            'Each of them hears two of three agree, and has no reason to wait.',
+          ],
+          [
+            'Both the same',
+            ({ end }) => savedBy(end, B) !== '' && savedBy(end, B) === savedBy(end, C),
+            'That needs an honest replica in both majorities, and these two share only A.',
+          ],
+          ['Each what it has heard', ({ end }) => savedBy(end, B) === 'x=1' && savedBy(end, C) === 'x=2'],
+        ],
+      },
+      shows: [write(A, 1), write(A, 2), contradiction],
+      because: say`${A} agrees with both of them. So ${B} counts a majority for x = 1, and ${C} one for x = 2.`,
+      claims: {
+        'A leads': ({ start }) => leadersOf(start).join() === '1',
+      },
+    },
+    {
+      name: 'A fourth',
+      setup: FOUR,
+      worlds: {
+        withRule: { setup: FOUR, note: 'three of four must agree' },
+        withoutRule: { setup: THREE, note: 'two of three are enough' },
+      },
+      before: [wait(60), lie(A), wait(31), write(A, 1), write(A, 2), write(A, 3), differ],
+      says: say`PBFT, a protocol against liars, takes four replicas: a write counts once three say the same. In both worlds, ${A} tells each replica of another write.`,
+      question: {
+        asks: 'The three replicas go wrong again. What do the four save?',
+        options: [
+          ['Nothing', ({ end }) => [B, C, D].every((id) => savedBy(end, id) === '')],
+          [
+            'Each what it has heard',
+            ({ end }) => [B, C, D].every((id) => savedBy(end, id) !== ''),
+            'Nobody takes the leader’s word alone: two others must say the same.',
+          ],
+          [
+            'The first write',
+            ({ end }) => isSaved(end, 1),
+            'Only B has been told of it, so C and D do not confirm it.',
+          ],
+        ],
+      },
+      shows: [wait(30)],
+      because: say`They tell each other what they have heard. Even with ${A}, only two say x = 1, and it takes three.`,
+      claims: {
+        'B, C and D have heard of different writes': ({ end }) =>
+          [B, C, D].map((id) => valuesOf(end, id)).join() === 'x=1,x=2,x=3',
+      },
+    },
+    {
+      name: 'Caught',
+      before: [wait(200)],
+      says: say`The clients still wait for an answer. They have now asked all four replicas.`,
+      question: {
+        asks: 'What do B, C and D do?',
+        options: [
+          [
+            'They wait until A tells the truth',
+            ({ end }) => leadersOf(end).join() === '1',
+            'Then one liar could stop the cluster for ever, so their patience is limited.',
+          ],
+          ['They follow another leader', ({ end }) => leadersOf(end).join() === '2' && isSaved(end, 1)],
+          [
+            'Each saves what it has heard',
+            ({ end }) => new Set([B, C, D].map((id) => savedBy(end, id))).size === 3,
+            'Waiting does not lower the bar: a write still needs three that say the same.',
+          ],
+        ],
+      },
+      shows: [
+        someoneLeads,
+        until('all writes are saved', (scene) => [1, 2, 3].every((value) => isSaved(scene, value))),
+        wait(45),
+      ],
+      because: say`A leader that gets nothing done is replaced, whether it lies or has stopped. ${B} puts all three writes in one order.`,
+      claims: {
+        'B leads': ({ end }) => leadersOf(end).join() === '2',
+        'all have the three writes in one order': ({ end }) =>
+          [1, 2, 3].every((value) => copiesOf(end, value).length === 4) &&
+          new Set(end.members.map(({ id }) => valuesOf(end, id))).size === 1,
+      },
+    },
+    {
+      name: 'Two answers',
+      before: [wait(5)],
+      says: say`${A} still lies. A client at ${D} wants to know x, and all replicas answer it.`,
+      question: {
+        asks: 'A says that x is 0. Which answer does the client believe?',
+        options: [
+          ['The first', (seen) => supporters(seen) === 1, 'The liar can be the quickest, and here it is.'],
+          ['One that two replicas give', (seen) => supporters(seen) === 2],
+          [
+            'One that all four give',
+            (seen) => supporters(seen) === 4,
+            'The liar would never agree, so the client would wait for ever.',
+          ],
+        ],
+      },
+      shows: [read(D), until('the client has its answer', (scene) => answerAt(scene, D) !== null), wait(20)],
+      because: say`Only one replica lies, so one of two that say the same is honest. Nobody confirms the 0 of ${A}.`,
+      claims: {
+        'A says 0': (seen) => answersFor(D, seen).some(({ from, word }) => from === A && word === 'x=0'),
+        'it is the first to answer': (seen) => answersFor(D, seen)[0]?.from === A,
+      },
+    },
+    {
+      name: 'Two liars',
+      setup: FOUR,
+      before: [wait(60), lie(A), lie(B), wait(30)],
+      says: say`Four replicas again, but now two of them lie. ${A} leads, and ${B} agrees with whatever ${A} says.`,
+      question: {
+        asks: 'Clients write x = 1 and x = 2. What do C and D save?',
+        options: [
+          [
+            'Nothing, as before',
+            ({ end }) => savedBy(end, C) === '' && savedBy(end, D) === '',
+            'Before, only A backed each story; now B backs them, too, and that makes three.',
+          ],
+          [
+            'Both the same',
+            ({ end }) => savedBy(end, C) !== '' && savedBy(end, C) === savedBy(end, D),
+            'That needs an honest replica in both groups of three, and these share only A and B.',
+          ],
+          ['Different values', ({ end }) => savedBy(end, C) === 'x=1' && savedBy(end, D) === 'x=2'],
+        ],
+      },
+      shows: [write(A, 1), write(A, 2), contradiction],
+      because: say`${C} counts three that say x = 1: ${A}, ${B} and itself. ${D} counts three for x = 2, so four replicas are too few for two liars.`,
+      claims: {
+        'A leads': ({ start }) => leadersOf(start).join() === '1',
+        'A and B lie': ({ start }) => start.members.map(({ lies }) => lies).join() === 'true,true,false,false',
+      },
+    },
+  ],
+  learned: [
+    'Against one liar it takes four replicas, against two it takes seven: three for each liar, and one more.',
+    'Any two groups of three share an honest replica, which never agrees with two different writes.',
+    'A client believes what two replicas say if one can lie, and what three say if two can.',
+  ],
+};

@@ -1,0 +1,218 @@
+import {
+  calm,
+  copiesOf,
+  cutOff,
+  differ,
+  isAnswered,
+  isSaved,
+  leadersOf,
+  leads,
+  member,
+  running,
+  saved,
+  someoneLeads,
+  start,
+  stop,
+  until,
+  wait,
+  write,
+} from '../cues.ts';
+import { type Lesson, RAFT_PAPER, say } from '../lesson.ts';
+
+const [A, B, C, D, E] = [1, 2, 3, 4, 5] as const;
+
+const SETUP = { protocol: 'raft', members: 5, seed: 74, course: 'calm' } as const;
+const CAREFUL = { ...SETUP, seed: 22 } as const;
+const HASTY = { ...CAREFUL, bug: 's1-half-commits' } as const;
+
+export const quorums: Lesson = {
+  id: 'quorums',
+  name: 'Majorities',
+  term: 'quorums',
+  about: 'When is a write safe?',
+  source: { paper: RAFT_PAPER, section: '§5.3 and §5.4.1', file: 'packages/core/src/consensus/raft/rules.ts' },
+  setup: SETUP,
+  // The run of the last step is over.
+  view: { link: '#cluster?raft=5&seed=74&at=130000', text: 'Break this cluster yourself' },
+  hasClients: true,
+  steps: [
+    {
+      name: 'Five copies',
+      before: [calm, wait(30)],
+      says: say`Five replicas keep the same data. ${C} leads them, so it takes the writes.`,
+      question: {
+        asks: 'A client writes x = 1. Who gets a copy?',
+        options: [
+          [
+            'Only C',
+            ({ end }) => copiesOf(end, 1).length === 1,
+            'With one copy, the write would be gone when C breaks.',
+          ],
+          [
+            'Three of the five',
+            ({ end }) => copiesOf(end, 1).length === 3,
+            'Three copies are enough to save it, but C does not know who will answer first, so it sends to all.',
+          ],
+          ['All five', ({ end }) => copiesOf(end, 1).length === 5],
+        ],
+      },
+      shows: [write(C, 1), until('all have x = 1', (scene) => copiesOf(scene, 1).length === 5), wait(20)],
+      because: say`${C} copies x = 1 to all others. The box is hollow at first, and solid once the write is saved.`,
+      claims: {
+        'C leads': ({ start }) => leadersOf(start).join() === '3',
+        'x = 1 is saved in the end': ({ end }) => isSaved(end, 1),
+      },
+    },
+    {
+      name: 'Two stop',
+      before: [stop(B), wait(25), stop(E), wait(25)],
+      says: say`${B} and ${E} stop. Three of the five replicas still run.`,
+      question: {
+        asks: 'Can the cluster save x = 2?',
+        options: [
+          ['Yes, three are enough', ({ end }) => isSaved(end, 2) && running(end).length === 3],
+          [
+            'No, all five must have it',
+            ({ end }) => !isSaved(end, 2),
+            'If all five had to have it, any one stopped replica would stop all writes.',
+          ],
+          [
+            'Only after B and E return',
+            ({ end }) => isSaved(end, 2) && running(end).length === 5,
+            'B and E may never return, so the cluster does not wait for them.',
+          ],
+        ],
+      },
+      shows: [write(C, 2), saved(2), wait(40)],
+      because: say`Three of five are a majority: more than half. ${C} waits for no more, and tells the client that x = 2 is saved.`,
+      claims: {
+        'A, C and D have x = 2': ({ end }) => copiesOf(end, 2).join() === '1,3,4',
+        'C leads': ({ end }) => leadersOf(end).join() === '3',
+      },
+    },
+    {
+      name: 'Three stop',
+      before: [stop(D), wait(25)],
+      says: say`${D} stops, too. Only ${A} and ${C} still run.`,
+      question: {
+        asks: 'C gets x = 3. What happens to it?',
+        options: [
+          [
+            'C refuses it',
+            ({ end }) => copiesOf(end, 3).length === 0,
+            'C cannot tell a stopped replica from a slow one, so it takes the write and tries.',
+          ],
+          [
+            'Two copies save it',
+            ({ end }) => isSaved(end, 3),
+            'The other three could elect a leader that has never heard of these two copies.',
+          ],
+          ['It waits for a third copy', ({ end }) => copiesOf(end, 3).length === 2 && !isSaved(end, 3)],
+        ],
+      },
+      shows: [write(C, 3), wait(60)],
+      because: say`Two of five are no majority. x = 3 stays hollow, and its client waits for an answer.`,
+      claims: {
+        'A and C have x = 3': ({ end }) => copiesOf(end, 3).join() === '1,3',
+        'the client has no answer': ({ recording, end }) => !isAnswered(recording, end, 3),
+      },
+    },
+    {
+      name: 'One returns',
+      before: [start(D), wait(2)],
+      says: say`${D} starts again. It has never heard of x = 3.`,
+      question: {
+        asks: 'What becomes of x = 3?',
+        options: [
+          ['It is saved after all', ({ end }) => isSaved(end, 3) && running(end).length === 3],
+          [
+            'It is lost',
+            ({ end }) => copiesOf(end, 3).length === 0,
+            'A write that waits is not thrown away: A and C still have it.',
+          ],
+          [
+            'It waits until all five run',
+            ({ end }) => !isSaved(end, 3),
+            'A write needs three copies, not five, however long it has waited.',
+          ],
+        ],
+      },
+      shows: [saved(3), wait(40)],
+      because: say`${D} gets the third copy. Now a majority has x = 3, and the client gets its answer.`,
+      claims: {
+        'A, C and D have x = 3': ({ end }) => copiesOf(end, 3).join() === '1,3,4',
+        'the client has its answer': ({ recording, end }) => isAnswered(recording, end, 3),
+      },
+    },
+    {
+      name: 'The overlap',
+      before: [stop(A), stop(C), wait(20), start(B), start(E), wait(2)],
+      says: say`${A} and ${C} stop. ${B} and ${E} return, and have never heard of x = 3.`,
+      question: {
+        asks: 'Is x = 3 lost?',
+        options: [
+          [
+            'Yes, most of its copies are gone',
+            ({ end }) => copiesOf(end, 3).length <= 3,
+            'One copy is enough to bring a write back, and D has one.',
+          ],
+          ['No, D brings it back', ({ end }) => isSaved(end, 3) && leadersOf(end).join() === '4'],
+          [
+            'Nobody knows until C returns',
+            ({ end }) => leadersOf(end).length === 0,
+            'Nothing depends on C: B, D and E are a majority without it.',
+          ],
+        ],
+      },
+      shows: [leads(D), until('all have x = 3', (scene) => copiesOf(scene, 3).length === 5), wait(40)],
+      because: say`Any three of the five include one that has x = 3. Here it is ${D}, and nobody votes for a leader that knows less than the voter.`,
+      claims: {
+        'only D of the running replicas has x = 3': ({ start: scene }) =>
+          running(scene)
+            .filter((id) => copiesOf(scene, 3).includes(id))
+            .join() === '4',
+        'B and E vote for D': ({ end }) => [B, E].every((id) => member(end, D).votes.includes(id)),
+      },
+    },
+    {
+      name: 'Why three',
+      setup: HASTY,
+      worlds: {
+        withRule: { setup: CAREFUL, note: 'it takes three copies' },
+        withoutRule: { setup: HASTY, note: 'two copies are enough' },
+      },
+      before: [calm, wait(30), cutOff([B, C], 5), wait(15), write(C, 1), differ],
+      says: say`Two worlds begin anew, and water cuts ${B} and ${C} off. In one of them, ${C} is content with two copies of x = 1.`,
+      question: {
+        asks: 'B and C stop, and the other three elect a leader. Does it have x = 1?',
+        options: [
+          [
+            'Yes, where x = 1 is saved',
+            ({ end }) => leadersOf(end).some((id) => copiesOf(end, 1).includes(id)),
+            'Calling a write saved makes no further copy of it.',
+          ],
+          ['No, in neither world', ({ end }) => leadersOf(end).some((id) => !copiesOf(end, 1).includes(id))],
+          [
+            'They cannot elect one',
+            ({ end }) => leadersOf(end).length === 0,
+            'Three of five are a majority, and none of them knows that a write is missing.',
+          ],
+        ],
+      },
+      shows: [wait(20), stop(B), stop(C), someoneLeads],
+      loses: 1,
+      because: say`Two replicas and the other three have none in common, so a saved write is lost. With the rule, nobody has told the client that it is saved.`,
+      claims: {
+        'only B and C have x = 1': ({ end }) => copiesOf(end, 1).join() === '2,3',
+        'the client has heard that it is saved': ({ recording, start: scene }) => isAnswered(recording, scene, 1),
+        'the new leader lacks a saved write': ({ recording }) =>
+          recording.ending?.violation?.rule === 'Leader Completeness',
+      },
+    },
+  ],
+  learned: [
+    'A write is saved once a majority, or quorum, has it: three of five.',
+    'Five replicas can lose any two, and go on.',
+    'Two majorities always share a replica. So what a majority has is never forgotten, but two copies can be.',
+  ],
+};

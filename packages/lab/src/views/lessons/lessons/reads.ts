@@ -1,0 +1,187 @@
+import {
+  answerAt,
+  calm,
+  cutOff,
+  differ,
+  isSaved,
+  leadersOf,
+  leads,
+  member,
+  messagesOf,
+  read,
+  saved,
+  slowClock,
+  until,
+  wait,
+  write,
+} from '../cues.ts';
+import { type Check, type Cue, type Lesson, type Question, say } from '../lesson.ts';
+
+const [A, B, C] = [1, 2, 3] as const;
+
+const SETUP = { protocol: 'raft', members: 5, seed: 8, course: 'calm' } as const;
+const CAREFUL = { ...SETUP, seed: 19 } as const;
+const CARELESS = { ...CAREFUL, bug: 'r9-any-member-answers-reads' } as const;
+const LEASES = { ...SETUP, seed: 43, variant: 'leases' } as const;
+
+const SAVED: readonly Cue[] = [calm, wait(30), write(C, 1), saved(1), wait(45)];
+/** C is cut off, and the others elect A and save x = 2. */
+const OUTDATED: readonly Cue[] = [cutOff([B, C], 5), leads(A), wait(5), write(A, 2), saved(2), wait(15)];
+const ASKED: readonly Cue[] = [read(C), wait(50)];
+const answered = until('C answers', (scene) => answerAt(scene, C) !== null);
+
+const hears =
+  (answer: string | null): Check =>
+  ({ recording, start, end }) => {
+    const heard = recording.history.find(({ f, type, time }) => f === 'read' && type === 'ok' && time > start.atUs);
+    return (heard !== undefined && heard.time <= end.atUs ? `x=${String(heard.value)}` : null) === answer;
+  };
+const whatCSays = (whyNot: { old?: string; fresh?: string; nothing?: string }): Question['options'] => [
+  ['x = 1', hears('x=1'), whyNot.old],
+  ['x = 2', hears('x=2'), whyNot.fresh],
+  ['Nothing yet', hears(null), whyNot.nothing],
+];
+
+const leadsAtFirst: Check = ({ start }) => leadersOf(start).join() === '3' && isSaved(start, 1);
+const isLateToC: Check = ({ start }) =>
+  leadersOf(start).join() === '1' && isSaved(start, 2) && member(start, C).log.length === 1;
+
+export const reads: Lesson = {
+  id: 'reads',
+  name: 'Reads and leases',
+  term: 'linearizable reads',
+  about: 'Can a leader answer from its own copy?',
+  source: {
+    paper: 'Ongaro, “Consensus: Bridging Theory and Practice” (dissertation, 2014)',
+    section: '§6.4',
+    file: 'packages/core/src/consensus/reads.ts',
+  },
+  setup: SETUP,
+  hasClients: true,
+  steps: [
+    {
+      name: 'A read',
+      before: SAVED,
+      says: say`${C} leads and has x = 1, which is saved. Now a client wants to read x.`,
+      question: {
+        asks: 'The client asks C. What does C do first?',
+        options: [
+          [
+            'It answers: it has x = 1',
+            (seen) => messagesOf(seen, 'do I lead?').length === 0,
+            'Its copy may be old: a leader can be replaced without noticing.',
+          ],
+          [
+            'It asks the others something',
+            (seen) => new Set(messagesOf(seen, 'do I lead?').map(({ to }) => to)).size === 4,
+          ],
+          [
+            'It copies x = 1 once more',
+            (seen) => messagesOf(seen, 'x=1').length > 0,
+            'A read changes nothing, and all have x = 1 already.',
+          ],
+        ],
+      },
+      shows: [read(C), answered, wait(25)],
+      because: say`${C} asks whether it still leads, and waits for a majority to say yes. Next, you will see why.`,
+      claims: {
+        'C leads and x = 1 is saved': leadsAtFirst,
+        'the client hears x = 1': hears('x=1'),
+        'two others say yes': (seen) => messagesOf(seen, 'yes').length >= 2,
+      },
+    },
+    {
+      name: 'Cut off',
+      before: [cutOff([B, C], 5), wait(15)],
+      says: say`The network is cut, and only ${B} can hear ${C}. Yet ${C} still thinks that it leads.`,
+      question: {
+        asks: 'A client asks C for x. What does it hear?',
+        options: whatCSays({
+          old: 'x = 1 is still the newest value, but C cannot know that.',
+          fresh: 'Nobody has written x = 2, and no news would cross the water.',
+        }),
+      },
+      shows: ASKED,
+      because: say`Only ${B} says yes, and two of five are no majority. Perhaps the others have a new leader by now, and newer data.`,
+      claims: {
+        'C thinks that it leads': ({ start, end }) => [start, end].every((scene) => member(scene, C).role === 'leader'),
+        'only B says yes': (seen) =>
+          messagesOf(seen, 'yes').length > 0 && messagesOf(seen, 'yes').every(({ from }) => from === B),
+      },
+    },
+    {
+      name: 'The mistake',
+      setup: CARELESS,
+      worlds: {
+        withRule: { setup: CAREFUL, note: 'no answer without a majority' },
+        withoutRule: { setup: CARELESS, note: 'C answers by itself' },
+      },
+      before: [...SAVED, ...OUTDATED],
+      says: say`The others soon elected ${A} and saved x = 2. Here, ${C} breaks the rule: it asks nobody, and answers from its own copy.`,
+      question: {
+        asks: 'A client asks C for x. What does it hear?',
+        options: whatCSays({
+          fresh: 'x = 2 is saved, but only behind the water.',
+          nothing: 'C would wait only if it asked a majority, and here it does not.',
+        }),
+      },
+      shows: [read(C), differ],
+      because: say`${C} has not heard of x = 2, and gives an old answer. The client cannot tell.`,
+      claims: {
+        'C asks nobody': (seen) => messagesOf(seen, 'do I lead?').length === 0,
+        'A leads, and C has not heard of x = 2, which is saved': isLateToC,
+      },
+    },
+    {
+      name: 'A lease',
+      setup: LEASES,
+      before: SAVED,
+      says: say`Asking every time is slow. So here ${C} has a lease: a replica that has just heard ${C} elects nobody else for a while.`,
+      question: {
+        asks: 'A client asks C for x. How many replicas does C ask?',
+        options: [
+          [
+            'All four',
+            (seen) => messagesOf(seen, 'do I lead?').length >= 4,
+            'That is the cost that the lease saves: they have promised to wait.',
+          ],
+          [
+            'Two, for a majority',
+            (seen) => messagesOf(seen, 'do I lead?').length === 2,
+            'Their last answers to C still count, so C needs no new ones.',
+          ],
+          ['None', (seen) => messagesOf(seen, 'do I lead?').length === 0],
+        ],
+      },
+      shows: [read(C), answered, wait(30)],
+      because: say`Until the lease ends, nobody else can lead, so the copy of ${C} is up to date. Each majority that hears ${C} renews it.`,
+      claims: {
+        'C leads and x = 1 is saved': leadsAtFirst,
+        'the client hears x = 1': hears('x=1'),
+      },
+    },
+    {
+      name: 'A slow clock',
+      before: [slowClock(C, 20), ...OUTDATED],
+      says: say`The clock of ${C} breaks: it runs five times too slowly. Then the network is cut, and the others elect ${A} and save x = 2.`,
+      question: {
+        asks: 'A client asks C for x. What does it hear?',
+        options: whatCSays({
+          fresh: 'x = 2 is saved, but only behind the water.',
+          nothing: 'With a correct clock, the lease would have ended and C would wait.',
+        }),
+      },
+      shows: ASKED,
+      because: say`By its own clock, the lease of ${C} has not ended, so it gives an old answer. Leases are safe only if all clocks run about equally fast.`,
+      claims: {
+        'C thinks that it leads': ({ end }) => member(end, C).role === 'leader',
+        'A leads, and C has not heard of x = 2, which is saved': isLateToC,
+      },
+    },
+  ],
+  learned: [
+    'A leader can be replaced without noticing. So its own copy may be old.',
+    'Before it answers a read, it asks a majority whether it still leads.',
+    'A lease saves this question, but trusts the clocks. Polder uses leases only if you switch them on.',
+  ],
+};

@@ -1,0 +1,166 @@
+import {
+  calm,
+  copiesOf,
+  cutOff,
+  entriesSent,
+  haveAll,
+  heal,
+  isSaved,
+  leadersOf,
+  saved,
+  someoneLeads,
+  start,
+  stop,
+  until,
+  valuesOf,
+  wait,
+  write,
+} from '../cues.ts';
+import { type Lesson, RAFT_PAPER, say } from '../lesson.ts';
+
+const [A, B, C, D, E] = [1, 2, 3, 4, 5] as const;
+
+export const replication: Lesson = {
+  id: 'replication',
+  name: 'One log',
+  term: 'log replication',
+  about: 'How do all replicas end up with the same data?',
+  source: { paper: RAFT_PAPER, section: '§5.3', file: 'packages/core/src/consensus/raft/leadership.ts' },
+  setup: { protocol: 'raft', members: 5, seed: 22, course: 'calm' },
+  hasClients: true,
+  steps: [
+    {
+      name: 'One order',
+      before: [calm, wait(30)],
+      says: say`Each replica keeps a log, its list of writes. ${C} leads.`,
+      question: {
+        asks: 'Two clients write at once: x = 1 to A, x = 2 to E. What do the logs say?',
+        options: [
+          [
+            'Each has its own order',
+            ({ end }) => new Set(end.members.map(({ id }) => valuesOf(end, id))).size > 1,
+            'With different orders, x would end as 1 on some replicas and as 2 on others.',
+          ],
+          [
+            'All have the same order',
+            ({ end }) => haveAll(end, 1, 2) && new Set(end.members.map(({ id }) => valuesOf(end, id))).size === 1,
+          ],
+          [
+            'Only one of them is written',
+            ({ end }) => !haveAll(end, 1, 2),
+            'The writes do not compete for one place: the log has room for both.',
+          ],
+        ],
+      },
+      shows: [write(A, 1), write(E, 2), until('all have both', (scene) => haveAll(scene, 1, 2)), wait(30)],
+      because: say`${A} and ${E} pass the writes on to ${C}. It puts them in order, and the others copy its log.`,
+      claims: {
+        'C leads': ({ start: scene }) => leadersOf(scene).join() === '3',
+        'A and E pass the writes on to C': ({ recording, start: { atUs } }) =>
+          [A, E].every((from) =>
+            recording.flights.some(
+              (each) => each.kind === 'forward' && each.from === from && each.to === C && each.sentUs >= atUs,
+            ),
+          ),
+      },
+    },
+    {
+      name: 'The gap',
+      before: [stop(B), wait(5), write(C, 3), saved(3), wait(40), start(B), wait(2)],
+      says: say`${B} was stopped while the others saved x = 3. Now it runs again.`,
+      question: {
+        asks: 'What does C send to B?',
+        options: [
+          [
+            'Its whole log',
+            (seen) => entriesSent(seen, C, B).includes('x=1'),
+            'B still has x = 1 and x = 2 on its disk, and a log can be very long.',
+          ],
+          [
+            'Only what B lacks',
+            (seen) => new Set(entriesSent(seen, C, B)).size === 1 && entriesSent(seen, C, B).includes('x=3'),
+          ],
+          [
+            'Nothing, until a client writes',
+            (seen) => entriesSent(seen, C, B).length === 0,
+            'A leader sends messages even when nobody writes, and so finds the gap.',
+          ],
+        ],
+      },
+      shows: [until('B has x = 3', (scene) => copiesOf(scene, 3).includes(B)), wait(30)],
+      because: say`${B} says that x = 3 is missing. ${C} goes back to where both logs agree, and sends the rest.`,
+      claims: {
+        'B tells C that its log does not match': ({ recording, start: { atUs } }) =>
+          recording.flights.some(
+            ({ from, to, kind, sentUs }) => from === B && to === C && kind === 'conflict' && sentUs >= atUs,
+          ),
+      },
+    },
+    {
+      name: 'Two logs',
+      before: [cutOff([B, C], 5), wait(15), write(C, 4), wait(30)],
+      says: say`The network is cut, and ${C} gets x = 4. Only ${B} can copy it, so it stays hollow.`,
+      question: {
+        asks: 'Can the other side save x = 5?',
+        options: [
+          ['Yes, with a leader of its own', ({ end }) => isSaved(end, 5)],
+          [
+            'No, C is the leader',
+            ({ end }) => !isSaved(end, 5) && leadersOf(end).length === 0,
+            'The other side does not hear C, so to them it is as if C had stopped.',
+          ],
+          [
+            'No, x = 4 comes first',
+            ({ end }) => !isSaved(end, 5) && leadersOf(end).length > 0,
+            'The other side has never heard of x = 4, and nobody was told that it is saved.',
+          ],
+        ],
+      },
+      shows: [someoneLeads, wait(15), write(A, 5), saved(5), wait(30)],
+      because: say`${A}, ${D} and ${E} are a majority. Now there are two logs: one ends with x = 4, and the other with x = 5.`,
+      claims: {
+        'only B and C have x = 4, which is not saved': ({ end }) =>
+          copiesOf(end, 4).join() === '2,3' && !isSaved(end, 4),
+        'A leads': ({ end }) => leadersOf(end).join() === '1',
+        'A, D and E have x = 5': ({ end }) => copiesOf(end, 5).join() === '1,4,5',
+      },
+    },
+    {
+      name: 'One log again',
+      before: [heal, wait(2)],
+      says: say`The water is gone. One log goes on with x = 4 after x = 3, and the other with x = 5.`,
+      question: {
+        asks: 'Which one comes right after x = 3?',
+        options: [
+          [
+            'x = 4, because it came first',
+            ({ end }) => end.members.every(({ log }) => log[3]?.text === 'x=4'),
+            'The time of arrival does not count: x = 4 had only two copies, so its place was never fixed.',
+          ],
+          ['x = 5, because it is saved', ({ end }) => end.members.every(({ log }) => log[3]?.text === 'x=5')],
+          [
+            'Each side keeps its own',
+            ({ end }) => new Set(end.members.map(({ log }) => log[3]?.text)).size === 2,
+            'A cluster has one log: followers give up what differs from their leader’s.',
+          ],
+        ],
+      },
+      shows: [until('all have both', (scene) => haveAll(scene, 4, 5)), wait(50)],
+      because: say`${B} and ${C} now follow ${A}, and copy its log. The client of x = 4 still waits, so ${C} passes it on, and it comes after x = 5.`,
+      claims: {
+        'x = 4 comes after x = 5 everywhere': ({ end }) => end.members.every(({ log }) => log[4]?.text === 'x=4'),
+        'C passes x = 4 on to A': ({ recording, start: { atUs } }) =>
+          recording.flights.some(
+            ({ from, to, kind, word, sentUs }) =>
+              from === C && to === A && kind === 'forward' && word === 'x=4' && sentUs >= atUs,
+          ),
+        'all follow A': ({ end }) => end.members.every(({ leader }) => leader === A),
+      },
+    },
+  ],
+  learned: [
+    'The leader puts all writes in one order, and the others copy its log.',
+    'A replica that missed something gets what it lacks.',
+    'A saved write keeps its place. Any other can still move, or vanish.',
+  ],
+};

@@ -1,0 +1,143 @@
+import { type PictureLesson, type Shown, say } from '../lesson.ts';
+import type { Frame, Part } from '../pictures/fleet/recording.ts';
+
+const OUTAGE_ENDS_S = 15;
+const END_S = 60;
+
+const begin = (settings: Extract<Part, { type: 'begin' }>['settings']): readonly Part[] => [
+  { type: 'begin', settings, atS: 5 },
+  { type: 'run', untilS: OUTAGE_ENDS_S },
+];
+const toTheEnd: Part = { type: 'run', untilS: END_S };
+
+type Sample = Frame['samples'][number];
+
+const at = ({ samples }: Frame, second: number): Sample =>
+  samples.findLast(({ atMs }) => atMs <= second * 1_000) as Sample;
+
+/** How many seconds after the outage nearly all new calls are answered in time, and then until the end. */
+function backAfterS({ end: { samples } }: Shown<Frame>): number {
+  const last = samples.findLast(({ goodput, offered }) => goodput < 0.85 * offered);
+  return last === undefined ? 0 : last.atMs / 1_000 - OUTAGE_ENDS_S;
+}
+
+const never = (seen: Shown<Frame>): boolean => backAfterS(seen) > 40;
+
+export const retries: PictureLesson<'fleet'> = {
+  id: 'retries',
+  name: 'Retries',
+  term: 'metastable failures',
+  about: 'Why does a service stay down when its trouble is over?',
+  source: {
+    paper: 'Bronson and others, “Metastable Failures in Distributed Systems” (2021)',
+    section: '§2.1',
+    file: 'packages/resilience/src/retry/retry-core.ts',
+  },
+  picture: 'fleet',
+  view: { link: '#load', text: 'Try other settings yourself' },
+  steps: [
+    {
+      name: 'An outage',
+      before: begin({ retries: false }),
+      says: say`A service gets 800 calls a second, and can answer 1,000. During a short outage it manages only 300, so calls pile up.`,
+      question: {
+        asks: 'The outage is over. When are calls answered in time again?',
+        options: [
+          ['At once', (seen) => backAfterS(seen) < 1, 'New calls stand in line behind all those that have piled up.'],
+          ['After some seconds', (seen) => backAfterS(seen) >= 1 && !never(seen)],
+          ['Never', never, 'The service can do 200 calls a second more than arrive, so the line shrinks.'],
+        ],
+      },
+      shows: [toTheEnd],
+      because: say`First the service answers the calls that have piled up. Their callers gave up after a second, so these answers come too late: they are striped.`,
+      claims: {
+        'there are about 800 calls a second': ({ end }) => Math.abs(at(end, 5).offered - 800) < 40,
+        'the service answers 300 during the outage, and 1,000 after it': ({ end }) =>
+          Math.abs(at(end, 12).served - 300) < 30 && Math.abs(at(end, 17).served - 1_000) < 40,
+        'these answers are useless': ({ end }) => at(end, 17).goodput < 10,
+      },
+    },
+    {
+      name: 'Try again',
+      before: begin({ retries: true }),
+      says: say`The same outage, but now callers try again: each call that fails is repeated up to three times.`,
+      question: {
+        asks: 'When are calls answered in time again?',
+        options: [
+          [
+            'Sooner than without retries',
+            (seen) => backAfterS(seen) < 6,
+            'A retry helps when one call was unlucky, but here all fail because the line is too long.',
+          ],
+          [
+            'A little later',
+            (seen) => backAfterS(seen) >= 6 && !never(seen),
+            'The line shrinks only while fewer than 1,000 calls a second arrive.',
+          ],
+          ['Never', never],
+        ],
+      },
+      shows: [toTheEnd],
+      because: say`Each call now comes four times, which is more than the service can do. So all of them wait too long, fail, and are repeated.`,
+      claims: {
+        'there are four times as many calls': ({ end }) => Math.abs(at(end, 50).load / at(end, 50).offered - 4) < 0.3,
+        'the service is busy, but nobody is answered in time': ({ end }) =>
+          at(end, 50).served > 950 && at(end, 50).goodput < 10,
+      },
+    },
+    {
+      name: 'A budget',
+      before: begin({ budget: true }),
+      says: say`The service stayed down although its trouble was over: a metastable failure. Now callers have a budget, one retry for ten calls.`,
+      question: {
+        asks: 'Does the service come back this time?',
+        options: [
+          [
+            'Yes, at once',
+            (seen) => backAfterS(seen) < 1,
+            'A budget stops the line from growing, but the calls in it must still be answered.',
+          ],
+          ['Yes, after some seconds', (seen) => backAfterS(seen) >= 1 && !never(seen)],
+          ['No', never, 'Callers still retry, but too seldom to use up what the service has to spare.'],
+        ],
+      },
+      shows: [toTheEnd],
+      because: say`With at most 880 calls a second, the service has time to work off what has piled up. In good times, the budget changes nothing.`,
+      claims: {
+        'there are hardly more than 880 calls a second': ({ end }) => at(end, 17).load < 930,
+        'there are no retries in good times': ({ end }) => at(end, 50).retries < 10,
+      },
+    },
+    {
+      name: 'A breaker',
+      before: begin({ breaker: true }),
+      says: say`Another way is a breaker. While half of its calls fail, a caller sends nothing at all for a moment.`,
+      question: {
+        asks: 'With the budget, it took about ten seconds. And now?',
+        options: [
+          ['Less', (seen) => backAfterS(seen) < 8],
+          [
+            'More',
+            (seen) => backAfterS(seen) > 12 && !never(seen),
+            'The pause is short, and during it the service works only on the old calls.',
+          ],
+          [
+            'The service never comes back',
+            never,
+            'A breaker tries again after its pause, and lets calls through if that works.',
+          ],
+        ],
+      },
+      shows: [toTheEnd],
+      because: say`The breakers hold back all calls, so the service quickly works off the old ones. The price: the calls that were held back have failed.`,
+      claims: {
+        'breakers hold back calls after the outage': ({ end }) => at(end, 16).refused > 700,
+      },
+    },
+  ],
+  learned: [
+    'Retries multiply the calls just when a service can do least. That can keep it down for good.',
+    'A budget limits retries to a small share of all calls. Use one wherever you repeat calls.',
+    'A breaker gives the service a moment to recover, and fails quickly in the meantime.',
+  ],
+};

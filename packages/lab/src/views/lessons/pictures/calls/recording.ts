@@ -1,0 +1,251 @@
+/** Clients and services in trouble, call by call. The services are models; Polder's policies decide when the clients call. */
+import { type Backoff, BreakerCore, BulkheadCore, NO_PERMIT, RetryCore } from '@polder/resilience/cores';
+import { VirtualPlatform } from '@polder/resilience/testing';
+import { type Band, type Call, passing, type Timeline, type World } from '../timeline/timeline.ts';
+
+/** Clients that have all failed at once, and try again. */
+interface Crowd extends Pick<Backoff, 'growth' | 'jitter'> {
+  readonly type: 'crowd';
+  readonly seed: number;
+}
+
+/** One client, and a service that hangs for a while. `closes` is a breaker without the half-open state. */
+interface Caller {
+  readonly type: 'caller';
+  readonly breaker: 'none' | 'closes' | 'probes';
+}
+
+/** A shop whose workers call two services. That for reviews hangs, or is asked very often for a while. */
+interface Shop {
+  readonly type: 'shop';
+  readonly workers: number;
+  /** How many of the workers may wait for reviews. Absent: there is no bulkhead. */
+  readonly forReviews?: number;
+  readonly trouble: 'hangs' | 'rush';
+}
+
+export type Setting = { readonly title: string } & (Crowd | Caller | Shop);
+
+export type Part =
+  /** The picture shows these worlds, from this second on. */
+  | { readonly type: 'begin'; readonly worlds: readonly Setting[]; readonly atS: number }
+  | { readonly type: 'run'; readonly untilS: number };
+
+export type Frame = Timeline;
+
+const UNTIL_MS = { crowd: 18_000, caller: 16_000, shop: 12_000 } as const;
+
+export function recording(past: readonly Part[], next: readonly Part[]): Frame[] {
+  let frame = past.reduce(after, { worlds: [], untilMs: 0, atMs: 0 });
+  if (next.length === 0) return [frame];
+  return next.flatMap((part) => {
+    const before = frame;
+    frame = after(frame, part);
+    return part.type === 'run' ? passing(before, frame.atMs) : frame;
+  });
+}
+
+function after(frame: Frame, part: Part): Frame {
+  if (part.type === 'run') return { ...frame, atMs: part.untilS * 1_000 };
+  return { ...timelineOf(part.worlds), atMs: part.atS * 1_000 };
+}
+
+/** Returns these worlds at their last moment. */
+export function timelineOf(settings: readonly Setting[]): Timeline {
+  const untilMs = Math.max(...settings.map(({ type }) => UNTIL_MS[type]));
+  return { worlds: settings.map(worldOf), untilMs, atMs: untilMs };
+}
+
+export function worldOf(setting: Setting): World {
+  const { title } = setting;
+  switch (setting.type) {
+    case 'crowd':
+      return { title, ...crowd(setting) };
+    case 'caller':
+      return { title, ...caller(setting) };
+    case 'shop':
+      return { title, ...shop(setting) };
+  }
+}
+
+type Happened = Omit<World, 'title'>;
+type States = Band['states'][number][];
+
+/** Calls `act` at `fromMs`, and then at regular times before `toMs`. */
+function every(
+  clock: VirtualPlatform,
+  gapMs: number,
+  [fromMs, toMs]: readonly [number, number],
+  act: () => void,
+): void {
+  for (let atMs = fromMs; atMs < toMs; atMs += gapMs) clock.schedule(atMs, act);
+}
+
+const CROWD = { clients: 40, atOnce: 10, callMs: 250, stopsMs: 1_000, restartMs: 2_400 } as const;
+const LOST = {
+  retryable: true,
+  ambiguous: false,
+  idempotent: true,
+  retriedWithin: false,
+  retryAfterMs: undefined,
+  deadline: Infinity,
+} as const;
+
+/** The service breaks down when it has too many calls at once, as one does that runs out of memory. */
+function crowd({ growth, jitter, seed }: Crowd): Happened {
+  const clock = new VirtualPlatform(seed);
+  const backoff = { growth, jitter, baseMs: 1_000, maxMs: 8_000 };
+  const retry = new RetryCore({ maxRetries: 100, backoff, maxRetryAfterMs: 0, deadlineMs: Infinity, budget: null });
+  const states: States = [{ fromMs: 0, state: 'runs' }];
+  const calls: Call[] = [];
+  const running = new Set<(outcome: Call['outcome']) => void>();
+  const breakDown = (): void => {
+    states.push({ fromMs: clock.now(), state: 'down' });
+    clock.schedule(CROWD.restartMs, () => states.push({ fromMs: clock.now(), state: 'runs' }));
+    for (const end of running) end('failed');
+  };
+  clock.schedule(CROWD.stopsMs, breakDown);
+  for (let row = 0; row < CROWD.clients; row++) {
+    const progress = { failures: 0, previousDelayMs: 0 };
+    const call = (): void => {
+      const fromMs = clock.now();
+      const end = (outcome: Call['outcome']): void => {
+        if (!running.delete(end)) return;
+        calls.push({ row, kind: 'call', fromMs, toMs: clock.now(), outcome });
+        if (outcome === 'answered') return;
+        const decision = retry.decide(clock.now(), progress, LOST, () => clock.random());
+        if (decision.type === 'retry') clock.schedule(decision.delayMs, call);
+      };
+      running.add(end);
+      if (states.at(-1)?.state === 'down') end('failed');
+      else if (running.size > CROWD.atOnce) breakDown();
+      else clock.schedule(CROWD.callMs, () => end('answered'));
+    };
+    clock.schedule(CROWD.stopsMs, call);
+  }
+  clock.advanceSynchronously(UNTIL_MS.crowd);
+  return {
+    bands: [{ name: 'service', states }],
+    groups: [{ name: 'clients', rows: CROWD.clients }],
+    calls,
+    counts: [
+      { kind: 'call', outcome: 'answered', text: `of ${CROWD.clients} clients answered` },
+      { kind: 'call', outcome: 'failed', text: 'calls failed' },
+    ],
+  };
+}
+
+const CALLER = { gapMs: 300, callMs: 150, timeoutMs: 1_000, hangsMs: 1_600, recoversMs: 10_000, rows: 4 } as const;
+const BREAKER = {
+  consecutiveFailures: 3,
+  window: null,
+  failureRate: Infinity,
+  minimumCalls: Infinity,
+  slowAfterMs: Infinity,
+  slowRate: Infinity,
+  openForMs: 3_000,
+  maxOpenForMs: 30_000,
+  jitter: 0,
+  probes: 1,
+  successes: 1,
+  probeForMs: 5_000,
+  mode: 'enforcing',
+} as const;
+
+function caller({ breaker: kind }: Caller): Happened {
+  const clock = new VirtualPlatform();
+  const states: States = [{ fromMs: 0, state: 'closed' }];
+  const breaker = new BreakerCore(
+    { ...BREAKER, mode: kind === 'none' ? 'forced-closed' : 'enforcing' },
+    () => clock.random(),
+    ({ to }) => states.push({ fromMs: clock.now(), state: to }),
+  );
+  const calls: Call[] = [];
+  every(clock, CALLER.gapMs, [0, UNTIL_MS.caller], () => {
+    const fromMs = clock.now();
+    const call = { row: calls.length % CALLER.rows, kind: 'call', fromMs } as const;
+    if (kind === 'closes' && breaker.state === 'open' && breaker.retryAfterMs(fromMs) === 0) breaker.reset();
+    const permit = breaker.decide(fromMs);
+    if (permit === NO_PERMIT) {
+      calls.push({ ...call, toMs: fromMs, outcome: 'refused' });
+      return;
+    }
+    const hangs = fromMs >= CALLER.hangsMs && fromMs < CALLER.recoversMs;
+    const takesMs = hangs ? CALLER.timeoutMs : CALLER.callMs;
+    calls.push({ ...call, toMs: fromMs + takesMs, outcome: hangs ? 'failed' : 'answered' });
+    clock.schedule(takesMs, () => breaker.settle(clock.now(), permit, hangs ? 'failure' : 'success', takesMs));
+  });
+  clock.advanceSynchronously(UNTIL_MS.caller);
+  const service: States = [
+    { fromMs: 0, state: 'runs' },
+    { fromMs: CALLER.hangsMs, state: 'hangs' },
+    { fromMs: CALLER.recoversMs, state: 'runs' },
+  ];
+  return {
+    bands: [{ name: 'service', states: service }, ...(kind === 'none' ? [] : [{ name: 'breaker', states }])],
+    groups: [{ name: 'calls', rows: CALLER.rows }],
+    calls,
+    counts: [
+      { kind: 'call', outcome: 'answered', text: 'answered' },
+      { kind: 'call', outcome: 'failed', text: 'timed out' },
+      { kind: 'call', outcome: 'refused', text: 'refused at once' },
+    ],
+  };
+}
+
+const SHOP = { gapMs: 400, callMs: 300, troubleMs: 2_000, rushGapMs: 80, rushEndsMs: 8_000 } as const;
+
+/** The workers are a bulkhead, too: one that all calls share. */
+function shop({ workers, forReviews = Infinity, trouble }: Shop): Happened {
+  const clock = new VirtualPlatform();
+  const [all, reviews] = [new BulkheadCore(workers, 0), new BulkheadCore(forReviews, 0)];
+  const isBusy = Array.from({ length: workers }, () => false);
+  const calls: Call[] = [];
+  const call = (kind: 'payment' | 'review'): void => {
+    const fromMs = clock.now();
+    const needed = kind === 'review' ? [reviews, all] : [all];
+    const held: BulkheadCore[] = [];
+    const release = (): void => {
+      for (const bulkhead of held) bulkhead.release();
+    };
+    if (!needed.every((bulkhead) => bulkhead.tryAcquire() && held.push(bulkhead) > 0)) {
+      release();
+      calls.push({ row: workers + (kind === 'payment' ? 0 : 1), kind, fromMs, toMs: fromMs, outcome: 'refused' });
+      return;
+    }
+    // Payments take workers from the other end, so that the two kinds are easy to tell apart.
+    const row = kind === 'review' ? isBusy.indexOf(false) : isBusy.lastIndexOf(false);
+    const hangs = kind === 'review' && trouble === 'hangs' && fromMs >= SHOP.troubleMs;
+    const takesMs = hangs ? UNTIL_MS.shop : SHOP.callMs;
+    isBusy[row] = true;
+    calls.push({ row, kind, fromMs, toMs: fromMs + takesMs, outcome: 'answered' });
+    clock.schedule(takesMs, () => {
+      isBusy[row] = false;
+      release();
+    });
+  };
+  every(clock, SHOP.gapMs, [0, UNTIL_MS.shop], () => call('review'));
+  every(clock, SHOP.gapMs, [50, UNTIL_MS.shop], () => call('payment'));
+  if (trouble === 'rush') every(clock, SHOP.rushGapMs, [SHOP.troubleMs, SHOP.rushEndsMs], () => call('review'));
+  clock.advanceSynchronously(UNTIL_MS.shop);
+  const runs = { fromMs: 0, state: 'runs' } as const;
+  return {
+    bands: [
+      { name: 'reviews', states: trouble === 'hangs' ? [runs, { fromMs: SHOP.troubleMs, state: 'hangs' }] : [runs] },
+    ],
+    groups: [
+      { name: 'workers', rows: workers },
+      { name: 'refused', rows: 1 },
+      { name: '', rows: 1 },
+    ],
+    calls,
+    counts: [
+      { kind: 'payment', outcome: 'answered', text: 'payments done' },
+      { kind: 'payment', outcome: 'refused', text: 'payments refused' },
+      trouble === 'hangs'
+        ? { kind: 'review', outcome: 'waiting', text: 'reviews wait' }
+        : { kind: 'review', outcome: 'answered', text: 'reviews done' },
+      { kind: 'review', outcome: 'refused', text: 'reviews refused' },
+    ],
+  };
+}

@@ -1,0 +1,170 @@
+import type { JSX } from 'preact';
+import { useState } from 'preact/hooks';
+import { useSize } from '../../../../page/size.ts';
+import { nameOf } from '../../../../run/scene.ts';
+import type { Stage } from '../pictures.ts';
+import { linesOf, type Sorting } from './log.ts';
+import type { Frame } from './recording.ts';
+import { type DiagramShapes, diagramShapes, type EventShape, timeOf } from './shapes.ts';
+import './clocks.css';
+
+export const stage: Stage<'clocks'> = { Picture, frameMs: 1_000 };
+
+function Picture({ frame }: { readonly frame: Frame }): JSX.Element {
+  const { box, size } = useSize();
+  const { width, height } = size.value;
+  return (
+    <div class="picture clocks">
+      <div class="lanes" ref={box}>
+        {width > 0 && <Diagram shapes={diagramShapes(frame, size.value)} width={width} height={height} />}
+      </div>
+      {frame.sortedBy === null ? (
+        <>
+          <Messages frame={frame} />
+          <Events frame={frame} />
+        </>
+      ) : (
+        <Log key={`${frame.sortedBy} ${frame.clock}`} frame={frame} sortedBy={frame.sortedBy} />
+      )}
+    </div>
+  );
+}
+
+interface DiagramProps {
+  readonly shapes: DiagramShapes;
+  readonly width: number;
+  readonly height: number;
+}
+
+function Diagram({ shapes: { lanes, messages, events, left }, width, height }: DiagramProps): JSX.Element {
+  return (
+    <svg width={width} height={height} aria-hidden="true">
+      {lanes.map(({ y, name }) => (
+        <g key={name}>
+          <path class="lane" d={`M${left} ${y}H${width}`} />
+          <circle class="computer" cx={left} cy={y} r="16" />
+          <text class="computer-name" x={left} y={y + 5.5} text-anchor="middle">
+            {name}
+          </text>
+        </g>
+      ))}
+      {messages.map(({ path, isFaded }) => (
+        <path key={path} class={isFaded ? 'sent faded' : 'sent'} d={path} />
+      ))}
+      {events.map((event, i) => (
+        <Event key={i} event={event} />
+      ))}
+    </svg>
+  );
+}
+
+function Event({
+  event: { x, y, textY, timeY, text, time, width, look },
+}: {
+  readonly event: EventShape;
+}): JSX.Element {
+  return (
+    <g class={`event ${look}`}>
+      <circle class="dot" cx={x} cy={y} r="7" />
+      <text class="what" x={x} y={textY + 5} text-anchor="middle">
+        {text}
+      </text>
+      <rect class="time-box" x={x - width / 2} y={timeY - 11} width={width} height="22" rx="4" />
+      <text class="time-text" x={x} y={timeY + 4.5} text-anchor="middle">
+        {time}
+      </text>
+    </g>
+  );
+}
+
+/** The columns of the log. Each clock adds its own to those before it. */
+const COLUMNS = [
+  ['wall', 'time'],
+  ['lamport', 'Lamport'],
+  ['vector', 'vector'],
+] as const;
+const VERBS = { event: 'makes a', send: 'sends', receive: 'gets' } as const;
+
+/** People can sort the log themselves, until the lesson sorts it again. */
+function Log({ frame, sortedBy }: { readonly frame: Frame; readonly sortedBy: Sorting }): JSX.Element {
+  const [by, setBy] = useState(sortedBy);
+  const columns = COLUMNS.slice(0, COLUMNS.findIndex(([clock]) => clock === frame.clock) + 1);
+  const lookOf = (index: number): string =>
+    frame.marked.includes(index) ? 'is-marked' : frame.known.includes(index) ? 'in-history' : '';
+  return (
+    <div class="joined">
+      <table aria-label="The logs of all three">
+        <thead>
+          <tr>
+            {[['computer', 'computer'] as const, ...columns].map(([column, name]) => (
+              <th key={column} scope="col" aria-sort={column === by ? 'ascending' : undefined}>
+                {column === 'vector' ? (
+                  name
+                ) : (
+                  <button type="button" aria-label={`Sort by ${name}`} onClick={() => setBy(column)}>
+                    {name}
+                    {column === by && '↓'}
+                  </button>
+                )}
+              </th>
+            ))}
+          </tr>
+        </thead>
+        <tbody>
+          {linesOf(frame, by).map(({ event, index, isEarly }) => (
+            <tr key={index} class={lookOf(index)}>
+              <td>
+                <b>{nameOf(event.at)}</b> {VERBS[event.type]} {event.text}
+                {isEarly && <em>too early</em>}
+              </td>
+              {columns.map(([clock]) => (
+                <td key={clock}>{timeOf(event, clock)}</td>
+              ))}
+            </tr>
+          ))}
+        </tbody>
+      </table>
+    </div>
+  );
+}
+
+/** What somebody sees who sorts the messages by these times. */
+function Messages({ frame: { events, clock, isLastAsked } }: { readonly frame: Frame }): JSX.Element {
+  const sent = events.filter(({ type }) => type === 'send');
+  const isSorted = clock !== 'vector' && sent.length > 1 && !isLastAsked;
+  const sorted = sent.toSorted((a, b) => (clock === 'wall' ? a.wall.localeCompare(b.wall) : a.lamport - b.lamport));
+  return (
+    <p class="sorted">
+      {isSorted && (
+        <>
+          Sorted by these times:
+          {sorted.map((event) => (
+            <span key={event.text}>
+              {event.text} <small>{timeOf(event, clock)}</small>
+            </span>
+          ))}
+        </>
+      )}
+    </p>
+  );
+}
+
+/** The same for screen readers. */
+function Events({ frame: { events, clock, isLastAsked } }: { readonly frame: Frame }): JSX.Element {
+  return (
+    <table class="unseen">
+      <caption>Events, in the order in which they happen</caption>
+      <tbody>
+        {events.map((event, i) => (
+          <tr key={i}>
+            <th scope="row">{nameOf(event.at)}</th>
+            <td>
+              {event.type === 'event' ? '' : `${event.type}s`} {event.text}
+            </td>
+            <td>{isLastAsked && i === events.length - 1 ? 'time not known yet' : timeOf(event, clock)}</td>
+          </tr>
+        ))}
+      </tbody>
+    </table>
+  );
+}

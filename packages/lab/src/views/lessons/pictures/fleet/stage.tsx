@@ -1,0 +1,22 @@
+import type { JSX } from 'preact';
+import { useSize } from '../../../../page/size.ts';
+import { Chart } from '../../../load/chart.tsx';
+import type { Stage } from '../pictures.ts';
+import type { Frame } from './recording.ts';
+import '../../../load/load.css';
+
+export const stage: Stage<'fleet'> = { Picture, frameMs: 50 };
+
+/** The same in all steps, so that the scale does not tell what comes. */
+const MOST_SENT = 5_000;
+
+function Picture({ frame }: { readonly frame: Frame }): JSX.Element {
+  const { box, size } = useSize();
+  return (
+    <div class="picture curves" ref={box}>
+      {size.value.width > 0 && (
+        <Chart {...frame} {...size.value} mostSent={MOST_SENT} beforeName="in time in the last run" />
+      )}
+    </div>
+  );
+}

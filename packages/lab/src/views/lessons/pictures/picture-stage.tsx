@@ -1,0 +1,37 @@
+/** The picture of a lesson that has its own, and the time in it. */
+import type { JSX } from 'preact';
+import { useEffect, useState } from 'preact/hooks';
+import type { PicturePlace } from '../place.ts';
+import { goOn, picturePlayer, presentFrame } from './show.ts';
+import { STAGES } from './stages.ts';
+
+interface LoadedStage {
+  /** What the worker has made for this picture fits. */
+  readonly Picture: (props: { readonly frame: never }) => JSX.Element;
+  readonly frameMs: number;
+}
+
+export interface PictureStageProps {
+  readonly place: PicturePlace;
+  readonly viewState: string;
+}
+
+/** Faster pictures are not shown frame by frame to people who want no motion. */
+const QUICK_MS = 300;
+
+export function PictureStage({ place, viewState }: PictureStageProps): JSX.Element | null {
+  const { picture } = place.lesson;
+  const [stage, setStage] = useState<LoadedStage | null>(null);
+  useEffect(() => void STAGES[picture]().then(setStage), [picture]);
+  const frame = presentFrame(place);
+  const { isPlaying } = picturePlayer(place);
+  const frameMs = stage?.frameMs ?? 0;
+  useEffect(() => {
+    if (!isPlaying || frameMs === 0) return;
+    const isHasty = frameMs < QUICK_MS && matchMedia('(prefers-reduced-motion: reduce)').matches;
+    const timer = setInterval(() => goOn(viewState, place, isHasty), frameMs);
+    return () => clearInterval(timer);
+  }, [isPlaying, frameMs, viewState]);
+  if (stage === null || frame === null) return null;
+  return <stage.Picture frame={frame as never} />;
+}

@@ -1,0 +1,35 @@
+/**
+ * The pictures of lessons that need another one than the ring. A lesson names the parts of what happens. A worker runs
+ * them with Polder's code (`recording.ts` of each picture), and the page draws the frames one after the other (`stage.tsx`).
+ */
+import type { JSX } from 'preact';
+import type * as calls from './calls/recording.ts';
+import type * as clocks from './clocks/recording.ts';
+import type * as fleet from './fleet/recording.ts';
+import type * as registers from './registers/recording.ts';
+import type * as seeds from './seeds/recording.ts';
+
+/** What each picture understands, and what it draws. */
+interface Pictures {
+  readonly clocks: readonly [part: clocks.Part, frame: clocks.Frame];
+  readonly registers: readonly [part: registers.Part, frame: registers.Frame];
+  readonly fleet: readonly [part: fleet.Part, frame: fleet.Frame];
+  readonly calls: readonly [part: calls.Part, frame: calls.Frame];
+  readonly seeds: readonly [part: seeds.Part, frame: seeds.Frame];
+}
+
+export type PictureId = keyof Pictures;
+export type PartOf<Id extends PictureId> = Pictures[Id][0];
+export type FrameOf<Id extends PictureId> = Pictures[Id][1];
+
+/** Returns what one sees when `next` happens after `past`: at least the present moment. */
+export type Recording<Id extends PictureId> = (
+  past: readonly PartOf<Id>[],
+  next: readonly PartOf<Id>[],
+) => FrameOf<Id>[];
+
+export interface Stage<Id extends PictureId> {
+  readonly Picture: (props: { readonly frame: FrameOf<Id> }) => JSX.Element;
+  /** How long each frame is shown. */
+  readonly frameMs: number;
+}

@@ -1,0 +1,198 @@
+/** Tests of Polder's Raft in the simulator, seed by seed, with and without a mistake of the zoo. */
+import {
+  BUGS,
+  noSabotage,
+  type RaftSimulationOptions,
+  type RaftTypes,
+  Run,
+  type RunReport,
+  raft,
+  scenario,
+} from '@polder/core/simulation';
+import { LATENCY, TIMING } from '../../../../engine/engine.ts';
+import { type StoreTracer, tapped } from '../../../../engine/tapped-store.ts';
+import type { LogEntry } from '../../../../run/recording.ts';
+import { nameOf } from '../../../../run/scene.ts';
+import { SLOW_DISKS, WRITES } from '../../../zoo/staging/store.ts';
+import { TROUBLE } from '../../../zoo/staging/trouble.ts';
+import { type Band, type Call, passing, type State, type Timeline, type World } from '../timeline/timeline.ts';
+
+export interface Test {
+  readonly title: string;
+  /** The mistake's ID in the zoo, or null for the correct code. */
+  readonly bug: string | null;
+  readonly trouble: 'none' | 'cuts' | 'power';
+}
+
+export type Part =
+  /** The picture shows these searches, the last of which has not begun, and nothing else. */
+  | { readonly type: 'searches'; readonly tests: readonly Test[] }
+  /** The last search runs its seeds. */
+  | { readonly type: 'search' }
+  /** The picture shows these runs below the searches, from their beginning. */
+  | { readonly type: 'runs'; readonly runs: readonly (Test & { readonly seed: number })[] }
+  | { readonly type: 'run' };
+
+export interface Search {
+  readonly test: Test;
+  readonly seeds: number;
+  /** For each seed that has run, from 1: whether the run broke a guarantee. */
+  readonly failed: readonly boolean[];
+}
+
+export interface Frame {
+  readonly searches: readonly Search[];
+  readonly timeline: Timeline | null;
+  /** For each run, a hash of all that happened in it. */
+  readonly hashes: readonly string[];
+}
+
+const SEEDS = 20;
+const CLIENTS = 2;
+const UNTIL_MS = 4_000;
+const NOTHING: Frame = { searches: [], timeline: null, hashes: [] };
+
+export function recording(past: readonly Part[], next: readonly Part[]): Frame[] {
+  // What came before the last `searches` is not in the picture, and would take long to run.
+  const first = next[0]?.type === 'searches' ? past.length : past.findLastIndex(({ type }) => type === 'searches');
+  let frame = past.slice(first).reduce((before, part) => framesOf(before, part).at(-1) ?? before, NOTHING);
+  if (next.length === 0) return [frame];
+  return next.flatMap((part) => {
+    const frames = framesOf(frame, part);
+    frame = frames.at(-1) ?? frame;
+    return frames;
+  });
+}
+
+function framesOf(frame: Frame, part: Part): Frame[] {
+  const { searches, timeline } = frame;
+  switch (part.type) {
+    case 'searches': {
+      const failedIn = (test: Test): readonly boolean[] => (test === part.tests.at(-1) ? [] : failuresOf(test));
+      return [{ ...NOTHING, searches: part.tests.map((test) => ({ test, seeds: SEEDS, failed: failedIn(test) })) }];
+    }
+    case 'search': {
+      const last = searches.at(-1);
+      if (last === undefined) return [frame];
+      return failuresOf(last.test).flatMap((_, i, failed) => {
+        const further = { ...frame, searches: searches.with(-1, { ...last, failed: failed.slice(0, i + 1) }) };
+        return [further, further];
+      });
+    }
+    case 'runs': {
+      const runs = part.runs.map((run) => watched(run, run.seed));
+      const worlds = runs.map(({ world }) => world);
+      return [{ searches, timeline: { worlds, untilMs: UNTIL_MS, atMs: 0 }, hashes: runs.map(({ hash }) => hash) }];
+    }
+    case 'run': {
+      if (timeline === null) return [frame];
+      const endMs = Math.max(...timeline.worlds.map(({ verdict }) => verdict?.atMs ?? 0));
+      return passing(timeline, endMs).map((each) => ({ ...frame, timeline: each }));
+    }
+  }
+}
+
+const known = new Map<string, readonly boolean[]>();
+
+function failuresOf(test: Test): readonly boolean[] {
+  const name = `${test.bug} ${test.trouble}`;
+  const failed = known.get(name) ?? Array.from({ length: SEEDS }, (_, i) => played(test, i + 1).violation !== null);
+  known.set(name, failed);
+  return failed;
+}
+
+type Sabotage = NonNullable<RaftSimulationOptions['sabotage']>;
+type Tracer = StoreTracer & { readonly onStep: (run: Run<RaftTypes>) => void };
+
+/** Runs a seed until the end of the picture, or until a leader lacks a saved entry of the log. */
+function played({ bug, trouble }: Test, seed: number, tracer?: Tracer): Run<RaftTypes> {
+  const caughtBy = BUGS.find(({ id }) => id === bug)?.caughtBy;
+  const mistake = caughtBy !== undefined && 'raft' in caughtBy ? caughtBy.raft : undefined;
+  if (bug !== null && mistake === undefined) throw new Error(`The zoo has no mistake "${bug}" of Raft.`);
+  const sabotage: Sabotage = { ...noSabotage(), ...mistake };
+  const options = tapped(
+    () => tracer ?? null,
+    () => false,
+    sabotage,
+  );
+  const { spec } = scenario<RaftTypes>({
+    name: 'lesson',
+    replicas: () => raft(5, { timing: TIMING, ...options }),
+    mayStop: true,
+    clients: CLIENTS,
+    latency: LATENCY,
+    diskSpeed: SLOW_DISKS,
+    paceUs: TIMING.electionTimeoutUs * 4,
+    thinkUs: TIMING.electionTimeoutUs * 2,
+    troubleUs: UNTIL_MS * 1_000,
+  })
+    .workload(WRITES)
+    .faults(...(trouble === 'none' ? [] : TROUBLE[trouble]))
+    .always(raft.leaderCompleteness);
+  const run = new Run(spec, seed);
+  for (let goesOn = true; goesOn && run.simulation.nowUs < UNTIL_MS * 1_000; tracer?.onStep(run)) goesOn = run.step();
+  return run;
+}
+
+function watched(test: Test, seed: number): { readonly world: World; readonly hash: string } {
+  const states = new Map<number, Band['states'][number][]>();
+  const logs = new Map<number, readonly LogEntry[]>();
+  const onStep = (running: Run<RaftTypes>): void => {
+    for (const id of running.simulation.ids) {
+      const own = states.get(id) ?? [];
+      const state = stateOf(running, id);
+      if (own.at(-1)?.state !== state) own.push({ fromMs: running.simulation.nowUs / 1_000, state });
+      states.set(id, own);
+    }
+  };
+  const run = played(test, seed, {
+    onStep,
+    onVote: () => {},
+    onRecovered: (id, entries) => logs.set(id, entries),
+    onEntry: (id, entry) => logs.set(id, [...(logs.get(id) ?? []).filter(({ index }) => index < entry.index), entry]),
+  });
+  const { violation } = run;
+  const atMs = violation === null ? UNTIL_MS : violation.atUs / 1_000;
+  const text =
+    violation === null
+      ? '✓ Nothing saved is lost.'
+      : `✕ ${(atMs / 1_000).toFixed(3)} s: a new leader lacks what was saved.`;
+  const bands = [...states].map(([id, own]) => ({ name: nameOf(id), states: own }));
+  const verdict = { atMs, text, isBroken: violation !== null };
+  const { hash, history } = run.report();
+  const termOf = (id: number): number => run.simulation.member(id).status()?.term ?? 0;
+  const leaders = run.simulation.ids.filter((id) => run.simulation.member(id).status()?.leads === true);
+  const [newLeader = 0] = leaders.sort((a, b) => termOf(b) - termOf(a));
+  const isLost = (value: unknown): boolean =>
+    violation !== null && logs.get(newLeader)?.some((entry) => entry.text === `x=${String(value)}`) !== true;
+  const groups = [{ name: 'writes', rows: CLIENTS }];
+  const counts = [
+    { kind: 'call', outcome: 'answered', text: 'writes saved' },
+    { kind: 'call', outcome: 'failed', text: 'not confirmed' },
+  ] as const;
+  return { world: { title: test.title, bands, groups, calls: writesOf(history, isLost), counts, verdict }, hash };
+}
+
+function writesOf(history: RunReport['history'], isLost: (value: unknown) => boolean): Call[] {
+  const calls: Call[] = [];
+  for (const { type, index, process, time, value } of history) {
+    if (type !== 'invoke') continue;
+    const end = history.find((each) => each.index > index && each.process === process);
+    const [fromMs, toMs] = [time / 1_000, (end?.time ?? Infinity) / 1_000];
+    const row = calls.some((call) => call.row === 0 && call.toMs > fromMs) ? 1 : 0;
+    const isSaved = end?.type === 'ok';
+    const outcome = isSaved ? 'answered' : 'failed';
+    calls.push({ row, kind: 'call', fromMs, toMs, outcome, isLost: isSaved && isLost(value) });
+  }
+  return calls;
+}
+
+function stateOf({ simulation, faultTimes }: Run<RaftTypes>, id: number): State {
+  const member = simulation.member(id);
+  if (!member.alive) return 'down';
+  const cut = faultTimes.findLast(({ fault }) => fault.type === 'heal' || fault.type === 'partition')?.fault;
+  const isCutOff =
+    cut?.type === 'partition' && cut.links.filter(([from]) => from === id).length * 2 > simulation.ids.length;
+  if (member.status()?.leads === true) return isCutOff ? 'leads, cut off' : 'leads';
+  return isCutOff ? 'cut off' : 'follows';
+}

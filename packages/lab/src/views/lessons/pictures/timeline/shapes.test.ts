@@ -1,0 +1,46 @@
+/** Checks that the picture draws what happened in the lessons with time lines, and nothing that is still to come. */
+import { describe, expect, test } from 'vitest';
+import { backoff } from '../../lessons/backoff.ts';
+import { breaker } from '../../lessons/breaker.ts';
+import { bulkheads } from '../../lessons/bulkheads.ts';
+import { recording, worldOf } from '../calls/recording.ts';
+import { worldShapes } from './shapes.ts';
+import { countAt, statesAt } from './timeline.ts';
+
+/** The space for one world in windows that are 1440, 1024 and 390 pixels wide. */
+const SIZES = [
+  { width: 904, height: 287 },
+  { width: 628, height: 221 },
+  { width: 358, height: 150 },
+] as const;
+
+describe.each([backoff, breaker, bulkheads])('the lesson $id', ({ steps }) => {
+  test.each(steps.map(({ name }, i) => [name, i] as const))('"%s" draws each call and state so far', (_, index) => {
+    const parts = steps.slice(0, index + 1).flatMap(({ before, shows }) => [before, shows]);
+    const frames = [parts.slice(0, -1), parts].flatMap((past) => recording(past.flat(), []));
+    for (const frame of frames) {
+      for (const [world, size] of frame.worlds.flatMap((each) => SIZES.map((space) => [each, space] as const))) {
+        const { calls, spans, nowX, bottom } = worldShapes(world, frame, size);
+        for (const { kind, outcome } of world.counts) {
+          const drawn = calls.filter(({ look }) => look === `${kind} ${outcome}`);
+          expect(drawn.length, `${kind} ${outcome}`).toBe(countAt(world, frame.atMs, kind, outcome));
+        }
+        const states = world.bands.flatMap(({ name }) => statesAt(world, name, frame.atMs));
+        expect(spans.map(({ state }) => state)).toEqual(states.map(({ state }) => state));
+        expect(spans.filter(({ state, label }) => state === 'half-open' && label === null)).toEqual([]);
+        const isAstray = ({ x, y, width, height }: (typeof calls)[number] | (typeof spans)[number]): boolean =>
+          x + width > nowX + 4 || height < 2 || y + height > bottom;
+        expect([...calls, ...spans].filter(isAstray), 'Nothing is drawn ahead of time').toEqual([]);
+        expect(bottom).toBeLessThan(size.height);
+      }
+    }
+  });
+});
+
+test('jitter saves the service with nearly every seed, not only with that of the lesson', () => {
+  const unlucky = Array.from({ length: 100 }, (_, i) => i + 1).filter((seed) => {
+    const world = worldOf({ type: 'crowd', title: '', growth: 'exponential', jitter: 'full', seed });
+    return statesAt(world, 'service', Infinity).length > 3;
+  });
+  expect(unlucky.length, `seeds ${unlucky.join()}`).toBeLessThan(5);
+});

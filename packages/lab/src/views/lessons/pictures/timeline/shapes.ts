@@ -1,0 +1,98 @@
+/** From a world to shapes: bands of states above, rows of calls below, and time from left to right. */
+import type { Size } from '../../../../page/size.ts';
+import { callsAt, lostAt, type State, statesAt, type Timeline, type World } from './timeline.ts';
+
+interface Box {
+  readonly x: number;
+  readonly y: number;
+  readonly width: number;
+  readonly height: number;
+}
+
+export interface Label {
+  readonly x: number;
+  readonly y: number;
+  readonly text: string;
+}
+
+export interface WorldShapes {
+  /** Names of the bands and of the groups of rows. */
+  readonly names: readonly Label[];
+  readonly spans: readonly (Box & { readonly state: State; readonly label: Label | null })[];
+  readonly grounds: readonly Box[];
+  /** A refused call is a cross in its box. */
+  readonly calls: readonly (Box & { readonly look: string; readonly isCross: boolean })[];
+  /** A ring around each lost write, and one label for all of them. */
+  readonly losses: readonly { readonly cx: number; readonly cy: number; readonly rx: number }[];
+  readonly lossLabel: Label | null;
+  readonly ticks: readonly Label[];
+  readonly nowX: number;
+  readonly bottom: number;
+}
+
+const AXIS = 20;
+/** Space above a breaker's band for "half-open", which is too short to hold its name. */
+const ABOVE = 15;
+const LETTER = 6.6;
+const SINGLE_ROW = 17;
+const WIDEST_ROW = 26;
+
+export function worldShapes(world: World, { atMs: nowMs, untilMs }: Timeline, { width, height }: Size): WorldShapes {
+  const atMs = Math.min(nowMs, world.verdict?.atMs ?? nowMs);
+  const left = Math.max(...[...world.bands, ...world.groups].map(({ name }) => name.length)) * LETTER + 12;
+  const x = (ms: number): number => left + (ms / untilMs) * (width - left - 4);
+  const names: Label[] = [];
+  const pitch = Math.min(28, (height - AXIS) / Math.max(6, world.bands.length + 1.5));
+  let top = 0;
+  const spans = world.bands.flatMap(({ name }) => {
+    const y = top + (name === 'breaker' ? ABOVE : 0);
+    top = y + pitch;
+    names.push({ x: 0, y: y + pitch / 2 + 2, text: name });
+    return statesAt(world, name, atMs).map(({ fromMs, state }, i, all) => {
+      const box = { x: x(fromMs), y, width: Math.max(3, x(all[i + 1]?.fromMs ?? atMs) - x(fromMs)), height: pitch - 4 };
+      return { ...box, state, label: labelOf(state, box) };
+    });
+  });
+  // A run that breaks a guarantee ends in the moment of its last change, which has no space for its name.
+  const last = spans.findLast((span) => span.state === 'leads' && span.x === x(atMs));
+  if (last !== undefined) names.push({ x: last.x + 8, y: last.y + last.height / 2 + 4, text: 'new leader' });
+  const singles = world.groups.filter(({ rows }) => rows === 1).length;
+  const others = world.groups.reduce((sum, { rows }) => sum + rows, -singles);
+  const free = height - AXIS - top - singles * SINGLE_ROW - world.groups.length * 3;
+  const grounds: Box[] = [];
+  const rows = world.groups.flatMap(({ name, rows: length }) => {
+    const each = length === 1 ? SINGLE_ROW : Math.min(WIDEST_ROW, free / others);
+    const y = top;
+    top += length * each + 3;
+    names.push({ x: 0, y: y + (length * each) / 2 + 4, text: name });
+    grounds.push({ x: left, y, width: width - left, height: length * each });
+    const thick = Math.min(10, Math.max(2, each * 0.72));
+    return Array.from({ length }, (_, row) => ({ y: y + (row + 0.5) * each - thick / 2, height: thick }));
+  });
+  const calls = callsAt(world, atMs).map(({ row, kind, fromMs, toMs, outcome }) => {
+    const { y, height: thick } = rows[row] ?? { y: 0, height: 0 };
+    const look = `${kind} ${outcome}`;
+    const side = Math.min(thick, width < 600 ? 5 : 8);
+    return outcome === 'refused'
+      ? { x: x(fromMs) - side / 2, y: y + (thick - side) / 2, width: side, height: side, look, isCross: true }
+      : { x: x(fromMs), y, width: Math.max(3, x(toMs) - x(fromMs)), height: thick, look, isCross: false };
+  });
+  const losses = lostAt(world, atMs).map(({ row, fromMs, toMs }) => {
+    const { y, height: thick } = rows[row] ?? { y: 0, height: 0 };
+    return { cx: (x(fromMs) + x(toMs)) / 2, cy: y + thick / 2, rx: Math.max(9, (x(toMs) - x(fromMs)) / 2 + 5) };
+  });
+  // The run ends with the loss, so nothing is drawn right of the present moment.
+  const lossText = width < 600 ? '← lost' : '← saved, then lost';
+  const lossLabel = losses[0] === undefined ? null : { x: x(atMs) + 12, y: losses[0].cy + 4, text: lossText };
+  const everyMs = untilMs <= 5_000 ? 1_000 : width < 600 ? 4_000 : 2_000;
+  const ticks = Array.from({ length: Math.ceil(untilMs / everyMs) }, (_, i) => {
+    return { x: x(i * everyMs), y: top + 13, text: `${(i * everyMs) / 1_000} s` };
+  });
+  return { names, spans, grounds, calls, losses, lossLabel, ticks, nowX: x(atMs), bottom: top };
+}
+
+function labelOf(state: State, { x, y, width, height }: Box): Label | null {
+  if (state === 'half-open') return { x: x + width / 2 - (state.length * LETTER) / 2, y: y - 4, text: state };
+  const text = [state, state.split(', ')[1] ?? state].find((each) => each.length * LETTER + 8 <= width);
+  return text === undefined || state === 'follows' ? null : { x: x + 5, y: y + height / 2 + 4, text };
+}

@@ -1,0 +1,103 @@
+/** Where a person is in the lessons. The link says it: `#lessons/quorums/2` is the second step of the lesson "quorums". */
+import { askedIn, clientsAt } from '../../run/asked.ts';
+import type { Plan } from '../../run/messages.ts';
+import type { Recording } from '../../run/recording.ts';
+import { markingLost, type Scene, sceneAt } from '../../run/scene.ts';
+import { LESSONS } from './catalog.ts';
+import type { AnyLesson, AnyPictureLesson, Lesson, Question, Step } from './lesson.ts';
+import type { Schedule } from './rehearse.ts';
+import { SCHEDULES } from './schedules.ts';
+
+interface PlaceIn<AnyOf extends AnyLesson> {
+  readonly lesson: AnyOf;
+  /** Its number among the lessons, from 1. */
+  readonly number: number;
+  /** From 0. After the last step comes the end, which has no question. */
+  readonly index: number;
+  readonly step: AnyOf['steps'][number] | null;
+}
+
+/** A step of a lesson about a cluster in the ring. */
+export interface RingPlace extends PlaceIn<Lesson> {
+  readonly step: Step | null;
+  readonly schedule: Schedule;
+}
+
+/** A step of a lesson with a picture of its own. */
+export interface PicturePlace extends PlaceIn<AnyPictureLesson> {
+  readonly schedule: null;
+}
+
+export type Place = RingPlace | PicturePlace;
+
+/** Before a question, the picture moves for a moment, so that one sees how things are. */
+const LEAD_IN_US = 40_000;
+
+/** Returns null for the table of contents. */
+export function placeOf(viewState: string): Place | null {
+  const [id, count = '1'] = viewState.split('/');
+  const found = LESSONS.findIndex((each) => each.id === id);
+  const lesson = LESSONS[found];
+  if (lesson === undefined) return null;
+  const last = lesson.steps.length;
+  const index = /^\d{1,2}$/.test(count) ? Math.max(0, Math.min(last, Number(count) - 1)) : 0;
+  const number = found + 1;
+  if ('picture' in lesson) return { lesson, schedule: null, number, index, step: lesson.steps[index] ?? null };
+  const schedule = SCHEDULES[lesson.id];
+  return schedule === undefined ? null : { lesson, schedule, number, index, step: lesson.steps[index] ?? null };
+}
+
+export function linkTo(lesson: AnyLesson, index: number): string {
+  return `#lessons/${lesson.id}/${index + 1}`;
+}
+
+export interface LessonRun {
+  readonly plan: Plan;
+  /** Its first and last step. */
+  readonly first: number;
+  readonly last: number;
+}
+
+/** Returns the run to which a step belongs. */
+export function runOf({ steps, setup }: Lesson, { runs }: Schedule, index: number): LessonRun {
+  const { first, changes } = runs.findLast((run) => run.first <= index) ?? { first: 0, changes: [] };
+  const next = runs.find((run) => run.first > index)?.first ?? steps.length;
+  return { plan: { setup: steps[first]?.setup ?? setup, changes, first: null }, first, last: next - 1 };
+}
+
+export interface Times {
+  /** When the step before ended, if it belongs to the same run; otherwise 0. */
+  readonly beforeUs: number;
+  /** Where the picture begins to move. */
+  readonly fromUs: number;
+  /** The moment of the question. */
+  readonly startUs: number;
+  /** The moment at which the answer has been seen. */
+  readonly endUs: number;
+}
+
+export function timesOf({ steps, runs }: Schedule, index: number): Times {
+  const beforeUs = runs.some(({ first }) => first === index) ? 0 : (steps[index - 1]?.[1] ?? 0);
+  const [startUs, endUs] = steps[index] ?? [beforeUs, Number.POSITIVE_INFINITY];
+  return { beforeUs, fromUs: Math.max(beforeUs, startUs - LEAD_IN_US), startUs, endUs };
+}
+
+/** Returns a moment as the lesson draws it. Clients show only the answers of this step, so none gives a guess away. */
+export function drawnScene({ lesson, schedule, index, step }: RingPlace, recording: Recording, scene: Scene): Scene {
+  const { beforeUs, endUs } = timesOf(schedule, index);
+  const lost = step?.loses !== undefined && scene.atUs >= endUs ? `x=${step.loses}` : '';
+  // The clients take the place of the bubbles at the replicas.
+  const members = markingLost(scene, lost).members.map(({ read: _read, ...member }) => member);
+  const drawn = { ...scene, members, showsTerms: lesson.showsTerms === true };
+  if (lesson.hasClients !== true) return drawn;
+  const asked = runOf(lesson, schedule, index).plan.changes.flatMap(({ change }) =>
+    change.type === 'write' || change.type === 'read' ? [change.member] : [],
+  );
+  return { ...drawn, clients: clientsAt(askedIn(recording, asked), recording.size, scene.atUs, beforeUs) };
+}
+
+/** Returns the number of the answer that the run gives. */
+export function answerOf({ options }: Question, recording: Recording, { startUs, endUs }: Times): number {
+  const seen = { recording, start: sceneAt(recording, startUs, 0), end: sceneAt(recording, endUs, 0) };
+  return options.findIndex(([, isRight]) => isRight(seen));
+}

@@ -1,0 +1,73 @@
+/** Finds out when everything in a lesson happens. The result is kept in schedules.ts, so that the page need not search. */
+import type { TimedChange } from '../../run/changes.ts';
+import type { Plan } from '../../run/messages.ts';
+import type { Recording } from '../../run/recording.ts';
+import { firstDifference } from '../../worlds/difference.ts';
+import type { Cue, Lesson, Step } from './lesson.ts';
+
+export interface Schedule {
+  /** The runs of the lesson: the step with which each begins, from 0, and what is done in it. */
+  readonly runs: readonly { readonly first: number; readonly changes: readonly TimedChange[] }[];
+  /** When each step asks, and when the answer has been seen. */
+  readonly steps: readonly (readonly [startUs: number, endUs: number])[];
+}
+
+/** Returns the recording of a run until at least this time. */
+export type Project = (plan: Plan, untilUs: number) => Promise<Recording>;
+
+/** Separates what a question shows from what follows it. */
+const PAUSE_US = 1_000;
+/** No event may take longer: people wait for it. */
+const LONGEST_US = 2_000_000;
+
+export async function rehearse(lesson: Lesson, project: Project): Promise<Schedule> {
+  let { setup } = lesson;
+  let changes: TimedChange[] = [];
+  let nowUs = 0;
+  const runs = [{ first: 0, changes }];
+  const play = async (cues: readonly Cue[], where: string, worlds: Step['worlds']): Promise<number> => {
+    nowUs += PAUSE_US;
+    for (const cue of cues) {
+      if (cue.type === 'change') changes.push({ atUs: nowUs, change: cue.change });
+      else if (cue.type === 'wait') nowUs += cue.ms * 1_000;
+      else if (cue.type === 'difference') nowUs = await differenceUs(worlds, changes, nowUs, project, where);
+      else {
+        const recording = await project({ setup, changes, first: null }, nowUs + LONGEST_US);
+        const foundUs = cue.find(recording, nowUs);
+        if (foundUs === null || foundUs > nowUs + LONGEST_US) {
+          const sentence = `${where}: "${cue.name}" does not happen within ${LONGEST_US / 1e6} s after ${nowUs} us.`;
+          throw new Error(`${sentence} Change the lesson's seed, or what it waits for.`);
+        }
+        nowUs = foundUs;
+      }
+    }
+    return nowUs;
+  };
+  const steps: [number, number][] = [];
+  for (const [i, { name, setup: other, before, shows, worlds }] of lesson.steps.entries()) {
+    if (other !== undefined) {
+      [setup, changes, nowUs] = [other, [], 0];
+      runs.push({ first: i, changes });
+    }
+    const where = `Lesson "${lesson.id}", step "${name}"`;
+    steps.push([await play(before, where, worlds), await play(shows, where, worlds)]);
+  }
+  return { runs, steps };
+}
+
+async function differenceUs(
+  worlds: Step['worlds'],
+  changes: readonly TimedChange[],
+  nowUs: number,
+  project: Project,
+  where: string,
+): Promise<number> {
+  if (worlds === undefined) throw new Error(`${where} waits for a difference, but has one world. Set "worlds".`);
+  const untilUs = nowUs + LONGEST_US;
+  const withRule = await project({ setup: worlds.withRule.setup, changes, first: null }, untilUs);
+  const withoutRule = await project({ setup: worlds.withoutRule.setup, changes, first: null }, untilUs);
+  const difference = firstDifference({ withRule, withoutRule }, untilUs);
+  if (difference !== null && difference.atUs >= nowUs) return difference.atUs;
+  const found = difference === null ? 'never differ' : `differ at ${difference.atUs} us (${difference.words.join('')})`;
+  throw new Error(`${where}: the worlds ${found}, but the step waits from ${nowUs} us. Change the lesson's seed.`);
+}

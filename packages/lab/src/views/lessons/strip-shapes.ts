@@ -1,0 +1,102 @@
+/** The strip of a lesson: each step has the same width and its name below, however long it takes. */
+import type { Moment, Recording } from '../../run/recording.ts';
+import { nameOf } from '../../run/scene.ts';
+import { type Band, bandsOf } from '../../strip/bands.ts';
+import type { AnyLesson } from './lesson.ts';
+import { type PicturePlace, type RingPlace, runOf, timesOf } from './place.ts';
+
+export interface LessonStrip {
+  readonly steps: readonly { readonly x: number; readonly name: string; readonly index: number }[];
+  readonly bands: readonly {
+    readonly x: number;
+    readonly width: number;
+    readonly y: number;
+    readonly type: Band['type'];
+    readonly text: string;
+  }[];
+  readonly pools: readonly { readonly x: number; readonly width: number }[];
+  readonly stops: readonly { readonly x: number; readonly name: string }[];
+  readonly nowX: number;
+}
+
+const LAST = 'Your turn';
+const ROW = 17;
+const NEAR = 24;
+
+/** Returns the strip of a lesson with a picture of its own: only its steps, and the present one. */
+export function pictureStrip({ lesson, index }: PicturePlace, width: number): LessonStrip {
+  const steps = stepsOf(lesson, width);
+  return { steps, bands: [], pools: [], stops: [], nowX: steps[index]?.x ?? 0 };
+}
+
+function stepsOf({ steps }: AnyLesson, width: number): LessonStrip['steps'] {
+  const names = [...steps.map(({ name }) => name), LAST];
+  return names.map((name, i) => ({ x: (width / names.length) * (i + 0.5), name, index: i }));
+}
+
+/** Shows only what has happened until now: the rest would give the answers away. */
+export function lessonStrip(recording: Recording, place: RingPlace, atUs: number, width: number): LessonStrip {
+  const { lesson, schedule, index } = place;
+  const steps = stepsOf(lesson, width);
+  const share = width / steps.length;
+  // Only the steps of the present run have something to show.
+  const { first, last } = runOf(lesson, schedule, index);
+  const firstUs = timesOf(schedule, first).fromUs;
+  const borders = [firstUs, ...schedule.steps.slice(first, last + 1).map(([, endUs]) => endUs)];
+  const x = (us: number): number => {
+    const step = borders.findLastIndex((border) => border <= us);
+    const [fromUs = 0, toUs] = borders.slice(Math.max(0, step));
+    if (step < 0) return share * first;
+    // After the last step, time has no end.
+    return share * (first + step + (toUs === undefined ? 0 : (us - fromUs) / (toUs - fromUs)));
+  };
+  const nowX = index === lesson.steps.length ? share * (index + 0.5) : x(atUs);
+  const visible = (fromUs: number, toUs: number): { x: number; width: number } => {
+    const left = Math.min(nowX, x(fromUs));
+    return { x: left, width: Math.max(0, Math.min(nowX, toUs >= atUs ? nowX : x(toUs)) - left) };
+  };
+  const bands = bandsOf(recording).filter((band) => band.fromUs < atUs && band.toUs > firstUs);
+  return {
+    steps,
+    bands: bands.map((band, i) => {
+      const isSecond = bands.slice(0, i).some(({ toUs, type }) => type !== 'none' && toUs > band.fromUs);
+      const place = visible(band.fromUs, band.toUs);
+      return {
+        ...place,
+        width: Math.max(0, place.width - 1.5),
+        y: isSecond ? ROW : 0,
+        type: band.type,
+        text: textOf(band, place.width),
+      };
+    }),
+    pools: poolsOf(recording, atUs).map(([fromUs, toUs]) => visible(fromUs, toUs)),
+    stops: stopsOf(recording, firstUs, atUs).reduce<{ x: number; name: string }[]>(
+      (stops, { atUs: stopUs, member }) => {
+        const last = stops.at(-1);
+        // Who stops at almost the same time shares a sign.
+        if (last !== undefined && x(stopUs) - last.x < NEAR) last.name += `, ${nameOf(member)}`;
+        else stops.push({ x: x(stopUs), name: nameOf(member) });
+        return stops;
+      },
+      [],
+    ),
+    nowX,
+  };
+}
+
+function stopsOf({ moments }: Recording, fromUs: number, toUs: number): readonly Moment[] {
+  return moments.filter(
+    ({ type, text, atUs }) => type === 'fault' && text === 'crash' && atUs >= fromUs && atUs <= toUs,
+  );
+}
+
+function textOf({ type, member }: Band, width: number): string {
+  if (member === 0 || width < 18) return '';
+  const text = type === 'leads' ? `${nameOf(member)} leads` : `${nameOf(member)}, unheard`;
+  return width > text.length * 6.4 + 12 ? text : nameOf(member);
+}
+
+function poolsOf({ cuts }: Recording, atUs: number): [fromUs: number, toUs: number][] {
+  const past = cuts.filter((each) => each.atUs <= atUs);
+  return past.flatMap(({ atUs: fromUs, links }, i) => (links.length > 0 ? [[fromUs, past[i + 1]?.atUs ?? atUs]] : []));
+}

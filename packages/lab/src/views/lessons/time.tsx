@@ -1,0 +1,147 @@
+/** The steps of a lesson, and the run as a strip that names them. */
+import type { JSX } from 'preact';
+import { Icon, PauseIcon } from '../../page/icons.tsx';
+import { useSize } from '../../page/size.ts';
+import type { ViewProps } from '../../page/views.ts';
+import type { RunStore } from '../../run/store.ts';
+import { OwnTime } from '../controls/own-time.tsx';
+import { picturePlayer } from './pictures/show.ts';
+import { linkTo, type PicturePlace, type Place, placeOf, type RingPlace } from './place.ts';
+import { ringPlayer } from './play.ts';
+import { type Player, progressOf } from './progress.ts';
+import { type LessonStrip, lessonStrip, pictureStrip } from './strip-shapes.ts';
+
+export function Time({ run }: ViewProps): JSX.Element {
+  const place = placeOf(run.viewState.value);
+  if (place === null) return <OwnTime run={run} />;
+  const player = place.schedule === null ? picturePlayer(place) : ringPlayer(run, place);
+  return (
+    <>
+      <Steps viewState={run.viewState.value} place={place} player={player} />
+      {place.schedule === null ? <PictureTime run={run} place={place} /> : <LessonTime run={run} place={place} />}
+    </>
+  );
+}
+
+interface StepsProps {
+  readonly viewState: string;
+  readonly place: Place;
+  readonly player: Player;
+}
+
+function Steps({ viewState, place, player }: StepsProps): JSX.Element {
+  const { lesson, index } = place;
+  const { isPlaying } = player;
+  const { isSeen } = progressOf(viewState);
+  return (
+    <div class="transport steps">
+      <StepLink place={place} index={index - 1} icon="left" label="Previous step" shortcut="ArrowLeft" />
+      <span class="clock">
+        step {index + 1} of {lesson.steps.length + 1}
+      </span>
+      <StepLink place={place} index={index + 1} icon="right" label="Next step" shortcut="ArrowRight" />
+      <button
+        type="button"
+        class="round quiet"
+        aria-keyshortcuts="Space"
+        aria-label={isPlaying ? 'Pause' : isSeen ? 'Watch again' : 'Play'}
+        onClick={isPlaying ? player.pause : isSeen ? player.again : player.play}
+      >
+        {isPlaying || !isSeen ? <PauseIcon isPlaying={isPlaying} /> : <Icon name="repeat" />}
+      </button>
+    </div>
+  );
+}
+
+interface StepLinkProps {
+  readonly place: Place;
+  readonly index: number;
+  readonly icon: 'left' | 'right';
+  readonly label: string;
+  readonly shortcut: string;
+}
+
+function StepLink({ place: { lesson }, index, icon, label, shortcut }: StepLinkProps): JSX.Element {
+  const isThere = index >= 0 && index <= lesson.steps.length;
+  if (!isThere) return <span class="round quiet" />;
+  return (
+    <a class="round quiet" href={linkTo(lesson, index)} aria-label={label} aria-keyshortcuts={shortcut}>
+      <Icon name={icon} />
+    </a>
+  );
+}
+
+interface LessonTimeProps<AnyPlace extends Place> {
+  readonly run: RunStore;
+  readonly place: AnyPlace;
+}
+
+function LessonTime({ run, place }: LessonTimeProps<RingPlace>): JSX.Element {
+  const { box, size } = useSize();
+  const { width } = size.value;
+  const { recording } = run;
+  const isThere = recording !== null && run.scene.value !== null && width > 0;
+  return (
+    <div class="strip lesson-strip" ref={box}>
+      {isThere && <Drawing place={place} strip={lessonStrip(recording, place, run.atUs.value, width)} width={width} />}
+    </div>
+  );
+}
+
+/** Pictures have no strip of their own, so it only names the steps. */
+function PictureTime({ run, place }: LessonTimeProps<PicturePlace>): JSX.Element {
+  const { box, size } = useSize();
+  const { width } = size.value;
+  return (
+    <div class="strip lesson-strip" ref={box}>
+      <OwnTime run={run} />
+      {width > 0 && <Drawing place={place} strip={pictureStrip(place, width)} width={width} />}
+    </div>
+  );
+}
+
+interface DrawingProps {
+  readonly place: Place;
+  readonly strip: LessonStrip;
+  readonly width: number;
+}
+
+function Drawing({ place: { lesson, index }, strip, width }: DrawingProps): JSX.Element {
+  return (
+    <>
+      <svg width={width} height={60} aria-hidden="true">
+        {strip.pools.map((pool) => (
+          <rect key={pool.x} class="pool" x={pool.x} y={14} width={pool.width} height={40} rx={4} />
+        ))}
+        <path class="base" d={`M0 29H${width}`} />
+        {strip.bands.map(({ x, y, width: long, type, text }) => (
+          <g key={`${x}:${y}:${type}`}>
+            <rect class={`band ${type}`} x={x} y={22 + y} width={long} height={14} rx={3} />
+            <text class={`band-text ${type}`} x={x + 7} y={33 + y}>
+              {text}
+            </text>
+          </g>
+        ))}
+        {strip.stops.map(({ x, name }) => (
+          <g key={`${x}${name}`}>
+            <path class="mark fault" d={`M${x - 3} 9l6 6M${x + 3} 9l-6 6`} />
+            <text class="event" x={x + 6} y={16}>
+              {name}
+            </text>
+          </g>
+        ))}
+        <path class="now" d={`M${strip.nowX} 4V56`} />
+        <circle class="now-knob" cx={strip.nowX} cy={5} r={5} />
+      </svg>
+      <ol aria-label="Steps">
+        {strip.steps.map(({ name, index: step }) => (
+          <li key={name}>
+            <a href={linkTo(lesson, step)} aria-current={step === index ? 'step' : undefined}>
+              {name}
+            </a>
+          </li>
+        ))}
+      </ol>
+    </>
+  );
+}

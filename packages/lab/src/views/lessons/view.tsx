@@ -1,0 +1,60 @@
+/** Lessons: a question about a run, and then the run itself. */
+import type { JSX } from 'preact';
+import { useMemo } from 'preact/hooks';
+import type { View, ViewProps } from '../../page/views.ts';
+import { Ring } from '../../ring/ring.tsx';
+import { firstDifference } from '../../worlds/difference.ts';
+import { otherWorld } from '../../worlds/other-world.ts';
+import { TwoWorlds } from '../../worlds/two-worlds.tsx';
+import { Contents } from './contents.tsx';
+import { differ } from './cues.ts';
+import type { Step } from './lesson.ts';
+import './lessons.css';
+import { PictureStage } from './pictures/picture-stage.tsx';
+import { drawnScene, placeOf, type RingPlace, timesOf } from './place.ts';
+import { progressOf } from './progress.ts';
+import { Time } from './time.tsx';
+import { Words } from './words.tsx';
+import { besideOf, drawnWorlds } from './worlds.ts';
+
+export const view: View = { Words, Stage, Time };
+
+function Stage({ run }: ViewProps): JSX.Element {
+  const viewState = run.viewState.value;
+  const place = placeOf(viewState);
+  if (place === null) return <Contents />;
+  if (place.schedule === null) return <PictureStage key={place.lesson.id} place={place} viewState={viewState} />;
+  if (place.step?.worlds !== undefined) return <WorldsStage run={run} place={place} worlds={place.step.worlds} />;
+  return <RingStage run={run} place={place} />;
+}
+
+function RingStage({ run, place }: ViewProps & { readonly place: RingPlace }): JSX.Element {
+  const { recording } = run;
+  const scene = run.scene.value;
+  return <Ring scene={recording === null || scene === null ? scene : drawnScene(place, recording, scene)} />;
+}
+
+interface WorldsStageProps extends ViewProps {
+  readonly place: RingPlace;
+  readonly worlds: NonNullable<Step['worlds']>;
+}
+
+function WorldsStage({ run, place, worlds }: WorldsStageProps): JSX.Element {
+  const { endUs } = timesOf(place.schedule, place.index);
+  const { plan, recordingsOf } = besideOf(place, worlds);
+  const { recording } = run;
+  const beside = otherWorld(run, plan, endUs);
+  const atUs = run.scene.value?.atUs;
+  const recordings =
+    recording === null || beside === null || atUs === undefined ? null : recordingsOf(recording, beside);
+  const lengths = [recordings?.withRule.endUs, recordings?.withoutRule.endUs];
+  const difference = useMemo(() => recordings && firstDifference(recordings, endUs), [recording, beside, ...lengths]);
+  // A second world would hint at the answer to a question that comes before the difference.
+  if (place.step?.shows.includes(differ) === true && progressOf(run.viewState.value).guess === null) {
+    return <RingStage run={run} place={place} />;
+  }
+  const notes = { withRule: worlds.withRule.note, withoutRule: worlds.withoutRule.note };
+  return (
+    <TwoWorlds scenes={recordings && drawnWorlds(place, recordings, atUs ?? 0)} difference={difference} notes={notes} />
+  );
+}

@@ -1,0 +1,212 @@
+/** The left column: a question, its possible answers, and why one of them is right. */
+import { useSignalEffect } from '@preact/signals';
+import type { JSX } from 'preact';
+import { useEffect, useMemo, useRef } from 'preact/hooks';
+import { Icon } from '../../page/icons.tsx';
+import type { ViewProps } from '../../page/views.ts';
+import { Sentence } from '../../ring/names.tsx';
+import { type Scene, sceneAt } from '../../run/scene.ts';
+import type { RunStore } from '../../run/store.ts';
+import { MembersTable } from '../cluster/members-table.tsx';
+import { LESSONS } from './catalog.ts';
+import { Welcome } from './contents.tsx';
+import { remember } from './finished.ts';
+import { titleOf, unbroken } from './lesson.ts';
+import { enterPicture, picturePlayer } from './pictures/show.ts';
+import { linkTo, type PicturePlace, type Place, placeOf, type RingPlace, timesOf } from './place.ts';
+import { enter, isOtherRun, ringPlayer, stopInTime } from './play.ts';
+import { guess, type Player, progressOf } from './progress.ts';
+
+export function Words({ run }: ViewProps): JSX.Element {
+  const place = placeOf(run.viewState.value);
+  useSignalEffect(() => stopInTime(run));
+  useSignalEffect(() => {
+    if (isOtherRun(run)) location.hash = '#cluster';
+  });
+  if (place === null) return <Welcome />;
+  return place.schedule === null ? <PictureWords run={run} place={place} /> : <RingWords run={run} place={place} />;
+}
+
+const NOTHING: Scene = { atUs: 0, majority: 0, members: [], flights: [], cuts: [] };
+
+interface PlaceProps<AnyPlace extends Place> {
+  readonly run: RunStore;
+  readonly place: AnyPlace;
+}
+
+function PictureWords({ run, place }: PlaceProps<PicturePlace>): JSX.Element {
+  const viewState = run.viewState.value;
+  useEffect(() => enterPicture(viewState, place), [linkTo(place.lesson, place.index)]);
+  return <Texts viewState={viewState} place={place} player={picturePlayer(place)} asked={NOTHING} scene={NOTHING} />;
+}
+
+function RingWords({ run, place }: PlaceProps<RingPlace>): JSX.Element {
+  const { recording } = run;
+  const scene = run.scene.value;
+  const { startUs } = timesOf(place.schedule, place.index);
+  const where = linkTo(place.lesson, place.index);
+  useEffect(() => enter(run, place), [where]);
+  // The text is about this moment, also when the picture shows a later one.
+  const isKnown = recording !== null && recording.endUs >= startUs;
+  const asked = useMemo(() => (isKnown ? sceneAt(recording, startUs, 0) : scene), [where, isKnown]);
+  const texts = { viewState: run.viewState.value, place, player: ringPlayer(run, place) };
+  return (
+    <>
+      <Texts {...texts} asked={asked ?? NOTHING} scene={scene ?? NOTHING} />
+      {scene !== null && <MembersTable scene={scene} />}
+    </>
+  );
+}
+
+interface TextsProps {
+  readonly viewState: string;
+  readonly place: Place;
+  readonly player: Player;
+  /** The moment of the question, and the present one. */
+  readonly asked: Scene;
+  readonly scene: Scene;
+}
+
+function Texts(props: TextsProps): JSX.Element {
+  const { lesson, index, number, step } = props.place;
+  // On a phone, the link to this step was below the picture in which the step begins.
+  useEffect(() => scrollTo({ top: 0 }), [lesson, index]);
+  return (
+    <div class="lesson" key={linkTo(lesson, index)}>
+      <p class="where">
+        <a href="#lessons">Lesson {number}</a> · {titleOf(lesson)}
+      </p>
+      {step === null ? <End place={props.place} /> : <Asking {...props} step={step} />}
+    </div>
+  );
+}
+
+type AskingProps = TextsProps & { readonly step: NonNullable<Place['step']> };
+
+function Asking(props: AskingProps): JSX.Element {
+  const { viewState, place, player, asked, step } = props;
+  const { question, says } = step;
+  const box = useRef<HTMLDivElement>(null);
+  const { guess: guessed, isSeen } = progressOf(viewState);
+  const right = isSeen ? player.answer() : null;
+  useEffect(() => {
+    if (isSeen) remember(place.lesson, place.index);
+    // People who answered by keyboard continue by keyboard.
+    if (!isSeen || box.current?.contains(document.activeElement) !== true) return;
+    const usesKeyboard = document.activeElement?.matches(':focus-visible') === true;
+    box.current.querySelector<HTMLElement>('.main')?.focus();
+    // The focus scrolls to the explanation, which is about the picture. Only a keyboard user needs to see the button.
+    if (!usesKeyboard) showPicture();
+  }, [isSeen]);
+  useEffect(() => {
+    // In a small window, people have scrolled the picture away to reach the answers.
+    if (guessed !== null) showPicture();
+  }, [guessed]);
+  return (
+    <div ref={box}>
+      <h1 class="lead-text" aria-live="polite">
+        <Sentence words={says} scene={asked} />
+      </h1>
+      <h2 id="question">{unbroken(question.asks)}</h2>
+      <div class="options" role="group" aria-labelledby="question">
+        {question.options.map(([text], i) => (
+          <button
+            key={text}
+            type="button"
+            class={`act option${i === right ? ' right' : ''}`}
+            aria-keyshortcuts={String(i + 1)}
+            aria-pressed={guessed === i}
+            aria-disabled={guessed !== null}
+            onClick={() => guess(viewState, i) && player.play()}
+          >
+            <i aria-hidden="true" />
+            <span>{text}</span>
+            {i === right && <b>Right</b>}
+            {guessed === null && <kbd aria-hidden="true">{i + 1}</kbd>}
+          </button>
+        ))}
+      </div>
+      <Answer {...props} />
+    </div>
+  );
+}
+
+function showPicture(): void {
+  document.querySelector('.stage')?.scrollIntoView({ block: 'nearest' });
+}
+
+function Answer({ viewState, place, player, step, scene }: AskingProps): JSX.Element {
+  const { lesson, index } = place;
+  const next = lesson.steps[index + 1];
+  const { guess: guessed, isSeen } = progressOf(viewState);
+  const whyNot = step.question.options[guessed ?? -1]?.[2];
+  return (
+    <>
+      <p class={isSeen ? 'answer because' : 'answer'} role="status">
+        {isSeen ? (
+          <>
+            {whyNot !== undefined && (
+              <span class="why-not">
+                <b>Why not your guess?</b> {unbroken(whyNot)}{' '}
+              </span>
+            )}
+            <Sentence words={step.because} scene={scene} />
+          </>
+        ) : guessed === null ? (
+          'Guess first. Then you will see it happen.'
+        ) : (
+          'Watch what happens.'
+        )}
+      </p>
+      {isSeen && (
+        <a class="act main" href={linkTo(lesson, index + 1)} aria-keyshortcuts="Enter">
+          <span>{next === undefined ? 'What to remember' : `Next: ${next.name}`}</span>
+          <Icon name="right" />
+        </a>
+      )}
+      {isSeen && (
+        <button type="button" class="unseen" aria-keyshortcuts="R" onClick={player.again}>
+          Watch again
+        </button>
+      )}
+    </>
+  );
+}
+
+function End({ place: { lesson, number } }: { readonly place: Place }): JSX.Element {
+  const next = LESSONS[number];
+  const { link, text } = lesson.view ?? { link: '#cluster', text: 'Break this cluster yourself' };
+  return (
+    <>
+      <h1 class="lead-text">{lesson.about}</h1>
+      <ol class="learned">
+        {lesson.learned.map((sentence) => (
+          <li key={sentence}>{sentence}</li>
+        ))}
+      </ol>
+      <div class="acts">
+        {next !== undefined && (
+          <a class="act main" href={linkTo(next, 0)} aria-keyshortcuts="Enter">
+            <span>Next lesson: {next.name}</span>
+            <Icon name="right" />
+          </a>
+        )}
+        <a class="act" href={link} aria-keyshortcuts="B">
+          <Icon name="cut" />
+          <span>{text}</span>
+          <kbd aria-hidden="true">B</kbd>
+        </a>
+      </div>
+      <dl class="read-on">
+        <dt>Read on</dt>
+        <dd>
+          {lesson.source.paper}, {lesson.source.section}
+        </dd>
+        <dt>The code that runs here</dt>
+        <dd>
+          <code>{lesson.source.file}</code>
+        </dd>
+      </dl>
+    </>
+  );
+}

@@ -1,0 +1,33 @@
+/** The two worlds of a step. The run of the page is one of them. */
+
+import type { Plan } from '../../run/messages.ts';
+import type { Recording } from '../../run/recording.ts';
+import type { Scene } from '../../run/scene.ts';
+import { shownScene } from '../../run/store.ts';
+import type { Worlds } from '../../worlds/difference.ts';
+import type { Step } from './lesson.ts';
+import { drawnScene, type RingPlace, runOf, timesOf } from './place.ts';
+
+/** Returns the plan of the world beside the lesson's run, and a function that sorts the recordings of both. */
+export function besideOf({ lesson, schedule, index }: RingPlace, worlds: NonNullable<Step['worlds']>) {
+  const { plan } = runOf(lesson, schedule, index);
+  const keepsRule = JSON.stringify(plan.setup) === JSON.stringify(worlds.withRule.setup);
+  // Later steps may name a replica that the other world does not have.
+  const changes = plan.changes.filter(({ atUs }) => atUs <= timesOf(schedule, index).endUs);
+  const other: Plan = { ...plan, changes, setup: (keepsRule ? worlds.withoutRule : worlds.withRule).setup };
+  const recordingsOf = (own: Recording, beside: Recording): Worlds<Recording> =>
+    keepsRule ? { withRule: own, withoutRule: beside } : { withRule: beside, withoutRule: own };
+  return { plan: other, recordingsOf };
+}
+
+/** Returns a moment of both worlds. Only the one without the rule loses a write. */
+export function drawnWorlds(
+  place: RingPlace,
+  { withRule, withoutRule }: Worlds<Recording>,
+  atUs: number,
+): Worlds<Scene> {
+  return {
+    withRule: drawnScene({ ...place, step: null }, withRule, shownScene(withRule, atUs)),
+    withoutRule: drawnScene(place, withoutRule, shownScene(withoutRule, atUs)),
+  };
+}

@@ -1,0 +1,61 @@
+/** What it means and costs to wait for R and W of N replicas. */
+import { missProbability, WarsTrials } from '@polder/core/simulation';
+import { LATENCY } from './world.ts';
+
+/** Median time in microseconds until this many replicas have answered; the first is for one replica. */
+export interface Waits {
+  readonly readUs: readonly number[];
+  readonly writeUs: readonly number[];
+}
+
+const TRIALS = 4_000;
+
+/** Measures how long requests wait on the network of this view. The replica that a client asks answers at once. */
+export function waitsOf(members: number): Waits {
+  const own = { w: [], a: [], r: [], s: [] };
+  const other = { w: [LATENCY], a: [LATENCY], r: [LATENCY], s: [LATENCY] };
+  const replicas = Array.from({ length: members }, (_, i) => (i === 0 ? own : other));
+  const trials = new WarsTrials({ replicas, trials: TRIALS, seed: 1 });
+  const sizes = replicas.map((_, i) => i + 1);
+  return {
+    readUs: sizes.map((size) => trials.readUs(size, 0.5)),
+    writeUs: sizes.map((size) => trials.writeUs(size, 0.5)),
+  };
+}
+
+export interface QuorumCell {
+  readonly reads: number;
+  readonly writes: number;
+  /** Whether each read meets a replica that has the write. */
+  readonly isSure: boolean;
+  /** How many of a hundred reads miss a write that has reached only its quorum. */
+  readonly missed: number;
+}
+
+/** Returns all sizes: a row for each R, with its W from left to right. */
+export function quorumCells(members: number): QuorumCell[][] {
+  const sizes = Array.from({ length: members }, (_, i) => i + 1);
+  return sizes.map((reads) =>
+    sizes.map((writes) => {
+      const missed = 100 * missProbability({ n: members, r: reads, w: writes });
+      return { reads, writes, isSure: reads + writes > members, missed: Math.round(missed) };
+    }),
+  );
+}
+
+export function quorumStory(members: number, reads: number, writes: number): { main: string; more: string } {
+  const cell = quorumCells(members)[reads - 1]?.[writes - 1];
+  // Formulas stay on one line.
+  const sum = `R + W = ${reads + writes}`.replaceAll(' ', '\u00a0');
+  const all = `N\u00a0=\u00a0${members}`;
+  if (cell === undefined || cell.isSure) {
+    return {
+      main: 'Every read finds the newest write.',
+      more: `${sum} is more than ${all}, so each read asks at least one replica that has it.`,
+    };
+  }
+  return {
+    main: `${cell.missed} of 100 reads can miss the newest write.`,
+    more: `${sum} is not more than ${all}, so a read may ask only replicas that do not have it yet.`,
+  };
+}

@@ -1,0 +1,126 @@
+import { LEVELS } from '@polder/core/registers';
+import type { JSX } from 'preact';
+import { useEffect } from 'preact/hooks';
+import { Act } from '../../page/act.tsx';
+import { Icon, PauseIcon } from '../../page/icons.tsx';
+import type { ViewProps } from '../../page/views.ts';
+import { nameOf } from '../../run/scene.ts';
+import { act, client, planOf } from './client.ts';
+import { at, isPlaying, moments, play, step } from './show.ts';
+import { storyOf } from './story.ts';
+
+/** How long each moment is shown. */
+const MOMENT_MS = 1_300;
+
+export function Words({ run }: ViewProps): JSX.Element {
+  const plan = planOf(run);
+  const { member, level } = client.value;
+  useEffect(() => play(plan), [run.viewState.value]);
+  const moment = moments.value[at.value];
+  const left = moment?.left ?? 0;
+  const next = plan.acts.filter(({ type }) => type === 'write').length + 2;
+  return (
+    <>
+      <div class="caption" aria-live="polite">
+        {moment !== undefined && <Caption {...storyOf(moment, plan.acts.at(-1))} />}
+      </div>
+      <div class="acts">
+        <Act
+          icon="write"
+          label={`Write x = ${next} at ${nameOf(member)}`}
+          shortcut="W"
+          onClick={() => act(run, { type: 'write', member, level })}
+        />
+        <LevelChoice />
+        {left === 0 ? (
+          <Act
+            icon="cut"
+            label="Cut the network"
+            shortcut="P"
+            onClick={() => act(run, { type: 'cut', left: Math.floor(plan.members / 2) })}
+          />
+        ) : (
+          <Act icon="heal" label="Heal the network" shortcut="H" onClick={() => act(run, { type: 'cut', left: 0 })} />
+        )}
+      </div>
+      <Steps />
+    </>
+  );
+}
+
+function Caption({ main, more }: { readonly main: string; readonly more: string }): JSX.Element {
+  return (
+    <>
+      <h1>{main.split(/\b([A-G])\b/).map((part, i) => (i % 2 === 0 ? part : <span class="who">{part}</span>))}</h1>
+      <p class="more">{more}</p>
+    </>
+  );
+}
+
+function LevelChoice(): JSX.Element {
+  return (
+    <fieldset class="choice">
+      <legend class="unseen">Level of the write</legend>
+      {LEVELS.map((level) => (
+        <label key={level}>
+          <input
+            type="radio"
+            name="level"
+            checked={client.value.level === level}
+            onChange={() => (client.value = { ...client.value, level })}
+          />
+          <span>{level}</span>
+        </label>
+      ))}
+    </fieldset>
+  );
+}
+
+/** The moments since the last act, one after the other. */
+function Steps(): JSX.Element {
+  const count = moments.value.length;
+  const index = at.value;
+  const plays = isPlaying.value;
+  useEffect(() => {
+    if (!plays || index >= count - 1) return;
+    const soon = setTimeout(() => at.value++, MOMENT_MS);
+    return () => clearTimeout(soon);
+  }, [index, count, plays]);
+  const sinceMs = Math.round((moments.value[index]?.sinceUs ?? 0) / 1_000);
+  const isMoving = plays && index < count - 1;
+  return (
+    <div class="transport steps">
+      <button
+        type="button"
+        class="round"
+        aria-keyshortcuts="Space"
+        aria-label={isMoving ? 'Pause' : 'Play'}
+        onClick={() => {
+          if (index >= count - 1) at.value = 0;
+          isPlaying.value = !isMoving;
+        }}
+      >
+        <PauseIcon isPlaying={isMoving} />
+      </button>
+      <button
+        type="button"
+        class="round quiet"
+        aria-keyshortcuts="ArrowLeft"
+        aria-label="Previous moment"
+        onClick={() => step(-1)}
+      >
+        <Icon name="left" />
+      </button>
+      <button
+        type="button"
+        class="round quiet"
+        aria-keyshortcuts="ArrowRight"
+        aria-label="Next moment"
+        onClick={() => step(1)}
+      >
+        <Icon name="right" />
+      </button>
+      <span class="clock">{sinceMs === 0 ? 'at once' : `${sinceMs} ms later`}</span>
+    </div>
+  );
+}

@@ -1,0 +1,137 @@
+/** The page's connection to its own server, which forwards to the members of a real cluster. */
+import { batch, signal } from '@preact/signals';
+import type { LiveAction, LiveState } from '../../../live-api.d.ts';
+
+/**
+ * `absent`: this server watches no cluster. `closed`: the page's address lacks the server's secret. `locked`: the cluster
+ * requires a login. `lost`: the server does not answer.
+ */
+export type Phase = 'connecting' | 'watching' | 'lost' | 'locked' | 'closed' | 'absent';
+
+const RETRY_MS = 2_000;
+
+export class Connection {
+  readonly #fetch: typeof fetch;
+  readonly #secret: string;
+  readonly phase = signal<Phase>('connecting');
+  readonly state = signal<LiveState | null>(null);
+  /** Why the last login was refused, or empty. */
+  readonly refusal = signal('');
+  readonly user = signal('');
+  /** Kept only in memory. After a reload, people must log in again. */
+  #authorization: string | null = null;
+  #following: AbortController | null = null;
+
+  constructor(request: typeof fetch, secret: string) {
+    this.#fetch = request;
+    this.#secret = secret;
+  }
+
+  /** Follows the cluster until `close` is called. */
+  open(): void {
+    this.#following?.abort();
+    this.#following = new AbortController();
+    void this.#follow(this.#following.signal);
+  }
+
+  close(): void {
+    this.#following?.abort();
+  }
+
+  logIn(user: string, password: string): void {
+    this.#authorization = `Polder ${encode(JSON.stringify([user, password]))}`;
+    this.user.value = user;
+    this.refusal.value = '';
+    this.open();
+  }
+
+  logOut(): void {
+    this.#authorization = null;
+    this.user.value = '';
+    this.#lock('');
+    this.open();
+  }
+
+  /** Throws an error with a sentence for people. */
+  async ask<Answer>(path: string, fields: Readonly<Record<string, string>> = {}): Promise<Answer> {
+    return (await this.#request(`${path}?${new URLSearchParams(fields)}`)).json() as Promise<Answer>;
+  }
+
+  async act(action: LiveAction): Promise<void> {
+    await this.#request('act', { method: 'POST', body: JSON.stringify(action) });
+  }
+
+  async #request(path: string, options: RequestInit = {}): Promise<Response> {
+    const response = await this.#send(path, options).catch(() => null);
+    if (response === null) throw new Error('The server of this page does not answer.');
+    if (response.ok) return response;
+    const { error } = (await response.json().catch(() => ({}))) as { readonly error?: string };
+    if (response.status === 401) this.#lock(error ?? '');
+    throw new Error(error ?? `The server of this page answered ${response.status}.`);
+  }
+
+  #send(path: string, options: RequestInit): Promise<Response> {
+    const login = this.#authorization === null ? {} : { authorization: this.#authorization };
+    return this.#fetch.call(globalThis, `live/${path}`, {
+      ...options,
+      headers: { 'x-polder-lab': this.#secret, ...login },
+    });
+  }
+
+  async #follow(signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      const response = await this.#send('state', { signal }).catch(() => null);
+      if (signal.aborted) return;
+      if (response?.status === 401) {
+        const { error = '' } = (await response.json()) as { readonly error?: string };
+        return this.#lock(this.#authorization === null ? '' : error);
+      }
+      if (response?.headers.get('content-type') === 'text/event-stream' && response.body !== null) {
+        // The server ends a stream after some minutes. Then the next one begins at once.
+        await this.#read(response.body).catch(() => undefined);
+        continue;
+      }
+      // A server of static files has no such address.
+      const isAbsent = response !== null && response.status !== 503;
+      batch(() => {
+        this.state.value = null;
+        this.phase.value = response?.status === 403 ? 'closed' : isAbsent ? 'absent' : 'lost';
+      });
+      if (isAbsent) return;
+      await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
+    }
+  }
+
+  async #read(body: ReadableStream<Uint8Array<ArrayBuffer>>): Promise<void> {
+    const reader = body.pipeThrough(new TextDecoderStream()).getReader();
+    let text = '';
+    for (;;) {
+      const { done, value = '' } = await reader.read();
+      if (done) return;
+      const events = (text + value).split('\n\n');
+      text = events.pop() ?? '';
+      const last = events.at(-1);
+      if (last === undefined) continue;
+      batch(() => {
+        this.state.value = JSON.parse(last.slice('data: '.length)) as LiveState;
+        this.phase.value = 'watching';
+      });
+    }
+  }
+
+  /** Nothing of what was seen with a login remains. */
+  #lock(refusal: string): void {
+    this.#following?.abort();
+    batch(() => {
+      this.refusal.value = refusal;
+      this.state.value = null;
+      this.phase.value = 'locked';
+    });
+  }
+}
+
+/** Encodes text, as UTF-8, in base64url. */
+export function encode(text: string): string {
+  const bytes = String.fromCharCode(...new TextEncoder().encode(text));
+  return btoa(bytes).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '');
+}

@@ -1,0 +1,114 @@
+/** From the last hour of a real cluster to the shapes of its strip. */
+import type { LiveState } from '../../../live-api.d.ts';
+import { nameOf } from '../../run/scene.ts';
+
+export interface HourShapes {
+  readonly ticks: readonly { readonly x: number; readonly text: string; readonly anchor: 'start' | 'middle' | 'end' }[];
+  readonly bands: readonly {
+    readonly x: number;
+    readonly width: number;
+    readonly type: 'leads' | 'none';
+    readonly text: string;
+  }[];
+  /** How long nobody led, where there is space for it. */
+  readonly notes: readonly { readonly x: number; readonly text: string; readonly anchor: 'start' | 'end' }[];
+  /** How long the slowest requests took, as a line. Empty: nothing was measured. */
+  readonly line: string;
+  readonly lineText: string;
+  /** The strip in words. */
+  readonly label: string;
+}
+
+/** The strip is as long as the shortest of these that contains everything. */
+const SPANS_MIN = [1, 2, 5, 15, 30, 60];
+const MINUTE_MS = 60_000;
+const LINE_HEIGHT = 20;
+const NOTE_WIDTH = 150;
+const GAP = 1.5;
+
+/** `timeOf`: how a time is written, with or without seconds. */
+export function hourShapes(
+  { atMs, members, past: { reigns, slowness } }: LiveState,
+  width: number,
+  timeOf: (atMs: number, hasSeconds: boolean) => string,
+): HourShapes {
+  const firstMs = Math.min(atMs, ...reigns.map(({ fromMs }) => fromMs));
+  const minutes = SPANS_MIN.find((span) => atMs - firstMs <= span * MINUTE_MS) ?? 60;
+  const fromMs = atMs - minutes * MINUTE_MS;
+  const x = (ms: number): number => Math.max(0, ((ms - fromMs) / (atMs - fromMs)) * width);
+  const nameOfMember = (name: string): string => {
+    const place = members.findIndex((member) => member.name === name) + 1;
+    return place === 0 ? name : nameOf(place);
+  };
+  const bands = reigns
+    .filter(({ toMs }) => toMs > fromMs)
+    .map((reign) => {
+      const wide = Math.max(2, x(reign.toMs) - x(reign.fromMs) - GAP);
+      const name = nameOfMember(reign.leader);
+      const long = reign.leader === '' ? 'no leader' : `${name} leads`;
+      const text = wide > long.length * 6.4 + 12 ? long : wide > name.length * 9 + 9 ? name : '';
+      return {
+        x: x(reign.fromMs),
+        width: wide,
+        type: reign.leader === '' ? ('none' as const) : ('leads' as const),
+        text,
+      };
+    });
+  const most = Math.max(...slowness.map(({ slowestMs }) => slowestMs), 0);
+  const points = slowness
+    .filter((each) => each.atMs >= fromMs)
+    .map((each) => `${x(each.atMs).toFixed(1)} ${(LINE_HEIGHT * (1 - each.slowestMs / Math.max(1, most))).toFixed(1)}`);
+  return {
+    ticks: ticksOf(fromMs, atMs, width, (ms) => timeOf(ms, minutes <= 2)),
+    bands,
+    notes: notesOf(reigns, fromMs, x, width),
+    line: points.length < 2 || most === 0 ? '' : `M${points.join('L')}`,
+    lineText: most === 0 ? '' : `slowest 1 %, up to ${duration(most)}`,
+    label: reigns
+      .filter(({ toMs }) => toMs > fromMs)
+      .map(
+        ({ leader, fromMs: beganMs }) =>
+          `${timeOf(beganMs, true)} ${leader === '' ? 'nobody' : nameOfMember(leader)} leads`,
+      )
+      .join(', '),
+  };
+}
+
+function ticksOf(fromMs: number, toMs: number, width: number, timeOf: (atMs: number) => string): HourShapes['ticks'] {
+  const pieces = width < 500 ? 1 : 4;
+  return Array.from({ length: pieces + 1 }, (_, i) => ({
+    x: (width * i) / pieces,
+    text: timeOf(fromMs + ((toMs - fromMs) * i) / pieces),
+    anchor: i === 0 ? 'start' : i === pieces ? 'end' : 'middle',
+  }));
+}
+
+function notesOf(
+  reigns: LiveState['past']['reigns'],
+  windowMs: number,
+  x: (ms: number) => number,
+  width: number,
+): HourShapes['notes'] {
+  const notes: HourShapes['notes'][number][] = [];
+  // The newest are the most important, and older ones must leave space for them.
+  let free = width;
+  for (const { leader, fromMs, toMs } of reigns.toReversed()) {
+    const at = x(toMs);
+    if (leader !== '' || toMs <= windowMs || at > free) continue;
+    const isAtEnd = at + NOTE_WIDTH > width;
+    if (!isAtEnd && at + NOTE_WIDTH > free) continue;
+    notes.push({
+      x: at,
+      text: `${Math.max(1, Math.round((toMs - fromMs) / 1_000))} s without a leader`,
+      anchor: isAtEnd ? 'end' : 'start',
+    });
+    free = isAtEnd ? at - NOTE_WIDTH : at;
+  }
+  return notes;
+}
+
+export function duration(ms: number): string {
+  if (ms < 10) return `${ms.toFixed(1)} ms`;
+  if (ms < 1_000) return `${Math.round(ms)} ms`;
+  return ms < 10_000 ? `${(ms / 1_000).toFixed(1)} s` : `${Math.round(ms / 1_000)} s`;
+}

@@ -1,0 +1,168 @@
+/** The keys of the store, like folders, and what each has contained. */
+import { useSignal } from '@preact/signals';
+import type { JSX } from 'preact';
+import type { LiveHistory, LiveKey, LiveKeys, LiveValue } from '../../../live-api.d.ts';
+import { Icon } from '../../page/icons.tsx';
+import { Unanswered, useAnswer } from './answer.tsx';
+import { type Connection, encode } from './connection.ts';
+import { grouped } from './live-scene.ts';
+
+interface KeysProps {
+  readonly connection: Connection;
+}
+
+export function Keys({ connection }: KeysProps): JSX.Element {
+  const prefix = useSignal('');
+  const open = useSignal<LiveKey | null>(null);
+  if (open.value !== null)
+    return <History connection={connection} of={open.value} onClose={() => (open.value = null)} />;
+  return (
+    <>
+      <form class="prefix" onSubmit={(event) => event.preventDefault()}>
+        <button
+          type="button"
+          class="round quiet"
+          aria-label="Shorter prefix"
+          disabled={prefix.value === ''}
+          onClick={() => (prefix.value = above(prefix.value))}
+        >
+          <Icon name="back" />
+        </button>
+        <input
+          aria-label="Keys that begin with"
+          placeholder="Keys that begin with …"
+          value={prefix.value}
+          autocomplete="off"
+          spellcheck={false}
+          onInput={(event) => (prefix.value = event.currentTarget.value)}
+        />
+      </form>
+      <Page
+        key={prefix.value}
+        connection={connection}
+        prefix={prefix.value}
+        from={null}
+        onOpen={(row) => {
+          if (row.isPrefix) prefix.value = row.text;
+          else open.value = row;
+        }}
+      />
+    </>
+  );
+}
+
+/** `a/b/` for `a/b/c` and for `a/b/c/`. */
+export function above(prefix: string): string {
+  return prefix.slice(0, prefix.replace(/\/$/, '').lastIndexOf('/') + 1);
+}
+
+interface PageProps extends KeysProps {
+  readonly prefix: string;
+  readonly from: string | null;
+  readonly onOpen: (row: LiveKey) => void;
+}
+
+/** One page of keys, and the next below it when somebody wants it. */
+function Page({ connection, prefix, from, onOpen }: PageProps): JSX.Element {
+  const hasMore = useSignal(false);
+  const fields = { prefix: encode(prefix), ...(from === null ? {} : { from }) };
+  const answer = useAnswer(() => connection.ask<LiveKeys>('keys', fields), `${prefix} ${from}`).value;
+  if (answer.type !== 'found') return <Unanswered answer={answer} />;
+  const { rows, next } = answer.value;
+  return (
+    <>
+      {rows.length === 0 && from === null && (
+        <p class="quiet-text">{prefix === '' ? 'There are no keys.' : 'No key begins with this text.'}</p>
+      )}
+      <ul class="keys">
+        {rows.map((row) => (
+          <li key={row.id}>
+            <button type="button" onClick={() => onOpen(row)}>
+              <span class="key">{row.text.slice(prefix.length) || row.text}</span>
+              <small>
+                {row.isPrefix ? 'prefix' : row.version === 1 ? 'written once' : `written ${grouped(row.version)} times`}
+              </small>
+            </button>
+          </li>
+        ))}
+      </ul>
+      {next !== null && !hasMore.value && (
+        <button type="button" class="text" onClick={() => (hasMore.value = true)}>
+          More keys
+        </button>
+      )}
+      {next !== null && hasMore.value && <Page connection={connection} prefix={prefix} from={next} onOpen={onOpen} />}
+    </>
+  );
+}
+
+interface HistoryProps extends KeysProps {
+  readonly of: LiveKey;
+  readonly onClose: () => void;
+}
+
+function History({ connection, of: { id, text }, onClose }: HistoryProps): JSX.Element {
+  const readings = useSignal(0);
+  return (
+    <>
+      <div class="opened">
+        <button type="button" class="round quiet" aria-label="Back to the keys" onClick={onClose}>
+          <Icon name="back" />
+        </button>
+        <h2>{text}</h2>
+        <button type="button" class="round quiet" aria-label="Read again" onClick={() => readings.value++}>
+          <Icon name="repeat" />
+        </button>
+      </div>
+      <Values key={readings.value} connection={connection} id={id} before={null} />
+    </>
+  );
+}
+
+/** Some values of a key, and older ones below when somebody wants them. */
+function Values({
+  connection,
+  id,
+  before,
+}: KeysProps & { readonly id: string; readonly before: number | null }): JSX.Element {
+  const hasMore = useSignal(false);
+  const fields = { key: id, ...(before === null ? {} : { before: String(before) }) };
+  const answer = useAnswer(() => connection.ask<LiveHistory>('key', fields), `${id} ${before}`).value;
+  if (answer.type !== 'found') return <Unanswered answer={answer} />;
+  const { values, before: older, isCompacted } = answer.value;
+  return (
+    <>
+      {values.length === 0 && before === null && <p class="quiet-text">This key was deleted.</p>}
+      <ol class="values">
+        {values.map((value, i) => (
+          <Value key={value.revision} value={value} isPresent={before === null && i === 0} />
+        ))}
+      </ol>
+      {isCompacted && <p class="quiet-text">Older values were removed by a compaction.</p>}
+      {older !== null && !hasMore.value && (
+        <button type="button" class="text" onClick={() => (hasMore.value = true)}>
+          Older values
+        </button>
+      )}
+      {older !== null && hasMore.value && <Values connection={connection} id={id} before={older} />}
+    </>
+  );
+}
+
+function Value({ value, isPresent }: { readonly value: LiveValue; readonly isPresent: boolean }): JSX.Element {
+  const { text, isText, sizeBytes, revision, lease } = value;
+  const shownBytes = isText ? new TextEncoder().encode(text).length : text.length / 2;
+  const facts = [
+    isPresent ? 'now' : '',
+    `revision ${grouped(revision)}`,
+    isText ? '' : 'no text, in hexadecimal',
+    shownBytes < sizeBytes ? `the first ${grouped(shownBytes)} of ${grouped(sizeBytes)} bytes` : '',
+    lease === null ? '' : `lease ${lease}`,
+  ];
+  return (
+    <li class={isPresent ? 'present' : ''}>
+      <pre>{text === '' ? <i>empty</i> : text}</pre>
+      <small>{facts.filter((fact) => fact !== '').join(', ')}</small>
+    </li>
+  );
+}

@@ -1,0 +1,60 @@
+/** From the state of a real cluster to the scene that the ring draws. */
+import type { LiveMember, LiveState } from '../../../live-api.d.ts';
+import type { Role } from '../../run/recording.ts';
+import { nameOf, type Scene, type SceneMember } from '../../run/scene.ts';
+
+export function sceneOf({ atMs, members, cuts, majority }: LiveState): Scene {
+  const saved = Math.max(0, ...members.map(({ commit }) => commit));
+  const newestTerm = Math.max(0, ...members.filter(({ role }) => role === 'leader').map(({ term }) => term));
+  return {
+    atUs: atMs * 1_000,
+    majority,
+    cuts,
+    // Messages of a real cluster cannot be observed.
+    flights: [],
+    members: members.map((member, i): SceneMember => {
+      const { role, term, leader, reaches, lastIndex, commit } = member;
+      const voters = reaches.filter((id) => members[id - 1]?.isVoter === true).length;
+      return {
+        atUs: atMs * 1_000,
+        id: i + 1,
+        name: nameOf(i + 1),
+        up: role !== null,
+        paused: false,
+        role: drawnRole(member),
+        title: titleOf(member),
+        term,
+        leader,
+        votes: [],
+        log:
+          lastIndex === 0
+            ? []
+            : [{ index: lastIndex, term, text: `#${grouped(lastIndex)}`, isSaved: lastIndex <= saved }],
+        commitIndex: commit,
+        reaches,
+        isHeard: role === 'leader' && voters >= majority && term === newestTerm,
+        patience: null,
+      };
+    }),
+  };
+}
+
+function drawnRole({ role }: LiveMember): Role {
+  return role === null || role === 'learner' || role === 'joining' ? 'follower' : role;
+}
+
+/** What the ring cannot know: members without a vote, and silent ones whose process may still run. */
+function titleOf({ role, isRunning }: LiveMember): string {
+  if (role === 'learner' || role === 'joining') return role;
+  return role === null && isRunning !== false ? 'no answer' : '';
+}
+
+/** Entries that the leader has saved and this member has not applied yet. null: it does not answer, or nobody leads. */
+export function behindOf(state: LiveState, member: LiveMember): number | null {
+  const leader = state.members.filter(({ role }) => role === 'leader').sort((a, b) => b.term - a.term)[0];
+  return leader === undefined || member.role === null ? null : Math.max(0, leader.commit - member.applied);
+}
+
+export function grouped(count: number): string {
+  return count.toLocaleString('en');
+}

@@ -1,0 +1,93 @@
+import type { JSX } from 'preact';
+import type { LiveMember, LiveState } from '../../../live-api.d.ts';
+import { Sentence } from '../../ring/names.tsx';
+import type { Scene } from '../../run/scene.ts';
+import { duration } from './hour.ts';
+import { behindOf, grouped } from './live-scene.ts';
+
+export function Members({ state, scene }: { readonly state: LiveState; readonly scene: Scene }): JSX.Element {
+  const { load, past } = state;
+  const reached = scene.members.find(({ isHeard }) => isHeard)?.reaches ?? [];
+  const slow = past.slowness.reduce((sum, piece) => sum + piece.slow, 0);
+  return (
+    <>
+      <table class="members">
+        <thead>
+          <tr>
+            <th scope="col">Member</th>
+            <th scope="col">Behind</th>
+            <th scope="col">Round trip</th>
+          </tr>
+        </thead>
+        <tbody>
+          {state.members.map((member, i) => (
+            <tr key={member.address}>
+              <th scope="row">
+                <Sentence words={[i + 1]} scene={scene} />
+                <span class="address">
+                  {member.name === member.address ? '' : `${member.name} `}
+                  <small>{member.address}</small>
+                </span>
+              </th>
+              <Progress state={state} member={member} isReached={reached.includes(i + 1)} />
+            </tr>
+          ))}
+        </tbody>
+      </table>
+      <dl class="load">
+        <Figure name="Writes" value={load === null ? '–' : rate(load.writesPerSecond)} unit="/s" />
+        <Figure name="Reads" value={load === null ? '–' : rate(load.readsPerSecond)} unit="/s" />
+        <Figure name="Slowest 1 %" value={load?.slowestMs == null ? '–' : duration(load.slowestMs)} unit="" />
+        <Figure name="Over ¼ s" value={grouped(slow)} unit="" />
+      </dl>
+    </>
+  );
+}
+
+interface ProgressProps {
+  readonly state: LiveState;
+  readonly member: LiveMember;
+  /** Whether the leader reaches it. If not, the last round trip that was measured says nothing. */
+  readonly isReached: boolean;
+}
+
+function Progress({ state, member, isReached }: ProgressProps): JSX.Element {
+  const { role, isRunning, roundTripMs } = member;
+  if (role === null) {
+    return (
+      <td colSpan={2} class="silent">
+        {isRunning === false ? 'stopped' : 'no answer'}
+      </td>
+    );
+  }
+  if (role === 'leader') {
+    return (
+      <td colSpan={2} class="leads">
+        leader
+      </td>
+    );
+  }
+  const behind = behindOf(state, member);
+  return (
+    <>
+      <td>{behind === null ? '–' : grouped(behind)}</td>
+      <td>{roundTripMs === null || !isReached ? '–' : duration(roundTripMs)}</td>
+    </>
+  );
+}
+
+function rate(perSecond: number): string {
+  return perSecond > 0 && perSecond < 10 ? perSecond.toFixed(1) : grouped(Math.round(perSecond));
+}
+
+function Figure({ name, value, unit }: { readonly name: string; readonly value: string; readonly unit: string }) {
+  return (
+    <div>
+      <dt>{name}</dt>
+      <dd>
+        {value}
+        {unit !== '' && <small>{unit}</small>}
+      </dd>
+    </div>
+  );
+}

@@ -1,0 +1,61 @@
+/** A real cluster, watched through the server that delivered this page. */
+import './live.css';
+import type { JSX } from 'preact';
+import { useEffect } from 'preact/hooks';
+import type { View, ViewProps } from '../../page/views.ts';
+import { Ring } from '../../ring/ring.tsx';
+import type { Change } from '../../run/changes.ts';
+import type { Link } from '../../run/recording.ts';
+import { isCut } from '../../run/scene.ts';
+import type { RunStore } from '../../run/store.ts';
+import { Connection } from './connection.ts';
+import { sceneOf } from './live-scene.ts';
+import { Time } from './time.tsx';
+import { Words } from './words.tsx';
+
+const connection = new Connection(fetch, new URLSearchParams(location.search).get('secret') ?? '');
+
+export const view: View = {
+  Words: ({ run }) => <Words connection={connection} onChange={(change) => void apply(run, change)} />,
+  Stage,
+  Time: () => <Time connection={connection} />,
+};
+
+function Stage({ run }: ViewProps): JSX.Element {
+  useEffect(() => {
+    connection.open();
+    return () => connection.close();
+  }, []);
+  const state = connection.state.value;
+  if (state === null) return <Ring scene={null} />;
+  const scene = sceneOf(state);
+  const cut = (links: readonly Link[]): void => void apply(run, { type: 'cut', links });
+  const toggle = (link: Link): void =>
+    cut(isCut(scene.cuts, ...link) ? scene.cuts.filter((each) => each.join() !== link.join()) : [...scene.cuts, link]);
+  const toggleMember = (member: number): void => {
+    void apply(run, { type: scene.members[member - 1]?.up === true ? 'stop' : 'start', member });
+  };
+  return (
+    <Ring
+      scene={scene}
+      {...(state.may.stop ? { onReplica: toggleMember } : {})}
+      {...(state.may.cut ? { onLink: toggle, onCut: cut, onHeal: () => cut([]) } : {})}
+    />
+  );
+}
+
+/** Does to the real cluster what the same change does to a simulated one. */
+async function apply(run: RunStore, change: Change): Promise<void> {
+  try {
+    if (change.type === 'cut') await connection.act(change);
+    else if (change.type === 'stop' || change.type === 'start') {
+      await connection.act({
+        type: change.type,
+        member: connection.state.peek()?.members[change.member - 1]?.name ?? '',
+      });
+    }
+    run.notice.value = '';
+  } catch (error) {
+    run.notice.value = (error as Error).message;
+  }
+}

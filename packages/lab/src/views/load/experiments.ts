@@ -1,0 +1,93 @@
+/** The experiments beside the outage: the models of the lessons on jitter and bulkheads, with the visitor's settings. */
+import { type Setting, timelineOf } from '../lessons/pictures/calls/recording.ts';
+import { countAt, type Timeline, type World } from '../lessons/pictures/timeline/timeline.ts';
+import type { Story } from './story.ts';
+
+export interface Herd {
+  readonly type: 'herd';
+  readonly backoff: boolean;
+  readonly jitter: boolean;
+}
+
+export interface Shop {
+  readonly type: 'shop';
+  readonly bulkhead: boolean;
+  /** Whether reviews are in high demand for a while, instead of hanging. */
+  readonly rush: boolean;
+  /** How many workers the bulkhead lets wait for reviews. */
+  readonly limit: number;
+}
+
+export type Experiment = Herd | Shop;
+
+export const WORKERS = 8;
+export const LIMIT = { min: 1, max: WORKERS } as const;
+const FIRST_LIMIT = 3;
+
+/** Writes an experiment for the address of the page, such as `herd.jitter` or `shop.bulkhead.3`. */
+export function formatExperiment({ type, ...settings }: Experiment): string {
+  const parts = Object.entries(settings).flatMap(([name, value]) => (value === true ? name : value || []));
+  return [type, ...parts].join('.');
+}
+
+/** Reads an experiment from an address. Returns null if the address is about the outage. */
+export function parseExperiment(text: string): Experiment | null {
+  const [type, ...parts] = text.split('.');
+  if (type === 'herd') return { type, backoff: parts.includes('backoff'), jitter: parts.includes('jitter') };
+  if (type !== 'shop') return null;
+  const limit = Number(parts.find((part) => /^\d+$/.test(part)) ?? FIRST_LIMIT);
+  return {
+    type,
+    bulkhead: parts.includes('bulkhead'),
+    rush: parts.includes('rush'),
+    limit: Math.max(LIMIT.min, Math.min(LIMIT.max, limit)),
+  };
+}
+
+/** Runs the experiment to its end, and says what happened. */
+export function runExperiment(experiment: Experiment): { readonly timeline: Timeline; readonly story: Story } {
+  const timeline = timelineOf([settingOf(experiment)]);
+  const world = timeline.worlds[0] as World;
+  const story = experiment.type === 'herd' ? tellHerd(world, experiment) : tellShop(world, experiment);
+  return { timeline, story };
+}
+
+function settingOf(experiment: Experiment): Setting {
+  if (experiment.type === 'herd') {
+    const { backoff, jitter } = experiment;
+    const title = `${backoff ? 'Exponential back-off' : 'Constant wait'}, ${jitter ? 'with' : 'without'} jitter`;
+    const growth = backoff ? 'exponential' : 'constant';
+    return { type: 'crowd', seed: 1, title, growth, jitter: jitter ? 'full' : 'none' };
+  }
+  const { bulkhead, rush, limit } = experiment;
+  const shop = { type: 'shop', workers: WORKERS, trouble: rush ? 'rush' : 'hangs' } as const;
+  return bulkhead
+    ? { ...shop, title: `${WORKERS} workers, at most ${limit} for reviews`, forReviews: limit }
+    : { ...shop, title: `${WORKERS} workers for everything` };
+}
+
+function tellHerd(world: World, { jitter }: Herd): Story {
+  const answered = countAt(world, Infinity, 'call', 'answered');
+  if (answered > 0) {
+    const main = `The service comes back, and answers ${answered} clients.`;
+    return { main, more: 'Jitter breaks up the waves, and back-off thins out the calls.', isBroken: false };
+  }
+  const more = jitter
+    ? 'Jitter spreads the retries, but without back-off there are too many.'
+    : 'Without jitter, clients that fail together retry together.';
+  return { main: 'The service breaks down again and again.', more, isBroken: true };
+}
+
+function tellShop(world: World, { bulkhead, rush }: Shop): Story {
+  const cause = rush ? 'Reviews are in demand' : 'Reviews hang';
+  if (countAt(world, Infinity, 'payment', 'refused') > 0) {
+    const why = bulkhead ? 'With a limit this high' : 'Without a bulkhead';
+    return { main: `${cause}, and payments fail.`, more: `${why}, reviews take every worker.`, isBroken: true };
+  }
+  const refused = countAt(world, Infinity, 'review', 'refused');
+  const more =
+    refused === 0
+      ? 'There are enough workers for both.'
+      : `The bulkhead keeps workers free for payments. It refuses ${refused} of the calls for reviews.`;
+  return { main: `${cause}, and payments go on.`, more, isBroken: false };
+}

@@ -1,0 +1,91 @@
+import { simulateFleet } from '@polder/resilience/fleet';
+import { describe, expect, test } from 'vitest';
+import { formatExperiment, parseExperiment, runExperiment } from './experiments.ts';
+import { FIRST, fleetOf, formatSettings, parseSettings, type Settings } from './settings.ts';
+import { chartShapes, countText, secondsText } from './shapes.ts';
+import { storyOf } from './story.ts';
+
+const run = (settings: Settings) => simulateFleet(fleetOf(settings));
+
+describe('the story of an outage', () => {
+  test.each([
+    [{}, 'never comes back', true],
+    [{ budget: true }, 'is back 10 seconds later', false],
+    [{ breaker: true }, 'is back 4 seconds later', false],
+    [{ retries: false, outageS: 1 }, 'is back one second later', false],
+    [{ load: 300, outageS: 1 }, 'is back as soon as it ends', false],
+    [{ retries: false, load: 1_000 }, 'never comes back', true],
+  ])('with %o the service %s', (part, words, isBroken) => {
+    const settings = { ...FIRST, ...part };
+    const story = storyOf(run(settings), settings);
+    expect(story.main).toContain(words);
+    expect(story.isBroken).toBe(isBroken);
+  });
+});
+
+describe('the experiments on jitter and bulkheads', () => {
+  const parsed = (viewState: string) => parseExperiment(viewState) ?? expect.fail(`${viewState} names no experiment`);
+
+  test.each([
+    ['herd', 'breaks down again and again. Without jitter'],
+    ['herd.backoff', 'breaks down again and again. Without jitter'],
+    ['herd.jitter', 'breaks down again and again. Jitter spreads the retries, but without back-off'],
+    ['herd.backoff.jitter', 'comes back, and answers 40 clients'],
+    ['shop.3', 'Reviews hang, and payments fail. Without a bulkhead'],
+    ['shop.bulkhead.3', 'Reviews hang, and payments go on. The bulkhead keeps'],
+    ['shop.bulkhead.8', 'Reviews hang, and payments fail. With a limit this high'],
+    ['shop.rush.3', 'in demand, and payments go on. There are enough workers'],
+    ['shop.bulkhead.rush.3', 'in demand, and payments go on. The bulkhead keeps'],
+    ['shop.bulkhead.rush.5', 'in demand, and payments go on. There are enough workers'],
+  ])('%s says "%s"', (viewState, words) => {
+    const { main, more } = runExperiment(parsed(viewState)).story;
+    expect(`${main} ${more}`).toContain(words);
+    expect(formatExperiment(parsed(viewState))).toBe(viewState);
+  });
+
+  test('keep the limit within its slider, and leave other addresses to the outage', () => {
+    expect(['shop', 'shop.0', 'shop.99'].map(parsed)).toMatchObject([{ limit: 3 }, { limit: 1 }, { limit: 8 }]);
+    for (const viewState of ['', 'retries.800.5', '<b>']) expect(parseExperiment(viewState)).toBeNull();
+  });
+});
+
+describe('settings in an address', () => {
+  test('are read as they were written', () => {
+    const settings = { retries: false, budget: true, breaker: true, load: 450, outageS: 3 };
+    expect(parseSettings(formatSettings(settings))).toEqual(settings);
+  });
+
+  test('stay within the sliders, and a damaged text is the first story', () => {
+    expect(parseSettings('retries.9999.9999')).toEqual({ ...FIRST, load: 1_000, outageS: 20 });
+    for (const text of ['', 'retries', '<b>', '800', '-1.5e9']) expect(parseSettings(text)).toEqual(FIRST);
+  });
+});
+
+describe('the curves', () => {
+  const samples = run({ ...FIRST, breaker: true });
+  const shapesOf = (width: number) => chartShapes({ samples, before: null, settings: FIRST, width, height: 800 });
+
+  test.each([358, 904])('stay within %i pixels and their panels', (width) => {
+    const { panels } = shapesOf(width);
+    for (const { top, bottom, areas, lines } of panels) {
+      for (const { path } of [...areas, ...lines].filter(({ path }) => path.includes('L'))) {
+        const points = path
+          .slice(1)
+          .replace('Z', '')
+          .split('L')
+          .map((point) => point.split(' ').map(Number));
+        for (const [x = -1, y = -1] of points) {
+          expect(x >= 0 && x <= width && y >= top && y <= bottom, `${x} ${y}`).toBe(true);
+        }
+      }
+    }
+  });
+
+  test('show the outage where it is on the axis', () => {
+    expect(shapesOf(600).outage).toEqual({ x: 100, width: 50 });
+  });
+
+  test('have short numbers', () => {
+    expect([countText(2_356.4), secondsText(49.7), secondsText(2_040)]).toEqual(['2,356', '50 ms', '2 s']);
+  });
+});

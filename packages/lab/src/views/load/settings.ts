@@ -1,0 +1,67 @@
+/** What people set in the view, and the fleet that follows from it. */
+import { BROWNOUT, type FleetOptions } from '@polder/resilience/fleet';
+
+export interface Settings {
+  readonly retries: boolean;
+  readonly budget: boolean;
+  readonly breaker: boolean;
+  /** New calls per second. */
+  readonly load: number;
+  readonly outageS: number;
+}
+
+/** The story that the view tells first: a short outage that retries make permanent. */
+export const FIRST: Settings = { retries: true, budget: false, breaker: false, load: 800, outageS: 5 };
+
+export const LOAD = { min: 300, max: 1_000, step: 50 } as const;
+export const OUTAGE = { min: 1, max: 20, step: 1 } as const;
+export const CAPACITY = (BROWNOUT.backend.workers * 1_000) / BROWNOUT.backend.serviceMs;
+/** Retries of one call. */
+export const RETRIES = 3;
+export const BUDGET = 0.1;
+
+const { fromMs, workers } = BROWNOUT.brownout;
+export const OUTAGE_FROM_MS = fromMs;
+export const OUTAGE_CAPACITY = (workers * 1_000) / BROWNOUT.backend.serviceMs;
+
+export function fleetOf({ retries, budget, breaker, load, outageS }: Settings): FleetOptions {
+  return {
+    ...BROWNOUT,
+    callsPerSecond: load,
+    brownout: { fromMs, toMs: fromMs + outageS * 1_000, workers },
+    policies: {
+      maxRetries: retries ? RETRIES : 0,
+      jitter: 'full',
+      budgetRatio: budget ? BUDGET : null,
+      breaker,
+      adaptiveLimit: false,
+      throttle: false,
+    },
+  };
+}
+
+const SWITCHES = ['retries', 'budget', 'breaker'] as const;
+
+/** Writes settings for the address of the page, such as `retries.budget.800.10`. */
+export function formatSettings(settings: Settings): string {
+  return [...SWITCHES.filter((name) => settings[name]), settings.load, settings.outageS].join('.');
+}
+
+/** Reads settings from an address. What is missing or damaged gets its first value. */
+export function parseSettings(text: string): Settings {
+  const parts = text.split('.');
+  const numbers = parts.filter((part) => /^\d{1,4}$/.test(part)).map(Number);
+  const [load, outageS] = numbers;
+  if (load === undefined || outageS === undefined) return FIRST;
+  return {
+    retries: parts.includes('retries'),
+    budget: parts.includes('budget'),
+    breaker: parts.includes('breaker'),
+    load: within(LOAD, load),
+    outageS: within(OUTAGE, outageS),
+  };
+}
+
+function within({ min, max }: { readonly min: number; readonly max: number }, value: number): number {
+  return Math.max(min, Math.min(max, value));
+}

@@ -1,0 +1,38 @@
+import { signal } from '@preact/signals';
+import type { JSX } from 'preact';
+import { useSize } from '../../page/size.ts';
+import type { ViewProps } from '../../page/views.ts';
+import { Timelines } from '../lessons/pictures/timeline/stage.tsx';
+import { Chart } from './chart.tsx';
+import { parseExperiment, runExperiment } from './experiments.ts';
+import { shown } from './fleet.ts';
+
+/** The moment whose values are written over the curves. At first it is long after the outage. */
+const atMs = signal(40_000);
+
+export function Stage({ run }: ViewProps): JSX.Element {
+  const experiment = parseExperiment(run.viewState.value);
+  if (experiment === null) return <OutageStage />;
+  return (
+    <div class="picture timelines">
+      <Timelines timeline={runExperiment(experiment).timeline} />
+    </div>
+  );
+}
+
+function OutageStage(): JSX.Element {
+  const { box, size } = useSize();
+  return (
+    <div class="curves" ref={box}>
+      {shown.value !== null && size.value.width > 0 && (
+        <Chart
+          {...shown.value}
+          {...size.value}
+          atMs={atMs.value}
+          beforeName="in time before your change"
+          onTime={(ms) => (atMs.value = ms)}
+        />
+      )}
+    </div>
+  );
+}

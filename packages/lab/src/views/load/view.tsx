@@ -1,0 +1,8 @@
+/** Calls under load: what retries make of a short outage, and what jitter and bulkheads do. */
+import type { View } from '../../page/views.ts';
+import { OwnTime } from '../controls/own-time.tsx';
+import { Stage } from './stage.tsx';
+import { Words } from './words.tsx';
+import './load.css';
+
+export const view: View = { Words, Stage, Time: OwnTime };

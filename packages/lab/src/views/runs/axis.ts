@@ -1,0 +1,55 @@
+/** An axis on which every moment has space, however soon it follows the one before. */
+
+import type { ChartClock } from '@polder/core/clocks';
+
+/** Longer silences take more space, but never more than this many steps. */
+const LONGEST_STEPS = 4;
+/** Space on both sides of a moment that people look for. */
+const MARGIN_STEPS = 3.6;
+
+export class Axis {
+  readonly clock: ChartClock;
+  readonly length: number;
+
+  /** `wideUs`: the moments that need more space. */
+  constructor(timesUs: readonly number[], wideUs: readonly number[] = []) {
+    const wide = new Set(wideUs);
+    const times = [...new Set(timesUs)].sort((a, b) => a - b);
+    const gaps = times.slice(1).map((each, i) => each - (times[i] as number));
+    const usual = Math.max(1, gaps.toSorted((a, b) => a - b)[gaps.length >> 1] ?? 1);
+    let x = 0.5;
+    const xs = times.map((each, i) => {
+      const margins = Number(wide.has(each)) + Number(i > 0 && wide.has(times[i - 1] as number));
+      x += margins * MARGIN_STEPS;
+      if (i > 0) x += Math.min(LONGEST_STEPS, 1 + Math.log2(1 + (gaps[i - 1] as number) / usual) / 2);
+      return x;
+    });
+    this.clock = { xs, timesUs: times };
+    this.length = x + 1 + MARGIN_STEPS;
+  }
+
+  /** Returns the place of a time, also between two moments. */
+  at(atUs: number): number {
+    return between(this.clock.timesUs, this.clock.xs, atUs);
+  }
+}
+
+/** Returns the time of a place. */
+export function timeAt({ xs, timesUs }: ChartClock, x: number): number {
+  return between(xs, timesUs, x);
+}
+
+/** Both lists ascend. Returns what corresponds to `value` of the first list in the second one. */
+function between(from: readonly number[], to: readonly number[], value: number): number {
+  let [low, high] = [0, from.length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if ((from[middle] as number) <= value) low = middle + 1;
+    else high = middle;
+  }
+  const [a, b] = [from[low - 1], from[low]];
+  if (a === undefined) return to[0] ?? 0;
+  if (b === undefined) return to.at(-1) ?? 0;
+  const [start, end] = [to[low - 1] as number, to[low] as number];
+  return start + ((value - a) / (b - a)) * (end - start);
+}

@@ -1,0 +1,348 @@
+/** The file that the view shows, and what people look at in it. The worker that reads it ends when it is not needed. */
+
+import type { Chart, ChartMark } from '@polder/core/clocks';
+import { batch, computed, type ReadonlySignal, signal } from '@preact/signals';
+import { ownScenario } from '../../run/own-scenario.ts';
+import { HEAD_BYTES, rejectForeignFile } from './file-kind.ts';
+import { type Cone, firstFrom, type Window } from './layout.ts';
+import type { Finding, MarkId, NamedChart, Opened, Progress, ToView, ToWorker } from './opened.ts';
+
+export interface ReaderWorker {
+  postMessage(message: ToWorker): void;
+  terminate(): void;
+  onmessage: ((event: { readonly data: ToView }) => void) | null;
+  onerror: ((event: { readonly message: string }) => void) | null;
+}
+
+/** At first, a step of the axis is this wide, unless the whole file has space with narrower ones. */
+const STEP_PX = 32;
+/** Operations of clients have their text inside, so they need more. */
+const OPERATION_PX = 56;
+const LEAST_STEP_PX = 4.6;
+/** No closer than this. */
+const LEAST_STEPS = 3;
+
+export class Files {
+  readonly #createWorker: () => ReaderWorker;
+  #worker: ReaderWorker | null = null;
+  #reading: ToWorker | null = null;
+
+  readonly opened = signal<Opened | null>(null);
+  /** Where the open file came from. */
+  origin: ToWorker | null = null;
+  readonly progress = signal<Progress | null>(null);
+  /** Why the last file could not be opened. Empty: it could. */
+  readonly problem = signal('');
+  readonly viewNumber = signal(0);
+  /** The chosen mark of the present view, or -1. */
+  readonly chosen = signal(-1);
+  readonly window = signal<Window>({ from: 0, to: 1 });
+  readonly search = signal('');
+  /** The width of the diagram in pixels, without the lanes' names. */
+  widthPx = 800;
+
+  readonly chart: ReadonlySignal<Chart | null> = computed(
+    () => this.opened.value?.views[this.viewNumber.value]?.chart ?? null,
+  );
+  readonly mark: ReadonlySignal<ChartMark | null> = computed(() => this.chart.value?.marks[this.chosen.value] ?? null);
+  readonly cone: ReadonlySignal<Cone | null> = computed(() => {
+    const chart = this.chart.value;
+    return chart === null || this.mark.value === null ? null : coneOf(chart, this.chosen.value);
+  });
+  /** The mark that breaks the rules, or -1. */
+  readonly broken: ReadonlySignal<number> = computed(() => {
+    const { result, focus } = this.opened.value?.finding ?? {};
+    return result === 'broken' ? (this.chart.value?.marks.findIndex(({ id }) => id === focus) ?? -1) : -1;
+  });
+  /** The marks that contain the searched text, or null if nobody searches. */
+  readonly found: ReadonlySignal<readonly number[] | null> = computed(() => {
+    const wanted = this.search.value.trim().toLowerCase();
+    if (wanted === '') return null;
+    return (this.chart.value?.marks ?? []).flatMap(({ text }, i) => (text.toLowerCase().includes(wanted) ? i : []));
+  });
+  readonly foundSet: ReadonlySignal<ReadonlySet<number> | null> = computed(() => {
+    return this.found.value === null ? null : new Set(this.found.value);
+  });
+
+  constructor(createWorker: () => ReaderWorker) {
+    this.#createWorker = createWorker;
+  }
+
+  async openFile(file: File): Promise<void> {
+    this.#begin();
+    const read = async (part: Blob): Promise<Uint8Array> => {
+      const bytes = await part.arrayBuffer().catch((cause: unknown) => {
+        throw new Error(`${file.name} cannot be read. Choose a file, not a folder.`, { cause });
+      });
+      return new Uint8Array(bytes);
+    };
+    try {
+      rejectForeignFile(file.name, file.size, await read(file.slice(0, HEAD_BYTES)));
+      this.open({ name: file.name, source: await read(file), bug: null, own: ownScenario.peek() });
+    } catch (error) {
+      this.#fail(error instanceof Error ? error.message : String(error));
+    }
+  }
+
+  open(file: ToWorker): void {
+    this.#begin();
+    this.#reading = file;
+    const worker = this.#createWorker();
+    this.#worker = worker;
+    worker.onmessage = ({ data }) => this.#onMessage(data);
+    worker.onerror = ({ message }) =>
+      this.#fail(message || 'This file is too large for the page. Check it with: polder check FILE');
+    worker.postMessage(file);
+  }
+
+  /** Shows what was read elsewhere. */
+  show(opened: Opened): void {
+    this.#onOpened(opened);
+  }
+
+  /** Ends the reading or the check. What is known already stays. */
+  stop(): void {
+    this.#end();
+    const opened = this.opened.peek();
+    if (opened?.finding.result !== 'read') return;
+    const finding = {
+      ...opened.finding,
+      result: 'unknown',
+      title: 'The check was stopped.',
+      more: 'The diagram shows the whole file.',
+    } as const;
+    this.opened.value = { ...opened, finding };
+  }
+
+  // ── Where people look ───────────────────────────────────────────────────────────────────────────────────────────
+
+  showView(number: number): void {
+    const id = this.mark.peek()?.id ?? -1;
+    batch(() => {
+      this.viewNumber.value = number;
+      this.chosen.value = -1;
+      this.#showStart();
+      if (id !== -1) this.goTo(id);
+    });
+  }
+
+  /** Chooses the mark with this ID, in another view if the present one leaves it out. */
+  goTo(id: MarkId): void {
+    const views = this.opened.peek()?.views ?? [];
+    const numbers = [this.viewNumber.peek(), ...views.keys()];
+    for (const number of numbers) {
+      const mark = views[number]?.chart.marks.findIndex((each) => each.id === id) ?? -1;
+      if (mark < 0) continue;
+      batch(() => {
+        if (number !== this.viewNumber.peek()) {
+          this.viewNumber.value = number;
+          this.#showStart();
+        }
+        this.choose(mark);
+      });
+      return;
+    }
+  }
+
+  choose(mark: number): void {
+    const x = this.chart.peek()?.marks[mark]?.x;
+    batch(() => {
+      this.chosen.value = mark;
+      if (x === undefined) return;
+      const { from, to } = this.window.peek();
+      const margin = (to - from) / 8;
+      if (x < from + margin || x > to - margin) this.move(x - (from + to) / 2);
+    });
+  }
+
+  /** Chooses the next mark in this direction: of those that were found, or on the same lane, or of all. */
+  step(direction: 1 | -1): void {
+    const marks = this.chart.peek()?.marks ?? [];
+    const found = this.found.peek();
+    const present = this.chosen.peek();
+    const { from, to } = this.window.peek();
+    const start = present >= 0 ? present : firstFrom(marks, direction > 0 ? from : to) - (direction > 0 ? 1 : 0);
+    if (found !== null) {
+      const next = direction > 0 ? found.find((each) => each > start) : found.findLast((each) => each < start);
+      if (next !== undefined) this.choose(next);
+      return;
+    }
+    const next = start + direction;
+    if (next >= 0 && next < marks.length) this.choose(next);
+  }
+
+  /** Chooses the nearest mark on the lane above or below. */
+  stepLane(direction: 1 | -1): void {
+    const chart = this.chart.peek();
+    const present = this.mark.peek();
+    if (chart === null || present === null) return this.step(1);
+    for (let lane = present.lane + direction; lane >= 0 && lane < chart.lanes.length; lane += direction) {
+      let nearest = -1;
+      let least = Number.POSITIVE_INFINITY;
+      for (const [i, mark] of chart.marks.entries()) {
+        const distance = Math.abs(mark.x - present.x);
+        if (mark.lane === lane && distance < least) [nearest, least] = [i, distance];
+      }
+      if (nearest >= 0) return this.choose(nearest);
+    }
+  }
+
+  move(by: number): void {
+    const { from, to } = this.window.peek();
+    this.#show(from + by, to + by);
+  }
+
+  /** Shows less of the axis if `factor` is below 1. `centre` stays where it is. */
+  zoom(factor: number, centre?: number): void {
+    const { from, to } = this.window.peek();
+    const at = centre ?? this.mark.peek()?.x ?? (from + to) / 2;
+    const length = this.chart.peek()?.length ?? 1;
+    const span = Math.min(length, Math.max(LEAST_STEPS, (to - from) * factor));
+    const share = (at - from) / (to - from);
+    const start = at - span * Math.max(0, Math.min(1, share));
+    this.#show(start, start + span);
+  }
+
+  #show(from: number, to: number): void {
+    const length = this.chart.peek()?.length ?? 1;
+    const span = Math.min(to - from, length);
+    const start = Math.max(0, Math.min(from, length - span));
+    this.window.value = { from: start, to: start + span };
+  }
+
+  #showStart(): void {
+    const { length = 1, arrows = [] } = this.chart.peek() ?? {};
+    const usual = arrows.length === 0 ? OPERATION_PX : STEP_PX;
+    const step = length * LEAST_STEP_PX <= this.widthPx && arrows.length > 0 ? LEAST_STEP_PX : usual;
+    this.#show(0, Math.min(length, Math.max(8, this.widthPx / step)));
+  }
+
+  // ── The worker ──────────────────────────────────────────────────────────────────────────────────────────────────
+
+  #begin(): void {
+    this.#end();
+    this.problem.value = '';
+    this.progress.value = { text: 'Opening', share: null };
+  }
+
+  #end(): void {
+    this.#worker?.terminate();
+    this.#worker = null;
+    this.progress.value = null;
+  }
+
+  #fail(sentence: string): void {
+    this.#end();
+    this.problem.value = sentence;
+  }
+
+  #onMessage(message: ToView): void {
+    switch (message.type) {
+      case 'progress':
+        this.progress.value = message;
+        return;
+      case 'opened':
+        return this.#onOpened(message.opened);
+      case 'found':
+        return this.#onFound(message.finding, message.view);
+      case 'failed':
+        return this.#fail(message.sentence);
+      case 'done':
+        return this.#end();
+      default:
+        return message satisfies never;
+    }
+  }
+
+  #onOpened(opened: Opened): void {
+    this.origin = this.#reading;
+    batch(() => {
+      this.opened.value = opened;
+      this.viewNumber.value = 0;
+      this.chosen.value = -1;
+      this.search.value = '';
+      this.#showStart();
+      this.#showFocus();
+    });
+  }
+
+  /** People may already look around, so the diagram moves only if there is something to see. */
+  #onFound(finding: Finding, view: NamedChart | null): void {
+    const opened = this.opened.peek();
+    if (opened === null) return;
+    batch(() => {
+      this.opened.value = { ...opened, finding, views: view === null ? opened.views : [view, ...opened.views] };
+      if (view !== null) this.showView(0);
+      this.#showFocus();
+    });
+  }
+
+  #showFocus(): void {
+    const focus = this.opened.peek()?.finding.focus ?? null;
+    if (focus !== null) this.goTo(focus);
+  }
+}
+
+// ── Causes and effects ───────────────────────────────────────────────────────────────────────────────────────────────
+
+/**
+ * Returns the causal past and future of a mark (Lamport 1978): what the same process did before, the messages that it
+ * had received, and what led to those. Without messages, only the clock tells the order: what ended before it began.
+ */
+export function coneOf({ lanes, marks, arrows, bars }: Chart, mark: number): Cone {
+  if (arrows.length === 0) {
+    const bar = bars.find(({ from, to }) => from === mark || to === mark);
+    const { x } = marks[mark] as ChartMark;
+    return { before: lanes.map(() => bar?.x ?? x), after: lanes.map(() => bar?.endX ?? x) };
+  }
+  const into = new Map<number, number[]>();
+  const outOf = new Map<number, number[]>();
+  for (const { from, to } of arrows) {
+    if (to < 0) continue;
+    push(into, to, from);
+    push(outOf, from, to);
+  }
+  const byLane: number[][] = lanes.map(() => []);
+  for (const [i, { lane }] of marks.entries()) byLane[lane]?.push(i);
+  const xOf = (each: number | undefined, otherwise: number): number => marks[each ?? -1]?.x ?? otherwise;
+  const past = reached(byLane, marks, mark, into);
+  const future = reached(
+    byLane.map((each) => each.toReversed()),
+    marks,
+    mark,
+    outOf,
+  );
+  return {
+    before: past.map((each) => xOf(each, Number.NEGATIVE_INFINITY)),
+    after: future.map((each) => xOf(each, Number.POSITIVE_INFINITY)),
+  };
+}
+
+/** Returns the furthest mark of each lane that `start` reaches. `byLane` has the marks as they are passed on the way. */
+function reached(
+  byLane: readonly (readonly number[])[],
+  marks: readonly ChartMark[],
+  start: number,
+  steps: ReadonlyMap<number, readonly number[]>,
+): (number | undefined)[] {
+  const placeOf = new Int32Array(marks.length);
+  for (const lane of byLane) for (const [place, mark] of lane.entries()) placeOf[mark] = place;
+  const covered = byLane.map(() => 0);
+  const open = [start];
+  for (let mark = open.pop(); mark !== undefined; mark = open.pop()) {
+    const { lane } = marks[mark] as ChartMark;
+    const until = (placeOf[mark] as number) + 1;
+    const ofLane = byLane[lane] as readonly number[];
+    for (let place = covered[lane] as number; place < until; place++) {
+      open.push(...(steps.get(ofLane[place] as number) ?? []));
+    }
+    covered[lane] = Math.max(covered[lane] as number, until);
+  }
+  return covered.map((count, lane) => byLane[lane]?.[count - 1]);
+}
+
+function push(lists: Map<number, number[]>, key: number, value: number): void {
+  const list = lists.get(key);
+  if (list === undefined) lists.set(key, [value]);
+  else list.push(value);
+}

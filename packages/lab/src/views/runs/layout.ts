@@ -1,0 +1,398 @@
+/** Decides where everything of a chart goes. Only what is visible gets a shape. */
+
+import type { Chart, ChartArrow, ChartBar, ChartLane, ChartMark, ChartSpan } from '@polder/core/clocks';
+import { timeAt } from './axis.ts';
+
+/** The part of the axis that is visible. */
+export interface Window {
+  readonly from: number;
+  readonly to: number;
+}
+
+/** Until where each lane may have influenced a mark, and from where the mark may have influenced it. */
+export interface Cone {
+  readonly before: readonly number[];
+  readonly after: readonly number[];
+}
+
+export interface Frame {
+  readonly width: number;
+  readonly height: number;
+  /** How far the lanes are scrolled, if they do not fit. */
+  readonly top: number;
+  readonly window: Window;
+}
+
+export interface LaneShape {
+  readonly lane: number;
+  readonly name: string;
+  readonly type: ChartLane['type'];
+  readonly y: number;
+  readonly height: number;
+}
+
+export interface BarShape extends Pick<ChartBar, 'from' | 'to' | 'text' | 'outcome'> {
+  readonly x: number;
+  readonly y: number;
+  readonly width: number;
+  readonly height: number;
+  /** As much of the text as the bar has space for, or nothing. */
+  readonly inside: string;
+  /** Whether there is space for how it ended. */
+  readonly hasIcon: boolean;
+}
+
+export interface ArrowShape extends Pick<ChartArrow, 'from' | 'to' | 'type'> {
+  readonly x1: number;
+  readonly y1: number;
+  readonly x2: number;
+  readonly y2: number;
+}
+
+export interface DotShape extends Pick<ChartMark, 'tone'> {
+  readonly mark: number;
+  readonly x: number;
+  readonly y: number;
+}
+
+export interface SpanShape extends Pick<ChartSpan, 'type'> {
+  readonly x: number;
+  readonly width: number;
+  readonly y: number;
+  readonly height: number;
+}
+
+/** The past and the future of the chosen mark on one lane. */
+export interface ConeShape {
+  readonly y: number;
+  readonly height: number;
+  readonly beforeX: number;
+  readonly afterX: number;
+}
+
+export interface Shapes {
+  /** Where the lanes' names end and the diagram begins. */
+  readonly left: number;
+  readonly titles: readonly { readonly text: string; readonly y: number }[];
+  readonly lanes: readonly LaneShape[];
+  readonly bars: readonly BarShape[];
+  readonly arrows: readonly ArrowShape[];
+  readonly dots: readonly DotShape[];
+  readonly spans: readonly SpanShape[];
+  readonly cone: readonly ConeShape[];
+  readonly labels: Labels;
+  readonly ticks: readonly { readonly x: number; readonly text: string }[];
+  /** The height that all lanes need. */
+  readonly contentHeight: number;
+}
+
+const TICKS_HEIGHT = 26;
+const TITLE_HEIGHT = 34;
+const CLIENT = { least: 26, most: 54 } as const;
+const PROCESS = { least: 34, most: 96 } as const;
+const TICK_APART = 120;
+/** Dots that are closer than this hide each other. */
+const LEAST_APART = 1.5;
+/** In less space than this, a text is not cut but stands beside its bar. */
+const LEAST_CUT = 80;
+
+export function leftOf({ lanes }: Pick<Chart, 'lanes'>, width: number): number {
+  const longest = Math.max(...lanes.slice(0, 200).map(({ name }) => widthOf(name)), 0);
+  // Names are bold.
+  return Math.min(width < 500 ? 92 : 160, longest * 1.25 + 18);
+}
+
+export function layOut(chart: Chart, frame: Frame, cone: Cone | null): Shapes {
+  const left = leftOf(chart, frame.width);
+  const { window, width, height } = frame;
+  const scale = (width - left) / (window.to - window.from);
+  const xOf = (x: number): number => left + (x - window.from) * scale;
+  const { lanes: all, titles, contentHeight } = lanesOf(chart, frame);
+  const isVisible = (lane: number): boolean => {
+    const { y, height: own } = all[lane] as LaneShape;
+    return y + own > 0 && y - own < height - TICKS_HEIGHT;
+  };
+  const yOf = (lane: number): number => (all[lane] as LaneShape).y;
+  const bars = barsOf(chart, window, xOf, all);
+  const dots = dotsOf(chart, window, xOf, all, isVisible);
+  const arrows = arrowsOf(chart, window, xOf, yOf, isVisible);
+  const labels = placeLabels({ chart, dots, arrows, bars, left, right: width });
+  return {
+    left,
+    titles,
+    lanes: all.filter(({ lane }) => isVisible(lane)),
+    bars,
+    arrows,
+    dots,
+    spans: spansOf(chart, window, xOf, all, isVisible),
+    cone: cone === null ? [] : coneShapes(cone, all, xOf, left, width),
+    labels,
+    ticks: ticksOf(chart, window, xOf, scale),
+    contentHeight,
+  };
+}
+
+/** Clients need less space than replicas, between which messages travel. */
+function lanesOf(
+  { lanes }: Chart,
+  { height, top }: Frame,
+): Pick<Shapes, 'titles' | 'contentHeight'> & { readonly lanes: readonly LaneShape[] } {
+  const clients = lanes.filter(({ type }) => type === 'client').length;
+  const processes = lanes.length - clients;
+  const hasBoth = clients > 0 && processes > 0;
+  const space = height - TICKS_HEIGHT - (hasBoth ? 2 * TITLE_HEIGHT : 10);
+  const share = Math.max(
+    0,
+    Math.min(
+      1,
+      (space - clients * CLIENT.least - processes * PROCESS.least) /
+        Math.max(1, clients * (CLIENT.most - CLIENT.least) + processes * (PROCESS.most - PROCESS.least)),
+    ),
+  );
+  const titles: { text: string; y: number }[] = [];
+  let y = -top + (hasBoth ? 0 : 6);
+  const shapes = lanes.map(({ name, type }, lane): LaneShape => {
+    if (hasBoth && (lane === 0 || type !== lanes[lane - 1]?.type)) {
+      titles.push({
+        text: type === 'client' ? 'What the clients were told' : 'What the replicas did',
+        y: y + (lane === 0 ? 14 : 22),
+      });
+      y += TITLE_HEIGHT;
+    }
+    const { least, most } = type === 'client' ? CLIENT : PROCESS;
+    const own = least + share * (most - least);
+    y += own;
+    return { lane, name, type, y: y - own / 2, height: own };
+  });
+  return { lanes: shapes, titles, contentHeight: y + top + TICKS_HEIGHT };
+}
+
+function barsOf({ bars }: Chart, window: Window, xOf: (x: number) => number, lanes: readonly LaneShape[]): BarShape[] {
+  const shapes: BarShape[] = [];
+  const drawn = new Map<number, number>();
+  for (const { lane, x, endX, from, to, text, outcome } of bars) {
+    if (x > window.to) break;
+    if (endX < window.from) continue;
+    const { y, height } = lanes[lane] as LaneShape;
+    const [start, end] = [xOf(x), xOf(endX)];
+    // From far away, one pixel stands for all that it hides.
+    if (end < (drawn.get(lane) ?? Number.NEGATIVE_INFINITY) + LEAST_APART) continue;
+    drawn.set(lane, end);
+    const own = Math.min(30, height - 6);
+    const width = Math.max(2, end - start);
+    // The part of a long bar that is visible begins with its text.
+    const space = own < 17 ? 0 : end - Math.max(start, xOf(window.from)) - 14;
+    const hasIcon = space > widthOf(text) + 26;
+    const whole = fitted(text, hasIcon ? space - 18 : space);
+    const inside = whole === text || space > LEAST_CUT ? whole : '';
+    shapes.push({ from, to, text, outcome, x: start, width, y: y - own / 2, height: own, inside, hasIcon });
+  }
+  return shapes;
+}
+
+function dotsOf(
+  { marks }: Chart,
+  window: Window,
+  xOf: (x: number) => number,
+  lanes: readonly LaneShape[],
+  isVisible: (lane: number) => boolean,
+): DotShape[] {
+  const shapes: DotShape[] = [];
+  const drawn = new Map<number, number>();
+  for (let i = firstFrom(marks, window.from - 1); i < marks.length; i++) {
+    const { lane, x, tone } = marks[i] as ChartMark;
+    if (x > window.to + 1) break;
+    const { type, y } = lanes[lane] as LaneShape;
+    const at = xOf(x);
+    if (type === 'client' || !isVisible(lane) || at < (drawn.get(lane) ?? Number.NEGATIVE_INFINITY) + LEAST_APART)
+      continue;
+    drawn.set(lane, at);
+    shapes.push({ mark: i, x: at, y, tone });
+  }
+  return shapes;
+}
+
+/** Returns the first mark at or after this place. */
+export function firstFrom(marks: readonly Pick<ChartMark, 'x'>[], x: number): number {
+  let [low, high] = [0, marks.length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if ((marks[middle] as ChartMark).x < x) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+/** Maximum number of messages that are drawn. More lines would only cover each other. */
+const MOST_ARROWS = 4_000;
+
+function arrowsOf(
+  { arrows }: Chart,
+  window: Window,
+  xOf: (x: number) => number,
+  yOf: (lane: number) => number,
+  isVisible: (lane: number) => boolean,
+): ArrowShape[] {
+  const shapes: ArrowShape[] = [];
+  for (const { x, endX, lane, toLane, from, to, type } of arrows) {
+    if (x > window.to) break;
+    if (endX < window.from || !(isVisible(lane) || isVisible(toLane))) continue;
+    const [x1, y1] = [xOf(x), yOf(lane)];
+    const [x2, y2] = [xOf(endX), yOf(toLane)];
+    // A lost message stops on its way.
+    const share = type === 'lost' ? 0.6 : 1;
+    shapes.push({ from, to, type, x1, y1, x2: x1 + (x2 - x1) * share, y2: y1 + (y2 - y1) * share });
+  }
+  const every = Math.ceil(shapes.length / MOST_ARROWS);
+  return every <= 1 ? shapes : shapes.filter((_, i) => i % every === 0);
+}
+
+function spansOf(
+  { spans }: Chart,
+  window: Window,
+  xOf: (x: number) => number,
+  lanes: readonly LaneShape[],
+  isVisible: (lane: number) => boolean,
+): SpanShape[] {
+  return spans.flatMap(({ lane, x, endX, type }) => {
+    if (endX < window.from || x > window.to || !isVisible(lane)) return [];
+    const { y, height } = lanes[lane] as LaneShape;
+    const start = xOf(Math.max(x, window.from));
+    return { type, x: start, width: xOf(Math.min(endX, window.to)) - start, y, height };
+  });
+}
+
+function coneShapes(
+  { before, after }: Cone,
+  lanes: readonly LaneShape[],
+  xOf: (x: number) => number,
+  left: number,
+  right: number,
+): ConeShape[] {
+  const inside = (x: number): number => Math.max(left, Math.min(right, x));
+  return lanes.map(({ lane, y, height }) => ({
+    y: y - height / 2,
+    height,
+    beforeX: inside(xOf(before[lane] as number)),
+    afterX: inside(xOf(after[lane] as number)),
+  }));
+}
+
+function ticksOf({ clock, length }: Chart, window: Window, xOf: (x: number) => number, scale: number): Shapes['ticks'] {
+  const step = roundStep(TICK_APART / scale);
+  const ticks: { x: number; text: string }[] = [];
+  for (let x = Math.ceil(Math.max(0, window.from) / step) * step; x <= Math.min(length, window.to); x += step) {
+    ticks.push({ x: xOf(x), text: clock === null ? x.toLocaleString('en') : timeText(timeAt(clock, x)) });
+  }
+  return ticks.filter(({ text }, i) => text !== ticks[i - 1]?.text);
+}
+
+function roundStep(least: number): number {
+  const power = 10 ** Math.floor(Math.log10(Math.max(1, least)));
+  return ([1, 2, 5, 10].find((factor) => factor * power >= least) ?? 10) * power;
+}
+
+export function timeText(us: number): string {
+  return us < 10_000_000
+    ? `${(us / 1_000).toLocaleString('en', { maximumFractionDigits: 1 })} ms`
+    : `${(us / 1e6).toFixed(2)} s`;
+}
+
+/** Returns the mark at this point: that of the nearest dot, or the end of a client's operation. */
+export function markAt({ bars, dots }: Shapes, x: number, y: number): number {
+  const bar = bars.findLast(
+    (each) => x >= each.x - 4 && x <= each.x + each.width + 4 && y >= each.y - 4 && y <= each.y + each.height + 4,
+  );
+  if (bar !== undefined) return bar.to >= 0 ? bar.to : bar.from;
+  let [found, least] = [-1, REACH ** 2];
+  for (const dot of dots) {
+    const distance = (dot.x - x) ** 2 + (dot.y - y) ** 2;
+    if (distance < least) [found, least] = [dot.mark, distance];
+  }
+  return found;
+}
+
+const REACH = 20;
+
+// ── Labels, placed where they cover nothing else ─────────────────────────────────────────────────────────────────────
+
+interface Label {
+  readonly x: number;
+  readonly y: number;
+  readonly text: string;
+  /** `event` names a moment, `message` what is on its way, and `deed` an operation that is too small for its text. */
+  readonly type: 'event' | 'message' | 'deed';
+}
+
+type Labels = readonly Label[];
+
+/** Inter at 12 pixels, on average. */
+const CHARACTER = 6.5;
+const HEIGHT = 14;
+/** With more dots than this, texts would only be noise. */
+const MOST_DOTS = 160;
+const MOST_MESSAGES = 24;
+
+export function widthOf(text: string): number {
+  return text.length * CHARACTER;
+}
+
+/** Returns as much of the text as has space, or nothing if that would say nothing. */
+export function fitted(text: string, space: number): string {
+  if (space < 14) return '';
+  const characters = Math.floor(space / 6.9);
+  if (text.length <= characters) return text;
+  return characters < 4 ? '' : `${text.slice(0, characters - 1)}…`;
+}
+
+interface Placing {
+  readonly chart: Chart;
+  readonly dots: readonly DotShape[];
+  readonly arrows: readonly ArrowShape[];
+  readonly bars: readonly BarShape[];
+  readonly left: number;
+  readonly right: number;
+}
+
+interface Box {
+  readonly x: number;
+  readonly y: number;
+  readonly width: number;
+  readonly height: number;
+}
+
+function placeLabels({ chart, dots, arrows, bars, left, right }: Placing): Labels {
+  if (dots.length > MOST_DOTS || bars.length > MOST_DOTS) return [];
+  const taken: Box[] = bars.map(({ x, y, width, height }) => ({ x, y, width, height }));
+  for (const { x, y } of dots) taken.push({ x: x - 5, y: y - 5, width: 10, height: 10 });
+  const labels: Label[] = [];
+  const place = (x: number, y: number, text: string, type: Label['type']): boolean => {
+    const box = { x: x - 2, y: y - HEIGHT + 3, width: widthOf(text) + 4, height: HEIGHT };
+    if (x < left || box.x + box.width > right || taken.some((other) => overlaps(box, other))) return false;
+    taken.push(box);
+    labels.push({ x, y, text, type });
+    return true;
+  };
+  for (const { x, y, width, height, text, inside } of bars) {
+    if (inside !== '') continue;
+    if (!place(x + width + 6, y + height / 2 + 4, text, 'deed'))
+      place(x - widthOf(text) - 6, y + height / 2 + 4, text, 'deed');
+  }
+  for (const { mark, x, y } of dots) {
+    const text = chart.marks[mark]?.label ?? '';
+    if (text === '') continue;
+    if (!place(x + 2, y - 11, text, 'event')) place(x + 2, y + 21, text, 'event');
+  }
+  const messages = arrows.filter(({ type }) => type !== 'client');
+  if (messages.length > MOST_MESSAGES) return labels;
+  const texts = new Map(chart.arrows.map(({ from, to, text }) => [`${from} ${to}`, text]));
+  for (const { from, to, x1, x2, y1, y2 } of messages) {
+    const text = texts.get(`${from} ${to}`) ?? '';
+    if (text !== '') place((x1 + x2) / 2 + 5, (y1 + y2) / 2 + 4, text, 'message');
+  }
+  return labels;
+}
+
+function overlaps(a: Box, b: Box): boolean {
+  return a.x < b.x + b.width && b.x < a.x + a.width && a.y < b.y + b.height && b.y < a.y + a.height;
+}

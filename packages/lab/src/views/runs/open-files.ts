@@ -1,0 +1,57 @@
+/** The file that the Runs view shows. It stays when people look at another view and come back. */
+
+import { decodeText } from '@polder/core';
+import { formatAddress } from '../../run/address.ts';
+import type { Plan } from '../../run/messages.ts';
+import { codeOf } from '../../run/own-scenario.ts';
+import { titleOf } from '../../run/setup.ts';
+import type { RunStore } from '../../run/store.ts';
+import { setupOfTrace } from '../../run/trace-link.ts';
+import { timeAt } from './axis.ts';
+import { Files, type ReaderWorker } from './files.ts';
+import type { ToWorker } from './opened.ts';
+
+export const openFiles = new Files(
+  () => new Worker(new URL('./worker.ts', import.meta.url), { type: 'module' }) as unknown as ReaderWorker,
+);
+
+/** The run in the file and the moment that people look at. null: the file is no run. */
+export async function presentPlan(): Promise<{ readonly plan: Plan; readonly atUs: number } | null> {
+  const { origin } = openFiles;
+  const opened = openFiles.opened.peek();
+  if (origin === null || opened?.told == null || opened.plan === null) return null;
+  const plan = opened.plan ?? (await planOf(origin));
+  const clock = openFiles.chart.peek()?.clock ?? null;
+  const { from, to } = openFiles.window.peek();
+  const x = openFiles.mark.peek()?.x ?? (from + to) / 2;
+  return { plan, atUs: clock === null ? 0 : timeAt(clock, x) };
+}
+
+async function planOf({ source, bug, own }: ToWorker): Promise<Plan> {
+  const isFile = source instanceof Uint8Array;
+  const setup = isFile ? await setupOfTrace(decodeText(source), own) : source.setup;
+  return { setup: bug === null ? setup : { ...setup, bug }, changes: isFile ? [] : source.changes, first: null };
+}
+
+/** Returns the address of the run for others, or nothing if the file is no run. Other files stay in this browser. */
+export async function presentLink(): Promise<string> {
+  const present = await presentPlan();
+  return present === null ? '' : formatAddress({ view: 'runs', ...present, pick: '', engine: '', viewState: '' });
+}
+
+/**
+ * Returns the run that the other views show, for the worker that plays it again. A run that never ends by itself is
+ * told until the moment that is shown.
+ */
+export function presentRun(run: RunStore): ToWorker {
+  const { setup, changes } = run.plan;
+  const { course, seed } = setup;
+  const title = titleOf(setup);
+  const name = course.startsWith('trace-')
+    ? `${title}, a trace`
+    : `${title}, seed ${seed}${course === 'hunt' ? ' of polder hunt' : ''}`;
+  // Several things may happen at the last moment.
+  const untilUs = course === 'calm' ? run.atUs.peek() + 1 : null;
+  const past = changes.filter(({ atUs }) => untilUs === null || atUs <= untilUs);
+  return { name, source: { setup, code: codeOf(setup), changes: past, untilUs }, bug: null, own: null };
+}

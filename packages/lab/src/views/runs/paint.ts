@@ -1,0 +1,237 @@
+/** Writes the shapes of a diagram onto a canvas. It decides nothing. */
+
+import type { Pen } from '../../page/drawings.ts';
+import type { Size } from '../../page/size.ts';
+import {
+  type ArrowShape,
+  type BarShape,
+  type DotShape,
+  fitted,
+  type LaneShape,
+  type Shapes,
+  type SpanShape,
+  widthOf,
+} from './layout.ts';
+
+const TOKENS = [
+  'paper',
+  'sheet',
+  'ink',
+  'ink-2',
+  'ink-3',
+  'line',
+  'line-2',
+  'lead',
+  'good',
+  'bad',
+  'bad-soft',
+  'ask',
+  'ask-fill',
+  'soft',
+  'water',
+  'water-edge',
+  'water-ink',
+] as const;
+
+export type Colours = Readonly<Record<(typeof TOKENS)[number], string>>;
+
+/** What stands out. */
+export interface Emphasis {
+  /** The mark that people have chosen, or -1. */
+  readonly chosen: number;
+  /** The end of the operation that breaks the rules, or -1. */
+  readonly broken: number;
+  /** Marks that fit the search; null: nobody searches. */
+  readonly found: ReadonlySet<number> | null;
+}
+
+export function coloursOf(element: Element): Colours {
+  const style = getComputedStyle(element);
+  return Object.fromEntries(
+    TOKENS.map((name) => [name, style.getPropertyValue(`--${name}`).trim()]),
+  ) as unknown as Colours;
+}
+
+export class Painter {
+  readonly #context: Pen;
+  readonly #colours: Colours;
+  readonly #font: string;
+
+  /** `element` has the colours and the font. */
+  constructor(pen: Pen, element: Element) {
+    this.#context = pen;
+    this.#colours = coloursOf(element);
+    this.#font = getComputedStyle(element).fontFamily;
+  }
+
+  paint(shapes: Shapes, { width, height }: Size, emphasis: Emphasis): void {
+    const context = this.#context;
+    const bottom = height - 26;
+    context.save();
+    context.beginPath();
+    context.rect(0, 0, width, bottom);
+    context.clip();
+    context.save();
+    context.beginPath();
+    context.rect(shapes.left - 8, 0, width, bottom);
+    context.clip();
+    for (const span of shapes.spans) if (span.type === 'cut') this.#water(span, shapes.left);
+    this.#cone(shapes, width);
+    for (const lane of shapes.lanes)
+      this.#line(shapes.left, lane.y, width, lane.y, lane.type === 'client' ? 'line' : 'line-2', 1.25);
+    for (const span of shapes.spans) if (span.type !== 'cut') this.#span(span);
+    for (const arrow of shapes.arrows) this.#arrow(arrow, emphasis);
+    for (const dot of shapes.dots) this.#dot(dot, emphasis, shapes.dots.length > 400);
+    for (const bar of shapes.bars) this.#bar(bar, emphasis, shapes.left);
+    for (const { x, y, text, type } of shapes.labels) {
+      // A paper-coloured ground keeps texts readable on lines.
+      if (type !== 'deed') this.#fill(x - 2, y - 11, widthOf(text) + 2, 14, 'paper', 0.8);
+      this.#text(text, x, y, type === 'message' ? 'ink-3' : type === 'event' ? 'ink-2' : 'ink', 12);
+    }
+    context.restore();
+    for (const lane of shapes.lanes) this.#name(lane, shapes.left);
+    for (const { text, y } of shapes.titles) this.#text(text, 0, y, 'ink-2', 13);
+    context.restore();
+    this.#line(shapes.left, bottom, width, bottom, 'line', 1);
+    for (const { x, text } of shapes.ticks) {
+      if (x < shapes.left - 1) continue;
+      const isLast = x + widthOf(text) > width;
+      this.#text(text, isLast ? width : x, height - 8, 'ink-2', 12, 400, isLast ? 'right' : 'left');
+    }
+  }
+
+  #cone(shapes: Shapes, width: number): void {
+    for (const { y, height, beforeX, afterX } of shapes.cone) {
+      this.#fill(shapes.left, y, beforeX - shapes.left, height, 'ink', 0.09);
+      this.#fill(afterX, y, width - afterX, height, 'ask-fill', 0.2);
+    }
+  }
+
+  #water({ x, width, y, height }: SpanShape, left: number): void {
+    const top = y - height / 2 + 3;
+    this.#fill(x, top, width, height - 6, 'water', 1);
+    this.#line(x, top, x + width, top, 'water-edge', 1);
+    this.#line(x, top + height - 6, x + width, top + height - 6, 'water-edge', 1);
+    if (width > 80) this.#text('cut off', Math.max(x, left) + 8, top + height - 12, 'water-ink', 12);
+  }
+
+  #span({ type, x, width, y }: SpanShape): void {
+    const context = this.#context;
+    if (type === 'leads') this.#fill(x, y - 3, width, 6, 'lead', 1);
+    if (type === 'alone') {
+      this.#fill(x, y - 3, width, 6, 'sheet', 1);
+      this.#line(x, y - 2.5, x + width, y - 2.5, 'lead', 1.5);
+      this.#line(x, y + 2.5, x + width, y + 2.5, 'lead', 1.5);
+    }
+    if (type !== 'down' && type !== 'paused') return;
+    this.#fill(x, y - 2, width, 4, 'paper', 1);
+    context.setLineDash(type === 'down' ? [2, 5] : [7, 4]);
+    this.#line(x, y, x + width, y, 'ink-3', 1.25);
+    context.setLineDash([]);
+  }
+
+  #arrow({ x1, y1, x2, y2, type, from, to }: ArrowShape, { chosen, broken }: Emphasis): void {
+    const isBroken = type === 'client' && broken >= 0 && (from === broken || to === broken);
+    const isChosen = chosen >= 0 && (from === chosen || to === chosen);
+    const colour = type === 'lost' || isBroken ? 'bad' : isChosen ? 'ink' : type === 'client' ? 'ink-3' : 'line-2';
+    if (type === 'client' && !isBroken) this.#context.setLineDash([2, 3]);
+    this.#line(x1, y1, x2, y2, colour, isBroken || isChosen ? 2 : 1.1);
+    this.#context.setLineDash([]);
+    if (type === 'lost') this.#cross(x2, y2, 4, 'bad');
+  }
+
+  #dot({ mark, x, y, tone }: DotShape, { chosen, found }: Emphasis, isDense: boolean): void {
+    const context = this.#context;
+    const isFound = found?.has(mark) === true;
+    const radius = mark === chosen ? 7 : isFound ? 6 : isDense ? 1.8 : tone === 'plain' ? 3 : 4.5;
+    context.globalAlpha = found === null || isFound || mark === chosen ? 1 : 0.25;
+    context.beginPath();
+    context.arc(x, y, radius, 0, 7);
+    const colour = ({ plain: 'ink-3', good: 'good', bad: 'bad', unknown: 'ask', lead: 'lead', fault: 'bad' } as const)[
+      tone
+    ];
+    context.fillStyle = this.#colours[mark === chosen ? 'sheet' : isFound ? 'ask' : colour];
+    context.fill();
+    context.strokeStyle = this.#colours[mark === chosen ? 'ink' : 'paper'];
+    context.lineWidth = mark === chosen ? 2.5 : 1.25;
+    if (!isDense || mark === chosen) context.stroke();
+    context.globalAlpha = 1;
+  }
+
+  #bar(
+    { x, y, width, height, inside, hasIcon, outcome, from, to }: BarShape,
+    { chosen, broken, found }: Emphasis,
+    left: number,
+  ): void {
+    const context = this.#context;
+    const isBroken = broken >= 0 && (from === broken || to === broken);
+    const isChosen = chosen >= 0 && (from === chosen || to === chosen);
+    const isFound = found === null || found.has(from) || found.has(to);
+    context.globalAlpha = isFound || isChosen ? 1 : 0.3;
+    context.beginPath();
+    context.roundRect(x, y, width, height, Math.min(5, width / 3));
+    context.fillStyle = this.#colours[isBroken ? 'bad-soft' : width < 6 ? 'ink-3' : 'sheet'];
+    context.fill();
+    context.strokeStyle = this.#colours[isBroken ? 'bad' : isChosen ? 'ink' : 'ink-3'];
+    context.lineWidth = isBroken || isChosen ? 2 : 1.1;
+    if (outcome === 'info') context.setLineDash([3, 3]);
+    if (width >= 6 || isBroken) context.stroke();
+    context.setLineDash([]);
+    const start = Math.max(x, left);
+    if (inside !== '')
+      this.#text(inside, start + 8, y + height / 2 + 4.5, isBroken ? 'bad' : 'ink', 13, isBroken ? 600 : 500);
+    if (hasIcon) this.#icon(x + width - 13, y + height / 2, isBroken ? 'broken' : outcome);
+    context.globalAlpha = 1;
+  }
+
+  #icon(x: number, y: number, type: 'broken' | BarShape['outcome']): void {
+    if (type === 'info') return this.#text('?', x - 3, y + 4.5, 'ask', 13, 600);
+    if (type !== 'ok') return this.#cross(x, y, 4, type === 'broken' ? 'bad' : 'ink-3');
+    this.#line(x - 4.5, y + 0.5, x - 1.5, y + 3.5, 'good', 2);
+    this.#line(x - 1.5, y + 3.5, x + 4.5, y - 3.5, 'good', 2);
+  }
+
+  #name({ name, y, height, type }: LaneShape, left: number): void {
+    if (height < 12) return;
+    this.#text(fitted(name, left - 14), 0, y + 4.5, 'ink', type === 'client' ? 13 : 14, 600);
+  }
+
+  #cross(x: number, y: number, size: number, colour: keyof Colours): void {
+    this.#line(x - size, y - size, x + size, y + size, colour, 2);
+    this.#line(x - size, y + size, x + size, y - size, colour, 2);
+  }
+
+  #fill(x: number, y: number, width: number, height: number, colour: keyof Colours, alpha: number): void {
+    this.#context.globalAlpha = alpha;
+    this.#context.fillStyle = this.#colours[colour];
+    this.#context.fillRect(x, y, Math.max(0, width), height);
+    this.#context.globalAlpha = 1;
+  }
+
+  #line(x1: number, y1: number, x2: number, y2: number, colour: keyof Colours, width: number): void {
+    const context = this.#context;
+    context.strokeStyle = this.#colours[colour];
+    context.lineWidth = width;
+    context.lineCap = 'round';
+    context.beginPath();
+    context.moveTo(x1, y1);
+    context.lineTo(x2, y2);
+    context.stroke();
+  }
+
+  #text(
+    text: string,
+    x: number,
+    y: number,
+    colour: keyof Colours,
+    size: number,
+    weight = 400,
+    align: CanvasTextAlign = 'left',
+  ): void {
+    const context = this.#context;
+    context.font = `${weight} ${size}px ${this.#font}`;
+    context.textAlign = align;
+    context.fillStyle = this.#colours[colour];
+    context.fillText(text, x, y);
+  }
+}

@@ -1,0 +1,452 @@
+import { readFileSync } from 'node:fs';
+import { gzipSync } from 'node:zlib';
+import { draw, scaled } from '@polder/core';
+import { formatHistory, type HistoryEvent } from '@polder/core/checkers';
+import { type Chart, ChartBuilder } from '@polder/core/clocks';
+import { describe, expect, test, vi } from 'vitest';
+import { newRun } from '../../engine/session.test-support.ts';
+import { type ReportContent, reportOf } from '../../report/content.ts';
+import { FIRST_SETUP } from '../../run/setup.ts';
+import { clientLanes } from './file-charts.ts';
+import { coneOf, Files, type ReaderWorker } from './files.ts';
+import { layOut, markAt } from './layout.ts';
+import { open } from './open.ts';
+import { presentRun } from './open-files.ts';
+import type { Finding, Opened, ToWorker } from './opened.ts';
+import { replay } from './replay.ts';
+
+/** The mistake that the members of the example make. */
+const BUG = 'r9-leader-reads-unconfirmed';
+
+const example = (file: string): string => readFileSync(new URL(`./examples/${file}`, import.meta.url), 'utf8');
+
+/** Returns what the view shows in the end. */
+async function opened(content: string | Uint8Array, bug: string | null = null): Promise<Opened> {
+  let shown: Opened | null = null;
+  const source = typeof content === 'string' ? new TextEncoder().encode(content) : content;
+  await open({ name: 'file', source, bug, own: null }, (message) => {
+    if (message.type === 'opened') shown = message.opened;
+    if (message.type !== 'found' || shown === null) return;
+    const { finding, view } = message;
+    shown = { ...(shown as Opened), finding, views: [...(view === null ? [] : [view]), ...(shown as Opened).views] };
+  });
+  return shown as unknown as Opened;
+}
+
+const history = (events: readonly Partial<HistoryEvent>[]): string =>
+  formatHistory(
+    events.map((event, index) => ({
+      index,
+      process: 0,
+      type: 'ok',
+      f: 'read',
+      key: 'x',
+      value: null,
+      time: 0,
+      ...event,
+    })),
+  );
+
+const chartOf = (file: Opened, view = 0): Chart => file.views[view]?.chart as Chart;
+const frame = (chart: Chart) => ({ width: 900, height: 600, top: 0, window: { from: 0, to: chart.length } });
+
+describe('a saved page', () => {
+  const TEMPLATE = readFileSync(new URL('../../../report.html', import.meta.url), 'utf8');
+  const pageOf = (shown: ReportContent['shown'], link = '', hints: string[] = []): Promise<string> =>
+    reportOf(TEMPLATE, { shown, hints, link });
+
+  test('shows its run again, and can play it only if it has a link', async () => {
+    const { told, finding } = await opened(example('stale-read.trace.json'), BUG);
+    if (told === null) expect.fail('it is a run');
+    const linked = await opened(await pageOf({ told }, 'https://example.org/lab/#cluster?raft=3&seed=9&at=5'));
+    expect(linked.finding).toEqual(finding);
+    expect(linked.plan?.setup).toMatchObject({ protocol: 'raft', members: 3, seed: 9 });
+    const end = await opened(await pageOf({ told: { ...told, steps: told.steps.slice(-40) } }, '', ['Replay it.']));
+    expect(end).toMatchObject({ plan: null, finding: { title: finding.title, notes: ['Replay it.'] } });
+  });
+
+  test('shows a log again', async () => {
+    const log = await opened(example('orders.shiviz'));
+    expect(await opened(await pageOf({ opened: log }))).toEqual(log);
+  });
+
+  test('says so if it is cut off, or is another page or a picture', async () => {
+    const page = await pageOf({ opened: await opened(example('orders.shiviz')) });
+    await expect(opened(page.slice(0, page.indexOf('id="run"') + 200))).rejects.toThrow('is damaged');
+    for (const other of [TEMPLATE, '<!DOCTYPE html><p>Hello', '<svg xmlns="http://www.w3.org/2000/svg"/>'])
+      await expect(opened(other)).rejects.toThrow('contains no run');
+  });
+});
+
+describe('a trace', () => {
+  test('says which replica gave the wrong answer, and what it did not know', async () => {
+    const file = await opened(example('stale-read.trace.json'), BUG);
+    const { result, title, more, order } = file.finding;
+    expect(result).toBe('broken');
+    expect(title.replaceAll('\u00a0', ' ')).toBe('Client 3 read x = 1, but x = 2 was already written.');
+    expect(more).toBe(
+      'C answered from its own copy, without asking the others. It was cut off and did not know that B had taken over.',
+    );
+    expect(order?.steps.map(({ text, after }) => `${text}: ${after}`)).toEqual([
+      'write x = 1: x is 1',
+      'write x = 2: x is 2',
+      'read x → 1: must give 2',
+    ]);
+    const ids = new Set(chartOf(file).marks.map(({ id }) => id));
+    expect(order?.steps.filter(({ id }) => !ids.has(id))).toEqual([]);
+  });
+
+  test('that the present protocols handle says so', async () => {
+    const { result, title } = (await opened(example('stale-read.trace.json'))).finding;
+    expect({ result, title }).toEqual({ result: 'kept', title: 'This run no longer breaks "Linearizability".' });
+  });
+
+  test('of another broken promise begins at what broke it, in each view', async () => {
+    let shown: Opened | null = null;
+    const setup = { protocol: 'raft', members: 5, seed: 6, course: 'hunt', bug: 's1-half-elects' } as const;
+    const source = { setup, code: null, changes: [], untilUs: null };
+    await open({ name: 'seed', source, bug: null, own: null }, (message) => {
+      if (message.type === 'opened') shown = message.opened;
+    });
+    const { finding, views } = shown as unknown as Opened;
+    expect(finding.more).toBe('This breaks "Election Safety".');
+    const [, second] = /^[A-E] and ([A-E]) both lead term \d+\.$/.exec(finding.title) ?? expect.fail(finding.title);
+    for (const { chart } of views) {
+      expect(chart.marks.find(({ id }) => id === finding.focus)?.text).toMatch(
+        new RegExp(`^${second} .*becomes the leader`),
+      );
+      for (const { id } of finding.order?.steps ?? []) expect(chart.marks.some((mark) => mark.id === id)).toBe(true);
+    }
+  });
+
+  test('of what people did on the page is told as it happened there', async () => {
+    const { run, settle } = newRun();
+    run.begin(FIRST_SETUP);
+    await settle();
+    const acts = [
+      { type: 'write', member: 2, value: 1 },
+      { type: 'stop', member: 2 },
+      { type: 'write', member: 3, value: 2 },
+    ] as const;
+    for (const act of acts) {
+      run.change(act);
+      await settle();
+      run.seek(run.atUs.value + 150_000);
+      await settle();
+    }
+    const { source } = presentRun(run);
+    if (source instanceof Uint8Array) expect.fail('it is a run of the page');
+    const { history, steps } = await replay(source, () => {});
+    const past = (run.recording?.history ?? []).filter(({ time }) => time <= run.atUs.value);
+    expect(past.length).toBeGreaterThan(2);
+    // The recording also notes which member each client asked.
+    expect(past).toMatchObject(history.slice(0, past.length));
+    const faults = steps.flatMap(({ atUs, event }) => (event.type === 'fault' ? [{ atUs, fault: event.fault }] : []));
+    expect(faults).toEqual(run.recording?.faults);
+  });
+
+  test('of an unknown scenario is refused with what to do', async () => {
+    const text = example('stale-read.trace.json').replace('"raft-steady"', '"constructor"');
+    await expect(opened(text)).rejects.toThrow(/scenario "constructor", which the page does not have. .*--scenario/);
+  });
+});
+
+describe('a history', () => {
+  test('with named clients shows their names', async () => {
+    const event = (type: string, value: number | null) => JSON.stringify({ process: 'alice', type, f: 'read', value });
+    const write = ['invoke', 'ok'].map((type) => JSON.stringify({ process: 'bob', type, f: 'write', value: 1 }));
+    const file = await opened([...write, event('invoke', null), event('ok', 2)].join('\n'));
+    expect(file.finding.title).toMatch(/^Process alice read 2/);
+    expect(chartOf(file).lanes.map(({ name }) => name)).toEqual(['process bob', 'process alice']);
+  });
+
+  test('that no order explains names the read, and shows only its key at first', async () => {
+    const file = await opened(example('register.edn'));
+    expect(file.finding.title.replaceAll('\u00a0', ' ')).toBe('Process 2 read x = 2, which no order explains.');
+    expect(file.views.map(({ name }) => name)).toEqual(['Only x', 'All keys']);
+    const bad = chartOf(file).marks.find(({ id }) => id === file.finding.focus);
+    expect(bad?.text).toBe('Process 2: read x → 2.');
+  });
+
+  test.each<[string, readonly Partial<HistoryEvent>[], Finding['result'], RegExp]>([
+    ['without a contradiction', [{ type: 'invoke' }, {}], 'kept', /^One order explains/],
+    ['with a value from nowhere', [{ type: 'invoke' }, { value: 7 }], 'broken', /which nobody had written/],
+    ['without an answer', [{ type: 'invoke' }, { type: 'info' }], 'unknown', /cannot decide/],
+    ['without operations', [], 'unknown', /no operations/],
+  ])('%s', async (_, events, result, title) => {
+    const text = events.length === 0 ? '[]' : history(events);
+    const { finding } = await opened(text);
+    expect(finding.result).toBe(result);
+    expect(finding.title.replaceAll('\u00a0', ' ')).toMatch(title);
+  });
+
+  test('of transactions says that a stale read is serializable, but not strictly', async () => {
+    const steps = [
+      ['w', 'x', 1],
+      ['w', 'x', 2],
+      ['r', 'x', 1],
+    ];
+    const events = steps.flatMap((step) =>
+      (['invoke', 'ok'] as const).map((type) => ({ type, f: 'txn', key: '', value: [step] })),
+    );
+    const { finding } = await opened(history(events));
+    expect(finding).toMatchObject({ result: 'kept', more: expect.stringContaining('serializability') });
+    expect(finding.notes[0]).toContain('not strictly serializable');
+  });
+
+  test('of transactions tells the cycle', async () => {
+    const txn = (process: number, asked: unknown, answered: unknown) => [
+      { process, f: 'txn', key: '', type: 'invoke', value: asked } as const,
+      { process, f: 'txn', key: '', value: answered } as const,
+    ];
+    const [a, b] = [
+      txn(
+        0,
+        [
+          ['append', 'x', 1],
+          ['r', 'y', null],
+        ],
+        [
+          ['append', 'x', 1],
+          ['r', 'y', null],
+        ],
+      ),
+      txn(
+        1,
+        [
+          ['append', 'y', 1],
+          ['r', 'x', null],
+        ],
+        [
+          ['append', 'y', 1],
+          ['r', 'x', null],
+        ],
+      ),
+    ];
+    const last = txn(
+      2,
+      [
+        ['r', 'x', null],
+        ['r', 'y', null],
+      ],
+      [
+        ['r', 'x', [1]],
+        ['r', 'y', [1]],
+      ],
+    );
+    const { finding } = await opened(
+      history([a[0] as object, b[0] as object, a[1] as object, b[1] as object, ...last]),
+    );
+    expect(finding.title).toBe('No order explains these 2 transactions.');
+    expect(finding.order?.steps).toHaveLength(2);
+  });
+
+  test('says what was assumed about the first value, also in the words of a store', async () => {
+    const { title, notes } = (
+      await opened(
+        history([
+          { type: 'invoke', f: 'get' },
+          { f: 'get', value: 7 },
+        ]),
+      )
+    ).finding;
+    expect(title.replaceAll('\u00a0', ' ')).toBe('Process 0 read x = 7, which nobody had written.');
+    expect(notes).toEqual([
+      'This assumes that key "x" held no value at first. For another value, use polder check --first-value.',
+    ]);
+  });
+
+  test('that cannot be read says why, with the line', async () => {
+    await expect(opened('{:process 0 :type :invoke :value 1}')).rejects.toThrow(/^line 1 has no :f/);
+    await expect(opened('  ')).rejects.toThrow('This file is empty.');
+  });
+});
+
+describe('a file that is no run', () => {
+  const latin1 = (text: string): Uint8Array => Uint8Array.from(text, (character) => character.charCodeAt(0));
+  const noise = (seed: number) => Uint8Array.from({ length: 2_000 }, (_, i) => scaled(draw(seed, 0, 0, i), 256));
+
+  test.each<readonly [string, Uint8Array]>([
+    ['a picture', latin1('\x89PNG\r\n\x1a\n\0\0\0\rIHDR')],
+    ['a picture', latin1('\xff\xd8\xff\xe0\0\x10JFIF\0')],
+    ['a picture', latin1('GIF89a\x01\0\x01\0')],
+    ['a picture', latin1('RIFF\n\0\0\0WEBPVP8 ')],
+    ['a picture', latin1('\0\0\0\x18ftypheic')],
+    ['a PDF document', latin1('%PDF-1.7\n%\xe2\xe3\xcf\xd3\n1 0 obj')],
+    ['a PDF document', latin1('%PDF-1.1\n1 0 obj')],
+    ['a ZIP archive or an office document', latin1('PK\x03\x04\x14\0')],
+    ['a ZIP archive or an office document', latin1(`PK\x05\x06${'\0'.repeat(18)}`)],
+    ['an archive', new Uint8Array(gzipSync(example('register.edn')))],
+    ['a binary file', latin1('\x7fELF\x02\x01\x01\0\0\0\0\0')],
+    ['a binary file', new Uint8Array(10_000)],
+    ...[1, 2, 3].map((seed) => ['a binary file', noise(seed)] as const),
+  ])('is called %s (%#)', async (kind, bytes) => {
+    await expect(opened(bytes)).rejects.toThrow(`file is ${kind}, not a run.`);
+  });
+
+  test.each(['# Notes\n\nDear diary', '{ "name": "shop" }', 'a,b\n1,2\n'])('is called so if it is %j', async (text) => {
+    await expect(opened(text)).rejects.toThrow('file is not a run. Open a saved run,');
+  });
+
+  test('is not confused with a history in another encoding', async () => {
+    const text = example('register.edn');
+    const { finding } = await opened(text);
+    for (const mark of ['', '\ufeff']) {
+      const littleEndian = Buffer.from(mark + text, 'utf16le');
+      expect((await opened(littleEndian)).finding).toEqual(finding);
+      expect((await opened(littleEndian.swap16())).finding).toEqual(finding);
+    }
+    await expect(opened(latin1(`; caf\xe9\n${text}`))).rejects.toThrow('iconv');
+  });
+
+  test('is rejected unread if it is too large', async () => {
+    const file = new File([example('register.edn')], 'huge.edn');
+    vi.spyOn(file, 'size', 'get').mockReturnValue(3e9);
+    const read = vi.spyOn(file, 'arrayBuffer');
+    const files = new Files(() => expect.fail('no worker is needed'));
+    await files.openFile(file);
+    expect(files.problem.value).toMatch(/^huge.edn is too large: it has 3000 MB/);
+    expect(read).not.toHaveBeenCalled();
+  });
+});
+
+describe('a log with vector clocks', () => {
+  test('puts each event right of its causes', async () => {
+    const chart = chartOf(await opened(example('orders.shiviz')));
+    expect(chart.lanes.map(({ name }) => name)).toEqual(['shop', 'stock', 'payments', 'mail']);
+    expect(chart.arrows.length).toBeGreaterThan(5);
+    for (const { x, endX } of chart.arrows) expect(endX).toBeGreaterThan(x);
+  });
+
+  test.each([
+    ['with the time before each process', '17 a {"a":1}\nasks\n18 b {"a":1,"b":1}\nhears\n'],
+    [
+      'with a pattern in its first line',
+      '\\[(?<host>\\S*)\\] (?<clock>{.*}) (?<event>.*)\n\n[a] {"a":1} asks\n[b] {"a":1,"b":1} hears\n',
+    ],
+  ])('%s is recognized', async (_, text) => {
+    expect((await opened(text)).finding.title).toBe('2 events of 2 processes.');
+  });
+
+  test('with a wrong clock says which line, and what it should have been', async () => {
+    const text = example('orders.shiviz').replace('"stock":1}', '"stock":3}');
+    await expect(opened(text)).rejects.toThrow(/^Line \d+ has a wrong clock: stock: .* It says .*, and should say/);
+  });
+});
+
+test.each(['stale-read.trace.json', 'register.edn', 'orders.shiviz'])(
+  '%s is shown as well in UTF-16 with the line ends of Windows, as PowerShell writes it',
+  async (name) => {
+    const text = example(name);
+    const saved = new Uint8Array(Buffer.from(`\ufeff${text.replaceAll('\n', '\r\n')}`, 'utf16le'));
+    expect((await opened(saved, BUG)).finding).toEqual((await opened(text, BUG)).finding);
+  },
+);
+
+test('many clients share lanes, but never at the same time', () => {
+  const few = clientLanes([2, 0, 2, 1], 'client');
+  expect(few.lanes.map(({ name }) => name)).toEqual(['client 0', 'client 1', 'client 2']);
+  const moments = Array.from({ length: 20 }, (_, i) => [i, i + 1, i]).flat();
+  const { lanes, laneOf } = clientLanes(moments, 'process');
+  expect(lanes.map(({ name }) => name)).toEqual(['process 0, 2…', 'process 1, 3…']);
+  expect(laneOf.size).toBe(21);
+});
+
+test('the past of an event is what its process knew, through other processes too', () => {
+  const builder = new ChartBuilder();
+  for (const name of ['a', 'b', 'c']) builder.lanes.push({ name, type: 'process' });
+  const at = (lane: number, x: number): number => builder.mark({ id: x, lane, x, text: '', label: '', tone: 'plain' });
+  const [a1, b2, b3, c4, a5, c6] = [at(0, 1), at(1, 2), at(1, 3), at(2, 4), at(0, 5), at(2, 6)];
+  builder.arrow(a1, b2, '');
+  builder.arrow(b3, c4, '');
+  const chart = builder.finish(7, null);
+  expect(coneOf(chart, c4)).toEqual({ before: [1, 3, 4], after: [Infinity, Infinity, 4] });
+  expect(coneOf(chart, a1)).toEqual({ before: [1, -Infinity, -Infinity], after: [1, 2, 4] });
+  expect(coneOf(chart, a5).after).toEqual([5, Infinity, Infinity]);
+  expect(coneOf(chart, c6).before).toEqual([1, 3, 6]);
+});
+
+describe('the diagram', () => {
+  const events = Array.from({ length: 10_000 }, (_, i): Partial<HistoryEvent>[] => [
+    { process: i % 20, type: 'invoke', f: 'write', value: i },
+    { process: i % 20, f: 'write', value: i },
+  ]).flat();
+
+  test('of many events draws no more than the pixels can show', async () => {
+    const chart = chartOf(await opened(history(events)));
+    expect(chart.marks).toHaveLength(20_000);
+    const whole = layOut(chart, frame(chart), null);
+    expect(whole.bars.length).toBeLessThan(20 * 900);
+    const part = layOut(chart, { ...frame(chart), window: { from: 5_000, to: 5_020 } }, null);
+    expect(part.bars.length).toBeLessThanOrEqual(12);
+  });
+
+  test('finds what people click', async () => {
+    const chart = chartOf(await opened(example('orders.shiviz')));
+    const shapes = layOut(chart, frame(chart), null);
+    for (const { mark, x, y } of shapes.dots) expect(markAt(shapes, x + 2, y - 3)).toBe(mark);
+    expect(markAt(shapes, -100, -100)).toBe(-1);
+  });
+});
+
+describe('the open file', () => {
+  /** Reads files at once, in the same thread. */
+  function filesOf(): Files {
+    return new Files(() => {
+      const worker: ReaderWorker = {
+        onmessage: null,
+        onerror: null,
+        postMessage: (message) =>
+          void open(message, (data) => worker.onmessage?.({ data })).catch(({ message: sentence }: Error) =>
+            worker.onmessage?.({ data: { type: 'failed', sentence } }),
+          ),
+        terminate: () => undefined,
+      };
+      return worker;
+    });
+  }
+  const isRead = (files: Files): Promise<void> =>
+    vi.waitUntil(() => files.progress.value === null).then(() => undefined);
+  const file = (name: string, bug: string | null = null): ToWorker => ({
+    name,
+    source: new TextEncoder().encode(example(name)),
+    bug,
+    own: null,
+  });
+
+  test('begins at the violation, and returns to it from everywhere', async () => {
+    const files = filesOf();
+    files.open(file('stale-read.trace.json', BUG));
+    await isRead(files);
+    expect(files.mark.value?.text).toBe('Client 3: read x → 1.');
+    files.showView(1);
+    expect(files.mark.value?.text).toBe('Client 3: read x → 1.');
+    const { from, to } = files.window.value;
+    expect(files.mark.value?.x).toBeGreaterThan(from);
+    expect(files.mark.value?.x).toBeLessThan(to);
+  });
+
+  test('is searched from hit to hit', async () => {
+    const files = filesOf();
+    files.open(file('orders.shiviz'));
+    await isRead(files);
+    files.search.value = 'REFUSED';
+    const hits: string[] = [];
+    for (let i = 0; i < 3; i++) {
+      files.step(1);
+      hits.push(files.mark.value?.text.replace(/.*: /, '') ?? '');
+    }
+    expect(files.found.value).toHaveLength(3);
+    expect(hits.every((text) => text.includes('refused'))).toBe(true);
+  });
+
+  test('stays when the next one cannot be read', async () => {
+    const files = filesOf();
+    files.open(file('orders.shiviz'));
+    await isRead(files);
+    files.open({ name: 'x', source: new Uint8Array(), bug: null, own: null });
+    await isRead(files);
+    expect(files.problem.value).toBe('This file is empty.');
+    expect(files.opened.value?.name).toBe('orders.shiviz');
+  });
+});

@@ -1,0 +1,209 @@
+/** Opens files, says what went wrong in them, and shows where. */
+import './runs.css';
+import type { JSX } from 'preact';
+import { useEffect, useRef } from 'preact/hooks';
+import { Act } from '../../page/act.tsx';
+import type { View, ViewProps } from '../../page/views.ts';
+import { formatAddress } from '../../run/address.ts';
+import { ownScenario } from '../../run/own-scenario.ts';
+import type { RunStore } from '../../run/store.ts';
+import type { Files } from './files.ts';
+import { openFiles as files, presentPlan, presentRun } from './open-files.ts';
+import type { ToWorker } from './opened.ts';
+import { Chosen, Controls, Diagram, Overview, Told } from './viewer.tsx';
+
+export const view: View = { Words, Stage };
+
+/** The page's run that was opened last. */
+let followed = '';
+
+/** Opens a file that somebody has dropped, in whichever view. */
+export function openDropped(run: RunStore, file: File): void {
+  // The file comes first, not the page's run.
+  followed = JSON.stringify(run.plan);
+  void files.openFile(file);
+}
+
+function Words({ run }: ViewProps): JSX.Element {
+  useEffect(() => {
+    // Nobody sees the page's own run move here.
+    run.pause();
+    void openPresent(run).catch((error: Error) => (files.problem.value = error.message));
+  }, []);
+  return <FileWords files={files} onWatch={() => void watch()} />;
+}
+
+function Stage(): JSX.Element {
+  return (
+    <>
+      <Controls files={files} />
+      <Diagram files={files} />
+      <Overview files={files} />
+    </>
+  );
+}
+
+/** Shows the page's run if something breaks in it by itself. Otherwise, an example shows what the view can do. */
+async function openPresent(run: RunStore): Promise<void> {
+  const [, path, name] = SERVED_FILE.exec(run.viewState.peek()) ?? [];
+  if (path !== undefined && name !== undefined && path !== followed) {
+    followed = path;
+    return openServed(path, name);
+  }
+  const viewState = run.viewState.peek();
+  if (EXAMPLES.some(({ id }) => id === viewState)) {
+    // The address names an example. Later links are about whatever is open by then.
+    run.viewState.value = '';
+    followed = JSON.stringify(run.plan);
+    return openExample(files, viewState);
+  }
+  const setup = run.setup.peek();
+  const isOver = setup.course !== 'calm' || run.recording?.ending?.violation != null;
+  if (!isOver || JSON.stringify(run.plan) === followed) {
+    if (files.opened.peek() === null && files.progress.peek() === null) await openExample(files, 'stale-read');
+    return;
+  }
+  followed = JSON.stringify(run.plan);
+  files.open(presentRun(run));
+}
+
+/** `polder lab FILE` serves the file, and names it in the address. */
+const SERVED_FILE = /^(file-[\w-]+)\/(.+)$/;
+
+async function openServed(path: string, name: string): Promise<void> {
+  const response = await fetch(`./${path}`);
+  if (!response.ok) throw new Error(`${name} is no longer served. Run "polder lab" with this file again.`);
+  files.open({ name, source: new Uint8Array(await response.arrayBuffer()), bug: null, own: ownScenario.peek() });
+}
+
+/** Shows the chosen moment in the ring of replicas. */
+async function watch(): Promise<void> {
+  const present = await presentPlan();
+  if (present === null) return;
+  followed = JSON.stringify(present.plan);
+  location.hash = formatAddress({ view: 'cluster', ...present, pick: '', engine: '', viewState: '' });
+}
+
+// ── What the file shows, in words ────────────────────────────────────────────────────────────────────────────────────
+
+interface FileWordsProps {
+  readonly files: Files;
+  /** Called to show the run in the ring of replicas. */
+  readonly onWatch: () => void;
+}
+
+function FileWords({ files, onWatch }: FileWordsProps): JSX.Element {
+  const input = useRef<HTMLInputElement>(null);
+  const opened = files.opened.value;
+  return (
+    <div class="file-words">
+      <div class="about-file">
+        <Problem files={files} />
+        {opened !== null && <p class="file-name">{opened.name}</p>}
+        {opened === null ? (
+          <h1>Open a run, and see what went wrong.</h1>
+        ) : (
+          <Told finding={opened.finding} files={files} />
+        )}
+        <Progress files={files} />
+        <div class="acts">
+          {opened?.told != null && opened.plan !== null && (
+            <Act icon="clock" label="Watch it on the cluster" shortcut="Enter" onClick={onWatch} />
+          )}
+          <Act icon="write" label="Open a file" shortcut="O" onClick={() => input.current?.click()} />
+          <input
+            ref={input}
+            type="file"
+            class="unseen"
+            tabIndex={-1}
+            aria-label="File to open"
+            onChange={({ currentTarget }) => {
+              const [file] = currentTarget.files ?? [];
+              if (file !== undefined) void files.openFile(file);
+              currentTarget.value = '';
+            }}
+          />
+        </div>
+        <p class="hint">
+          Or drop one here: a saved run, a trace of polder hunt, a history of clients (Jepsen, JSON lines), or a log
+          with vector clocks. It stays in your browser. Examples:{' '}
+          {EXAMPLES.map(({ id, name }, i) => (
+            <>
+              {i > 0 && ', '}
+              <button key={id} type="button" onClick={() => void openExample(files, id)}>
+                {name}
+              </button>
+            </>
+          ))}
+          .
+        </p>
+      </div>
+      <Chosen files={files} />
+    </div>
+  );
+}
+
+function Progress({ files }: { readonly files: Files }): JSX.Element | null {
+  const progress = files.progress.value;
+  if (progress === null) return null;
+  const { text, share } = progress;
+  return (
+    <div class="progress" role="status">
+      <label>
+        {text}… <progress {...(share === null ? {} : { value: share })} max={1} />
+      </label>
+      <button type="button" class="text" aria-keyshortcuts="Escape" onClick={() => files.stop()}>
+        Stop
+      </button>
+    </div>
+  );
+}
+
+function Problem({ files }: { readonly files: Files }): JSX.Element {
+  const text = files.problem.value;
+  return (
+    <div role="alert" class={text === '' ? '' : 'problem'}>
+      {text !== '' && <p>{text}</p>}
+    </div>
+  );
+}
+
+// ── Examples, each loaded when somebody opens it ─────────────────────────────────────────────────────────────────────
+
+interface Example extends Pick<ToWorker, 'bug'> {
+  readonly id: string;
+  readonly name: string;
+  readonly file: string;
+  readonly load: () => Promise<{ readonly default: string }>;
+}
+
+const EXAMPLES: readonly Example[] = [
+  {
+    id: 'stale-read',
+    name: 'a stale read',
+    file: 'stale-read.trace.json',
+    bug: 'r9-leader-reads-unconfirmed',
+    load: () => import('./examples/stale-read.trace.json?raw'),
+  },
+  {
+    id: 'history',
+    name: 'a broken history',
+    file: 'register.edn',
+    bug: null,
+    load: () => import('./examples/register.edn?raw'),
+  },
+  {
+    id: 'log',
+    name: 'a log of messages',
+    file: 'orders.shiviz',
+    bug: null,
+    load: () => import('./examples/orders.shiviz?raw'),
+  },
+];
+
+async function openExample(files: Files, id: string): Promise<void> {
+  const example = EXAMPLES.find((each) => each.id === id);
+  if (example === undefined) return;
+  const { default: text } = await example.load();
+  files.open({ name: `Example: ${example.file}`, source: new TextEncoder().encode(text), bug: example.bug, own: null });
+}

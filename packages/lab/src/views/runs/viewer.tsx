@@ -1,0 +1,368 @@
+/** The parts that show an open file: verdict, controls, diagram and overview. The view and the saved page share them. */
+
+import type { Chart } from '@polder/core/clocks';
+import { useComputed, useSignal, useSignalEffect } from '@preact/signals';
+import type { JSX } from 'preact';
+import { useRef } from 'preact/hooks';
+import { drawOn } from '../../page/drawings.ts';
+import { Icon } from '../../page/icons.tsx';
+import { useSize } from '../../page/size.ts';
+import { themeChanges } from '../../page/theme.ts';
+import type { Files } from './files.ts';
+import { layOut, markAt, type Shapes } from './layout.ts';
+import type { Finding } from './opened.ts';
+import { type Colours, coloursOf, Painter } from './paint.ts';
+
+const ICONS: Readonly<Record<Finding['result'], string>> = {
+  broken: 'M7 7l6 6M13 7l-6 6',
+  kept: 'M6 10.4l2.7 2.7L14 7.4',
+  unknown: 'M7.6 8a2.4 2.4 0 1 1 3.4 2.2c-.7.4-1 .8-1 1.6M10 14.4v.1',
+  read: '',
+};
+
+/** The verdict, with what led to it. */
+export function Told({ finding, files }: { readonly finding: Finding; readonly files: Files }): JSX.Element {
+  const { result, title, more, order, notes } = finding;
+  return (
+    <>
+      <h1 class={title.length > 90 ? 'long' : ''}>
+        {result !== 'read' && (
+          <svg
+            class={`verdict ${result}`}
+            viewBox="0 0 20 20"
+            role="img"
+            aria-label={{ broken: 'Wrong:', kept: 'Right:', unknown: 'Undecided:' }[result]}
+          >
+            <circle cx="10" cy="10" r="10" />
+            <path d={ICONS[result]} />
+          </svg>
+        )}
+        {title}
+      </h1>
+      {more !== '' && more !== title && <p class="more">{more}</p>}
+      {order !== null && (
+        <section class="order" aria-label={order.title}>
+          <h2>
+            {order.title}
+            {order.leftOut > 0 && `, without the first ${order.leftOut}`}
+          </h2>
+          <ol>
+            {order.steps.map(({ id, text, after }, i) => (
+              <li key={id}>
+                <button
+                  type="button"
+                  class={result === 'broken' && i === order.steps.length - 1 ? 'breaks' : ''}
+                  onClick={() => files.goTo(id)}
+                >
+                  <span>{text}</span>
+                  <span>{after}</span>
+                </button>
+              </li>
+            ))}
+          </ol>
+        </section>
+      )}
+      {notes.slice(0, 4).map((note) => (
+        <p key={note} class="note">
+          {note}
+        </p>
+      ))}
+    </>
+  );
+}
+
+// ── Controls ─────────────────────────────────────────────────────────────────────────────────────────────────────────
+
+/** Above the diagram: which part of the file is shown, and the search. */
+export function Controls({ files }: { readonly files: Files }): JSX.Element {
+  const input = useRef<HTMLInputElement>(null);
+  const views = files.opened.value?.views ?? [];
+  const found = files.found.value;
+  const place = found === null ? 0 : found.indexOf(files.chosen.value) + 1;
+  return (
+    <div class="controls">
+      {views.length > 1 && (
+        <div class="views" role="group" aria-label="Shown part">
+          {views.slice(0, 8).map(({ name }, i) => (
+            <button
+              key={name}
+              type="button"
+              aria-pressed={i === files.viewNumber.value}
+              onClick={() => files.showView(i)}
+            >
+              {name}
+            </button>
+          ))}
+        </div>
+      )}
+      <div class="search">
+        <input
+          ref={input}
+          type="search"
+          placeholder="Search"
+          aria-label="Search events"
+          value={files.search.value}
+          onInput={({ currentTarget }) => (files.search.value = currentTarget.value)}
+          onKeyDown={(event) => {
+            if (event.key === 'Enter') files.step(event.shiftKey ? -1 : 1);
+            if (event.key === 'Escape') event.currentTarget.blur();
+          }}
+        />
+        <kbd aria-hidden="true">/</kbd>
+        <button type="button" class="unseen" aria-keyshortcuts="/" onClick={() => input.current?.focus()}>
+          Go to the search
+        </button>
+        <span class="count" role="status">
+          {found === null ? '' : place > 0 ? `${place} of ${found.length}` : `${found.length} found`}
+        </span>
+      </div>
+      <div class="zoom">
+        <button
+          type="button"
+          class="round quiet"
+          aria-label="Show more"
+          aria-keyshortcuts="-"
+          onClick={() => files.zoom(1.6)}
+        >
+          <svg class="icon" viewBox="0 0 20 20" aria-hidden="true">
+            <path d="M5 10h10" />
+          </svg>
+        </button>
+        <button
+          type="button"
+          class="round quiet"
+          aria-label="Show less, but larger"
+          aria-keyshortcuts="+"
+          onClick={() => files.zoom(1 / 1.6)}
+        >
+          <svg class="icon" viewBox="0 0 20 20" aria-hidden="true">
+            <path d="M5 10h10M10 5v10" />
+          </svg>
+        </button>
+      </div>
+    </div>
+  );
+}
+
+/** Below the words: the chosen event, and the way to its neighbours. */
+export function Chosen({ files }: { readonly files: Files }): JSX.Element {
+  const mark = files.mark.value;
+  return (
+    <div class="chosen">
+      <div class="steps">
+        <button
+          type="button"
+          class="round"
+          aria-label="Previous event"
+          aria-keyshortcuts="ArrowLeft"
+          onClick={() => files.step(-1)}
+        >
+          <Icon name="left" />
+        </button>
+        <button
+          type="button"
+          class="round"
+          aria-label="Next event"
+          aria-keyshortcuts="ArrowRight"
+          onClick={() => files.step(1)}
+        >
+          <Icon name="right" />
+        </button>
+        <button type="button" class="unseen" aria-keyshortcuts="ArrowUp" onClick={() => files.stepLane(-1)}>
+          Event on the line above
+        </button>
+        <button type="button" class="unseen" aria-keyshortcuts="ArrowDown" onClick={() => files.stepLane(1)}>
+          Event on the line below
+        </button>
+      </div>
+      <div class="event-text" aria-live="polite">
+        {mark === null ? 'Choose an event to see what led to it.' : mark.text}
+      </div>
+      {mark !== null && (
+        <div class="legend">
+          <span class="past">possible causes</span>
+          <span class="future">possible effects</span>
+        </div>
+      )}
+    </div>
+  );
+}
+
+// ── The diagram, which one moves by dragging and zooms with the wheel ────────────────────────────────────────────────
+
+/** A press that moves less than this chooses something. */
+const CLICK_PX = 5;
+
+export function Diagram({ files }: { readonly files: Files }): JSX.Element {
+  const { box, size } = useSize();
+  const canvas = useRef<HTMLCanvasElement>(null);
+  const top = useSignal(0);
+  const press = useRef<{ x: number; y: number; moved: number } | null>(null);
+  const shapes = useComputed((): Shapes | null => {
+    const chart = files.chart.value;
+    const { width, height } = size.value;
+    if (chart === null || width === 0) return null;
+    return layOut(chart, { width, height, top: top.value, window: files.window.value }, files.cone.value);
+  });
+  useSignalEffect(() => {
+    if (size.value.width > 0) files.widthPx = size.value.width - 100;
+  });
+  useSignalEffect(() => {
+    void themeChanges.value;
+    const element = canvas.current;
+    const drawn = shapes.value;
+    if (element === null || drawn === null) return;
+    const emphasis = { chosen: files.chosen.value, broken: files.broken.value, found: files.foundSet.value };
+    drawOn(element, size.value, (pen) => new Painter(pen, element).paint(drawn, size.value, emphasis));
+  });
+  /** Scrolls the lanes, if they need more than there is. */
+  const scroll = (by: number): void => {
+    const most = (shapes.peek()?.contentHeight ?? 0) - size.peek().height;
+    top.value = Math.max(0, Math.min(most, top.peek() + by));
+  };
+  const perPx = (): number => {
+    const { from, to } = files.window.peek();
+    return (to - from) / (size.peek().width - (shapes.peek()?.left ?? 0));
+  };
+  const onWheel = (event: WheelEvent): void => {
+    event.preventDefault();
+    const left = shapes.peek()?.left ?? 0;
+    if (event.offsetX < left || event.shiftKey) return scroll(event.deltaY + event.deltaX);
+    if (Math.abs(event.deltaX) > Math.abs(event.deltaY)) return files.move(event.deltaX * perPx());
+    files.zoom(event.deltaY > 0 ? 1.2 : 1 / 1.2, files.window.peek().from + (event.offsetX - left) * perPx());
+  };
+  return (
+    <div class="diagram" ref={box}>
+      <canvas
+        ref={canvas}
+        role="img"
+        aria-label="Diagram of what happened, with time to the right. The arrow keys go from event to event."
+        onWheel={onWheel}
+        onPointerDown={(event) => {
+          event.currentTarget.setPointerCapture(event.pointerId);
+          press.current = { x: event.clientX, y: event.clientY, moved: 0 };
+        }}
+        onPointerMove={(event) => {
+          const last = press.current;
+          if (last === null) return;
+          const [x, y] = [event.clientX - last.x, event.clientY - last.y];
+          press.current = { x: event.clientX, y: event.clientY, moved: last.moved + Math.abs(x) + Math.abs(y) };
+          files.move(-x * perPx());
+          scroll(-y);
+        }}
+        onPointerUp={(event) => {
+          const moved = press.current?.moved ?? 0;
+          press.current = null;
+          if (moved > CLICK_PX || shapes.value === null) return;
+          files.choose(markAt(shapes.value, event.offsetX, event.offsetY));
+        }}
+        onPointerCancel={() => (press.current = null)}
+      />
+    </div>
+  );
+}
+
+// ── The whole file in one strip ──────────────────────────────────────────────────────────────────────────────────────
+
+const HEIGHT = 40;
+
+/** One drags the visible part through the strip. */
+export function Overview({ files }: { readonly files: Files }): JSX.Element {
+  const canvas = useRef<HTMLCanvasElement>(null);
+  const { box, size } = useSize();
+  useSignalEffect(() => {
+    void themeChanges.value;
+    const chart = files.chart.value;
+    if (canvas.current === null || chart === null || size.value.width === 0) return;
+    const { width } = size.value;
+    const ratio = devicePixelRatio;
+    canvas.current.width = width * ratio;
+    canvas.current.height = HEIGHT * ratio;
+    const context = canvas.current.getContext('2d') as CanvasRenderingContext2D;
+    context.scale(ratio, ratio);
+    const colours = coloursOf(canvas.current);
+    for (const { x, width: wide, y, height, colour } of overviewOf(chart, width, HEIGHT)) {
+      context.fillStyle = colours[colour];
+      context.fillRect(x, y, wide, height);
+    }
+    const { from, to } = files.window.value;
+    const scale = width / chart.length;
+    context.strokeStyle = colours.ink;
+    context.lineWidth = 1.5;
+    context.beginPath();
+    context.roundRect(from * scale + 1, 1, Math.max(6, (to - from) * scale - 2), HEIGHT - 2, 5);
+    context.stroke();
+    const x = files.mark.value?.x;
+    if (x === undefined) return;
+    context.fillStyle = colours.ink;
+    context.fillRect(x * scale - 0.75, 0, 1.5, HEIGHT);
+  });
+  const goTo = (event: PointerEvent): void => {
+    const { from, to } = files.window.peek();
+    const at = (event.offsetX / size.value.width) * (files.chart.peek()?.length ?? 1);
+    files.move(at - (from + to) / 2);
+  };
+  return (
+    <div class="overview" ref={box}>
+      <canvas
+        ref={canvas}
+        height={HEIGHT}
+        aria-hidden="true"
+        onPointerDown={(event) => {
+          event.currentTarget.setPointerCapture(event.pointerId);
+          goTo(event);
+        }}
+        onPointerMove={(event) => {
+          if (event.buttons === 1) goTo(event);
+        }}
+      />
+    </div>
+  );
+}
+
+interface Block {
+  readonly x: number;
+  readonly width: number;
+  readonly y: number;
+  readonly height: number;
+  readonly colour: keyof Colours;
+}
+
+const COLUMN = 3;
+
+/** Decides what the strip shows: how much happened when, who led, and what went wrong. */
+function overviewOf({ marks, spans, length }: Chart, width: number, height: number): Block[] {
+  const scale = width / length;
+  const columns = new Float64Array(Math.ceil(width / COLUMN) + 1);
+  const trouble = new Uint8Array(columns.length);
+  for (const { x, tone } of marks) {
+    const column = Math.max(0, Math.floor((x * scale) / COLUMN));
+    columns[column] = (columns[column] ?? 0) + 1;
+    if (tone === 'fault' || tone === 'bad') trouble[column] = 1;
+  }
+  const most = Math.max(...columns);
+  const blocks: Block[] = [];
+  const middle = height - 12;
+  for (const { x, endX, type } of spans) {
+    if (type !== 'leads' && type !== 'alone') continue;
+    blocks.push({
+      x: x * scale,
+      width: (endX - x) * scale,
+      y: height - 9,
+      height: 4,
+      colour: type === 'leads' ? 'lead' : 'water-edge',
+    });
+  }
+  for (const [column, count] of columns.entries()) {
+    if (count === 0) continue;
+    const high = Math.max(2, (count / most) * (middle - 6));
+    blocks.push({
+      x: column * COLUMN,
+      width: COLUMN - 1,
+      y: middle - high,
+      height: high,
+      colour: trouble[column] === 1 ? 'bad' : 'line-2',
+    });
+  }
+  return blocks;
+}

@@ -1,0 +1,72 @@
+/** Finds each mistake as the view does, and checks what the view says and draws. */
+import { describe, expect, test } from 'vitest';
+import { spoken } from '../../ring/names.tsx';
+import type { Recording } from '../../run/recording.ts';
+import { sceneAt } from '../../run/scene.ts';
+import { failing } from './failing.test-support.ts';
+import { MISTAKES } from './mistakes.ts';
+import { drawnWorlds } from './scenes.ts';
+
+type Failing = Awaited<ReturnType<typeof failing>>;
+
+/** What was done to a cluster until this time. Restarts are left out: only a mistake makes replicas stop by themselves. */
+function doneTo({ history, faults }: Recording, untilUs: number) {
+  return {
+    requests: history.flatMap(({ type, time, f, key, value, member }) =>
+      type === 'invoke' && time <= untilUs ? [{ time, f, key, value, member }] : [],
+    ),
+    faults: faults.filter(({ atUs, fault }) => atUs < untilUs && fault.type !== 'restart'),
+  };
+}
+
+function expectProtest({ seed, recording, story, drawn, last }: Failing): void {
+  const value = last.lost.slice('x='.length);
+  const saved = story.find(({ title }) => title === `x = ${value} is saved`) ?? expect.fail(`seed ${seed} never saves`);
+  const read = recording.history.at(-1);
+  expect(read, `seed ${seed}`).toMatchObject({ type: 'ok', f: 'read', key: 'x' });
+  expect(String(read?.value), `seed ${seed}`).not.toBe(value);
+  expect(recording.history).toContainEqual(expect.objectContaining({ type: 'ok', f: 'write', value: Number(value) }));
+  const writer = drawn(saved.atUs).clients?.find(({ says }) => says.includes(`x = ${value}`));
+  expect(drawn(last.atUs).clients, `seed ${seed}`).toContainEqual(
+    expect.objectContaining({ name: writer?.name, says: `You said ${value} was saved!`, mood: 'protests' }),
+  );
+}
+
+describe.each(MISTAKES)('$id', ({ id, promised, protocol }) => {
+  let found: Promise<Failing> | null = null;
+  const first = (): Promise<Failing> => (found ??= failing(id));
+
+  test('has a world with the rule, which differs where the sentence says, and keeps its promise', async () => {
+    const { seed, recording, story, compare } = await first();
+    const compared = await compare();
+    const { withRule } = compared.recordings;
+    const { atUs, words } = compared.difference ?? expect.fail(`the worlds of seed ${seed} do not differ`);
+    expect(recording.size).toBeGreaterThanOrEqual(protocol === 'pbft' ? 4 : 3);
+    expect(withRule.ending?.violation ?? null, `seed ${seed}`).toBe(null);
+    expect(doneTo(withRule, atUs), `seed ${seed}`).toEqual(doneTo(recording, atUs));
+    const drawn = (momentUs: number) => {
+      const scenes = { withRule: sceneAt(withRule, momentUs, 0), withoutRule: sceneAt(recording, momentUs, 0) };
+      return drawnWorlds(scenes, story, compared);
+    };
+    const both = drawn(atUs);
+    const shown = [both.withRule, both.withoutRule].map(({ members, flights, clients = [] }) => ({
+      members: members.map(({ role, log }) => [role, log.map(({ text, isSaved }) => [text, isSaved])]),
+      messages: flights.map(({ word }) => word).filter((word) => word !== ''),
+      clients: clients.map(({ says }) => says),
+    }));
+    const part = /a client/.test(spoken(words))
+      ? 'clients'
+      : /says|votes for/.test(spoken(words))
+        ? 'messages'
+        : 'members';
+    expect(shown[0]?.[part], `seed ${seed}: ${spoken(words)}`).not.toEqual(shown[1]?.[part]);
+    expect(drawn(recording.endUs).withRule.clients?.map(({ mood }) => mood) ?? []).not.toContain('protests');
+  });
+
+  if (promised !== 'saved writes stay') return;
+  test('each of its first two runs ends with a read that misses an acknowledged write, and a protest', async () => {
+    const run = await first();
+    expectProtest(run);
+    expectProtest(await failing(id, run.seed));
+  });
+});

@@ -1,0 +1,51 @@
+/** Finds runs in which a mistake shows, and plays them in the engine, as the page does. */
+import { expect } from 'vitest';
+import { newRun } from '../../engine/session.test-support.ts';
+import { sceneAt } from '../../run/scene.ts';
+import type { Setup } from '../../run/setup.ts';
+import { setupOfTrace } from '../../run/trace-link.ts';
+import { firstDifference } from '../../worlds/difference.ts';
+import { type Mistake, mistakeOf } from './mistakes.ts';
+import { type Compared, drawnScene } from './scenes.ts';
+import { stagingOf } from './stagings.ts';
+import { requestsOf, storyOf } from './story.ts';
+import { shorten, tryMistake } from './trials.ts';
+
+export function known(id: string): Mistake {
+  return mistakeOf(id) ?? expect.fail(`there is no mistake "${id}"`);
+}
+
+async function played(setup: Setup, untilUs: number) {
+  const { run, settle } = newRun();
+  run.open({ setup, changes: [], first: null }, untilUs, '');
+  await settle();
+  return { run, settle, recording: run.recording ?? expect.fail(run.notice.value) };
+}
+
+/** Returns the first run that the view shows after this seed. */
+export async function failing(id: string, after = 0) {
+  const mistake = known(id);
+  const staging = await stagingOf(mistake);
+  for (let seed = after + 1; seed <= after + 100; seed++) {
+    const short = tryMistake(staging, mistake, seed).isFailure ? shorten(staging, mistake, seed) : null;
+    if (short === null) continue;
+    const setup = await setupOfTrace(short.trace, null);
+    const { recording, run, settle } = await played(setup, 1e10);
+    const story = storyOf(recording, { mistake, asked: short.asked });
+    const drawn = (atUs: number) => drawnScene(sceneAt(recording, atUs, 0), story);
+    const compare = async (): Promise<Compared> => {
+      const recordings = {
+        withRule: (await played({ ...setup, keepsRule: true }, recording.endUs)).recording,
+        withoutRule: recording,
+      };
+      return {
+        recordings,
+        difference: firstDifference(recordings, recording.endUs),
+        requests: requestsOf(recording, short),
+      };
+    };
+    const last = story.at(-1) ?? expect.fail('there is no story');
+    return { seed, recording, story, drawn, last, compare, run, settle };
+  }
+  return expect.fail(`100 seeds after seed ${after} do not show ${id}`);
+}

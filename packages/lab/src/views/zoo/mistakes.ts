@@ -1,0 +1,373 @@
+/** The mistakes that people can look for, each with the rule that it breaks and where a paper states that rule. */
+import type { TROUBLE } from './staging/trouble.ts';
+
+/** Protocols with mistakes, in the order in which the view offers them. */
+export const BROKEN_PROTOCOLS = ['raft', 'registers', 'paxos', 'pbft'] as const;
+export type BrokenProtocol = (typeof BROKEN_PROTOCOLS)[number];
+
+export type Promised =
+  | 'one leader'
+  | 'saved writes stay'
+  | 'reads are up to date'
+  | 'answers are true'
+  | 'replicas agree';
+export type Trouble = keyof typeof TROUBLE;
+
+export interface Paper {
+  /** As it stands after "Read it in". */
+  readonly name: string;
+  readonly url: string;
+}
+
+export interface Mistake {
+  readonly protocol: BrokenProtocol;
+  /** Its ID in the zoo. */
+  readonly id: string;
+  /** What the broken replicas do, in plain words. */
+  readonly name: string;
+  /** The rule that they break, and why it is one. */
+  readonly rule: string;
+  readonly why: string;
+  /** Where the paper says so. */
+  readonly section: string;
+  /** The paper, if it is not the one of the protocol. */
+  readonly paper?: Paper;
+  /** Mistakes whose rules stand beside it in the question. Their rules hold in its runs. */
+  readonly others: readonly [string, string, string];
+  readonly promised: Promised;
+  readonly trouble: Trouble;
+}
+
+const PAPERS: Readonly<Record<BrokenProtocol, Paper>> = {
+  raft: { name: 'the Raft paper', url: 'https://raft.github.io/raft.pdf' },
+  paxos: { name: '“Paxos Made Simple”', url: 'https://lamport.azurewebsites.net/pubs/paxos-simple.pdf' },
+  pbft: { name: 'the PBFT paper', url: 'https://pmg.csail.mit.edu/papers/osdi99.pdf' },
+  // “Sharing Memory Robustly in Message-Passing Systems”, which everybody calls by its authors' initials.
+  registers: { name: 'the ABD paper', url: 'https://doi.org/10.1145/200836.200869' },
+};
+
+const RAFT_MISTAKES: readonly Mistake[] = [
+  {
+    protocol: 'raft',
+    id: 'r2-votes-again-in-a-term',
+    name: 'Votes twice in one election',
+    rule: 'A replica votes only once in each term.',
+    why: 'Two majorities always have a replica in common. If it votes only once, only one candidate can win.',
+    section: '§5.2',
+    others: ['s1-half-elects', 'r3-compares-nothing', 'r2-acknowledged-before-durable'],
+    promised: 'one leader',
+    trouble: 'stops',
+  },
+  {
+    protocol: 'raft',
+    id: 'r2-forgets-its-vote',
+    name: 'Forgets its vote when it restarts',
+    rule: 'A replica remembers its vote when it restarts.',
+    why: 'A replica that forgets can vote again in the same term, and help a second leader to a majority.',
+    section: 'Figure 2',
+    others: ['s1-half-elects', 'r1-commits-by-counting', 'r3-compares-nothing'],
+    promised: 'one leader',
+    trouble: 'sides',
+  },
+  {
+    protocol: 'raft',
+    id: 's1-half-elects',
+    name: 'Wins elections with too few votes',
+    rule: 'A leader needs the votes of more than half of all replicas.',
+    why: 'Two smaller groups can each elect a leader, without hearing of each other.',
+    section: '§5.2',
+    others: ['r2-votes-again-in-a-term', 'r3-compares-nothing', 's1-half-commits'],
+    promised: 'one leader',
+    trouble: 'cuts',
+  },
+  {
+    protocol: 'raft',
+    id: 'r3-compares-nothing',
+    name: 'Votes for replicas that missed a write',
+    rule: 'A replica votes only for candidates whose log is at least as new as its own.',
+    why: 'A majority has each saved write. So a replica with the votes of a majority has it, too.',
+    section: '§5.4.1',
+    others: ['s1-half-commits', 'r2-votes-again-in-a-term', 'r1-commits-by-counting'],
+    promised: 'saved writes stay',
+    trouble: 'cuts',
+  },
+  {
+    protocol: 'raft',
+    id: 's1-half-commits',
+    name: 'Calls a write saved too early',
+    rule: 'A write is saved only when more than half of all replicas have it.',
+    why: 'The next leader is elected by a majority. Only if a majority has the write, one of the voters does.',
+    section: '§5.3',
+    others: ['r3-compares-nothing', 'r1-commits-by-counting', 's1-half-elects'],
+    promised: 'saved writes stay',
+    trouble: 'cuts',
+  },
+  {
+    protocol: 'raft',
+    id: 's1-confirms-before-copying',
+    name: 'Confirms a write before copying it',
+    rule: 'A leader sends copies first, and says “saved” only when they have arrived.',
+    why: 'A write that only the leader has is gone when the others elect a new one.',
+    section: '§5.3',
+    others: ['r3-compares-nothing', 'r2-votes-again-in-a-term', 's1-half-elects'],
+    promised: 'saved writes stay',
+    trouble: 'cuts',
+  },
+  {
+    protocol: 'raft',
+    id: 'r2-acknowledged-before-durable',
+    name: 'Confirms a write before its disk has it',
+    rule: 'A replica says that it has a write only when its disk has it.',
+    why: 'What is only in memory is gone when the power fails, although the leader has counted it as a copy.',
+    section: 'Figure 2',
+    others: ['r3-compares-nothing', 'r1-commits-by-counting', 'r2-votes-again-in-a-term'],
+    promised: 'saved writes stay',
+    trouble: 'power',
+  },
+  {
+    protocol: 'raft',
+    id: 'r1-commits-by-counting',
+    name: 'Counts the copies of an old write',
+    rule: 'A leader counts copies only of writes from its own term.',
+    why: 'Even if a majority has an older write, a replica with a newer one can still win and replace it.',
+    section: '§5.4.2, Figure 8',
+    others: ['s1-half-commits', 'r3-compares-nothing', 'r2-votes-again-in-a-term'],
+    promised: 'saved writes stay',
+    trouble: 'Figure 8',
+  },
+  {
+    protocol: 'raft',
+    id: 'r9-any-member-answers-reads',
+    name: 'Answers reads from its own copy',
+    rule: 'A replica that does not lead asks the leader before it answers a read.',
+    why: 'It may not have heard of the newest write yet.',
+    section: '§8',
+    others: ['s1-half-commits', 's1-half-elects', 'r3-compares-nothing'],
+    promised: 'reads are up to date',
+    trouble: 'cuts',
+  },
+  {
+    protocol: 'raft',
+    id: 'r9-leader-reads-unconfirmed',
+    name: 'Answers reads after it was replaced',
+    rule: 'A leader makes sure that it still leads before it answers a read.',
+    why: 'Others may have elected a new leader and saved new writes, without the old one hearing of it.',
+    section: '§8',
+    others: ['s1-half-commits', 's1-half-elects', 'r3-compares-nothing'],
+    promised: 'reads are up to date',
+    trouble: 'cuts',
+  },
+  {
+    protocol: 'raft',
+    id: 'r8-reads-before-own-commit',
+    name: 'Answers reads too soon after its election',
+    rule: 'A new leader answers reads only when it has saved an entry of its own.',
+    why: 'Until then, it does not know which of the writes in its log are saved.',
+    section: '§8',
+    others: ['s1-half-commits', 's1-half-elects', 'r3-compares-nothing'],
+    promised: 'reads are up to date',
+    trouble: 'successors',
+  },
+];
+
+const REGISTER_MISTAKES: readonly Mistake[] = [
+  {
+    protocol: 'registers',
+    id: 'g2-reads-without-write-back',
+    name: 'Reads without writing back',
+    rule: 'Before a read returns a value, more than half of all replicas must have it.',
+    why: 'Otherwise the next read may ask others, who have only the value before.',
+    section: 'on reading',
+    others: ['g1-counts-only-the-reached', 's4-orders-by-wall-clock', 'g5-unknown-reported-as-failed'],
+    promised: 'reads are up to date',
+    trouble: 'cuts',
+  },
+  {
+    protocol: 'registers',
+    id: 'g1-counts-only-the-reached',
+    name: 'Takes a majority of the reachable replicas only',
+    rule: 'A majority is more than half of all replicas, whether they can be reached or not.',
+    why: 'Two majorities of all replicas have one in common. Of those that somebody reaches, they need not.',
+    section: 'on majorities',
+    others: ['g2-reads-without-write-back', 's4-orders-by-wall-clock', 'g5-unknown-reported-as-failed'],
+    promised: 'reads are up to date',
+    trouble: 'cuts',
+  },
+  {
+    protocol: 'registers',
+    id: 'g1-counts-hints',
+    name: 'Counts notes for absent replicas',
+    rule: 'A note that is kept for an absent replica does not count as its copy.',
+    why: 'A read asks a majority of the replicas. It does not see the notes, which others keep.',
+    section: '§4.6',
+    paper: { name: 'the Dynamo paper', url: 'https://doi.org/10.1145/1294261.1294281' },
+    others: ['g2-reads-without-write-back', 's4-orders-by-wall-clock', 'g5-unknown-reported-as-failed'],
+    promised: 'reads are up to date',
+    trouble: 'stops',
+  },
+  {
+    protocol: 'registers',
+    id: 's4-orders-by-wall-clock',
+    name: 'Trusts its clock',
+    rule: 'Of two values, the one that was written after the other was known is the newer one, whatever clocks say.',
+    why: 'Clocks differ. With a slow clock, a new write looks older than the one that it replaces.',
+    section: 'on logical clocks',
+    paper: { name: '“Time, Clocks, and the Ordering of Events”', url: 'https://doi.org/10.1145/359545.359563' },
+    others: ['g2-reads-without-write-back', 'g1-counts-only-the-reached', 'g5-unknown-reported-as-failed'],
+    promised: 'reads are up to date',
+    trouble: 'clocks',
+  },
+  {
+    protocol: 'registers',
+    id: 'g5-unknown-reported-as-failed',
+    name: 'Says "failed" too early',
+    rule: 'If a write has reached too few replicas, nobody knows whether it will count.',
+    why: 'One replica that has it is enough to spread it later. Only "unknown" is a true answer.',
+    section: 'on pending invocations',
+    paper: { name: '“Linearizability”', url: 'https://doi.org/10.1145/78969.78972' },
+    others: ['g2-reads-without-write-back', 'g1-counts-only-the-reached', 's4-orders-by-wall-clock'],
+    promised: 'answers are true',
+    trouble: 'cuts',
+  },
+];
+
+const PAXOS_MISTAKES: readonly Mistake[] = [
+  {
+    protocol: 'paxos',
+    id: 'm4-last-answer-wins',
+    name: 'Continues the wrong write',
+    rule: 'Of the writes that others tell it of, a new leader continues the one with the highest ballot.',
+    why: 'If a majority has accepted a write, one of those who answer knows it, and nobody knows a newer one.',
+    section: '§2.2, P2c',
+    others: ['m1-promise-omits-the-chosen', 'm5-accepted-for-promised', 's1-half-chooses'],
+    promised: 'saved writes stay',
+    trouble: 'successors',
+  },
+  {
+    protocol: 'paxos',
+    id: 'm1-promise-omits-the-chosen',
+    name: 'Keeps quiet about what is saved',
+    rule: 'Who promises to follow a new leader also tells it everything that it has accepted.',
+    why: 'The new leader may have missed a saved write. It can only learn of it from those who have it.',
+    section: '§2.2, phase 1 (b)',
+    others: ['m4-last-answer-wins', 'm5-accepted-for-promised', 's1-half-chooses'],
+    promised: 'saved writes stay',
+    trouble: 'cuts',
+  },
+  {
+    protocol: 'paxos',
+    id: 'm5-accepted-for-promised',
+    name: 'Breaks its promise to a new leader',
+    rule: 'Who has promised to follow a new leader accepts nothing more from earlier ones.',
+    why: 'Otherwise an old leader can finish a write after the new one has asked everybody what there is.',
+    section: '§2.2, P1a',
+    others: ['m4-last-answer-wins', 's1-half-chooses', 'm8-reads-before-the-opening'],
+    promised: 'saved writes stay',
+    trouble: 'sides',
+  },
+  {
+    protocol: 'paxos',
+    id: 's1-half-chooses',
+    name: 'Calls a write saved too early',
+    rule: 'A write is saved only when more than half of all replicas have accepted it.',
+    why: 'A new leader asks a majority. Only if a majority has the write, one of them can tell.',
+    section: '§2.2',
+    others: ['m4-last-answer-wins', 'm1-promise-omits-the-chosen', 'm5-accepted-for-promised'],
+    promised: 'saved writes stay',
+    trouble: 'sides',
+  },
+  {
+    protocol: 'paxos',
+    id: 'm8-reads-without-a-majority',
+    name: 'Answers reads after it was replaced',
+    rule: 'A leader makes sure that a majority still follows it before it answers a read.',
+    why: 'Others may follow a new leader and have saved new writes, without the old one hearing of it.',
+    section: '§5.2',
+    paper: { name: '“Paxos Made Live”', url: 'https://doi.org/10.1145/1281100.1281103' },
+    others: ['m5-accepted-for-promised', 's1-half-chooses', 'm8-reads-before-the-opening'],
+    promised: 'reads are up to date',
+    trouble: 'sides',
+  },
+  {
+    protocol: 'paxos',
+    id: 'm8-reads-before-the-opening',
+    name: 'Answers reads too soon',
+    rule: 'A new leader answers reads only when it knows every saved write.',
+    why: 'It may have accepted a write without knowing that it is saved. Until it has asked, its own copy is old.',
+    section: '§3',
+    others: ['m8-reads-without-a-majority', 's1-half-chooses', 'm4-last-answer-wins'],
+    promised: 'reads are up to date',
+    trouble: 'sides',
+  },
+];
+
+const PBFT_MISTAKES: readonly Mistake[] = [
+  {
+    protocol: 'pbft',
+    id: 'b1-two-thirds-are-a-quorum',
+    name: 'Is content with two of four',
+    rule: 'Of four replicas, three must agree on a write.',
+    why: 'Two groups of two need no honest replica in common, and a liar can tell each of them something else.',
+    section: '§3 and §4.2',
+    others: ['b9-believes-the-first-reply', 'b11-reads-without-order', 'b7-executes-repeats'],
+    promised: 'replicas agree',
+    trouble: 'a liar',
+  },
+  {
+    protocol: 'pbft',
+    id: 'b9-believes-the-first-reply',
+    name: 'Believes the first answer',
+    rule: 'A client believes an answer only if two replicas give the same.',
+    why: 'One of four may lie. Of two that say the same, at least one is honest.',
+    section: '§4.1',
+    others: ['b1-two-thirds-are-a-quorum', 'b11-reads-without-order', 'b7-executes-repeats'],
+    promised: 'answers are true',
+    trouble: 'a liar',
+  },
+  {
+    protocol: 'pbft',
+    id: 'b11-reads-without-order',
+    name: 'Answers reads from its own copy',
+    rule: 'No replica answers a read alone, from its own copy.',
+    why: 'It may have missed the newest writes. Only when enough others say the same, the answer is up to date.',
+    section: '§5.1',
+    others: ['b1-two-thirds-are-a-quorum', 'b9-believes-the-first-reply', 'b7-executes-repeats'],
+    promised: 'reads are up to date',
+    trouble: 'cuts',
+  },
+  {
+    protocol: 'pbft',
+    id: 'b7-executes-repeats',
+    name: 'Does the same write twice',
+    rule: 'Replicas carry out each request once, however often it arrives.',
+    why: 'Clients repeat a request that gets no answer. The repeat must not undo what was written since.',
+    section: '§4.1',
+    others: ['b1-two-thirds-are-a-quorum', 'b9-believes-the-first-reply', 'b11-reads-without-order'],
+    promised: 'reads are up to date',
+    trouble: 'cuts',
+  },
+];
+
+export const MISTAKES: readonly Mistake[] = [
+  ...RAFT_MISTAKES,
+  ...REGISTER_MISTAKES,
+  ...PAXOS_MISTAKES,
+  ...PBFT_MISTAKES,
+];
+
+export function mistakeOf(id: string): Mistake | undefined {
+  return MISTAKES.find((each) => each.id === id);
+}
+
+export function mistakesIn(protocol: BrokenProtocol): readonly Mistake[] {
+  return MISTAKES.filter((each) => each.protocol === protocol);
+}
+
+export function paperOf({ paper, protocol }: Mistake): Paper {
+  return paper ?? PAPERS[protocol];
+}
+
+/** Where the rule stands, such as "Raft paper, §5.2". */
+export function placeOf(mistake: Mistake): string {
+  return `${paperOf(mistake).name.replace(/^the /, '')}, ${mistake.section}`;
+}

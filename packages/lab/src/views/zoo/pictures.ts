@@ -1,0 +1,103 @@
+/** The shapes of the view: a moment as a small picture, and the runs of a search as a strip with one line each. */
+import type { Layout, Place } from '../../ring/layout.ts';
+import { groupsOf, riverOf } from '../../ring/river.ts';
+import { type Look, lookOf } from '../../ring/shapes.ts';
+import type { Scene, SceneEntry } from '../../run/scene.ts';
+import type { Trial } from './trials.ts';
+
+export type CellLook = 'saved' | 'waiting' | 'lost';
+
+export interface PictureMember {
+  readonly id: number;
+  readonly name: string;
+  readonly look: Look;
+  readonly x: number;
+  readonly y: number;
+  /** Its newest entry, or null. */
+  readonly cell: { readonly x: number; readonly y: number; readonly text: string; readonly look: CellLook } | null;
+}
+
+export interface Picture {
+  readonly members: readonly PictureMember[];
+  /** The middle of the water that separates two groups, or null. */
+  readonly river: string | null;
+}
+
+export const PICTURE = { width: 160, height: 124, disc: 13, river: 12 } as const;
+const RADIUS = { x: 44, y: 40 } as const;
+
+/** `lost` is an entry that was saved and is lost here, or empty. */
+export function pictureOf(scene: Scene, lost = ''): Picture {
+  const layout = smallLayout(scene.members.length);
+  const members = scene.members.map((member): PictureMember => {
+    const { x, y, side } = layout.places[member.id - 1] as Place;
+    const newest = member.log.at(-1);
+    const [, value = ''] = newest?.text.split('=') ?? [];
+    const aside = (side === 'left' ? -1 : 1) * (PICTURE.disc + 12);
+    const cell = newest === undefined ? null : { x: x + aside, y, text: value, look: lookOfCell(newest, lost) };
+    return { id: member.id, name: member.name, look: lookOf(member), x, y, cell };
+  });
+  const isCut = groupsOf(scene.members.length, scene.cuts).length > 1;
+  return { members, river: isCut ? (riverOf(layout, scene.cuts)?.path ?? null) : null };
+}
+
+function lookOfCell({ text, isSaved }: SceneEntry, lost: string): CellLook {
+  if (text === lost) return 'lost';
+  return isSaved ? 'saved' : 'waiting';
+}
+
+function smallLayout(members: number): Layout {
+  const { width, height, disc } = PICTURE;
+  const centre = { x: width / 2, y: height / 2 + 4 };
+  const places = Array.from({ length: members }, (_, i): Place => {
+    const angle = (i * 2 * Math.PI) / members;
+    const x = centre.x + Math.sin(angle) * RADIUS.x;
+    return {
+      id: i + 1,
+      angle,
+      side: Math.sin(angle) < -0.01 ? 'left' : 'right',
+      x,
+      y: centre.y - Math.cos(angle) * RADIUS.y,
+    };
+  });
+  return { width, height, isNarrow: true, centre, radiusX: RADIUS.x, radiusY: RADIUS.y, disc, halo: disc, places };
+}
+
+export interface SeedShape {
+  readonly seed: number;
+  readonly x: number;
+  readonly length: number;
+  readonly isFailure: boolean;
+  readonly isShown: boolean;
+}
+
+export interface SeedStrip {
+  readonly lines: readonly SeedShape[];
+  readonly lineWidth: number;
+  readonly passed: number;
+  readonly failed: number;
+}
+
+export interface SeedStripInput {
+  readonly trials: ReadonlyMap<number, Trial>;
+  /** The run that is in the picture, or 0. */
+  readonly shown: number;
+  readonly width: number;
+  readonly height: number;
+}
+
+/** There is space for so many lines before they move closer to each other. */
+const LINES_MIN = 100;
+
+export function seedStrip({ trials, shown, width, height }: SeedStripInput): SeedStrip {
+  const all = [...trials.values()].sort((a, b) => a.seed - b.seed);
+  const apart = width / Math.max(LINES_MIN, all.at(-1)?.seed ?? 0);
+  const most = Math.max(1, ...all.map(({ events }) => events));
+  const lines = all.map(({ seed, events, isFailure }): SeedShape => {
+    // Failing runs end early, and would be the shortest.
+    const share = isFailure ? 1 : 0.25 + (0.5 * events) / most;
+    return { seed, x: (seed - 0.5) * apart, length: share * height, isFailure, isShown: seed === shown };
+  });
+  const failed = all.filter(({ isFailure }) => isFailure).length;
+  return { lines, lineWidth: Math.max(0.75, Math.min(2.5, apart * 0.35)), failed, passed: all.length - failed };
+}

@@ -1,0 +1,62 @@
+/** A moment as the view draws it: with the clients of the story, and with a mark on what is lost. */
+import { type Asked, askedIn, clientsAt, peopleOf, valueText } from '../../run/asked.ts';
+import type { Recording } from '../../run/recording.ts';
+import { markingLost, type Scene, type SceneClient } from '../../run/scene.ts';
+import type { Difference, Worlds } from '../../worlds/difference.ts';
+import type { Stop } from './story.ts';
+
+/** `asked` are the requests that the clients show. */
+export function drawnScene(scene: Scene, story: readonly Stop[], asked = toldRequests(story)): Scene {
+  const { lost = '', isEnd = false } = story.findLast(({ atUs }) => atUs <= scene.atUs) ?? {};
+  const { members } = markingLost(scene, lost);
+  if (asked.length === 0) return { ...scene, members };
+  const read = isEnd ? story.at(-1)?.asked.findLast(({ f }) => f === 'read') : undefined;
+  const people = peopleOf(asked, members.length);
+  const wronged = read === undefined ? -1 : people[asked.findIndex((each) => isSame(each, read))];
+  const clients = clientsOf(scene, asked, people).map((client, person): SceneClient => {
+    if (person !== wronged) return client;
+    const says = lost === '' ? `I get ${valueText(read?.value)}` : `You said ${lost.slice('x='.length)} was saved!`;
+    return { ...client, says, mood: 'protests', member: read?.member ?? 0 };
+  });
+  return { ...scene, members, clients };
+}
+
+/** What is known of a run and of the same run with the rule. */
+export interface Compared {
+  readonly recordings: Worlds<Recording>;
+  readonly difference: Difference | null;
+  /** All that clients asked in the run without the rule. */
+  readonly requests: readonly Asked[];
+}
+
+/** Returns a moment of both worlds. The same person makes the same request in both. */
+export function drawnWorlds(scenes: Worlds<Scene>, story: readonly Stop[], compared: Compared): Worlds<Scene> {
+  const { recordings, difference, requests } = compared;
+  const { withRule, withoutRule } = scenes;
+  const isOnTheWay = withRule.atUs <= (difference?.atUs ?? 0) && difference?.atUs !== recordings.withoutRule.endUs;
+  const differing = isOnTheWay ? requests[difference?.request ?? -1] : undefined;
+  const asked = differing === undefined ? toldRequests(story) : [differing];
+  const drawn = drawnScene(withoutRule, story, asked);
+  if (asked.length === 0) return { withRule, withoutRule: drawn };
+  const others = askedIn(recordings.withRule, []);
+  const answered = asked.map((each): Asked => {
+    const { value = each.value, end = null } = others[requests.findIndex((other) => isSame(each, other))] ?? {};
+    return { ...each, value, end };
+  });
+  const clients = clientsOf(withRule, answered, peopleOf(asked, withRule.members.length));
+  return { withRule: { ...withRule, clients }, withoutRule: drawn };
+}
+
+function toldRequests(story: readonly Stop[]): readonly Asked[] {
+  return [...new Set(story.flatMap((stop) => stop.asked))].sort((a, b) => a.beganUs - b.beganUs);
+}
+
+function isSame(a: Asked, b: Asked): boolean {
+  return a.beganUs === b.beganUs && a.member === b.member && a.f === b.f && a.value === b.value;
+}
+
+/** Only links between replicas are cut, but a line across the water would say that the cut does not hold. */
+function clientsOf({ members, atUs, cuts }: Scene, asked: readonly Asked[], people: number[]): SceneClient[] {
+  const clients = clientsAt(asked, members.length, atUs, 0, people);
+  return cuts.length > 0 ? clients.map((client) => ({ ...client, member: 0 })) : clients;
+}

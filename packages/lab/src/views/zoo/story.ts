@@ -1,0 +1,512 @@
+/** A failing run, told as a few moments. Each is told by what has changed since the one before. */
+
+import type { HistoryEvent } from '@polder/core/checkers';
+import type { TracedViolation } from '@polder/core/simulation';
+import type { Words } from '../../ring/names.tsx';
+import { groupsOf } from '../../ring/river.ts';
+import { type Asked, askedIn, valueText } from '../../run/asked.ts';
+import { countUntil, latest, type MemberState, type Moment, type Recording } from '../../run/recording.ts';
+import { nameOf } from '../../run/scene.ts';
+import type { Mistake } from './mistakes.ts';
+import { contradictionOf, lostIndex, replacedIndex, rivalsOf } from './violation.ts';
+
+interface Told {
+  /** A few words for the small picture. */
+  readonly title: string;
+  readonly main: Words;
+  readonly more: Words;
+}
+
+/** A moment, with the requests of which its text speaks. */
+interface AnswerStop extends Told {
+  readonly atUs: number;
+  readonly asked: readonly Asked[];
+}
+
+export interface Stop extends AnswerStop {
+  /** Whether the promise is broken here. */
+  readonly isEnd: boolean;
+  /** The saved write that is lost here, as it stands in the log, or empty. */
+  readonly lost: string;
+}
+
+/** More moments than this are too many to remember. The first ones are left out. */
+const STOPS_MAX = 5;
+
+/** Something after which the story rests. */
+interface Outcome {
+  atUs: number;
+  leader: number;
+  saved: string[];
+}
+
+/** What a link says about a run, beside the run itself. */
+interface Known {
+  readonly mistake: Pick<Mistake, 'promised'>;
+  /** The replicas that clients asked, in order. Older links have only some, up to the last read. */
+  readonly asked: readonly number[];
+}
+
+/** Returns all that clients asked in a run. */
+export function requestsOf(recording: Recording, { asked: members }: Pick<Known, 'asked'>): readonly Asked[] {
+  const reads = askedIn(recording, []).findLastIndex(({ f }) => f === 'read') + 1;
+  return askedIn(recording, [...Array<number>(Math.max(0, reads - members.length)).fill(0), ...members]);
+}
+
+/** Returns an empty story while the end of the run is not known. */
+export function storyOf(recording: Recording, known: Known): readonly Stop[] {
+  const violation = recording.ending?.violation ?? null;
+  if (violation === null) return [];
+  const { mistake } = known;
+  const asked = requestsOf(recording, known);
+  const noticed = mistake.promised === 'saved writes stay' ? noticedLoss(recording, asked) : null;
+  if (noticed !== null) return noticed;
+  const endAfter = (atUs: number): End => endOf(recording, violation, asked, trouble(recording, atUs, recording.endUs));
+  const stops = recording.moments.some(({ type }) => type === 'elected')
+    ? leaderStops(recording, asked, violation.atUs, endAfter(0).lost ?? '')
+    : answerStops(recording, asked, violation.atUs, STOPS_MAX - 1);
+  const last = endAfter(stops.at(-1)?.atUs ?? 0);
+  const writes = asked.filter(({ f, value }) => f === 'write' && `x=${String(value)}` === last.lost);
+  const end = { lost: '', asked: writes, ...last, atUs: recording.endUs, isEnd: true };
+  return [...stops.map((stop) => ({ ...stop, isEnd: false, lost: '' })), end];
+}
+
+/** Tells a run that goes on after a loss, until the client of the write reads. Returns null for any other run. */
+function noticedLoss(recording: Recording, asked: readonly Asked[]): Stop[] | null {
+  const last = asked.at(-1);
+  const healedUs = recording.faults.findLast(({ fault }) => fault.type === 'heal')?.atUs;
+  const write = asked
+    .filter(({ f, key, end }) => f === 'write' && key === 'x' && end?.type === 'ok')
+    .sort((a, b) => (a.end?.atUs ?? 0) - (b.end?.atUs ?? 0))
+    .at(-1);
+  if (last?.f !== 'read' || last.end?.atUs !== recording.endUs || write === undefined || healedUs === undefined)
+    return null;
+  const lost = `x=${String(write.value)}`;
+  const before = leaderStops(recording, asked, healedUs, lost).map((stop) => ({ ...stop, isEnd: false, lost: '' }));
+  const atUs = last.beganUs - 1;
+  before.push(...selfStop(recording, lost, write, before.at(-1)?.atUs ?? 0, atUs));
+  const gone = {
+    ...replacement(recording, last.member, lost, before.at(-1)?.atUs ?? 0, atUs),
+    atUs,
+    isEnd: false,
+    lost,
+    asked: [write],
+  };
+  // A client that has given up in between has another number in the history.
+  const read = { ...last, process: write.process };
+  const end = {
+    atUs: recording.endUs,
+    title: `${spaced(lost)} is lost`,
+    main: [`The client that wrote ${spaced(lost)} asks `, read.member, ` for x, and gets ${valueText(read.value)}.`],
+    more: [`Nobody wrote anything later to replace ${spaced(lost)}. A saved write is gone.`],
+  };
+  return [...before, gone, { ...end, isEnd: true, lost, asked: [read] }];
+}
+
+/** Tells of replicas that stop by themselves, because a leader contradicts what they know as saved. */
+function selfStop(recording: Recording, lost: string, write: Asked, fromUs: number, toUs: number): Stop[] {
+  const crashes = (id: number, atUs: number): boolean =>
+    recording.faults.some((each) => each.atUs === atUs && each.fault.type === 'crash' && each.fault.member === id);
+  const stops = recording.members.flatMap((states, id) => {
+    const stop = states.find(({ atUs, up }, i) => atUs > fromUs && atUs < toUs && !up && states[i - 1]?.up === true);
+    return stop === undefined || crashes(id, stop.atUs) ? [] : [{ id, atUs: stop.atUs }];
+  });
+  const atUs = Math.max(...stops.map((each) => each.atUs));
+  const stopped = stops.map(({ id }) => id).filter((id) => !isUp(recording, id, atUs));
+  if (stopped.length === 0) return [];
+  const main = said(stopped, 'notices a contradiction, and stops', 'notice a contradiction, and stop');
+  return [
+    {
+      atUs,
+      title: stopped.length === 1 ? `${nameOf(stopped[0] ?? 0)} stops` : `${stopped.length} replicas stop`,
+      main: joined(cutText(recording, fromUs, atUs), main),
+      more: [
+        `The log of the leader lacks ${spaced(lost)}, which was saved. A replica that sees this stops rather than go on.`,
+      ],
+      isEnd: false,
+      lost: '',
+      asked: [write],
+    },
+  ];
+}
+
+/** Tells what has become of the copies of a lost write. */
+function replacement(recording: Recording, reader: number, lost: string, fromUs: number, atUs: number): Told {
+  const { role, leader: followed = 0 } = stateOf(recording, reader, atUs) ?? {};
+  const leader = role === 'leader' ? reader : followed;
+  const holders = holdersOf(recording, lost, atUs);
+  const had = holdersOf(recording, lost, fromUs);
+  const dropped = had.filter((id) => !holders.includes(id));
+  const main =
+    dropped.length === 0 || leader === 0 || holders.includes(leader)
+      ? [reader, ` ${reader === leader ? 'leads, and goes' : 'goes'} on without ${spaced(lost)}.`]
+      : [
+          ...listed(dropped),
+          dropped.length === 1 ? ' copies' : ' copy',
+          ' the log of ',
+          leader,
+          `, which has no ${spaced(lost)}.`,
+        ];
+  const more = copiesText(holders, reader, lost);
+  const back = membersOf(recording).filter((id) => !isUp(recording, id, fromUs) && isUp(recording, id, atUs));
+  return {
+    title: `${spaced(lost)} is ${holders.length === 0 ? 'replaced' : 'ignored'}`,
+    main: joined(cutText(recording, fromUs, atUs), said(back, 'starts again', 'start again'), main),
+    more,
+  };
+}
+
+function copiesText(holders: readonly number[], reader: number, lost: string): Words {
+  if (holders.length === 0) return [`Now no replica has ${spaced(lost)}.`];
+  if (holders.includes(reader)) return [reader, ' has it in its log, but has not carried it out.'];
+  return said(holders, 'still has it, so the replicas differ', 'still have it, so the replicas differ');
+}
+
+/** Tells the run by who leads and what is saved, above all the write that is `lost` in the end. */
+function leaderStops(
+  recording: Recording,
+  asked: readonly Asked[],
+  endUs: number,
+  lost: string,
+): readonly AnswerStop[] {
+  const all = outcomesOf(recording, endUs, lost);
+  const savedAt = all.findIndex(({ saved }) => saved.includes(lost));
+  // However much happens after it, the story tells that the lost write was saved.
+  const first = Math.max(0, all.length + 1 - STOPS_MAX);
+  const outcomes = all.filter((_, i) => i === savedAt || i >= first + (savedAt >= 0 && savedAt < first ? 1 : 0));
+  let beforeUs = 0;
+  return outcomes.map((outcome, i) => {
+    const { leader, saved } = outcome;
+    const text = saved.includes(lost) ? lost : saved.at(-1);
+    const write = asked.find(({ f, key, value }) => f === 'write' && `${key}=${String(value)}` === text);
+    const answeredUs = write?.end?.type === 'ok' ? write.end.atUs : Number.POSITIVE_INFINITY;
+    // The story rests when the client has its answer, unless something else comes first.
+    const atUs = answeredUs < (outcomes[i + 1]?.atUs ?? endUs) ? Math.max(answeredUs, outcome.atUs) : outcome.atUs;
+    const before = trouble(recording, beforeUs, atUs);
+    beforeUs = atUs;
+    const elected = leader === 0 ? [] : electedText(recording, leader, outcome.atUs);
+    const stop = { atUs, asked: write !== undefined && (text === lost || answeredUs <= atUs) ? [write] : [] };
+    if (text === undefined) {
+      const lacks =
+        savedAt >= 0 && all.indexOf(outcome) > savedAt && !holdersOf(recording, lost, atUs).includes(leader);
+      const lead = i === 0 ? ['The leader takes what clients write, and copies it to the others.'] : [];
+      const more = lacks ? [leader, ` does not have ${spaced(lost)}.`] : lead;
+      return { ...stop, title: `${nameOf(leader)} leads`, main: joined(before, elected), more };
+    }
+    if (outcomes.slice(0, i).some((each) => each.saved.includes(text))) {
+      const main = joined(before, [`${spaced(text)} arrives again, and is written a second time.`]);
+      const more = ['Its client had no answer, so it has asked once more.'];
+      return { ...stop, title: `${spaced(text)} again`, main, more };
+    }
+    const copies = joined(savedBy(recording, text, atUs), [
+      answeredUs <= atUs ? 'The client hears that it is saved.' : 'It counts as saved.',
+    ]);
+    const main = leader === 0 ? joined(before, copies) : joined(before, elected);
+    return { ...stop, title: `${spaced(text)} is saved`, main, more: leader === 0 ? [] : copies };
+  });
+}
+
+/** Returns the number of the moment to which the story is on its way at this time. */
+export function stopAt(story: readonly Stop[], atUs: number): number {
+  const next = story.findIndex((stop) => stop.atUs >= atUs);
+  return next === -1 ? story.length - 1 : next;
+}
+
+/** Returns the moments of a recording. It has none for a write whose place in the log was saved before, so this adds one. */
+function momentsOf({ moments, history }: Recording, lost: string): readonly Moment[] {
+  const heard = history.find(({ type, f, value }) => type === 'ok' && f === 'write' && `x=${String(value)}` === lost);
+  if (heard === undefined || moments.some(({ type, text }) => type === 'saved' && text === lost)) return moments;
+  const saved: Moment = { atUs: heard.time, type: 'saved', member: 0, text: lost, index: 0 };
+  return [...moments, saved].sort((a, b) => a.atUs - b.atUs);
+}
+
+function outcomesOf(recording: Recording, endUs: number, lost: string): Outcome[] {
+  const outcomes: Outcome[] = [];
+  for (const { atUs, type, member, text } of momentsOf(recording, lost)) {
+    if (atUs >= endUs) break;
+    const last = outcomes.at(-1);
+    const isQuiet = last !== undefined && !recording.faults.some((each) => each.atUs > last.atUs && each.atUs <= atUs);
+    if (type === 'elected') outcomes.push({ atUs, leader: member, saved: [] });
+    else if (type === 'saved' && last !== undefined && isQuiet) {
+      last.atUs = atUs;
+      last.saved.push(text);
+    } else if (type === 'saved') outcomes.push({ atUs, leader: 0, saved: [text] });
+  }
+  return outcomes;
+}
+
+/** What the last moment shows. If a client got a wrong answer, its read is the last of `asked`. */
+type End = Told & Partial<Pick<Stop, 'lost' | 'asked'>>;
+
+/** `before` is what went wrong since the last moment of the story. */
+function endOf(recording: Recording, { rule, sentence }: TracedViolation, asked: readonly Asked[], before: Words): End {
+  if (rule === 'Election Safety') return twoLeaders(recording, sentence, before);
+  if (rule === 'Leader Completeness') return lostWrite(recording, sentence, before);
+  if (rule === 'One value chosen') return replacedWrite(recording, sentence, before);
+  if (rule === 'Agreement') return contradiction(recording, sentence, before);
+  return wrongAnswer(asked, before);
+}
+
+function twoLeaders(recording: Recording, sentence: string, before: Words): End {
+  const {
+    members: [first, second],
+    term,
+  } = rivalsOf(sentence);
+  const votes = [first, second].map((id) => votesOf(recording, id, recording.endUs));
+  const both = (votes[0] ?? []).filter((id) => votes[1]?.includes(id));
+  const counted: Words = [
+    first,
+    ` has ${votes[0]?.length} of ${recording.size} votes, and `,
+    second,
+    ` has ${votes[1]?.length}.`,
+  ];
+  return {
+    title: 'Two leaders',
+    main: joined(before, [first, ' and ', second, ` both lead term ${term}.`]),
+    more: both.length === 0 ? counted : [...listed(both), ' voted for both. They can now save different values.'],
+  };
+}
+
+function lostWrite(recording: Recording, sentence: string, before: Words): End {
+  const leader = Number(/member (\d+)/.exec(sentence)?.[1] ?? 0);
+  const from = lostIndex(sentence);
+  const text = recording.moments.findLast(({ type, index }) => type === 'saved' && index >= from)?.text ?? 'a write';
+  const votes = votesOf(recording, leader, recording.endUs).filter((id) => id !== leader);
+  return {
+    lost: text,
+    title: `${spaced(text)} is lost`,
+    main: joined(before, [...listed(votes), ' vote for ', leader, `, which does not have ${spaced(text)}.`]),
+    more: ['The log of ', leader, ` counts now, and is to replace ${spaced(text)} everywhere. A saved write is gone.`],
+  };
+}
+
+function replacedWrite(recording: Recording, sentence: string, before: Words): End {
+  const text = acknowledgedAt(recording, replacedIndex(sentence));
+  const leader = newestLeader(recording);
+  const votes = stateOf(recording, leader, recording.endUs)?.votes.filter((id) => id !== leader) ?? [];
+  const elected =
+    votes.length === 0
+      ? [leader, ' leads.']
+      : [...listed(votes), votes.length === 1 ? ' promises to follow ' : ' promise to follow ', leader, '.'];
+  return {
+    lost: text,
+    title: `${spaced(text)} is lost`,
+    main: joined(before, elected),
+    more: [leader, ` puts something else in the place of ${spaced(text)}. A saved write is gone.`],
+  };
+}
+
+/** Returns the write that stood at this place in some log, and of which a client heard that it is saved. */
+function acknowledgedAt({ members, history }: Recording, index: number): string {
+  const saved = new Set(
+    history.flatMap(({ type, f, value }) => (type === 'ok' && f === 'write' ? [`x=${value}`] : [])),
+  );
+  const entries = members.flatMap((states) => states.flatMap(({ log }) => log));
+  return entries.find((entry) => entry.index === index && saved.has(entry.text))?.text ?? 'a write';
+}
+
+/** Who asked last for the others' promises. The run may end before it is known as a leader. */
+function newestLeader(recording: Recording): number {
+  const terms = recording.members.map((_, id) => {
+    const state = stateOf(recording, id, recording.endUs);
+    return state === null || state.role === 'follower' ? -1 : state.term;
+  });
+  return Math.max(0, terms.indexOf(Math.max(...terms)));
+}
+
+function contradiction(recording: Recording, sentence: string, before: Words): End {
+  const { member, sequence } = contradictionOf(sentence);
+  const savedBy = (id: number): string =>
+    stateOf(recording, id, recording.endUs)
+      ?.log.filter(({ index, text }) => index > sequence - 1 && index <= sequence && text !== '')
+      .map(({ text }) => spaced(text))
+      .join(' and ') ?? '';
+  const own = savedBy(member);
+  const other = recording.members.findIndex((_, id) => {
+    const state = stateOf(recording, id, recording.endUs);
+    return id !== member && state !== null && state.commitIndex >= sequence && savedBy(id) !== own;
+  });
+  return {
+    title: 'Two truths',
+    main: joined(before, [
+      other,
+      ` saves ${savedBy(other) || 'nothing'}, and `,
+      member,
+      ` ${own || 'nothing'} in its place.`,
+    ]),
+    more: ['A liar has told each of them something else. Their data differ from here on.'],
+  };
+}
+
+/** Tells the run by what clients heard before its end, for protocols without a leader. */
+function answerStops(
+  recording: Recording,
+  asked: readonly Asked[],
+  endUs: number,
+  count: number,
+): readonly AnswerStop[] {
+  const heard = asked
+    .flatMap((each) =>
+      each.end === null || each.end.atUs >= endUs || each.end.type === 'info' ? [] : [{ each, ...each.end }],
+    )
+    .sort((a, b) => a.atUs - b.atUs)
+    .slice(-count);
+  return heard.map(({ each, atUs, type }, i) => {
+    const before = trouble(recording, heard[i - 1]?.atUs ?? 0, atUs);
+    return { atUs, asked: [each], ...toldAnswer(recording, { ...each, atUs, type }, before) };
+  });
+}
+
+type Heard = Asked & { readonly atUs: number; readonly type: HistoryEvent['type'] };
+
+function toldAnswer(recording: Recording, { member, f, value, atUs, type }: Heard, before: Words): Told {
+  const text = valueText(value);
+  const at: Words = member === 0 ? [] : [' at ', member];
+  if (f === 'read') {
+    const main = joined(before, ['A client reads x', ...at, ` and gets ${text}.`]);
+    return { title: `Somebody reads ${text}`, main, more: [] };
+  }
+  const main = joined(before, [`A client writes ${text}`, ...at, '.']);
+  if (type === 'fail') return { title: `${text} has failed`, main, more: ['It hears that this has failed.'] };
+  return {
+    title: `${text} is saved`,
+    main,
+    more: [...savedBy(recording, `x=${String(value)}`, atUs), ' The client hears that it is saved.'],
+  };
+}
+
+/** Tells why the last answer is wrong. */
+function wrongAnswer(asked: readonly Asked[], before: Words): End {
+  const read = asked.findLast(({ f, end }) => f === 'read' && end?.type === 'ok');
+  if (read === undefined) return { title: 'A wrong answer', main: before, more: [] };
+  const got = valueText(read.value);
+  const who: Words = read.member === 0 ? ['Now a client reads x'] : ['Now a client asks ', read.member, ' for x'];
+  const main = joined(before, [...who, ` and gets ${got}.`]);
+  const write = asked.find(({ f, value }) => f === 'write' && value === read.value);
+  if (read.value !== null && write === undefined) {
+    return {
+      title: 'A lie',
+      asked: [read],
+      main,
+      more: ['But nobody has written that. One replica lies, and the client believes it.'],
+    };
+  }
+  if (write?.end?.type === 'fail') {
+    return {
+      title: 'Not failed at all',
+      asked: [write, read],
+      main,
+      more: [`But the client that wrote ${got} was told that this had failed.`],
+    };
+  }
+  const known = asked
+    .filter(({ value, end }) => value !== read.value && end?.type === 'ok' && end.atUs <= read.beganUs)
+    .sort((a, b) => (a.end?.atUs ?? 0) - (b.end?.atUs ?? 0))
+    .at(-1);
+  const how = known?.f === 'read' ? 'another client had read' : '';
+  const more =
+    how === '' ? `But ${valueText(known?.value)} was saved before.` : `But ${how} ${valueText(known?.value)} before.`;
+  return {
+    title: 'An old answer',
+    asked: known === undefined ? [read] : [known, read],
+    main,
+    more: [`${more} The answer is out of date.`],
+  };
+}
+
+/** Says what broke or came back between two moments, as far as it still matters. */
+function trouble(recording: Recording, fromUs: number, toUs: number): Words {
+  const faults = recording.faults.filter(({ atUs }) => atUs > fromUs && atUs <= toUs).map(({ fault }) => fault);
+  const crashed = new Set(faults.flatMap((fault) => (fault.type === 'crash' ? [fault.member] : [])));
+  const members = membersOf(recording);
+  const stopped = members.filter(
+    (id) => (crashed.has(id) || isUp(recording, id, fromUs)) && !isUp(recording, id, toUs),
+  );
+  const isPower = faults.some((fault) => fault.type === 'crash' && fault.power);
+  const restarted = members.filter((id) => crashed.has(id) && isUp(recording, id, toUs) && isUp(recording, id, fromUs));
+  const back = members.filter((id) => !isUp(recording, id, fromUs) && isUp(recording, id, toUs));
+  const liars = faults.flatMap((fault) => (fault.type === 'control' ? [fault.member] : []));
+  const clocks = [...new Set(faults.flatMap((fault) => (fault.type === 'clock' ? [fault.member] : [])))].sort(
+    (a, b) => a - b,
+  );
+  return joined(
+    cutText(recording, fromUs, toUs),
+    isPower
+      ? said(restarted, 'loses power for a moment', 'lose power for a moment')
+      : said(restarted, 'restarts', 'restart'),
+    said(stopped, 'stops', 'stop'),
+    said(liars, 'begins to lie', 'begin to lie'),
+    said(clocks, 'has a wrong clock', 'have wrong clocks'),
+    said(back, 'is back', 'are back'),
+  );
+}
+
+function said(members: readonly number[], one: string, many: string): Words {
+  return members.length === 0 ? [] : [...listed(members), ` ${members.length === 1 ? one : many}.`];
+}
+
+function cutText(recording: Recording, fromUs: number, toUs: number): Words {
+  const groupsAt = (atUs: number): number[][] => groupsOf(recording.size, latest(recording.cuts, atUs)?.links ?? []);
+  const [before, now] = [groupsAt(fromUs), groupsAt(toUs)];
+  if (JSON.stringify(before) === JSON.stringify(now)) return [];
+  if (now.length === 1) return ['The network works again.'];
+  const smallest = [...now].sort((a, b) => a.length - b.length)[0] ?? [];
+  return ['The network is cut: ', ...listed(smallest), ` cannot reach the others.`];
+}
+
+function electedText(recording: Recording, leader: number, atUs: number): Words {
+  const votes = votesOf(recording, leader, atUs).filter((id) => id !== leader);
+  if (votes.length === 0) return [leader, ' leads.'];
+  const [verb, whom] =
+    stateOf(recording, leader, atUs)?.decides?.by === 'promise' ? ['promise', 'to follow'] : ['vote', 'for'];
+  return [...listed(votes), ` ${verb}${votes.length === 1 ? 's' : ''} ${whom} `, leader, ', which now leads.'];
+}
+
+/** Says which replicas have a write. */
+function savedBy(recording: Recording, text: string, atUs: number): Words {
+  return said(holdersOf(recording, text, atUs), `has ${spaced(text)}`, `have ${spaced(text)}`);
+}
+
+function holdersOf(recording: Recording, text: string, atUs: number): number[] {
+  return recording.members.flatMap((_, id) =>
+    stateOf(recording, id, atUs)?.log.some((entry) => entry.text === text) ? [id] : [],
+  );
+}
+
+function membersOf({ size }: Recording): number[] {
+  return Array.from({ length: size }, (_, i) => i + 1);
+}
+
+function isUp(recording: Recording, member: number, atUs: number): boolean {
+  return stateOf(recording, member, atUs)?.up !== false;
+}
+
+function stateOf(recording: Recording, member: number, atUs: number): MemberState | null {
+  return latest(recording.members[member] ?? [], atUs);
+}
+
+/** Returns who elected this leader, itself included. */
+function votesOf(recording: Recording, leader: number, atUs: number): readonly number[] {
+  const states = recording.members[leader] ?? [];
+  const known = states.slice(
+    0,
+    countUntil(states, atUs, (state) => state.atUs),
+  );
+  return known.findLast(({ role, votes }) => role === 'leader' && votes.length > 0)?.votes ?? [];
+}
+
+function joined(...parts: readonly Words[]): Words {
+  return parts.filter((part) => part.length > 0).flatMap((part, i) => (i === 0 ? part : [' ', ...part]));
+}
+
+function listed(members: readonly number[]): Words {
+  return members.flatMap((id, i): (string | number)[] => {
+    if (i === 0) return [id];
+    return [i === members.length - 1 ? ' and ' : ', ', id];
+  });
+}
+
+/** `x=1` as it stands in a sentence. */
+function spaced(text: string): string {
+  return text.replace('=', ' = ');
+}

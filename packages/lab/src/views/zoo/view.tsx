@@ -1,0 +1,346 @@
+/** Find the bug: a mistake is switched on, and the page looks for a run in which it shows. */
+import './zoo.css';
+import type { JSX } from 'preact';
+import { useEffect, useRef } from 'preact/hooks';
+import { Act } from '../../page/act.tsx';
+import { useSize } from '../../page/size.ts';
+import type { View, ViewProps } from '../../page/views.ts';
+import { Sentence } from '../../ring/names.tsx';
+import { Ring } from '../../ring/ring.tsx';
+import { sceneAt } from '../../run/scene.ts';
+import { PROTOCOLS } from '../../run/setup.ts';
+import { shownScene } from '../../run/store.ts';
+import { TwoWorlds } from '../../worlds/two-worlds.tsx';
+import { MembersTable } from '../cluster/members-table.tsx';
+import { answersOf, type Found, type Hunt, headlineOf, huntOf, outcomeOf } from './hunt.ts';
+import { BROKEN_PROTOCOLS, type BrokenProtocol, mistakesIn, paperOf, placeOf } from './mistakes.ts';
+import { PICTURE, type Picture, pictureOf, seedStrip } from './pictures.ts';
+import { drawnScene, drawnWorlds } from './scenes.ts';
+import type { Stop } from './story.ts';
+
+export const view: View = { Words, Stage };
+
+/** The form that the list of mistakes in the picture's place belongs to. */
+const FORM = 'mistakes';
+
+function Words({ run }: ViewProps): JSX.Element {
+  const hunt = huntOf(run);
+  useEffect(() => hunt.start(), []);
+  const found = hunt.found.value;
+  const scene = run.scene.value;
+  if (found === null) return <Choice hunt={hunt} />;
+  const stop = hunt.story.value[hunt.at.value];
+  if (stop === undefined || scene === null) return <div class="caption" />;
+  if (found.guess !== '') return <Cause hunt={hunt} found={found} />;
+  return (
+    <>
+      <div class="caption" aria-live="polite">
+        <p class="number">
+          {hunt.at.value + 1} of {hunt.story.value.length}
+        </p>
+        <h1>
+          <Sentence words={unbroken(stop.main)} scene={scene} />
+        </h1>
+        <p class="more">
+          <Sentence words={unbroken(stop.more)} scene={scene} />
+        </p>
+      </div>
+      {hunt.isOver.value ? (
+        <Question hunt={hunt} found={found} />
+      ) : (
+        <div class="acts">
+          <Act icon="right" label="What happens next" shortcut="Enter" onClick={() => hunt.next()} />
+        </div>
+      )}
+      <MembersTable scene={scene} />
+    </>
+  );
+}
+
+/** Keeps writes such as x = 1 on one line. */
+function unbroken(words: Stop['main']): Stop['main'] {
+  return words.map((part) => (typeof part === 'number' ? part : part.replaceAll(' = ', '\u00a0=\u00a0')));
+}
+
+const TASKS: { readonly [protocol in BrokenProtocol]: string } = {
+  raft: 'Up to five replicas keep the same data, and make one classic mistake.',
+  registers: 'Up to five replicas without a leader keep one value, and make one classic mistake.',
+  paxos: 'Up to five replicas agree by Paxos, and make one classic mistake.',
+  pbft: 'One of four replicas may lie. The others make one classic mistake.',
+};
+
+function Choice({ hunt }: { readonly hunt: Hunt }): JSX.Element {
+  const submit = (event: Event): void => {
+    event.preventDefault();
+    const chosen = new FormData(event.currentTarget as HTMLFormElement).get('mistake');
+    hunt.find(typeof chosen === 'string' ? chosen : '');
+  };
+  if (hunt.search.isWaiting.value) {
+    return (
+      <>
+        <div class="caption" aria-live="polite">
+          <h1>Looking for a run that goes wrong.</h1>
+          <p class="more">
+            Each line is one run. In each, other replicas stop, and the network is cut in other places.
+          </p>
+        </div>
+        <div class="acts">
+          <Act icon="back" label="Choose another bug" shortcut="Escape" onClick={() => hunt.leave()} />
+        </div>
+      </>
+    );
+  }
+  return (
+    <form id={FORM} onSubmit={submit}>
+      <div class="caption">
+        <h1>Find the bug.</h1>
+        <p class="more">
+          {TASKS[hunt.protocol.value]} The page finds a run in which it does harm. Can you see which rule they break?
+        </p>
+      </div>
+      <fieldset class="protocols">
+        <legend class="unseen">Protocol</legend>
+        {BROKEN_PROTOCOLS.map((id) => (
+          <label key={id}>
+            <input type="radio" name="protocol" checked={id === hunt.protocol.value} onChange={() => hunt.offer(id)} />
+            <span>{PROTOCOLS[id].name}</span>
+          </label>
+        ))}
+      </fieldset>
+      <div class="acts">
+        <button type="submit" class="act main" aria-keyshortcuts="Enter">
+          <span>Find it</span>
+          <kbd aria-hidden="true">Enter</kbd>
+        </button>
+      </div>
+    </form>
+  );
+}
+
+function Question({ hunt, found }: { readonly hunt: Hunt; readonly found: Found }): JSX.Element {
+  return (
+    <div class="question" role="group" aria-labelledby="question">
+      <h2 id="question">Which rule did they break?</h2>
+      {answersOf(found).map(({ id, rule }, i) => (
+        <button key={id} type="button" class="act" aria-keyshortcuts={String(i + 1)} onClick={() => hunt.guess(id)}>
+          <span>{rule}</span>
+          <kbd aria-hidden="true">{i + 1}</kbd>
+        </button>
+      ))}
+    </div>
+  );
+}
+
+function Cause({ hunt, found }: { readonly hunt: Hunt; readonly found: Found }): JSX.Element {
+  const { mistake, guess } = found;
+  const isRight = guess === mistake.id;
+  const paper = paperOf(mistake);
+  const isOver = hunt.isOver.value;
+  // An old answer is often the first difference and the end at once.
+  const hasEnd = hunt.compared.value?.difference?.atUs !== hunt.story.value.at(-1)?.atUs;
+  // On a phone, people have scrolled down to reach the answers.
+  useEffect(() => scrollTo({ top: 0 }), []);
+  return (
+    <>
+      <div class="caption" aria-live="polite">
+        <p class={isRight ? 'verdict right' : 'verdict'}>
+          {isRight ? 'Yes, they broke this rule:' : 'That rule held. They broke this one:'}
+        </p>
+        <h1>{mistake.rule}</h1>
+        <p class="more">{mistake.why}</p>
+        <p class="source">
+          <a href={paper.url} target="_blank" rel="noreferrer">
+            Read it in {paper.name}, {mistake.section}
+          </a>
+        </p>
+      </div>
+      <div class="acts">
+        {hasEnd && (
+          <Act
+            icon={isOver ? 'leftMost' : 'rightMost'}
+            label={isOver ? 'See the first difference' : 'See how both worlds end'}
+            shortcut="Enter"
+            onClick={() => (isOver ? hunt.toDifference() : hunt.toEnd())}
+          />
+        )}
+        <Act
+          icon="right"
+          label={hunt.search.isWaiting.value ? 'Looking for the next failure…' : 'Next failure'}
+          shortcut="N"
+          onClick={() => hunt.findNext()}
+        />
+        <Act icon="repeat" label="Watch it again" shortcut="W" onClick={() => hunt.again()} />
+        <Act icon="back" label="Another bug" shortcut="B" onClick={() => hunt.leave()} />
+      </div>
+    </>
+  );
+}
+
+function Stage({ run }: ViewProps): JSX.Element {
+  const hunt = huntOf(run);
+  const found = hunt.found.value;
+  if (found === null)
+    return hunt.search.isWaiting.value ? <Seeds hunt={hunt} found={null} /> : <Mistakes hunt={hunt} />;
+  // The world with the rule would give the answer away.
+  if (found.guess !== '') return <Comparison run={run} found={found} />;
+  const scene = run.scene.value;
+  return (
+    <div class="telling">
+      <Seeds hunt={hunt} found={found} />
+      <div class="now-picture">
+        <Ring scene={scene === null ? null : drawnScene(scene, hunt.story.value)} />
+      </div>
+      <Story run={run} />
+    </div>
+  );
+}
+
+function Comparison({ run, found }: ViewProps & { readonly found: Found }): JSX.Element {
+  const hunt = huntOf(run);
+  const compared = hunt.compared.value;
+  const scene = run.scene.value;
+  if (compared === null || scene === null) return <TwoWorlds scenes={null} difference={null} />;
+  const { recordings, difference } = compared;
+  const outcome = hunt.isOver.value && scene.atUs !== difference?.atUs ? outcomeOf(found, recordings) : null;
+  return (
+    <TwoWorlds
+      scenes={drawnWorlds(
+        { withRule: shownScene(recordings.withRule, scene.atUs), withoutRule: scene },
+        hunt.story.value,
+        compared,
+      )}
+      difference={difference}
+      outcome={outcome === null ? null : [outcome]}
+    />
+  );
+}
+
+function Mistakes({ hunt }: { readonly hunt: Hunt }): JSX.Element {
+  const protocol = hunt.protocol.value;
+  return (
+    <fieldset class="mistakes" key={protocol}>
+      <legend class="unseen">What do they do wrong?</legend>
+      <label class="secret">
+        <input type="radio" name="mistake" value="" form={FORM} defaultChecked />
+        <span>
+          Surprise me
+          <small>The page chooses one, and does not say which.</small>
+        </span>
+      </label>
+      {mistakesIn(protocol).map((mistake) => (
+        <label key={mistake.id}>
+          <input type="radio" name="mistake" value={mistake.id} form={FORM} />
+          <span>
+            {mistake.name}
+            <small>{placeOf(mistake)}</small>
+          </span>
+        </label>
+      ))}
+    </fieldset>
+  );
+}
+
+/** Height of the lines while there is nothing else to see, and beside a picture. */
+const SEEDS_HEIGHT = { alone: 150, beside: 40 } as const;
+
+function Seeds({ hunt, found }: { readonly hunt: Hunt; readonly found: Found | null }): JSX.Element {
+  const { box, size } = useSize();
+  const { width } = size.value;
+  const trials = hunt.search.trials.value;
+  const height = found === null ? SEEDS_HEIGHT.alone : SEEDS_HEIGHT.beside;
+  const shown = found?.seed ?? 0;
+  const { lines, lineWidth, passed, failed } = seedStrip({ trials, shown, width, height });
+  const isNext = found !== null && hunt.search.isWaiting.value;
+  return (
+    <div class={found === null ? 'seeds alone' : 'seeds'} ref={box}>
+      <p>
+        <b>{isNext ? 'Looking for the next failure.' : found === null ? '' : headlineOf(found)}</b>
+        {passed + failed > 0 && (
+          <span class="count">
+            {passed} runs went well{failed > 0 && <b>, {failed} did not</b>}
+          </span>
+        )}
+      </p>
+      <svg
+        width={width}
+        height={height + 12}
+        role="img"
+        aria-label={`${passed + failed} runs, of which ${failed} broke a promise`}
+      >
+        <path class="ground" d={`M0 ${height}H${width}`} />
+        {lines.map(({ seed, x, length, isFailure, isShown }) => (
+          <path
+            key={seed}
+            class={`seed${isFailure ? ' failed' : ''}${isShown ? ' shown' : ''}`}
+            stroke-width={isShown ? lineWidth + 1.5 : lineWidth}
+            d={`M${x.toFixed(1)} ${height}v${(-length).toFixed(1)}`}
+          />
+        ))}
+        {lines
+          .filter(({ isShown }) => isShown)
+          .map(({ x }) => (
+            <path key="shown" class="seed-mark" d={`M${x - 5} ${height + 11}l5 -7l5 7z`} />
+          ))}
+      </svg>
+    </div>
+  );
+}
+
+function Story({ run }: ViewProps): JSX.Element {
+  const hunt = huntOf(run);
+  const { recording } = run;
+  const at = hunt.at.value;
+  const list = useRef<HTMLOListElement>(null);
+  useEffect(() => {
+    // On narrow screens the pictures do not fit beside each other.
+    const current = list.current?.children[at] as HTMLElement | undefined;
+    if (current !== undefined) list.current?.scrollTo({ left: current.offsetLeft - list.current.offsetLeft });
+  }, [at]);
+  return (
+    <ol class="story" aria-label="What happened" ref={list}>
+      {hunt.story.value.map(({ atUs, title, isEnd, lost }, i) => (
+        <li key={atUs}>
+          <button
+            type="button"
+            class={isEnd ? 'moment end' : 'moment'}
+            aria-current={i === at ? 'step' : undefined}
+            onClick={() => hunt.show(i)}
+          >
+            {recording !== null && <PictureView picture={pictureOf(sceneAt(recording, atUs, 0), lost)} />}
+            <span>{title}</span>
+          </button>
+        </li>
+      ))}
+    </ol>
+  );
+}
+
+function PictureView({ picture }: { readonly picture: Picture }): JSX.Element {
+  const { width, height, disc, river } = PICTURE;
+  return (
+    <svg class="cluster picture" viewBox={`0 0 ${width} ${height}`} width={width} height={height} aria-hidden="true">
+      {picture.river !== null && (
+        <g class="water">
+          <path class="water-edge" stroke-width={river + 2} d={picture.river} />
+          <path class="bed" stroke-width={river} d={picture.river} />
+        </g>
+      )}
+      {picture.members.map(({ id, name, look, x, y, cell }) => (
+        <g key={id} class={`replica ${look}`}>
+          <circle class="disc" cx={x} cy={y} r={disc} />
+          <text class="name" x={x} y={y + 4.3} text-anchor="middle">
+            {name}
+          </text>
+          {cell !== null && (
+            <g class={`cell ${cell.look}`}>
+              <rect x={cell.x - 9} y={cell.y - 8.5} width={18} height={17} rx={3} />
+              <text x={cell.x} y={cell.y + 4.3} text-anchor="middle">
+                {cell.text}
+              </text>
+            </g>
+          )}
+        </g>
+      ))}
+    </svg>
+  );
+}

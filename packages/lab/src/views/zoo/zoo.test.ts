@@ -1,0 +1,236 @@
+import { BUGS } from '@polder/core/simulation';
+import { describe, expect, test } from 'vitest';
+import { spoken as said } from '../../ring/names.tsx';
+import { type Scene, sceneAt } from '../../run/scene.ts';
+import { failing, known } from './failing.test-support.ts';
+import { answersOf, type Found, formatFound, headlineOf, parseFound } from './hunt.ts';
+import { MISTAKES } from './mistakes.ts';
+import { pictureOf, seedStrip } from './pictures.ts';
+import { firstFailure, Search, type Searcher, type ToSearch, type ToSearcher } from './search.ts';
+import { stopAt } from './story.ts';
+import type { Trial } from './trials.ts';
+
+describe('the list of mistakes', () => {
+  test.each(MISTAKES.map((mistake) => [mistake.id, mistake] as const))('%s is a bug of the zoo', (id, mistake) => {
+    const bug = BUGS.find((each) => each.id === id) ?? expect.fail('the zoo has no such bug');
+    if (mistake.protocol === 'raft') expect(bug.caughtBy).toHaveProperty('raft');
+    const [section = ''] = /§[\d.]+|Figure 2/.exec(mistake.section) ?? [];
+    // Here the zoo names another paper, which says the same.
+    const elsewhere = ['r9-leader-reads-unconfirmed', 'b11-reads-without-order'];
+    if (!elsewhere.includes(id)) expect(bug.source).toContain(section);
+    expect(new Set([id, ...mistake.others]).size).toBe(4);
+    expect(mistake.others.map((other) => known(other).protocol)).toEqual(Array(3).fill(mistake.protocol));
+  });
+});
+
+describe('the story of a failing run', () => {
+  test('tells of two leaders, and who voted for both', async () => {
+    const { recording, last } = await failing('r2-votes-again-in-a-term');
+    expect(last).toMatchObject({ title: 'Two leaders', isEnd: true, atUs: recording.endUs });
+    expect(said(last.main)).toMatch(/[A-E] and [A-E] both lead term \d+\.$/);
+    expect(said(last.more)).toMatch(/voted for both/);
+    const { members } = pictureOf(sceneAt(recording, last.atUs, 0));
+    expect(members.filter(({ look }) => look === 'leader' || look === 'alone').length).toBeGreaterThan(1);
+  });
+
+  test('goes on until a saved write is replaced, and its client reads and protests', async () => {
+    const { recording, story, drawn, last } = await failing('s1-half-commits');
+    expect(story.map(({ title }) => title).slice(-5)).toEqual([
+      'x = 1 is saved',
+      expect.stringMatching(/^[A-E] leads$/),
+      '2 replicas stop',
+      'x = 1 is replaced',
+      'x = 1 is lost',
+    ]);
+    const [saved, , , replaced] = story.slice(-5).map(({ atUs }) => drawn(atUs));
+    const copies = (scene: Scene | undefined) => scene?.members.filter(({ log }) => log.length > 0);
+    // Too few replicas had it.
+    expect(copies(saved)).toHaveLength(2);
+    expect(saved?.clients).toContainEqual(expect.objectContaining({ says: 'x = 1 is saved', mood: 'saved' }));
+    expect(copies(replaced)).toEqual([]);
+    expect(said(story.at(-2)?.main ?? [])).toMatch(/^[A-E] and [A-E] start again\./);
+    expect(recording.ending?.violation?.rule).toBe('Linearizability');
+    const name = saved?.clients?.find(({ mood }) => mood === 'saved')?.name;
+    expect(drawn(last.atUs).clients).toContainEqual(
+      expect.objectContaining({ name, says: 'You said 1 was saved!', mood: 'protests' }),
+    );
+  });
+
+  test('tells of a write that was confirmed before it was copied', async () => {
+    const { story } = await failing('s1-confirms-before-copying');
+    expect(story.map(({ title }) => title).join()).toMatch(/x = (\d+) is saved.*x = \1 is lost/);
+  });
+
+  test('leaves the protest to the client of the write, although another one still waits for a read', async () => {
+    const { drawn, last } = await failing('s1-confirms-before-copying');
+    expect(drawn(last.atUs).clients?.map(({ says }) => says)).toContain('You said 1 was saved!');
+  });
+
+  test('tells of an old answer, and who gave it', async () => {
+    const { last } = await failing('r9-any-member-answers-reads');
+    expect(said(last.main)).toMatch(/Now a client asks [A-E] for x and gets (nothing|x = \d+)\.$/);
+    expect(said(last.more)).toMatch(/^But (x = \d+ was saved|another client had read x = \d+) before/);
+  });
+
+  test('tells of registers by what clients heard', async () => {
+    const { recording, story } = await failing('g1-counts-only-the-reached');
+    expect(story.map(({ title }) => title)).toEqual(['x = 1 is saved', 'An old answer']);
+    expect(said(story[0]?.more ?? [])).toMatch(/^[A-E] has x = 1\. The client hears that it is saved\.$/);
+    expect(said(story[1]?.main ?? [])).toMatch(/^Now a client asks [A-E] for x and gets nothing\.$/);
+    const { members } = pictureOf(sceneAt(recording, recording.endUs, 0));
+    expect(members.filter(({ cell }) => cell?.text === '1')).not.toHaveLength(0);
+  });
+
+  test('moves other writes to y if they would hide that a new leader of Paxos loses x', async () => {
+    const { recording, story, last, drawn } = await failing('m1-promise-omits-the-chosen');
+    expect(recording.history.filter(({ type }) => type === 'invoke').map(({ f, key }) => `${f} ${key}`)).toEqual([
+      'write x',
+      'write y',
+      'read x',
+    ]);
+    expect(story.map(({ main }) => said(main)).join(' ')).not.toMatch(/vote/);
+    const { members, clients } = drawn(last.atUs);
+    expect(clients).toContainEqual(expect.objectContaining({ says: 'You said 1 was saved!', mood: 'protests' }));
+    // The other replicas keep the write, so the picture marks their copies.
+    const copies = members.flatMap(({ log }) => log.filter(({ text }) => text === last.lost));
+    expect(new Set(copies.map(({ isLost }) => isLost))).toEqual(new Set([true]));
+  });
+
+  test('draws a replica as stopped from the moment at which it notices a contradiction', async () => {
+    const { recording, story, drawn } = await failing('r3-compares-nothing');
+    const stop = story.find(({ title }) => title.endsWith('stop')) ?? expect.fail('nobody stops');
+    expect(said(stop.main)).toMatch(/^A, B and C notice a contradiction, and stop\./);
+    expect(recording.faults.filter(({ fault }) => fault.type === 'crash')).toEqual([]);
+    expect(
+      pictureOf(drawn(stop.atUs))
+        .members.map(({ look }) => look)
+        .slice(0, 3),
+    ).toEqual(Array(3).fill('stopped'));
+  });
+
+  test('tells of a lie that a client of PBFT believes', async () => {
+    const { last } = await failing('b9-believes-the-first-reply');
+    expect(said(last.main)).toMatch(/A begins to lie\. Now a client asks [A-D] for x and gets x = 0\.$/);
+  });
+
+  test('is on its way to the next moment', () => {
+    const story = [10, 20, 30].map((atUs) => ({
+      atUs,
+      title: '',
+      main: [],
+      more: [],
+      isEnd: false,
+      lost: '',
+      asked: [],
+    }));
+    expect([0, 10, 11, 30, 31].map((atUs) => stopAt(story, atUs))).toEqual([0, 0, 1, 2, 2]);
+  });
+});
+
+test('the members can be asked what they did when the promise broke', async () => {
+  const { run, settle } = await failing('s1-half-elects');
+  run.explain();
+  await settle();
+  expect(run.notice.value).toBe('');
+  expect(run.explained.value.join('\n')).toMatch(/becomes the leader/);
+});
+
+describe('the search', () => {
+  const FAILURES = new Set([4, 6, 120]);
+  const SHORT = { trace: '', asked: [] };
+
+  /** Returns a search whose workers answer in any order that the test likes. */
+  function newSearch(unshown = 0) {
+    const open: (() => void)[] = [];
+    const found: (number | null)[] = [];
+    const newSearcher = (): Searcher => ({
+      ask: ({ type, seed }: ToSearcher, onAnswer: (answer: ToSearch) => void) => {
+        const trial: Trial = { seed, events: 100, isFailure: FAILURES.has(seed) };
+        const short = seed === unshown ? null : { ...SHORT, seed };
+        open.push(() => onAnswer(type === 'try' ? { type: 'tried', trial } : { type: 'shortened', short }));
+      },
+      end: () => void (open.length = 0),
+    });
+    const search = new Search(newSearcher, 3, (short) => found.push(short?.seed ?? null));
+    const settle = (): void => {
+      // Answers overtake each other.
+      for (let turn = 1; open.length > 0; turn++) open.splice((turn * 7) % open.length, 1)[0]?.();
+    };
+    return { search, settle, found };
+  }
+
+  test('finds the first failing seed, whichever worker is quicker, and then the next', () => {
+    const { search, settle, found } = newSearch();
+    search.find('a', 0);
+    settle();
+    expect(found).toEqual([4]);
+    expect(search.trials.value.size).toBe(100);
+    search.find('a', 4);
+    settle();
+    search.find('a', 6);
+    settle();
+    expect(found).toEqual([4, 6, 120]);
+    search.find('a', 120);
+    settle();
+    expect(found.at(-1)).toBe(null);
+    expect(search.isWaiting.value).toBe(false);
+  });
+
+  test('passes over a run whose loss no client can notice', () => {
+    const { search, settle, found } = newSearch(6);
+    search.find('a', 4);
+    settle();
+    expect(found).toEqual([120]);
+  });
+
+  test('begins again with another mistake', () => {
+    const { search, settle, found } = newSearch();
+    search.find('a', 0);
+    search.find('b', 0);
+    settle();
+    expect(found).toEqual([4]);
+  });
+
+  test('a failure counts only when all seeds before it are known', () => {
+    const trial = (seed: number, isFailure: boolean) => [seed, { seed, events: 1, isFailure }] as const;
+    expect(firstFailure(new Map([trial(1, false), trial(3, true)]), 0)).toBe(null);
+    expect(firstFailure(new Map([trial(1, false), trial(2, false), trial(3, true)]), 0)).toBe(3);
+    expect(firstFailure(new Map([trial(1, true), trial(2, true)]), 1)).toBe(2);
+  });
+
+  test('the strip has a line for each run, and failing ones are the longest', () => {
+    const trials = new Map([
+      [1, { seed: 1, events: 900, isFailure: false }],
+      [2, { seed: 2, events: 100, isFailure: true }],
+    ]);
+    const { lines, passed, failed } = seedStrip({ trials, shown: 2, width: 500, height: 40 });
+    expect(lines).toMatchObject([
+      { seed: 1, x: 2.5, length: 30, isShown: false },
+      { seed: 2, x: 7.5, length: 40, isShown: true },
+    ]);
+    expect({ passed, failed }).toEqual({ passed: 1, failed: 1 });
+  });
+});
+
+describe('the link', () => {
+  const FOUND: Found = { mistake: known('s1-half-elects'), isSecret: true, seed: 12, asked: [1, 3], guess: '' };
+
+  test('keeps the mistake and the guess', () => {
+    for (const found of [FOUND, { ...FOUND, isSecret: false, guess: 's1-half-commits' }]) {
+      expect(parseFound(formatFound(found))).toEqual(found);
+    }
+    for (const damaged of ['', 'x', 'r0-unknown.1.2.0.', 's1-half-elects.1.-2.0.'])
+      expect(parseFound(damaged)).toBe(null);
+  });
+
+  test('of former versions still shows who was asked last', () => {
+    expect(parseFound('s1-half-elects.1.12.3.')).toEqual({ ...FOUND, asked: [3] });
+  });
+
+  test('the question has four answers, one of them right, at a place that depends on the seed', () => {
+    const places = [1, 2, 3, 4].map((seed) => answersOf({ ...FOUND, seed }).indexOf(FOUND.mistake));
+    expect(places.toSorted()).toEqual([0, 1, 2, 3]);
+    expect(answersOf(FOUND)).toHaveLength(4);
+    expect(headlineOf(FOUND)).toBe('Run 12 had two leaders at once.');
+  });
+});
