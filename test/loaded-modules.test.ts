@@ -46,6 +46,14 @@ test('a program that imports the simulator is seen to load the zoo', async () =>
   expect(sources.filter((path) => VERIFICATION_ONLY.test(path))).toContainEqual(expect.stringContaining('/zoo/'));
 });
 
+test('@polder/testing loads the simulator, but none of the protocols', async () => {
+  const sources = await sourcesLoadedBy(`import '@polder/testing';`);
+  expect(sources).toContain('packages/core/src/verification/simulation/simulation.ts');
+  const protocolCode =
+    /^packages\/core\/src\/(verification\/protocols|consensus\/(raft|paxos|pbft)|driver|kv|registers)\//;
+  expect(sources.filter((path) => protocolCode.test(path))).toEqual([]);
+});
+
 test('a program that embeds a member loads no verification code', async () => {
   const sources = await sourcesLoadedBy(`
     import '@polder/client';

@@ -26,7 +26,6 @@ export default defineConfig({
   worker: {
     format: 'es',
     rolldownOptions: { ...rolldownOptions, output: { codeSplitting } },
-    plugins: () => [onlyOneRun()],
   },
   plugins: [
     {
@@ -46,40 +45,6 @@ export default defineConfig({
   ],
   oxc: { jsx: { runtime: 'automatic', importSource: 'preact' } },
 });
-
-/** What the engine never calls: for each module of core that imports it, the import and its names. */
-const UNUSED = [
-  ['raft/protocol.js', '../../explore/exploration.js', ['exploreModel']],
-  ['raft/protocol.js', '../../explore/index.js', ['raftSystem', 'SystemModel']],
-  ['search/scenario.js', './search.js', ['runCampaign']],
-  ['search/scenario.js', './shrink.js', ['shrink']],
-] as const;
-
-/**
- * The engine's worker plays one run, and the first picture waits for it. Scenarios have methods that search, shrink and
- * explore, which a bundler cannot drop. Other workers, such as the zoo's, keep them.
- */
-function onlyOneRun(): Plugin {
-  const prefix = '\0unused:';
-  let isEngine = false;
-  return {
-    name: 'only-one-run',
-    enforce: 'pre',
-    options({ input }) {
-      isEngine = JSON.stringify(input).includes('engine/worker.ts');
-    },
-    resolveId(source, importer = '') {
-      const found = UNUSED.find(([module, path]) => isEngine && importer.endsWith(module) && source === path);
-      return found === undefined ? null : prefix + found[2].join();
-    },
-    load(id) {
-      if (!id.startsWith(prefix)) return null;
-      const refusal = (name: string): string =>
-        `export function ${name}() { throw new Error('The engine is built without ${name}; see vite.config.ts.'); }`;
-      return id.slice(prefix.length).split(',').map(refusal).join('\n');
-    },
-  };
-}
 
 /** Fills the two templates, and so makes a page for each lesson. */
 function plainPages(): Plugin {

@@ -1,7 +1,8 @@
 /**
- * The part of `@polder/core/simulation` with which users write scenarios, so that a scenario imports one package. Polder's own
- * protocols and the simulator's internals are not in it.
+ * Re-exports the part of core's simulator that scenarios need, so that a scenario imports only one package. Polder's own
+ * protocols and the simulator's internals are left out.
  */
+export type { Contestant } from '@polder/core/simulation';
 export {
   type Always,
   accountText,
@@ -9,7 +10,6 @@ export {
   type CampaignReport,
   type Check,
   type Choice,
-  type Contestant,
   check,
   clock,
   conserved,
@@ -71,4 +71,4 @@ export {
   unseen,
   type View,
   type Workload,
-} from '@polder/core/simulation';
+} from '@polder/core/simulator';

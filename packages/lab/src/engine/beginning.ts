@@ -40,7 +40,7 @@ export async function beginning(setup: Setup, engine: Engine, tap: Tap): Promise
   const onFault: NonNullable<RunOptions['onFault']> = (_, fault) => tap()?.onFault(fault);
   if (course === 'calm') {
     if (variant === 'dare') {
-      const { spec } = watched(dareCluster(members, inside), tap);
+      const spec = watched(dareCluster(members, inside), tap);
       const begin = (): Run<ProtocolTypes> => {
         const run = new Run(spec, seed, {
           trace: calmTrace(setup, spec.name),
@@ -55,14 +55,14 @@ export async function beginning(setup: Setup, engine: Engine, tap: Tap): Promise
       return { begin, language: raft };
     }
     const cluster = variant === undefined ? engine.cluster : (await import('./variants.ts')).CLUSTERS[variant];
-    const { spec } = watched(cluster(members, inside), tap);
+    const spec = watched(cluster(members, inside), tap);
     if (engine.hasOwnClients === true) return { begin: () => new Run(spec, seed, { onFault }), language: engine };
     const trace = calmTrace(setup, spec.name);
     return { begin: () => new Run(spec, seed, { trace, onFault }), language: engine };
   }
   const campaigns = await engine.campaigns();
   if (course === 'hunt') {
-    const { spec } = watched(defined(Object.values(campaigns)[0], 'every protocol has a campaign')(inside), tap);
+    const spec = watched(defined(Object.values(campaigns)[0], 'every protocol has a campaign')(inside).spec, tap);
     return { begin: () => new Run(spec, seed, { onFault }), language: engine };
   }
   const trace = parseTrace(await unpacked(course.slice('trace-'.length)));
@@ -71,7 +71,7 @@ export async function beginning(setup: Setup, engine: Engine, tap: Tap): Promise
   const staged = await zoo?.stagedCampaign(trace.scenario, setup.keepsRule === true);
   const campaign = own ?? staged?.campaign;
   if (campaign === undefined) throw new Error(`The page does not have the scenario "${trace.scenario}" of this trace.`);
-  const { spec } = watched(campaign(inside), tap);
+  const spec = watched(campaign(inside).spec, tap);
   return { begin: () => new Run(spec, trace.seed, { trace, onFault }), language: staged?.language ?? engine };
 }
 

@@ -3,12 +3,12 @@
  * simulation, so what they do follows from the seed and a link need not name it.
  */
 import { type ByteReader, type ByteWriter, defined, utf8 } from '@polder/core';
-import { type Actor, kv, raft } from '@polder/core/simulation';
+import { type Actor, kv } from '@polder/core/simulation';
 import { groupsOf } from '../ring/river.ts';
 import { WRITERS } from '../run/dare.ts';
 import type { Link } from '../run/recording.ts';
-import { type AnyScenario, CLIENTS, type Inside } from './engine.ts';
-import { clusterOf } from './raft.ts';
+import { type AnySpec, CLIENTS, type Inside } from './engine.ts';
+import { clusterOf, ONLY_ELECTION_SAFETY } from './raft.ts';
 import type { AnyRun } from './recorder.ts';
 
 /** The clients look this often whether they have something to do. */
@@ -22,7 +22,7 @@ const STARTLED_US = 60_000;
 const TIMEOUT_US = 1_500_000;
 
 /** A lost write must not end the run, and a member that notices the loss in its own data may stop. */
-export function dareCluster(members: number, inside: Inside): AnyScenario {
+export function dareCluster(members: number, inside: Inside): AnySpec {
   const registers = kv.registers();
   const next: typeof registers.next = (intent, answers) => {
     const step = registers.next(intent, answers);
@@ -33,7 +33,7 @@ export function dareCluster(members: number, inside: Inside): AnyScenario {
     return { ...step, request: { ...step.request, request: { ...step.request.request, compare } } };
   };
   const cluster = clusterOf(members, inside, {}, { mayStop: true });
-  return cluster.workload({ ...registers, next }).always(raft.electionSafety) as unknown as AnyScenario;
+  return { ...cluster, workload: { ...registers, next }, rules: ONLY_ELECTION_SAFETY } as unknown as AnySpec;
 }
 
 interface Writer {

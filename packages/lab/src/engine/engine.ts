@@ -1,5 +1,5 @@
 /** What the page needs of a protocol. Each is loaded only when a run uses it. */
-import type { Latency, ProtocolTypes, RaftSimulationOptions, Scenario } from '@polder/core/simulation';
+import type { Latency, ProtocolTypes, RaftSimulationOptions, Scenario, Spec } from '@polder/core/simulation';
 import type { Language, Recorder } from './recorder.ts';
 
 /** Returns the recorder that listens at this moment, or null while nobody does. */
@@ -12,12 +12,13 @@ export interface Inside {
 }
 
 export type AnyScenario = Scenario<ProtocolTypes>;
+export type AnySpec = Spec<ProtocolTypes>;
 
 export type Campaigns = Readonly<Record<string, (inside: Inside) => AnyScenario>>;
 
 export interface Engine extends Language {
   /** A calm cluster for people to break, slow enough to watch. */
-  readonly cluster: (members: number, inside: Inside) => AnyScenario;
+  readonly cluster: (members: number, inside: Inside) => AnySpec;
   /** Whether the clients of that cluster ask by themselves, because people do not know what its members understand. */
   readonly hasOwnClients?: boolean;
   /** The scenarios of `polder hunt`, by their names in traces. The first one is the general campaign. */

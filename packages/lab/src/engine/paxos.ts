@@ -2,7 +2,7 @@
 import { decodeFrame, type PaxosMessage, paxosCodec } from '@polder/core';
 import { generalPaxos, kv, type PaxosSimulationOptions, paxos, paxosStorm, scenario } from '@polder/core/simulation';
 import type { MemberState } from '../run/recording.ts';
-import { type AnyScenario, CLIENTS, type Engine, LATENCY, type Tap, TIMING } from './engine.ts';
+import { type AnyScenario, type AnySpec, CLIENTS, type Engine, LATENCY, type Tap, TIMING } from './engine.ts';
 import { commandText, entriesText } from './entry-text.ts';
 import type { Wording } from './recorder.ts';
 import { tapped } from './tapped-store.ts';
@@ -22,7 +22,7 @@ export const engine: Engine = {
       clients: CLIENTS,
       latency: LATENCY,
       paceUs: TIMING.electionTimeoutUs,
-    }).workload(kv.registers()) as unknown as AnyScenario,
+    }).workload(kv.registers()).spec as unknown as AnySpec,
   campaigns: () =>
     Promise.resolve({
       paxos: ({ tap }) => generalPaxos(optionsOf(tap)) as unknown as AnyScenario,

@@ -1,7 +1,7 @@
 /** PBFT: the cluster of the page, and what its messages say. */
 import { direct, type Json, kv, longPbft, pbft, scenario } from '@polder/core/simulation';
 import type { LogEntry, MemberState } from '../run/recording.ts';
-import { type AnyScenario, CLIENTS, type Engine, LATENCY } from './engine.ts';
+import { type AnyScenario, type AnySpec, CLIENTS, type Engine, LATENCY } from './engine.ts';
 import type { Wording } from './recorder.ts';
 
 export const TIMING = { viewTimeoutUs: 300_000, longestTimeoutUs: 2_400_000, statusUs: 150_000 };
@@ -26,7 +26,7 @@ export const engine: Engine = {
       clients: CLIENTS,
       latency: LATENCY,
       paceUs: TIMING.viewTimeoutUs,
-    }).workload(direct(workload.name, workload.model, (choice) => workload.begin(choice))) as unknown as AnyScenario;
+    }).workload(direct(workload.name, workload.model, (choice) => workload.begin(choice))).spec as unknown as AnySpec;
   },
   campaigns: () => Promise.resolve({ pbft: () => longPbft() as unknown as AnyScenario }),
   wordingOf: (_, sender, kind, content, receiver) => {

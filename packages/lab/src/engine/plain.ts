@@ -2,8 +2,7 @@
  * Protocols of which the page knows nothing: people's own scenarios, and the registers. Their messages and states are
  * shown as text, and their clients do what the scenario lets them do.
  */
-import { type ProtocolTypes, Scenario } from '@polder/core/simulation';
-import type { AnyScenario, Engine } from './engine.ts';
+import type { AnyScenario, AnySpec, Engine } from './engine.ts';
 
 /** Without trouble, clients need no long pauses. */
 const THINK_US = 4_000;
@@ -20,7 +19,7 @@ export function plainEngine(scenario: AnyScenario): Engine {
 }
 
 /** Returns the scenario without faults. */
-function calm({ spec }: AnyScenario, members: number): AnyScenario {
+function calm({ spec }: AnyScenario, members: number): AnySpec {
   const { replicas, thinkUs = THINK_US } = spec.options;
   const options = {
     ...spec.options,
@@ -32,7 +31,7 @@ function calm({ spec }: AnyScenario, members: number): AnyScenario {
     thinkUs: Math.min(thinkUs, THINK_US),
     troubleUs: FOREVER_US,
   };
-  return new Scenario<ProtocolTypes>({ ...spec, options, faults: { sources: [], swarm: false } });
+  return { ...spec, options, faults: { sources: [], swarm: false } };
 }
 
 /** Loads the code that `polder lab --scenario` serves. Throws an error with a sentence for people. */

@@ -1,8 +1,15 @@
 /** Raft: the cluster of the page, and what its messages say. */
 import { decodeFrame, type RaftMessage, raftCodec } from '@polder/core';
-import { kv, type RaftSimulationOptions, type RaftTypes, raft, type Scenario, scenario } from '@polder/core/simulation';
+import {
+  createSpec,
+  kv,
+  type RaftSimulationOptions,
+  type RaftTypes,
+  raftWithoutExplorer,
+  type Spec,
+} from '@polder/core/simulation';
 import type { MemberState } from '../run/recording.ts';
-import { type AnyScenario, CLIENTS, type Engine, type Inside, LATENCY, TIMING } from './engine.ts';
+import { type AnySpec, CLIENTS, type Engine, type Inside, LATENCY, TIMING } from './engine.ts';
 import { commandText, entriesText } from './entry-text.ts';
 import type { Wording } from './recorder.ts';
 import { tapped } from './tapped-store.ts';
@@ -14,23 +21,28 @@ export const optionsOf = ({ tap, mistake }: Inside): RaftSimulationOptions => {
   return tapped(tap, isVote, mistake);
 };
 
+/** Returns a bare spec, because `Scenario` and `raft` would add search, shrinking and the explorer to the first load. */
 export function clusterOf(
   members: number,
   inside: Inside,
   special: RaftSimulationOptions = {},
   { mayStop = false } = {},
-): Scenario<RaftTypes> {
-  return scenario<RaftTypes>({
+): Spec<RaftTypes> {
+  const spec = createSpec<RaftTypes>({
     mayStop,
-    replicas: raft(members, { timing: TIMING, ...optionsOf(inside), ...special }),
+    replicas: raftWithoutExplorer(members, { timing: TIMING, ...optionsOf(inside), ...special }),
     clients: CLIENTS,
     latency: LATENCY,
     paceUs: TIMING.electionTimeoutUs,
-  }).workload(kv.registers());
+  });
+  return { ...spec, workload: kv.registers() };
 }
 
+/** The only invariant that is checked where a lesson breaks the others on purpose. */
+export const ONLY_ELECTION_SAFETY: ReadonlySet<string> = new Set(['Election Safety']);
+
 export const engine: Engine = {
-  cluster: (members, inside) => clusterOf(members, inside) as unknown as AnyScenario,
+  cluster: (members, inside) => clusterOf(members, inside) as unknown as AnySpec,
   campaigns: async () => (await import('./raft-campaigns.ts')).campaigns,
   wordingOf: (frame, sender, _, __, receiver) => wordingOf(decodeFrame(raftCodec, frame).message, sender, receiver),
 };

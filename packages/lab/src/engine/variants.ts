@@ -1,9 +1,9 @@
 /** The clusters that lessons need; see `VARIANTS` in run/setup.ts. */
-import { noSabotage, type RaftSimulationOptions, raft } from '@polder/core/simulation';
+import { noSabotage, type RaftSimulationOptions } from '@polder/core/simulation';
 import type { Variant } from '../run/setup.ts';
-import type { AnyScenario, Engine, Inside } from './engine.ts';
+import type { AnySpec, Engine, Inside } from './engine.ts';
 import { oneTermEach } from './one-term-each.ts';
-import { clusterOf } from './raft.ts';
+import { clusterOf, ONLY_ELECTION_SAFETY } from './raft.ts';
 
 export const CLUSTERS: { readonly [variant in Exclude<Variant, 'dare'>]: Engine['cluster'] } = {
   'full-messages': (members, inside) =>
@@ -13,6 +13,6 @@ export const CLUSTERS: { readonly [variant in Exclude<Variant, 'dare'>]: Engine[
 };
 
 /** Checks only what no lesson breaks, because a broken promise ends a run. */
-function tolerant(members: number, inside: Inside, special?: RaftSimulationOptions): AnyScenario {
-  return clusterOf(members, inside, special).always(raft.electionSafety) as unknown as AnyScenario;
+function tolerant(members: number, inside: Inside, special?: RaftSimulationOptions): AnySpec {
+  return { ...clusterOf(members, inside, special), rules: ONLY_ELECTION_SAFETY } as unknown as AnySpec;
 }

@@ -1,5 +1,5 @@
 /** Watches the members of any simulated protocol: what they send, when they want to wake up, and their status. */
-import { type Protocol, type ProtocolTypes, Scenario } from '@polder/core/simulation';
+import type { Protocol, ProtocolTypes, Spec } from '@polder/core/simulation';
 
 export interface Watcher {
   /** Called when a frame has been handed to the network. */
@@ -12,18 +12,15 @@ export interface Watcher {
   onTurn(member: number): void;
 }
 
-/** Returns the same scenario, whose members report to the watcher of the moment. */
-export function watched<Types extends ProtocolTypes>(
-  scenario: Scenario<Types>,
-  watcher: () => Watcher | null,
-): Scenario<Types> {
-  const { replicas } = scenario.spec.options;
+/** Returns the same spec, whose members report to the watcher of the moment. */
+export function watched<Types extends ProtocolTypes>(spec: Spec<Types>, watcher: () => Watcher | null): Spec<Types> {
+  const { replicas } = spec.options;
   const choose = typeof replicas === 'function' ? replicas : () => replicas;
   const options = {
-    ...scenario.spec.options,
+    ...spec.options,
     replicas: (seed: number, members?: number) => watchedProtocol(choose(seed, members), watcher),
   };
-  return new Scenario({ ...scenario.spec, options });
+  return { ...spec, options };
 }
 
 function watchedProtocol<Types extends ProtocolTypes>(

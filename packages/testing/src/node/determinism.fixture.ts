@@ -1,5 +1,5 @@
 /** Prints the hash of a run whose members use the network, the disk, timers and randomness, under faults. */
-import { crash, direct, network, partition, scenario, seconds } from '@polder/core/simulation';
+import { crash, direct, network, partition, scenario, seconds } from '@polder/core/simulator';
 import { record } from '../runner/run.ts';
 import { program } from './program.ts';
 

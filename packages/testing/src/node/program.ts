@@ -1,5 +1,5 @@
 import { nextTick } from 'node:process';
-import type { Answer, Control, Intent, Json } from '@polder/core/simulation';
+import type { Answer, Control, Intent, Json } from '@polder/core/simulator';
 import { globalsOf, withRealGlobals } from '../runtime/globals.ts';
 import type { Host, Program, ProgramsOptions, States } from '../runtime/host.ts';
 import { type AsyncProtocol, checkProtocolOptions, type ProgramTypes, programs } from '../runtime/protocol.ts';

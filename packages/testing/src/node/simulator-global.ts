@@ -1,5 +1,5 @@
 /** The one thing that a program has in the simulator and not in real Node: `globalThis.polder`. */
-import type { Json } from '@polder/core/simulation';
+import type { Json } from '@polder/core/simulator';
 import type { Host } from '../runtime/host.ts';
 
 /** What a program may tell the simulator. Write `globalThis.polder?.expose(…)`, which does nothing in real Node. */

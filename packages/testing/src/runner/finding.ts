@@ -1,5 +1,5 @@
 /** Turns the trace of a violation into something that people can read: a small trace and its story. */
-import type { ProtocolTypes, RunReport, Scenario, ShrinkProgress, Trace } from '@polder/core/simulation';
+import type { ProtocolTypes, RunReport, Scenario, ShrinkProgress, Trace } from '@polder/core/simulator';
 import { record, shrink } from './run.ts';
 import { type Told, tellRun } from './story.ts';
 

@@ -15,7 +15,7 @@ import {
   type Spec,
   shrinking,
   type Trace,
-} from '@polder/core/simulation';
+} from '@polder/core/simulator';
 import { drive } from '../runtime/drive.ts';
 import type { AsyncProtocol } from '../runtime/protocol.ts';
 

@@ -1,7 +1,7 @@
 /** Makes a test for Vitest or `node:test` of a scenario or a test body. */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
-import { PolderError } from '@polder/core';
+import { PolderError } from '@polder/core/base';
 import {
   type AccountStep,
   accountText,
@@ -17,7 +17,7 @@ import {
   type Trace,
   traceable,
   unseen,
-} from '@polder/core/simulation';
+} from '@polder/core/simulator';
 import { type Finding, investigate, realMs } from './finding.ts';
 import { play, record, replay, run } from './run.ts';
 import { BODY_OPTIONS, type BodyOptions, bodyScenario, type TestLocation } from './test-body/body-scenario.ts';

@@ -7,7 +7,7 @@ import {
   type Run,
   type Scenario,
   type Trace,
-} from '@polder/core/simulation';
+} from '@polder/core/simulator';
 import { play } from './run.ts';
 
 /** The story of a run that was not shrunk can be as long as the run. Only its end is kept. */

@@ -3,8 +3,8 @@
  * lets their effects happen at the same virtual moment.
  */
 import { createHook } from 'node:async_hooks';
-import { PolderError } from '@polder/core';
-import type { ProtocolTypes, Run } from '@polder/core/simulation';
+import { PolderError } from '@polder/core/base';
+import type { ProtocolTypes, Run } from '@polder/core/simulator';
 import type { UncaughtEvent } from './host.ts';
 import type { Shared } from './incarnation.ts';
 import type { AsyncRun } from './protocol.ts';

@@ -4,7 +4,7 @@
  * the system, a socket or a file.
  */
 import type { DiskOperation, DiskResult } from '@polder/core';
-import type { Activity, Answer, Control, Deed, Intent, Json, SimulatedDisk } from '@polder/core/simulation';
+import type { Activity, Answer, Control, Deed, Intent, Json, SimulatedDisk } from '@polder/core/simulator';
 
 /** Adds a deed to the story, with the line at which `Host.here` was called. It may be called later, and repeatedly. */
 export type Did = (deed: Deed<string | Uint8Array>) => void;

@@ -1,4 +1,5 @@
-import { assert, type DiskResult, text, utf8 } from '@polder/core';
+import type { DiskResult } from '@polder/core';
+import { assert, text, utf8 } from '@polder/core/base';
 import {
   type Answer,
   addResponses,
@@ -10,7 +11,7 @@ import {
   type ResponseCounts,
   type Run,
   Violation,
-} from '@polder/core/simulation';
+} from '@polder/core/simulator';
 import { Witness, type Witnessed } from '../tracer/tracer.ts';
 import type { Host, Program, ProgramsOptions, UncaughtEvent } from './host.ts';
 import { type Kinds } from './message-kinds.ts';

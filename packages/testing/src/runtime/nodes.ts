@@ -1,6 +1,6 @@
 /** Runs nodes that speak Maelstrom's messages in the simulator. */
-import { text, utf8 } from '@polder/core';
-import { type Intent, type Json, ParticipantStorage } from '@polder/core/simulation';
+import { text, utf8 } from '@polder/core/base';
+import { type Intent, type Json, ParticipantStorage } from '@polder/core/simulator';
 import { type Body, isDefinite } from '../maelstrom/message.ts';
 import { MessageNode, type NodeProgram } from '../maelstrom/node.ts';
 import { globalsOf } from './globals.ts';

@@ -1,5 +1,5 @@
-import { argumentChecks, PolderError, utf8 } from '@polder/core';
-import type { Answer, Intent, Process, Protocol, ProtocolRun, ProtocolTypes } from '@polder/core/simulation';
+import { argumentChecks, PolderError, utf8 } from '@polder/core/base';
+import type { Answer, Intent, Process, Protocol, ProtocolRun, ProtocolTypes } from '@polder/core/simulator';
 import type { ProgramsOptions, States } from './host.ts';
 import { Life, type ProgramStatus, type Shared } from './incarnation.ts';
 import { Kinds } from './message-kinds.ts';

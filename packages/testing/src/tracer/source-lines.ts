@@ -1,6 +1,6 @@
 /** Finds the lines of the user's own files in stacks. */
 import { readFileSync } from 'node:fs';
-import type { SourceLine } from '@polder/core/simulation';
+import type { SourceLine } from '@polder/core/simulator';
 
 /** Frameworks put dozens of calls between the program and Node. */
 const STACK_FRAMES = 80;

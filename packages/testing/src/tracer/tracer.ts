@@ -4,7 +4,7 @@
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { promiseHooks } from 'node:v8';
-import type { Activity, Deed, SourceLine } from '@polder/core/simulation';
+import type { Activity, Deed, SourceLine } from '@polder/core/simulator';
 import { RedisTalk } from '../databases/redis/story.ts';
 import type { Did } from '../runtime/host.ts';
 import { watchHttp } from './http.ts';

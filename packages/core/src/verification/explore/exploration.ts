@@ -2,7 +2,8 @@
 
 import { definedOf } from '../simulation/optional-fields.ts';
 import type { Intent } from '../simulation/workloads/workload.ts';
-import { type ExploreProgress, Explorer, type Model } from './index.ts';
+import { type ExploreProgress, Explorer } from './explorer.ts';
+import type { Model } from './model.ts';
 
 /** Limits of an exploration. */
 export interface ExplorationBounds {

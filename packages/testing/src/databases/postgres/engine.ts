@@ -7,7 +7,7 @@ import { mkdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { threadId } from 'node:worker_threads';
-import { PolderError } from '@polder/core';
+import { PolderError } from '@polder/core/base';
 import { type AwaitedLock, type Globals, LockProbe } from './lock-probe.ts';
 import { bytesOf, type Message, message, messagesIn } from './messages.ts';
 

@@ -3,7 +3,7 @@
  * lock, so it would spin for ever. PostgreSQL reads the clock before each such wait (`ProcSleep`), which is when `check`
  * looks at the backend's `PGPROC` in the engine's memory.
  */
-import { assert } from '@polder/core';
+import { assert } from '@polder/core/base';
 
 /** The lock that a statement was about to wait for. */
 export type AwaitedLock =

@@ -1,8 +1,8 @@
 /** PostgreSQL as a host of `program`. */
 import type * as net from 'node:net';
 import type * as tls from 'node:tls';
-import { PolderError } from '@polder/core';
-import type { FaultSource } from '@polder/core/simulation';
+import { PolderError } from '@polder/core/base';
+import type { FaultSource } from '@polder/core/simulator';
 import type { HostService } from '../../node/program.ts';
 import { Engine, hasExtension } from './engine.ts';
 import { FUNCTIONS } from './functions.ts';

@@ -1,7 +1,7 @@
 /** Loads the option `schema`: plain SQL, migration files, or the output of `pg_dump`. */
 import { readFile } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
-import { PolderError } from '@polder/core';
+import { PolderError } from '@polder/core/base';
 import type { Engine } from './engine.ts';
 import { identifier } from './messages.ts';
 import { rowsOf, SqlError } from './settings.ts';

@@ -2,7 +2,7 @@
  * Lua 5.1, the version of Redis, as WebAssembly. One interpreter serves all servers and runs of a process, so that a
  * script is compiled once. Scripts cannot change their surroundings, so no run sees anything of another.
  */
-import { PolderError } from '@polder/core';
+import { PolderError } from '@polder/core/base';
 import { refuse } from './command.ts';
 
 /** `cjson.null`, and what stands for a function. */

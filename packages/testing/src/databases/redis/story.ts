@@ -1,5 +1,5 @@
 /** Turns what programs and Redis write to each other into commands and replies that a story can quote. */
-import type { Deed } from '@polder/core/simulation';
+import type { Deed } from '@polder/core/simulator';
 import { decode, type Message, wordsOf } from './resp.ts';
 
 type SocketDeed = Extract<Deed<string | Uint8Array>, { type: 'socket' }>;

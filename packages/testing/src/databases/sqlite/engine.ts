@@ -4,7 +4,7 @@
  */
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { PolderError } from '@polder/core';
+import { PolderError } from '@polder/core/base';
 import { NotSimulated } from '../../node/not-simulated.ts';
 
 const PACKAGE = '@sqlite.org/sqlite-wasm';

@@ -1,7 +1,7 @@
 import { constants } from 'node:fs';
 import { posix } from 'node:path';
 import type { DiskOperation, DiskResult } from '@polder/core';
-import type { SimulatedDisk } from '@polder/core/simulation';
+import type { SimulatedDisk } from '@polder/core/simulator';
 import type { Did, Host } from '../../runtime/host.ts';
 import { fileError } from '../errors.ts';
 import { NotSimulated } from '../not-simulated.ts';

@@ -1,5 +1,5 @@
 import { posix } from 'node:path';
-import type { DiskFile, SimulatedDisk } from '@polder/core/simulation';
+import type { DiskFile, SimulatedDisk } from '@polder/core/simulator';
 import type { Host } from '../../runtime/host.ts';
 import { isInside, type OwnFiles } from './own-files.ts';
 

@@ -3,7 +3,7 @@ import { existsSync, realpathSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
 import { dirname, isAbsolute, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { argumentChecks, PolderError } from '@polder/core';
+import { argumentChecks, PolderError } from '@polder/core/base';
 import type { Host } from '../../runtime/host.ts';
 import { OwnFiles, packageOf } from '../files/own-files.ts';
 import type { Code } from '../processes/machine.ts';

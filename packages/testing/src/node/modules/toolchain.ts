@@ -1,6 +1,6 @@
 /** The parser, the TypeScript compiler and the resolver of the package rolldown. */
 import { stripVTControlCharacters } from 'node:util';
-import { PolderError } from '@polder/core';
+import { PolderError } from '@polder/core/base';
 import type { SyntaxNode } from './syntax.ts';
 
 export interface Toolchain {

@@ -1,4 +1,4 @@
-import { PolderError } from '@polder/core';
+import { PolderError } from '@polder/core/base';
 
 const HOST_NAME = /^(?=.{1,253}$)[a-z_\d-]+(?:\.[a-z_\d-]+)*$/;
 const RESERVED = /^(?:localhost|member-\d+|[\d.]+)$/;

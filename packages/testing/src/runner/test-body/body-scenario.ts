@@ -3,8 +3,8 @@
  * a program, and calls the body that this copy declares under the same title.
  */
 import { pathToFileURL } from 'node:url';
-import { PolderError } from '@polder/core';
-import { counted, type ProtocolTypes, type Scenario, scenario, seconds } from '@polder/core/simulation';
+import { PolderError } from '@polder/core/base';
+import { counted, type ProtocolTypes, type Scenario, scenario, seconds } from '@polder/core/simulator';
 import type { Harness, LoadOptions } from '../../node/modules/application.ts';
 import type { Loader } from '../../node/modules/loader.ts';
 import { loadToolchain } from '../../node/modules/toolchain.ts';

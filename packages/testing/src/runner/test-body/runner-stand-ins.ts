@@ -2,7 +2,7 @@
  * What a test file gets in the simulator instead of its test runner and `@polder/testing`. Loading the file only
  * collects its tests and hooks.
  */
-import { milliseconds, seconds } from '@polder/core/simulation';
+import { milliseconds, seconds } from '@polder/core/simulator';
 import { NotSimulated } from '../../node/not-simulated.ts';
 
 export type TestBody = () => unknown;

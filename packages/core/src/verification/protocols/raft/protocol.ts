@@ -2,16 +2,16 @@
 
 import { checkArgument, OBJECT } from '../../../base/argument-checks.ts';
 import type { RaftMessage, RaftRules } from '../../../consensus/raft/index.ts';
-import { RAFT } from '../../../consensus/raft/protocol.ts';
 import { type ExplorationBounds, type ExplorationReport, exploreModel } from '../../explore/exploration.ts';
-import { raftSystem, SystemModel } from '../../explore/index.ts';
+import { SystemModel } from '../../explore/system-model.ts';
 import { MEMBER_COUNT } from '../../simulation/argument-kinds.ts';
 import type { Protocol } from '../../simulation/protocol.ts';
 import { type ClusterOptions as AnyClusterOptions, StudiedCluster } from '../store/cluster.ts';
-import { type StoreStudy, storeProtocol } from '../store/protocol.ts';
 import type { Sabotage } from '../store/sabotage.ts';
 import type { StoreOptions, StoreOutcome, StoreRequest, StoreTypes } from '../store/types.ts';
-import { Invariants } from './invariants.ts';
+import { RAFT_STUDY, raftWithoutExplorer } from './definition.ts';
+import { raftSystem } from './explorable-system.ts';
+import type { Invariants } from './invariants.ts';
 
 /** The types of requests, outcomes and status in simulated Raft. */
 export type RaftTypes = StoreTypes;
@@ -24,27 +24,6 @@ export type RaftSimulationOptions = StoreOptions<RaftMessage, RaftRules>;
 
 /** What a mistake changes in members that run Raft. */
 export type RaftSabotage = Sabotage<RaftMessage, RaftRules>;
-
-export const RAFT_STUDY: StoreStudy<RaftMessage, RaftRules, Invariants> = {
-  name: 'raft',
-  protocol: RAFT,
-  fields: [
-    'term',
-    'preVote',
-    'granted',
-    'lastLogIndex',
-    'lastLogTerm',
-    'previousIndex',
-    'commitIndex',
-    'matchIndex',
-    'hintIndex',
-    'index',
-    'offset',
-    'nextOffset',
-  ],
-  newInvariants: (members, violated) => new Invariants(members, violated),
-  explore,
-};
 
 /** Explores replicas alone, without log, driver and state machine; see explore/SPEC.md. */
 function explore(members: number, options: RaftSimulationOptions, bounds: ExplorationBounds): ExplorationReport {
@@ -74,7 +53,7 @@ export const raft = Object.assign(protocol, {
 });
 
 function protocol(members: number, options: RaftSimulationOptions = {}): Protocol<RaftTypes> {
-  return storeProtocol(RAFT_STUDY, members, options);
+  return { ...raftWithoutExplorer(members, options), explore: (bounds) => explore(members, options, bounds) };
 }
 
 /** Options of a simulated Raft cluster. */

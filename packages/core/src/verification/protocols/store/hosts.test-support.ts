@@ -5,7 +5,7 @@ import type { RaftMessage } from '../../../consensus/raft/index.ts';
 import { KvStateMachine } from '../../../kv/index.ts';
 import type { Protocol, RunContext } from '../../simulation/protocol.ts';
 import { PAXOS_STUDY } from '../paxos/protocol.ts';
-import { RAFT_STUDY } from '../raft/protocol.ts';
+import { RAFT_STUDY } from '../raft/definition.ts';
 import { StoreCluster } from './cluster.ts';
 import type { StoreInvariants } from './invariants.ts';
 import { LeasePromises } from './lease-invariants.ts';

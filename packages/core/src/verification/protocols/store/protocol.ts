@@ -12,7 +12,6 @@ import type { LogProtocol } from '../../../consensus/log-protocol.ts';
 import type { Codec, Configuration, Entry } from '../../../consensus/replica.ts';
 import { decodeFrame } from '../../../driver/frame.ts';
 import { decodeKvRequest, type KvRequest, type KvResult, type RequestOp } from '../../../kv/index.ts';
-import type { ExplorationBounds, ExplorationReport } from '../../explore/exploration.ts';
 import { checkProtocolArguments } from '../../simulation/argument-kinds.ts';
 import type { Fault } from '../../simulation/faults/fault.ts';
 import { jsonMap, shortMessage } from '../../simulation/json-codecs.ts';
@@ -45,12 +44,6 @@ export interface StoreStudy<Message extends object, Rules, Invariants extends St
   readonly fields: readonly string[];
   /** `founders` of the members begin the cluster. The others may be added. */
   readonly newInvariants: (members: number, violated: RunContext['violated'], founders: number) => Invariants;
-  /** Explores every order of events within small bounds. */
-  readonly explore?: (
-    members: number,
-    options: StoreOptions<Message, Rules>,
-    bounds: ExplorationBounds,
-  ) => ExplorationReport;
 }
 
 /** Returns the store, replicated by a protocol, for `scenario`. */
@@ -60,7 +53,7 @@ export function storeProtocol<Message extends object, Rules, Invariants extends 
   options: StoreOptions<Message, Rules>,
 ): Protocol<StoreTypes> {
   checkProtocolArguments(study.name, members, options);
-  const { name, protocol, fields, explore } = study;
+  const { name, protocol, fields } = study;
   return {
     name,
     members,
@@ -72,7 +65,6 @@ export function storeProtocol<Message extends object, Rules, Invariants extends 
     answerOf,
     readable: readableStore(protocol.codec, fields),
     ...(options.sabotage?.readsDamagedFrames === true ? { damage: flipBit } : {}),
-    ...(explore === undefined ? {} : { explore: (bounds) => explore(members, options, bounds) }),
     begin: (context) => new StoreRun(study, members, options, context),
   };
 }

@@ -34,7 +34,15 @@ import { Run, type RunOptions, runOnce } from './run.ts';
 import type { RunReport } from './run-state.ts';
 import { type CampaignOptions, type CampaignReport, runCampaign } from './search.ts';
 import { type ShrinkOptions, type Shrunk, shrink } from './shrink.ts';
-import type { Always, Eventually, Rule, ScenarioOptions, Sometimes, Spec } from './spec.ts';
+import {
+  type Always,
+  createSpec,
+  type Eventually,
+  type Rule,
+  type ScenarioOptions,
+  type Sometimes,
+  type Spec,
+} from './spec.ts';
 import { type Trace, variationsOf } from './trace.ts';
 
 const OPTIONS = fields<ScenarioOptions<ProtocolTypes>>(
@@ -262,19 +270,7 @@ export function scenario<Types extends ProtocolTypes>(options: ScenarioOptions<T
     'options',
     "scenario({ replicas: await program('server.js', options) }).workload(direct(…)).faults(crash())",
   );
-  const { replicas, name } = options;
-  return new Scenario({
-    name: name ?? (typeof replicas === 'function' ? 'scenario' : replicas.name),
-    options,
-    workload: null,
-    faults: { sources: [], swarm: false },
-    afterwards: null,
-    rules: null,
-    always: [],
-    sometimes: [],
-    eventually: [],
-    checks: [],
-  });
+  return new Scenario(createSpec(options));
 }
 
 function orFunction(other: Kind): Kind {

@@ -98,6 +98,26 @@ export interface Spec<Types extends ProtocolTypes> {
   readonly checks: readonly Check[];
 }
 
+/**
+ * Returns the spec of a scenario that has no workload, faults or checks yet. Code that only needs a `Run` can use it
+ * instead of `Scenario`, so that bundlers can drop search and shrinking.
+ */
+export function createSpec<Types extends ProtocolTypes>(options: ScenarioOptions<Types>): Spec<Types> {
+  const { replicas, name } = options;
+  return {
+    name: name ?? (typeof replicas === 'function' ? 'scenario' : replicas.name),
+    options,
+    workload: null,
+    faults: { sources: [], swarm: false },
+    afterwards: null,
+    rules: null,
+    always: [],
+    sometimes: [],
+    eventually: [],
+    checks: [],
+  };
+}
+
 /** Converts seconds to microseconds. */
 export function seconds(count: number): number {
   checkArgument(NON_NEGATIVE, count, 'count', 'seconds(5)');

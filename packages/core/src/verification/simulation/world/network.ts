@@ -6,7 +6,7 @@
 import { assert } from '../../../base/assert.ts';
 import { scaled } from '../../../base/random.ts';
 import { type Archive, Archived, archivePart, bytes, list, map, record, varint } from '../../../consensus/codecs.ts';
-import { FrameReader, MAX_FRAME_BYTES, wrapFrame } from '../../../driver/index.ts';
+import { FrameReader, MAX_FRAME_BYTES, wrapFrame } from '../../../driver/frame.ts';
 import { json } from '../json-codecs.ts';
 import type { EventQueue, QueuedFrame } from './event-queue.ts';
 import { flipBit } from './flip-bit.ts';

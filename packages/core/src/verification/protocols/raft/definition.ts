@@ -1,0 +1,35 @@
+/** Describes Raft to the store's simulation. Imports nothing of the explorer, so that the lab can leave it out. */
+import type { RaftMessage, RaftRules } from '../../../consensus/raft/index.ts';
+import { RAFT } from '../../../consensus/raft/protocol.ts';
+import type { Protocol } from '../../simulation/protocol.ts';
+import { type StoreStudy, storeProtocol } from '../store/protocol.ts';
+import type { StoreOptions, StoreTypes } from '../store/types.ts';
+import { Invariants } from './invariants.ts';
+
+export const RAFT_STUDY: StoreStudy<RaftMessage, RaftRules, Invariants> = {
+  name: 'raft',
+  protocol: RAFT,
+  fields: [
+    'term',
+    'preVote',
+    'granted',
+    'lastLogIndex',
+    'lastLogTerm',
+    'previousIndex',
+    'commitIndex',
+    'matchIndex',
+    'hintIndex',
+    'index',
+    'offset',
+    'nextOffset',
+  ],
+  newInvariants: (members, violated) => new Invariants(members, violated),
+};
+
+/** Like `raft`, but without support for `Scenario.explore`, so that bundlers can drop the explorer. */
+export function raftWithoutExplorer(
+  members: number,
+  options: StoreOptions<RaftMessage, RaftRules> = {},
+): Protocol<StoreTypes> {
+  return storeProtocol(RAFT_STUDY, members, options);
+}

@@ -1,0 +1,82 @@
+/**
+ * The deterministic simulator, without any protocol: virtual time, seeded faults, invariants that are checked after
+ * every event, and checks of client histories. Entry point `@polder/core/simulator`.
+ */
+
+export type { ExplorationBounds, ExplorationReport } from '../explore/exploration.ts';
+export { type Divergence, divergentStretch, firstDivergence, type Strand } from './divergence.ts';
+export { Violation } from './errors.ts';
+export * from './faults/index.ts';
+export { SimulatedMember } from './member.ts';
+export * from './participants/index.ts';
+export type { Deed, SourceLine } from './program-action.ts';
+export type {
+  Activity,
+  Answer,
+  Completion,
+  Control,
+  Environment,
+  Json,
+  MemberStatus,
+  Process,
+  Protocol,
+  ProtocolRun,
+  ProtocolTypes,
+  Readable,
+  RunContext,
+} from './protocol.ts';
+export {
+  type Check,
+  check,
+  conserved,
+  consistent,
+  type Judge,
+  type Judgement,
+  linearizable,
+  strictlySerializable,
+} from './search/check.ts';
+export { doubts, type Evidence, type Novelty, noveltyOf, REJECTED_CALL } from './search/evidence.ts';
+export { addResponses, type ResponseCounts } from './search/responses.ts';
+export { HASH_EVERY, Run, type RunOptions, runOnce } from './search/run.ts';
+export type { RunReport } from './search/run-state.ts';
+export { type ReplayOptions, Scenario, type Swarm, scenario, swarm } from './search/scenario.ts';
+export {
+  addReports,
+  type CampaignOptions,
+  type CampaignReport,
+  campaign,
+  emptyReport,
+  type FoundViolation,
+  idleFaults,
+  reportOf,
+  traceable,
+  unseen,
+} from './search/search.ts';
+export {
+  type ShrinkOptions,
+  type ShrinkProgress,
+  type ShrinkSize,
+  type Shrunk,
+  shrinking,
+} from './search/shrink.ts';
+export * from './search/spec.ts';
+export {
+  formatTrace,
+  parseTrace,
+  type ScriptStep,
+  type Trace,
+  type TracedFrame,
+  type TracedViolation,
+} from './search/trace.ts';
+export { type Actor, type Observer, Simulation, type SimulationOptions } from './simulation.ts';
+export type { Step } from './step-log.ts';
+export * from './story/index.ts';
+export { Timeline, type TimelineOptions } from './timeline.ts';
+export * from './workloads/index.ts';
+export { type DiskFile, SimulatedDisk } from './world/disk.ts';
+export { EventQueue, type QueuedEvent, type QueuedFrame, type WorldEvent } from './world/event-queue.ts';
+export { knownRoundTripMs, type Latency, type MixturePart, REGIONS, type Region } from './world/latency.ts';
+export { type DiskSpeed, MemberWorld, type SharedWorld } from './world/member-world.ts';
+export { CALM, type FrameVerdict, LOCAL_LATENCY, SimulatedNetwork, type Weather } from './world/network.ts';
+export { CONCERN, RandomStreams } from './world/random-streams.ts';
+export { hashOf, RollingHash } from './world/rolling-hash.ts';
