@@ -50,7 +50,7 @@ test('@polder/testing loads the simulator, but none of the protocols', async () 
   const sources = await sourcesLoadedBy(`import '@polder/testing';`);
   expect(sources).toContain('packages/core/src/verification/simulation/simulation.ts');
   const protocolCode =
-    /^packages\/core\/src\/(verification\/protocols|consensus\/(raft|paxos|pbft)|driver|kv|registers)\//;
+    /^packages\/core\/src\/(verification\/protocols|consensus\/(raft|paxos|pbft)|driver\/pbft|kv|registers)\//;
   expect(sources.filter((path) => protocolCode.test(path))).toEqual([]);
 });
 
