@@ -43,7 +43,7 @@ const long = [
   'packages/server/src/api/etcd/robustness/{crashes,snapshots}.test.ts',
   'packages/testing/src/databases/sqlite/sqlite.test.ts',
   'packages/testing/src/databases/redis/redis.test.ts',
-  'test/chromium/*.test.ts',
+  'test/browser/chromium/*.test.ts',
   'examples/redis/*.test.ts',
   'examples/client/documentation.test.ts',
   'examples/postgres/*.test.ts',
@@ -51,10 +51,11 @@ const long = [
   'examples/shop/*.test.ts',
   'examples/{sqlite,sqlite-web}/*.test.ts',
   'examples/simulation/{chain-replication,examples,orders,print-service,quorum-register}.test.ts',
-  'test/{deploy,etcd-alerts,simulation-guide,stories,year}.test.ts',
-  'test/{installed,readme}.test.ts',
+  'test/system/{deploy,etcd-alerts,stories,year}.test.ts',
+  'test/docs/{readme,simulation-guide}.test.ts',
+  'test/release/installed.test.ts',
   'test/node-parallel/*.test.ts',
-  'test/page/client.test.ts',
+  'test/browser/libraries/client.test.ts',
 ];
 
 /** Files that take much longer than their neighbours. Started late, one of them would keep a single core busy at the end. */
@@ -134,10 +135,13 @@ export default defineConfig({
       project('testing', ['packages/testing/src/**/*.test.ts'], { pool: 'forks', ...computing }),
       project('lab', ['packages/lab/src/**/*.test.ts'], { pool: 'threads', ...computing }),
       project('examples', ['examples/**/*.test.ts'], { pool: 'threads', ...computing }),
-      project('tidy', ['test/*.test.ts', 'test/{models,support}/**/*.test.ts'], { pool: 'threads', ...computing }),
+      project('tidy', ['test/{docs,models,release,repository,support,system}/**/*.test.ts'], {
+        pool: 'threads',
+        ...computing,
+      }),
       project('client', ['packages/client/src/**/*.test.ts'], { pool: 'forks', ...waiting }),
       project('cli', ['packages/cli/src/**/*.test.ts'], { pool: 'forks', ...waiting }),
-      project('page', ['test/page/*.test.ts'], { pool: 'forks', ...waiting, isolate: true }),
+      project('page', ['test/browser/libraries/*.test.ts'], { pool: 'forks', ...waiting, isolate: true }),
       project('server', ['packages/server/src/**/*.test.ts'], { pool: 'forks', ...waiting }),
       project('long', long, {
         pool: 'forks',

@@ -7,7 +7,7 @@ import { once } from 'node:events';
 import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import type { Browser } from 'playwright-core';
-import { chromiumPath, launch } from '../test/chromium/chromium.ts';
+import { chromiumPath, launch } from '../test/browser/chromium/chromium.ts';
 
 const ROOT = dirname(import.meta.dirname);
 const BUILT = join(ROOT, 'packages/lab/dist');

@@ -35,7 +35,7 @@ jobs:
       - run: npm ci
       - run: npm run pack
       - name: The packages work in an empty project
-        run: node test/packages.mjs this
+        run: node test/release/packages.mjs this
       - uses: actions/upload-artifact@v4
         with: { name: packages, path: dist/packages, if-no-files-found: error }
       - run: npm run site

@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import type { Browser, Page } from 'playwright-core';
-import { chromiumPath, launch } from '../../test/chromium/chromium.ts';
+import { chromiumPath, launch } from '../../test/browser/chromium/chromium.ts';
 import { track, untrack } from '../kv/running.ts';
 
 const COMMAND = fileURLToPath(new URL('../../packages/cli/bin/polder.js', import.meta.url));

@@ -1,4 +1,4 @@
-/** Tests for the rules P of test/pitfalls.ts that work with any library. They use real timers of a few milliseconds. */
+/** Tests for the rules P of test/repository/pitfalls.ts that work with any library. They use real timers of a few milliseconds. */
 import { type BreakerGuard, down, type Guard, good, hang, type Library, sleep, swallow, watch } from './library.ts';
 
 /** Whether the library keeps the rule, and what was seen. null: the library lacks the feature. */

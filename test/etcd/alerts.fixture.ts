@@ -1,6 +1,6 @@
 /**
  * Runs three members and Prometheus with etcd's alerts and dashboard in this process's own network, which
- * `test/etcd-alerts.test.ts` creates. Prints one JSON line for each situation: the alerts whose condition holds.
+ * `test/system/etcd-alerts.test.ts` creates. Prints one JSON line for each situation: the alerts whose condition holds.
  */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,5 +1,5 @@
 /**
- * How Polder compares with etcd 3.4 to 3.6: the notes from which `test/etcd-page.test.ts` generates docs/ETCD.md. A
+ * How Polder compares with etcd 3.4 to 3.6: the notes from which `test/docs/etcd-page.test.ts` generates docs/ETCD.md. A
  * test of the server fails if an RPC or a field has no line here, and a test of the command if a flag has none.
  */
 export type Verdict = 'same' | 'different' | 'absent' | 'only Polder';

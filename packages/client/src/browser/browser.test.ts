@@ -1,4 +1,4 @@
-/** What a page can do, in Node. `test/chromium` tries it in a browser. */
+/** What a page can do, in Node. `test/browser/chromium` tries it in a browser. */
 import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
 import { failureOf } from '@polder/test-support/failure';

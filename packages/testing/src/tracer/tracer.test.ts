@@ -1,4 +1,4 @@
-/** Stories of small programs. test/stories.test.ts has whole services. */
+/** Stories of small programs. test/system/stories.test.ts has whole services. */
 import { execFileSync } from 'node:child_process';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -14,7 +14,7 @@ import { BUGS } from '@polder/core/simulation';
 import { tableOf } from '@polder/test-support/markdown';
 import { names, root, text, titles, walk } from '@polder/test-support/tree';
 import { expect, test } from 'vitest';
-import { PITFALLS } from '../../../../../test/pitfalls.ts';
+import { PITFALLS } from '../../../../../test/repository/pitfalls.ts';
 import { MISTAKES } from './mistakes.ts';
 import { QUEUE_MISTAKES } from './queue/mistakes.ts';
 

@@ -9,7 +9,7 @@ import { pathToFileURL } from 'node:url';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import type { BrowserContextOptions, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { makeSite } from '../../scripts/site.ts';
+import { makeSite } from '../../../scripts/site.ts';
 import { expectAccessible, lacksChromium, PHONE, serveLab, WIDE } from './lab-page.ts';
 
 const TYPES: Record<string, string> = { '.html': 'text/html', '.js': 'text/javascript', '.css': 'text/css' };

@@ -1,4 +1,4 @@
-// Runs the tests of embedded members inside Bun and Deno, which npm installs into a temporary folder: node test/runtimes.mjs
+// Runs the tests of embedded members inside Bun and Deno, which npm installs into a temporary folder: node test/release/runtimes.mjs
 import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { install } from './install.mjs';
 
-const root = fileURLToPath(new URL('..', import.meta.url));
+const root = fileURLToPath(new URL('../..', import.meta.url));
 const runtimes = [
   // Vitest's other pool, of processes, asks Bun for something that it does not have.
   { name: 'bun', version: '1.5.0', before: ['--bun'], after: ['--pool=threads'] },

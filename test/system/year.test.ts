@@ -8,7 +8,7 @@ import { expect, test } from 'vitest';
 
 const RELEASED = '8eb0bdf';
 const ISOLATED = ['--net', '--mount', '--pid', '--fork', '--kill-child', '--mount-proc'];
-const project = fileURLToPath(new URL('..', import.meta.url));
+const project = fileURLToPath(new URL('../..', import.meta.url));
 const works = (command: string, ...args: string[]): boolean => spawnSync(command, args, { cwd: project }).status === 0;
 const canRun =
   works('unshare', ...ISOLATED, 'ip', 'link') &&

@@ -1,6 +1,6 @@
 /** What Node and Chromium both run: the same sources, so that only the engine differs. */
 import { generalRaft, type ProtocolTypes, type RunReport, type Scenario, type Step } from '@polder/core/simulation';
-import { twoPhaseCommit } from '../../examples/simulation/two-phase-commit.ts';
+import { twoPhaseCommit } from '../../../examples/simulation/two-phase-commit.ts';
 
 export type Name = 'raft' | 'two-phase commit';
 

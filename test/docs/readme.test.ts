@@ -5,7 +5,7 @@ import { join, resolve } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { root, text } from '@polder/test-support/tree';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
-import { canIsolateNetwork, Terminal } from './terminal.test-support.ts';
+import { canIsolateNetwork, Terminal } from '../system/terminal.test-support.ts';
 
 const TIMEOUT_MS = 1_200_000;
 

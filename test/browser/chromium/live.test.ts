@@ -10,7 +10,7 @@ import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { chromiumPath, launch } from './chromium.ts';
 
-const COMMAND = fileURLToPath(new URL('../../packages/cli/bin/polder.js', import.meta.url));
+const COMMAND = fileURLToPath(new URL('../../../packages/cli/bin/polder.js', import.meta.url));
 const SIZES = [
   { width: 1440, height: 900 },
   { width: 390, height: 844 },

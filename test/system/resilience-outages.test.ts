@@ -1,6 +1,6 @@
 /** What one line must do in an outage. `npm run bench -- resilience` compares it with other libraries. */
 import { expect, test } from 'vitest';
-import { simulateOutage } from '../bench/resilience/outages.ts';
+import { simulateOutage } from '../../bench/resilience/outages.ts';
 
 test.each(['waiting', 'steady'] as const)(
   'service() keeps a service answering through an outage, and is back within a second (%s)',

@@ -7,7 +7,7 @@ import { accountText, formatTrace, type Trace } from '@polder/core/simulation';
 import { root, text } from '@polder/test-support/tree';
 import { record, replay, run, shrink, tellRun } from '@polder/testing';
 import { afterAll, describe, expect, test } from 'vitest';
-import type { AnyScenario } from './stories.test-support.ts';
+import type { AnyScenario } from '../system/stories.test-support.ts';
 
 const folder = join(root, 'test/dist/simulation-guide');
 const guide = text('docs/SIMULATION.md');

@@ -10,7 +10,7 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, test } from 'vitest';
 
 const ISOLATED = ['--net', '--pid', '--fork', '--kill-child', '--mount-proc'];
-const documentation = fileURLToPath(new URL('../.cache/etcd', import.meta.url));
+const documentation = fileURLToPath(new URL('../../.cache/etcd', import.meta.url));
 const canRun =
   existsSync(join(documentation, 'etcd-mixin/mixin.libsonnet')) &&
   spawnSync('unshare', [...ISOLATED, 'ip', 'link']).status === 0 &&
@@ -24,7 +24,7 @@ test.runIf(canRun)(
   'etcd’s alerts are quiet on a healthy cluster, fire when something is wrong, and end with it',
   () => {
     const scratch = temporaryDirectory();
-    const fixture = fileURLToPath(new URL('etcd/alerts.fixture.ts', import.meta.url));
+    const fixture = fileURLToPath(new URL('../etcd/alerts.fixture.ts', import.meta.url));
     const network = ['sh', '-c', 'ip link set lo up; exec "$@"', 'sh'];
     const command = [...ISOLATED, ...network, process.execPath, fixture, scratch, documentation];
     const output = execFileSync('unshare', command, { encoding: 'utf8', timeout: 540_000, killSignal: 'SIGKILL' });

@@ -1,11 +1,11 @@
 // Packs core, resilience, client, server, testing, lab and cli as npm would publish them, installs them into an empty project, and there compiles
-// against their types, runs them, and starts the command: node test/packages.mjs <node package | this>...
+// against their types, runs them, and starts the command: node test/release/packages.mjs <node package | this>...
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
-import { pack } from '../scripts/pack.ts';
-import { repositoryOf } from '../scripts/repository.ts';
+import { pack } from '../../scripts/pack.ts';
+import { repositoryOf } from '../../scripts/repository.ts';
 import { install } from './install.mjs';
 
 const nodePackages = process.argv.length > 2 ? process.argv.slice(2) : ['this'];
@@ -334,7 +334,7 @@ for (const nodePackage of nodePackages) {
   runPrograms(installNode(nodePackage), join(project, nodePackage));
 }
 
-const { devDependencies } = JSON.parse(readFileSync(new URL('../package.json', import.meta.url), 'utf8'));
+const { devDependencies } = JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8'));
 install(project, ...['drizzle-orm', 'kysely'].map((name) => `${name}@${devDependencies[name]}`));
 writeFileSync(join(project, 'orms.ts'), orms);
 // Drizzle's declarations refer to the drivers of other databases, which are not installed.

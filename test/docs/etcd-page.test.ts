@@ -2,8 +2,8 @@
 import { startMember } from '@polder/server';
 import { tableOf } from '@polder/test-support/markdown';
 import { expect, test } from 'vitest';
-import { FIELDS, FLAGS, type Note, RPCS } from './etcd/notes.ts';
-import { EXPECTED_FAILURES } from './etcd/results.ts';
+import { FIELDS, FLAGS, type Note, RPCS } from '../etcd/notes.ts';
+import { EXPECTED_FAILURES } from '../etcd/results.ts';
 
 /** Returns a table of the notes that say something about a difference. */
 function differences(head: string, notes: readonly Note[], prefix = ''): string {

@@ -4,7 +4,7 @@ import type { BrowserContextOptions, Page } from 'playwright-core';
 import { describe, expect, test } from 'vitest';
 import { expectAccessible, lacksChromium, PHONE, serveLab, WIDE } from './lab-page.ts';
 
-const read = (file: string): string => readFileSync(new URL(`../../${file}`, import.meta.url), 'utf8');
+const read = (file: string): string => readFileSync(new URL(`../../../${file}`, import.meta.url), 'utf8');
 const TRACE = read('test/traces/no-room-for-a-peers-snapshot.trace.json');
 const LOG = read('packages/lab/src/views/runs/examples/orders.shiviz');
 const HISTORY = `{:process 0, :type :invoke, :f :write, :value 3}

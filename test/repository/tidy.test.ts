@@ -38,7 +38,9 @@ describe('the tree', () => {
 
   test('no test is switched off or run alone', () => {
     const switched = /\b(?:test|it|describe)\.(?:only|skip|todo)\(/;
-    expect(testFiles.filter((path) => path !== 'test/tidy.test.ts' && switched.test(text(path)))).toEqual([]);
+    expect(testFiles.filter((path) => path !== 'test/repository/tidy.test.ts' && switched.test(text(path)))).toEqual(
+      [],
+    );
   });
 });
 

@@ -19,7 +19,7 @@ let noRegistry = '';
 async function expectDone({ signal, skip }: TestContext, script: string, ...words: string[]): Promise<void> {
   skip(noRegistry !== '', noRegistry);
   const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('VITEST')));
-  const child = spawn(process.execPath, [join(root, 'test', script), ...words], {
+  const child = spawn(process.execPath, [join(root, 'test/release', script), ...words], {
     env,
     signal,
     stdio: ['ignore', 'pipe', 'pipe'],

@@ -1,4 +1,4 @@
-/** What a release publishes. `test/installed.test.ts` packs the packages and installs them. */
+/** What a release publishes. `test/release/installed.test.ts` packs the packages and installs them. */
 import { cpSync, existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
@@ -6,9 +6,9 @@ import { withoutBlocks, wordsIn } from '@polder/test-support/markdown';
 import { root, text } from '@polder/test-support/tree';
 import { expect, test } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
-import { copyPages } from '../scripts/manual.ts';
-import { addAddresses, PACKAGES } from '../scripts/pack.ts';
-import { relinked, repositoryOf } from '../scripts/repository.ts';
+import { copyPages } from '../../scripts/manual.ts';
+import { addAddresses, PACKAGES } from '../../scripts/pack.ts';
+import { relinked, repositoryOf } from '../../scripts/repository.ts';
 
 interface Manifest {
   readonly name: string;

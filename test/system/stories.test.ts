@@ -5,7 +5,7 @@ import { Account, check, crash, direct, scenario, seconds } from '@polder/core/s
 import { root } from '@polder/test-support/tree';
 import { play, program, run } from '@polder/testing';
 import { afterAll, describe, expect, test } from 'vitest';
-import { call, invalid, VALID } from './services/scenario-parts.ts';
+import { call, invalid, VALID } from '../services/scenario-parts.ts';
 import {
   type AnyScenario,
   expectLine,

@@ -10,7 +10,7 @@ import { chromiumPath, launch } from './chromium.ts';
 export const WIDE = { width: 1440, height: 900 };
 export const PHONE = { width: 390, height: 844 };
 
-const COMMAND = fileURLToPath(new URL('../../packages/cli/bin/polder.js', import.meta.url));
+const COMMAND = fileURLToPath(new URL('../../../packages/cli/bin/polder.js', import.meta.url));
 /** For a page that hangs: on a busy machine one takes its time. */
 const WAIT_MS = 120_000;
 
