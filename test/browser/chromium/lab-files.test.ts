@@ -11,7 +11,7 @@ import { chromiumPath, launch } from './chromium.ts';
 import { expectAccessible, lacksChromium, PHONE, WIDE } from './lab-page.ts';
 
 const fileOf = (name: string): string => fileURLToPath(new URL(name, import.meta.url));
-const COMMAND = fileOf('../../packages/cli/bin/polder.js');
+const COMMAND = fileOf('../../../packages/cli/bin/polder.js');
 const SCENARIO = fileOf('./tickets.fixture.ts');
 /** People's own text, as they see it. */
 const MARKUP = '</script><img src=x onerror=';

@@ -128,7 +128,7 @@ npm run hunt:client -- --mistake client-lost-job-is-finished --seeds 1000
 
 Each rule is followed by the mistakes that break it. For each rule there is a test with its id in the title, and comments in the code say
 "zoo rule R1". *Seeds* is how many were tried, from seed 1 (${MEASURED}); other seeds give other numbers. \`npm run commands\` generates this
-page from [the rules](../../../../../test/pitfalls.ts) and the mistakes.
+page from [the rules](../../../../../../test/repository/pitfalls.ts) and the mistakes.
 
 ${tableOf(['id', 'the rule, or what the broken code does', 'caught by', 'seeds', 'broken guarantee'], rows())}
 `;
