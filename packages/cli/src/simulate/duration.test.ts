@@ -8,6 +8,8 @@ test('parses durations with units, and formats them so that they parse again', (
     ['1.5m', 90_000],
     ['10m', 600_000],
     ['2h', 7_200_000],
+    ['1h30m', 5_400_000],
+    ['1d', 86_400_000],
   ] as const) {
     expect(duration(text)).toBe(ms);
     expect(duration(formatDuration(ms))).toBe(ms);
@@ -15,7 +17,7 @@ test('parses durations with units, and formats them so that they parse again', (
 });
 
 test('refuses durations without a unit, and negative, zero and very long ones', () => {
-  for (const text of ['10', '', '-1s', '0s', '1d', '9000h', '1e3s', ' 1s', 'm']) {
+  for (const text of ['10', '', '-1s', '0s', '31d', '9000h', '1e3s', ' 1s', 'm']) {
     expect(() => duration(text), text).toThrow('such as 30s, 10m or 2h');
   }
 });

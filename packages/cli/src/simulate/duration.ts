@@ -1,21 +1,20 @@
 /** Parses durations, and formats durations and numbers. */
+import { parseDuration } from '@polder/resilience/duration';
 import { InvalidArgumentError } from 'commander';
 
-const UNITS_MS: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 };
-const LONGEST_MS = 30 * 24 * 3_600_000;
+const MAX_MS = 30 * 24 * 3_600_000;
 
-/** Parses `500ms`, `30s`, `1.5m` or `2h` to milliseconds. */
+/** Parses `500ms`, `30s`, `1h30m` or `1d` to milliseconds. */
 export function duration(text: string): number {
-  const match = /^(\d{1,9}(?:\.\d{1,3})?)(ms|s|m|h)$/.exec(text);
-  const ms = Math.round(Number(match?.[1]) * (UNITS_MS[match?.[2] ?? ''] ?? Number.NaN));
-  if (ms >= 1 && ms <= LONGEST_MS) return ms;
-  throw new InvalidArgumentError('It must be a duration from 1ms to 720h, such as 30s, 10m or 2h.');
+  const ms = Math.round(parseDuration(text));
+  if (ms >= 1 && ms <= MAX_MS) return ms;
+  throw new InvalidArgumentError('It must be a duration from 1ms to 30d, such as 30s, 10m or 2h.');
 }
 
 /** Returns the shortest text that `duration` parses to the same value. */
 export function formatDuration(ms: number): string {
   for (const unit of ['h', 'm', 's']) {
-    const size = UNITS_MS[unit] ?? 1;
+    const size = parseDuration(`1${unit}`);
     if (ms >= size && ms % size === 0) return `${ms / size}${unit}`;
   }
   return `${ms}ms`;

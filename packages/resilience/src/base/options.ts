@@ -1,18 +1,15 @@
+import { type DurationUnit, parseDuration } from '../duration.ts';
 import { type Outcome, ResilienceError } from './outcome.ts';
 
-type Unit = 'ms' | 's' | 'm' | 'h';
-
-/** Milliseconds, or a number with its unit: `250`, `'250ms'`, `'5s'`, `'1.5m'`, `'1h'`. */
-export type Duration = number | `${number}${Unit}`;
-
-const MS_PER_UNIT: Readonly<Record<Unit, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 };
+/** Milliseconds, or a string with units: `250`, `'250ms'`, `'5s'`, `'1.5m'`, `'1h30m'`, `'1d'`. */
+export type Duration = number | `${number}${DurationUnit}` | `${number}${DurationUnit}${string}${DurationUnit}`;
 
 /** What a platform's timer can wait: 2^31 - 1 ms. */
 export const LONGEST_WAIT_MS = 2_147_483_647;
 
 /** Milliseconds from 0 to about 24.8 days, or MISCONFIGURED naming the option. */
 export function durationMs(duration: Duration, option: string): number {
-  const ms = typeof duration === 'number' ? duration : parse(duration);
+  const ms = typeof duration === 'number' ? duration : parseDuration(duration);
   if (ms >= 0 && ms <= LONGEST_WAIT_MS) return ms;
   throw misconfigured(`${option} is ${shown(duration)}: give milliseconds or a text such as '5s', of at most 24 days`);
 }
@@ -47,12 +44,6 @@ export function shown(value: unknown): string {
   if (typeof value === 'function') return 'a function';
   if (Array.isArray(value)) return 'an array';
   return typeof value === 'object' && value !== null ? 'an object' : String(value);
-}
-
-function parse(text: unknown): number {
-  if (typeof text !== 'string') return Number.NaN;
-  const [, number, unit] = /^(\d+(?:\.\d+)?)(ms|s|m|h)$/.exec(text) ?? [];
-  return number === undefined ? Number.NaN : Number(number) * MS_PER_UNIT[unit as Unit];
 }
 
 /** All options of a policy, with their defaults. Undefined: there is none, or it depends on something. */

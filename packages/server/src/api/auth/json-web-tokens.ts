@@ -5,7 +5,7 @@
 import { readFileSync } from 'node:fs';
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import { PolderError } from '@polder/core';
-import { goDurationMs } from '../../base/go-duration.ts';
+import { parseDuration } from '@polder/resilience/duration';
 import { type SigningKeys, signingKeys } from './signing-keys.ts';
 
 /** What a token says. */
@@ -44,7 +44,7 @@ export function readAuthToken(setting = 'simple', warn: (message: string) => voi
   }
   const method = given.get('sign-method');
   if (method === undefined) throw invalid('sign-method is missing, such as sign-method=RS256');
-  const ttlMs = goDurationMs(given.get('ttl') ?? TTL) ?? 0;
+  const ttlMs = Math.round(parseDuration(given.get('ttl') ?? TTL)) || 0;
   if (ttlMs < 1_000) throw invalid('ttl must be a duration of at least 1s, such as 5m');
   const [privateKey, publicKey] = ['priv-key', 'pub-key'].map((name) => readKey(name, given.get(name)));
   try {

@@ -1,6 +1,6 @@
 /** Compacts the history automatically, by etcd's rules (etcd: server/etcdserver/api/v3compactor). */
 import { PolderError } from '@polder/core';
-import { goDurationMs } from '../../base/go-duration.ts';
+import { parseDuration } from '@polder/resilience/duration';
 import type { Host } from '../../host/host.ts';
 import type { Store } from '../../store/store.ts';
 import { HISTORY_CHECK_MS, HistoryWarning } from './history-warning.ts';
@@ -46,8 +46,8 @@ export function scheduleOf(options: AutoCompactionOptions, nowMs: number, revisi
       );
     return Number(text) === 0 ? null : new RevisionSchedule(Number(text));
   }
-  const periodMs = isNumber ? Number(text) * HOUR_MS : goDurationMs(text);
-  if (periodMs === null) {
+  const periodMs = isNumber ? Number(text) * HOUR_MS : Math.round(parseDuration(text));
+  if (Number.isNaN(periodMs)) {
     throw invalid(
       `autoCompactionRetention is "${text}": it must be a duration such as 30m or 1h30m, or a number of hours`,
     );

@@ -1,7 +1,7 @@
 import { HIGHEST_LIMITS } from '@polder/core/kv';
+import { parseDuration } from '@polder/resilience/duration';
 import { originOf } from '../../api/http/pages.ts';
 import { ANYTHING, BYTE_COUNT, FLAG, type Kind, type KindsOf, kind, listOf, oneOf, TEXT } from '../../base/accepted.ts';
-import { goDurationMs } from '../../base/go-duration.ts';
 import { LISTEN_URLS, listenAddress } from '../../base/listen-url.ts';
 import type { EmbeddedOptions, Placement } from '../../host/options.ts';
 import type { MemberOptions } from './member.ts';
@@ -27,7 +27,7 @@ export const MEMBER_OPTIONS: KindsOf<Omit<MemberOptions, keyof (EmbeddedOptions 
     ),
   ),
   watchProgressNotifyInterval: kind(
-    (value) => typeof value === 'string' && (goDurationMs(value) ?? 0) >= 100,
+    (value) => typeof value === 'string' && parseDuration(value) >= 100,
     'a duration such as 1m, at least 100ms',
   ),
   // `readAuthToken` checks it.

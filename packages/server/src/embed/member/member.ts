@@ -4,6 +4,7 @@
  */
 import { PolderError, protocolOf } from '@polder/core';
 import { DurableKvStateMachine, type KvRequest, type KvResult, KvStateMachine } from '@polder/core/kv';
+import { parseDuration } from '@polder/resilience/duration';
 import { Access, type MemberServices } from '../../api/auth/access.ts';
 import { type JsonWebTokens, readAuthToken } from '../../api/auth/json-web-tokens.ts';
 import { LessorWithTokens } from '../../api/auth/tokens.ts';
@@ -13,7 +14,6 @@ import { raiseFailedStartAlarm } from '../../api/etcd/failed-start-alarm.ts';
 import { startClientListener } from '../../api/http/listener.ts';
 import { originOf, type PageRules } from '../../api/http/pages.ts';
 import { writeOperationMetrics } from '../../api/store-metrics.ts';
-import { goDurationMs } from '../../base/go-duration.ts';
 import type { MemberAddresses } from '../../base/member-addresses.ts';
 import type { CallOptions } from '../../host/calls.ts';
 import { Host } from '../../host/host.ts';
@@ -228,7 +228,7 @@ async function startOnce(options: MemberOptions, environment: MemberEnvironment)
       maxConcurrentStreams: options.maxConcurrentStreams,
       listenClientUrls: options.listenClientUrls,
       healthUrls: options.listenMetricsUrls ?? [],
-      watchProgressMs: goDurationMs(options.watchProgressNotifyInterval ?? '') ?? undefined,
+      watchProgressMs: Math.round(parseDuration(options.watchProgressNotifyInterval ?? '')) || undefined,
       pages: pageRulesOf(options),
     });
     await finishStart(host, clientUrl, environment.signal);
