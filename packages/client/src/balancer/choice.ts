@@ -1,4 +1,6 @@
 /** Which backend gets the next call. Pure: it is given the time and random numbers, and sends nothing. */
+
+import { type BackoffPolicy, backoffDelayMs } from '../support/backoff.ts';
 import { wrongArgument } from '../support/error.ts';
 
 export interface Platform {
@@ -35,8 +37,8 @@ const FIRST_GUESS_MS = 10;
 const FAILURE_FACTOR = 10;
 /** Failures in a row that eject a backend. */
 const EJECT_AFTER = 5;
-const EJECTED_MS = 10_000;
-const MAX_EJECTED_MS = 300_000;
+/** Many clients eject a backend at the same moment. The jitter keeps them from all returning to it together. */
+const EJECTION_BACKOFF: BackoffPolicy = { initialMs: 10_000, maxMs: 300_000, jitter: [1, 1.2] };
 /** At most one backend in three is ejected at a time. */
 const EJECTED_ONE_IN = 3;
 /** If more than this share of all calls fails, the backends have a common problem, and ejecting some would not help. */
@@ -213,9 +215,7 @@ export class Choice {
   }
 
   #eject(backend: Backend, now: number): void {
-    // Many clients eject a backend in the same moment. They should not all return in the same moment.
-    const spread = 1 + this.#platform.random() / 5;
-    const forMs = Math.min(MAX_EJECTED_MS, EJECTED_MS * 2 ** backend.ejections) * spread;
+    const forMs = backoffDelayMs(EJECTION_BACKOFF, backend.ejections, this.#platform.random());
     backend.ejections++;
     backend.ejectedAtMs = now;
     returnAt(backend, now + forMs);

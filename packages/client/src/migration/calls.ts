@@ -1,4 +1,5 @@
-import { Backoff, isPassing } from '../recipes/shared/context.ts';
+import { isPassing } from '../recipes/shared/context.ts';
+import { Backoff } from '../support/backoff.ts';
 import { type Clock, Moment } from '../support/clock.ts';
 
 /** How long a store may be unreachable before the copy gives up. */
@@ -12,7 +13,7 @@ export interface CallContext {
 /** Repeats a call for up to a minute while no member can serve it. The call must be safe to repeat. */
 export async function persist<T>({ clock, signal }: CallContext, call: () => Promise<T>): Promise<T> {
   const begun = new Moment(clock);
-  for (const backoff = new Backoff(clock); ; await backoff.pause(signal)) {
+  for (const backoff = new Backoff(clock); ; await backoff.wait(signal)) {
     signal.throwIfAborted();
     try {
       return await call();

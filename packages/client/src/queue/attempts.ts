@@ -6,6 +6,7 @@ import { errorDetails, errorText } from '../recipes/shared/error-text.ts';
 import { notify, OfferedSignal, warnOfCallback } from '../recipes/shared/user-callbacks.ts';
 import { allOf, type Condition, createdAt, del, key, put } from '../store/operations.ts';
 import type { Job, JobEnd, WorkOptions } from '../store/types.ts';
+import { type BackoffPolicy, backoffDelayMs } from '../support/backoff.ts';
 import { checkedSignal } from '../support/checked-signal.ts';
 import { Moment } from '../support/clock.ts';
 import { milliseconds } from '../support/duration.ts';
@@ -19,8 +20,7 @@ import type { QueueKeys } from './keys.ts';
 import type { ClaimedJob, Outcome } from './rounds.ts';
 import type { JobNumbers } from './sort-keys.ts';
 
-const FIRST_RETRY_MS = 1_000;
-const MAX_RETRY_MS = 3_600_000;
+const DEFAULT_BACKOFF: BackoffPolicy = { initialMs: 1_000, maxMs: 3_600_000, jitter: [0.75, 1.25] };
 const DEFAULT_ATTEMPTS = 5;
 const REMOVE: Outcome = { type: 'remove' };
 
@@ -196,7 +196,7 @@ export class Attempts<T> {
     } catch (callbackError) {
       warnOfCallback('retry of work', callbackError);
     }
-    return Math.min(MAX_RETRY_MS, FIRST_RETRY_MS * 2 ** (attempt - 1)) * (0.75 + this.#context.clock.random() / 2);
+    return backoffDelayMs(DEFAULT_BACKOFF, attempt - 1, this.#context.clock.random());
   }
 
   #deadLetter(

@@ -1,6 +1,7 @@
 /** Work that a queue needs once, not once per worker. No worker is elected: each does it after a delay that grows with its rank. */
-import { Backoff, type RecipeContext } from '../recipes/shared/context.ts';
+import { type RecipeContext } from '../recipes/shared/context.ts';
 import type { Change, Span } from '../store/types.ts';
+import { Backoff } from '../support/backoff.ts';
 import { Alarm } from './alarm.ts';
 import type { QueueKeys } from './keys.ts';
 import type { Registration } from './registry.ts';
@@ -27,16 +28,16 @@ export function startDuty(
   const { clock } = context;
   const alarm = new Alarm(clock);
   const run = async (): Promise<void> => {
-    let backoff = new Backoff(clock);
+    const backoff = new Backoff(clock);
     for (await alarm.wait(); !signal.aborted; await alarm.wait()) {
       if (registration.standbyMs > 0) await clock.sleep(registration.standbyMs, signal, true);
       try {
         let next = await step();
         while (next === 'again') next = await step();
         alarm.ringIn(next);
-        backoff = new Backoff(clock);
+        backoff.reset();
       } catch {
-        await backoff.pause(signal);
+        await backoff.wait(signal);
         alarm.ring();
       }
     }
@@ -58,17 +59,17 @@ export async function watchPuts(
   onPut: (change: Change | null) => void,
 ): Promise<void> {
   const { store, clock } = context;
-  let backoff = new Backoff(clock);
+  const backoff = new Backoff(clock);
   for (let start: number | null = revision; !signal.aborted; start = null) {
     try {
       const from = (start ?? (await store.get(keys.paused, { signal })).revision) + 1;
       if (start === null) onPut(null);
       for await (const change of store.watch(span, { from, signal, isBackground: true })) {
         if (change.type === 'put') onPut(change);
-        backoff = new Backoff(clock);
+        backoff.reset();
       }
     } catch {
-      await backoff.pause(signal);
+      await backoff.wait(signal);
     }
   }
 }

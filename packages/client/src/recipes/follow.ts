@@ -1,9 +1,10 @@
 import { afterKey, spanOf } from '../store/operations.ts';
 import type { Bytes, Change, Entry, FoundMany, Span, Store } from '../store/types.ts';
+import { Backoff } from '../support/backoff.ts';
 import { ClientError } from '../support/error.ts';
 import { LinkedController } from '../support/linked-controller.ts';
 import { checkOptions } from '../support/options.ts';
-import { answered, Backoff, isPassing, type RecipeContext } from './shared/context.ts';
+import { answered, isPassing, type RecipeContext } from './shared/context.ts';
 import type { Pulse } from './shared/health-probe.ts';
 import { Latest } from './shared/latest.ts';
 
@@ -133,7 +134,7 @@ export async function keepUp(
   onState: OnState,
 ): Promise<void> {
   const { store, clock } = context;
-  let backoff = new Backoff(clock);
+  const backoff = new Backoff(clock);
   let begin = known;
   while (!signal.aborted) {
     try {
@@ -150,13 +151,13 @@ export async function keepUp(
         }
         const changed = changes.map(({ key }) => key);
         changes = [];
-        backoff = new Backoff(clock);
+        backoff.reset();
         onState(state, change.revision, changed);
       }
     } catch (error) {
       if (signal.aborted) return;
       if (!isPassing(error) && !mustReadAgain(error)) throw error;
-      await backoff.pause(signal);
+      await backoff.wait(signal);
     }
   }
 }
@@ -208,7 +209,7 @@ export async function untilChange(
   } catch (error) {
     if (mustReadAgain(error)) return;
     if (!isPassing(error)) throw error;
-    await new Backoff(clock).pause(signal);
+    await new Backoff(clock).wait(signal);
   }
 }
 

@@ -1,5 +1,6 @@
 import { get, put } from '../store/operations.ts';
 import type { Change, Entry, Lease, RateLimit, Store, Waiting } from '../store/types.ts';
+import { Backoff } from '../support/backoff.ts';
 import { Moment } from '../support/clock.ts';
 import { milliseconds } from '../support/duration.ts';
 import { ClientError, misused } from '../support/error.ts';
@@ -7,7 +8,7 @@ import { LinkedController } from '../support/linked-controller.ts';
 import { checkOptions } from '../support/options.ts';
 import { untilChange } from './follow.ts';
 import { checkName } from './lock.ts';
-import { answered, Backoff, isPassing, type RecipeContext, unlessAborted, within } from './shared/context.ts';
+import { answered, isPassing, type RecipeContext, unlessAborted, within } from './shared/context.ts';
 import { granted, isPlace, leave } from './shared/waiter.ts';
 
 /** How much longer than `per` a permit counts, because some time passes before it is used. */
@@ -110,7 +111,7 @@ export class SharedRateLimit implements RateLimit {
       }
       const reservation = await this.#take(Math.min(free, wanted()), signal);
       if (reservation !== null) return reservation;
-      await backoff.pause(signal);
+      await backoff.wait(signal);
     }
   }
 

@@ -4,6 +4,7 @@
  */
 
 import { abortError, type RecipeContext } from '../recipes/shared/context.ts';
+import { Backoff, type BackoffPolicy } from '../support/backoff.ts';
 import { Moment } from '../support/clock.ts';
 import { milliseconds } from '../support/duration.ts';
 import { ClientError, misused, wrongArgument } from '../support/error.ts';
@@ -24,8 +25,7 @@ import {
 import type { BasicStore, Bytes, Entry, FoundMany, Span, Store, Transaction, Waiting } from './types.ts';
 
 const TIMEOUT_MS = 5_000;
-const FIRST_PAUSE_MS = 5;
-const MAX_PAUSE_MS = 500;
+const BACKOFF: BackoffPolicy = { initialMs: 5, maxMs: 500 };
 
 export async function transact<T>(
   { store, clock }: RecipeContext,
@@ -39,7 +39,7 @@ export async function transact<T>(
   const limitMs = milliseconds(timeout, 'The option timeout of transact');
   const begun = new Moment(clock);
   const leftMs = (): number => Math.max(0, limitMs - begun.elapsedMs());
-  let pauseMs = FIRST_PAUSE_MS;
+  const backoff = new Backoff(clock, BACKOFF);
   let slowestMs = 0;
   for (let attempts = 0; ; attempts++) {
     if (signal?.aborted) throw abortError(signal);
@@ -56,11 +56,10 @@ export async function transact<T>(
       throw attempts > 0 && error.outcome === 'notApplied' ? conflict(limitMs) : late(limitMs, error);
     }
     slowestMs = Math.max(slowestMs, startedMs - leftMs());
-    const waitMs = pauseMs * (0.5 + clock.random() / 2);
+    const waitMs = backoff.nextDelayMs();
     // An attempt that runs out of time while it writes would have an unknown outcome.
     if (waitMs + slowestMs >= leftMs()) throw conflict(limitMs);
     await clock.sleep(waitMs, signal);
-    pauseMs = Math.min(MAX_PAUSE_MS, pauseMs * 2);
   }
 }
 

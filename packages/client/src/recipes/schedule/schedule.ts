@@ -1,5 +1,6 @@
 import { get, put } from '../../store/operations.ts';
 import type { ScheduledRun, Store } from '../../store/types.ts';
+import { backoffDelayMs } from '../../support/backoff.ts';
 import type { Clock } from '../../support/clock.ts';
 import { milliseconds } from '../../support/duration.ts';
 import { misused } from '../../support/error.ts';
@@ -102,7 +103,7 @@ class Runs {
   readonly #context: RecipeContext;
   readonly #times: Times;
   readonly #work: (run: ScheduledRun) => unknown;
-  #retryMs = FIRST_RETRY_MS;
+  #retries = 0;
 
   constructor(context: RecipeContext, key: string, times: Times, work: (run: ScheduledRun) => unknown) {
     this.key = key;
@@ -146,11 +147,9 @@ class Runs {
 
   async pause(signal: AbortSignal): Promise<void> {
     const { clock } = this.#context;
-    await clock.sleep(
-      Math.min(this.#times.nextInMs(clock.wallMs()), this.#retryMs) * (0.75 + clock.random() / 2),
-      signal,
-    );
-    this.#retryMs *= 2;
+    const maxMs = this.#times.nextInMs(clock.wallMs());
+    const policy = { initialMs: FIRST_RETRY_MS, maxMs, jitter: [0.75, 1.25] } as const;
+    await clock.sleep(backoffDelayMs(policy, this.#retries++, clock.random()), signal);
   }
 
   /** Waits after a write without success: the term was lost, and its signal will soon say so. */
@@ -173,7 +172,7 @@ class Runs {
     };
     try {
       await this.#work(run);
-      this.#retryMs = FIRST_RETRY_MS;
+      this.#retries = 0;
       return !offered.mayHaveInterrupted;
     } catch (error) {
       // A run that was interrupted is not the program's fault.

@@ -1,4 +1,5 @@
 import type { BasicStore } from '../../store/types.ts';
+import { Backoff } from '../../support/backoff.ts';
 import type { Clock } from '../../support/clock.ts';
 import { ClientError, type ErrorCode } from '../../support/error.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
@@ -47,8 +48,6 @@ const PASSING: Readonly<Partial<Record<ErrorCode, 'soon' | 'later'>>> = {
   NoSpace: 'later',
   CorruptCluster: 'later',
 };
-const FIRST_PAUSE_MS = 50;
-const MAX_PAUSE_MS = 2_000;
 /**
  * Time for the first attempt of a write that may be repeated. Each further one has twice as long. A member that went silent
  * may never answer, but after 2 s calls go to another one.
@@ -60,22 +59,6 @@ const MAX_ATTEMPT_MS = 20_000;
 export function isPassing(error: unknown, { isLasting = false }: Pick<RecipeContext, 'isLasting'> = {}): boolean {
   const passes = error instanceof ClientError ? PASSING[error.code] : undefined;
   return passes === 'soon' || (passes === 'later' && isLasting);
-}
-
-/** Pauses between attempts: each about twice as long as the one before, up to 2 s. */
-export class Backoff {
-  readonly #clock: Clock;
-  #nextMs = FIRST_PAUSE_MS;
-
-  constructor(clock: Clock) {
-    this.#clock = clock;
-  }
-
-  async pause(signal: AbortSignal): Promise<void> {
-    const ms = this.#nextMs * (0.5 + this.#clock.random() / 2);
-    this.#nextMs = Math.min(MAX_PAUSE_MS, this.#nextMs * 2);
-    await this.#clock.sleep(ms, signal);
-  }
 }
 
 /**
@@ -95,7 +78,7 @@ export async function answered<T>(
     } catch (error) {
       if (signal.aborted) throw abortError(signal);
       if (!isPassing(error, context)) throw error;
-      await backoff.pause(signal);
+      await backoff.wait(signal);
     }
   }
 }

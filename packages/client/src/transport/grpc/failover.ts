@@ -2,6 +2,7 @@
 
 import { whyNotTrusted } from '../../grpc/reasons.ts';
 import { GrpcError } from '../../grpc/status.ts';
+import { Backoff } from '../../support/backoff.ts';
 import type { Clock } from '../../support/clock.ts';
 import { ClientError, type ErrorCode } from '../../support/error.ts';
 import type { ConnectionEvent, ConnectOptions, User } from '../remote/connect-options.ts';
@@ -11,8 +12,6 @@ import { MemberConnection } from './member-connection.ts';
 
 /** Head start of each member before the client also tries the next one. */
 const HEAD_START_MS = 250;
-const FIRST_PAUSE_MS = 50;
-const MAX_PAUSE_MS = 2_000;
 /** How often the client asks for the member list. If all members that it knows are replaced within this time, it loses the cluster. */
 const LEARN_MS = 60_000;
 const LEARN_TIMEOUT_MS = 2_000;
@@ -160,7 +159,7 @@ export class Failover {
   async #search(): Promise<void> {
     if (this.#isSearching || this.#closed.signal.aborted) return;
     this.#isSearching = true;
-    let pauseMs = FIRST_PAUSE_MS;
+    const backoff = new Backoff(this.#options.clock);
     while (!this.#closed.signal.aborted) {
       const found = await this.#firstThatAnswers();
       if (found !== null) {
@@ -169,8 +168,7 @@ export class Failover {
       }
       const final = this.#finalRefusal();
       if (final !== null) for (const { reject } of this.#waiters) reject(final);
-      await this.#options.clock.sleep(pauseMs * (0.5 + this.#options.clock.random() / 2), this.#closed.signal, true);
-      pauseMs = Math.min(MAX_PAUSE_MS, pauseMs * 2);
+      await backoff.wait(this.#closed.signal, true);
     }
     this.#isSearching = false;
   }

@@ -14,6 +14,7 @@ import {
 import { changeOf } from '../../store/entry.ts';
 import type { KeyRange } from '../../store/keyspace.ts';
 import type { BasicStore, Change, Lease, Store, Waiting } from '../../store/types.ts';
+import { Backoff, type BackoffPolicy } from '../../support/backoff.ts';
 import { type Clock, Moment, systemClock } from '../../support/clock.ts';
 import { milliseconds } from '../../support/duration.ts';
 import { ClientError, type ErrorCode, type Outcome, storeClosed, wrongArgument } from '../../support/error.ts';
@@ -31,8 +32,7 @@ import type {
 } from './embedded-member.ts';
 
 const TIMEOUT_MS = 5_000;
-/** Longest time between two attempts of a call that had no effect. */
-const AGAIN_MS = 100;
+const BACKOFF: BackoffPolicy = { initialMs: 25, maxMs: 100 };
 
 export interface EmbeddedStoreOptions {
   /** Added to every key and hidden from the program. */
@@ -147,6 +147,7 @@ class MemberTransport implements Transport {
   ): Promise<Answer> {
     const timeoutMs = milliseconds(timeout, 'The option timeout');
     const begun = new Moment(this.#clock);
+    const backoff = new Backoff(this.#clock, BACKOFF);
     for (;;) {
       if (this.#closed.signal.aborted) throw storeClosed();
       const leftMs = Math.max(0, timeoutMs - begun.elapsedMs());
@@ -158,7 +159,7 @@ class MemberTransport implements Transport {
         const error = translated(cause, type);
         const mayRepeat =
           error.outcome === 'notApplied' && (error.code === 'NoLeader' || error.code === 'TooManyRequests');
-        const waitMs = this.#clock.random() * AGAIN_MS;
+        const waitMs = backoff.nextDelayMs();
         if (!mayRepeat || begun.elapsedMs() + waitMs >= timeoutMs) throw error;
         await this.#clock.sleep(waitMs, signal);
       }

@@ -2,6 +2,7 @@
 
 import { GrpcError } from '../../grpc/status.ts';
 import { unlessAborted } from '../../recipes/shared/context.ts';
+import { Backoff, type BackoffPolicy } from '../../support/backoff.ts';
 import type { Clock } from '../../support/clock.ts';
 import { ClientError, misused, shownAddress } from '../../support/error.ts';
 import type { User } from '../remote/connect-options.ts';
@@ -9,7 +10,7 @@ import type { Connections } from '../remote/connections.ts';
 import { failureOf } from '../remote/failure.ts';
 import { Gateway } from './gateway.ts';
 
-const PAUSE_MS = 500;
+const BACKOFF: BackoffPolicy = { initialMs: 500, maxMs: 750 };
 
 export class Gateways implements Connections {
   readonly clusterId = 0n;
@@ -36,6 +37,7 @@ export class Gateways implements Connections {
   }
 
   async connection(signal: AbortSignal): Promise<Gateway> {
+    const backoff = new Backoff(this.#clock, BACKOFF);
     for (;;) {
       if (signal.aborted) throw signal.reason;
       if (this.ready !== null) return this.ready;
@@ -45,7 +47,7 @@ export class Gateways implements Connections {
       await unlessAborted(this.#search, signal);
       // Waiting does not help if the user is unknown.
       if (this.ready === null && this.#problem?.code === 'Unauthenticated') throw this.#problem;
-      if (this.ready === null) await this.#clock.sleep(PAUSE_MS * (0.5 + this.#clock.random()), signal);
+      if (this.ready === null) await backoff.wait(signal);
     }
   }
 

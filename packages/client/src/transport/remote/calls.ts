@@ -1,6 +1,7 @@
 /** Makes calls, and repeats those that may be repeated: reads, and writes that certainly had no effect. */
 
 import type { Waiting } from '../../store/types.ts';
+import { Backoff, type BackoffPolicy } from '../../support/backoff.ts';
 import type { Clock } from '../../support/clock.ts';
 import { timeLimit } from '../../support/duration.ts';
 import { ClientError, type Outcome } from '../../support/error.ts';
@@ -10,8 +11,7 @@ import type { Connection, Connections } from './connections.ts';
 import { type Failure, grpcFailure } from './failure.ts';
 
 export const TIMEOUT_MS = 5_000;
-const FIRST_PAUSE_MS = 20;
-const MAX_PAUSE_MS = 500;
+const BACKOFF: BackoffPolicy = { initialMs: 20, maxMs: 500 };
 /** How often a refused call or watch logs in again. It may be refused for a reason that a new login does not change. */
 export const MAX_LOGINS = 2;
 
@@ -71,7 +71,7 @@ class Call {
   readonly #clock: Clock;
   readonly #closed: AbortSignal;
   readonly #startedMs: number;
-  #pauseMs = FIRST_PAUSE_MS;
+  readonly #backoff: Backoff;
   #logins = 0;
   /** Why the last attempt failed. It had no effect that matters, or this would be over. */
   #last: Failure | null = null;
@@ -90,6 +90,7 @@ class Call {
     this.#members = members;
     this.#clock = clock;
     this.#closed = closed;
+    this.#backoff = new Backoff(clock, BACKOFF);
     this.#startedMs = clock.monotonicMs();
   }
 
@@ -120,15 +121,14 @@ class Call {
     }
     if (failure.remedy === 'otherMember') this.#members.leave(connection, failure.text);
     // Another member may answer at once.
-    if (failure.remedy === 'otherMember' && this.#pauseMs === FIRST_PAUSE_MS) {
-      this.#pauseMs *= 2;
+    if (failure.remedy === 'otherMember' && this.#backoff.retries === 0) {
+      this.#backoff.retries++;
       return;
     }
-    const pauseMs = this.#pauseMs * (0.5 + this.#clock.random() / 2);
+    const delayMs = this.#backoff.nextDelayMs();
     // A write that is sent just before its time is up would have an unknown outcome. Until now, nothing has happened.
-    if (this.#leftMs() < 2 * pauseMs) throw this.#late('notApplied');
-    this.#pauseMs = Math.min(MAX_PAUSE_MS, this.#pauseMs * 2);
-    await this.#clock.sleep(pauseMs, this.#signal);
+    if (this.#leftMs() < 2 * delayMs) throw this.#late('notApplied');
+    await this.#clock.sleep(delayMs, this.#signal);
   }
 
   /** Waits for `done` while the call has time, and nobody has aborted it. Nothing was sent yet. */

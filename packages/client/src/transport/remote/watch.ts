@@ -9,6 +9,7 @@ import { GrpcCode, GrpcError } from '../../grpc/status.ts';
 import { changeOf } from '../../store/entry.ts';
 import type { KeyRange } from '../../store/keyspace.ts';
 import type { Change } from '../../store/types.ts';
+import { Backoff, type BackoffPolicy } from '../../support/backoff.ts';
 import type { Clock } from '../../support/clock.ts';
 import { ClientError, misused } from '../../support/error.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
@@ -18,8 +19,7 @@ import { grpcFailure } from './failure.ts';
 import { type Messages, type Reached, revisionOf, revisionRequest } from './wire.ts';
 
 const REVISION_MS = 5_000;
-const FIRST_PAUSE_MS = 20;
-const MAX_PAUSE_MS = 1_000;
+const BACKOFF: BackoffPolicy = { initialMs: 20, maxMs: 1_000 };
 /** A timer that is never due: Node then waits for the loop over the watch. */
 const LONG_MS = 2 ** 31 - 1;
 
@@ -73,7 +73,7 @@ class Watch {
   /** All changes before this revision were reported. */
   #next = 1;
   #clusterId: bigint;
-  #pauseMs = FIRST_PAUSE_MS;
+  readonly #backoff: Backoff;
   /**
    * Number of revisions that are requested again. If exactly `#next` was compacted, etcd accepts the watch, but has already
    * removed that revision's deletions.
@@ -87,13 +87,14 @@ class Watch {
   constructor(watched: WatchedRange, ended: AbortSignal) {
     this.#watched = watched;
     this.#ended = ended;
+    this.#backoff = new Backoff(watched.clock, BACKOFF);
     this.#clusterId = watched.clusterId;
     this.#overlap = watched.fromCompacted === true ? 0 : 1;
     this.#isChecked = typeof watched.from !== 'number';
   }
 
   async *changes(from: number | Reached): AsyncGenerator<Change, void, void> {
-    const { streams, clock } = this.#watched;
+    const { streams } = this.#watched;
     if (typeof from === 'number') this.#next = from;
     else [this.#next, this.#clusterId] = [from.revision + 1, from.clusterId];
     while (!this.#ended.aborted) {
@@ -107,8 +108,7 @@ class Watch {
         if (error instanceof ClientError || this.#ended.aborted) throw error;
         this.#onFailure(connection, error);
       }
-      await clock.sleep(this.#pauseMs * (0.5 + clock.random() / 2), this.#ended, true);
-      this.#pauseMs = Math.min(MAX_PAUSE_MS, this.#pauseMs * 2);
+      await this.#backoff.wait(this.#ended, true);
     }
   }
 
@@ -155,7 +155,7 @@ class Watch {
       if (answer.canceled) this.#throwCanceled(answer);
       this.#checkCluster(answer.header?.clusterId);
       if (answer.created) continue;
-      this.#pauseMs = FIRST_PAUSE_MS;
+      this.#backoff.reset();
       this.#refusals = 0;
       this.#overlap = 1;
       // An answer without events says how far the member has looked. Other answers may have a revision that is ahead of

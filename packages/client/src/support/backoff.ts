@@ -1,0 +1,46 @@
+/** Exponential backoff with jitter. Every retry delay in this package is computed here. */
+import type { Clock } from './clock.ts';
+
+export interface BackoffPolicy {
+  /** The first delay, before jitter. It doubles with each retry. */
+  readonly initialMs: number;
+  /** The longest delay, before jitter. */
+  readonly maxMs: number;
+  /** The range of the random factor that keeps clients from retrying in lockstep. Default: 0.5 to 1 (equal jitter). */
+  readonly jitter?: readonly [min: number, max: number];
+}
+
+const DEFAULT_POLICY: BackoffPolicy = { initialMs: 50, maxMs: 2_000 };
+
+/** Returns the delay that follows `retries` earlier retries. `random` is uniform in [0, 1). */
+export function backoffDelayMs(policy: BackoffPolicy, retries: number, random: number): number {
+  const { initialMs, maxMs, jitter: [min, max] = [0.5, 1] } = policy;
+  return Math.min(maxMs, initialMs * 2 ** retries) * (min + random * (max - min));
+}
+
+/** Counts the retries of one loop. */
+export class Backoff {
+  /** Retries since the last reset. */
+  retries = 0;
+  readonly #clock: Clock;
+  readonly #policy: BackoffPolicy;
+
+  constructor(clock: Clock, policy = DEFAULT_POLICY) {
+    this.#clock = clock;
+    this.#policy = policy;
+  }
+
+  /** Counts a retry and returns its delay, for callers that compare it with a deadline before they sleep. */
+  nextDelayMs(): number {
+    return backoffDelayMs(this.#policy, this.retries++, this.#clock.random());
+  }
+
+  /** Sleeps for the next delay. The arguments are those of `Clock.sleep`. */
+  async wait(signal: AbortSignal, isBackground?: boolean): Promise<void> {
+    await this.#clock.sleep(this.nextDelayMs(), signal, isBackground);
+  }
+
+  reset(): void {
+    this.retries = 0;
+  }
+}
