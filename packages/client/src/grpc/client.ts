@@ -28,6 +28,9 @@ const TURN_BYTES = 128 * 1024;
 /** In MB. By default node:http2 refuses answers while 10 MB of others are unread. */
 const MAX_SESSION_MEMORY = 2 ** 32 - 1;
 
+/** The server closed the connection during the handshake, and gave no reason. */
+class ClosedByServer extends Error {}
+
 export interface CallOptions {
   readonly timeoutMs: number;
   readonly signal?: AbortSignal;
@@ -84,7 +87,8 @@ export class GrpcClient {
         clearTimeout(timer);
         session.destroy();
         const text = `cannot connect to ${host}:${port}: ${whyRefused(cause, tls)}`;
-        reject(new GrpcError(GrpcCode.unavailable, text, { neverSent: true, cause }));
+        const mayBeUntrusted = cause instanceof ClosedByServer && tls?.cert !== undefined;
+        reject(new GrpcError(GrpcCode.unavailable, text, { neverSent: true, mayBeUntrusted, cause }));
       };
       const timer = setTimeout(() => refuse(new Error(`no answer within ${timeoutMs} ms`)), timeoutMs);
       session.on('error', refuse);
@@ -97,7 +101,7 @@ export class GrpcClient {
         session.setLocalWindowSize(CONNECTION_WINDOW_BYTES);
         resolve(new GrpcClient(session, authority));
       });
-      session.once('close', () => refuse(new Error(CLOSED)));
+      session.once('close', () => refuse(new ClosedByServer(CLOSED)));
     });
   }
 
@@ -257,7 +261,7 @@ function whyRefused(cause: Error, tls: ClientCredentials | undefined): string {
   if (!hasCertificate && /ALERT_BAD_CERTIFICATE/.test(Object(cause).code)) return ASKS_FOR_CERTIFICATE;
   if (reason !== null) return reason;
   if (/ERR_HTTP2/.test(Object(cause).code)) return 'it does not speak gRPC: perhaps it is another server';
-  if (cause.message !== CLOSED) return cause.message;
+  if (!(cause instanceof ClosedByServer)) return cause.message;
   // A server that rejects a certificate, or the lack of TLS, may close the connection without saying why.
   if (tls === undefined) return `${CLOSED}: perhaps it expects TLS (https://)`;
   return hasCertificate ? `${CLOSED}: ${MAY_DISTRUST}` : CLOSED;

@@ -27,6 +27,7 @@ export interface GrpcDetail {
 
 interface GrpcErrorOptions {
   readonly neverSent?: boolean;
+  readonly mayBeUntrusted?: boolean;
   readonly cause?: unknown;
   readonly details?: readonly GrpcDetail[];
 }
@@ -37,12 +38,15 @@ export class GrpcError extends Error {
   readonly code: number;
   /** True only if the request was certainly never sent or never read. Only then did it certainly have no effect. */
   readonly neverSent: boolean;
+  /** The server closed a TLS connection without an alert: it may have rejected the client's certificate, or stopped. */
+  readonly mayBeUntrusted: boolean;
   readonly details: readonly GrpcDetail[];
 
   constructor(code: number, message: string, options?: GrpcErrorOptions) {
     super(message, options?.cause === undefined ? undefined : { cause: options.cause });
     this.code = code;
     this.neverSent = options?.neverSent ?? false;
+    this.mayBeUntrusted = options?.mayBeUntrusted ?? false;
     this.details = options?.details ?? [];
   }
 }

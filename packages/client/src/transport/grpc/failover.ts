@@ -18,9 +18,6 @@ const LEARN_TIMEOUT_MS = 2_000;
 
 const TELLING: readonly ErrorCode[] = ['Unauthenticated', 'NoLeader', 'NotTrusted'];
 
-/** The server closed the connection without a reason. It may also have stopped. */
-const GUESS = /perhaps it does not trust/;
-
 export interface FailoverOptions {
   readonly endpoints: Endpoints;
   readonly clock: Clock;
@@ -281,7 +278,8 @@ export class Failover {
     // A member without a leader may soon have one.
     const isReached = failures.some(({ code }) => code === 'NoLeader');
     if (this.#options.waitForReady === false && !isReached) return this.problem;
-    const isCertain = ({ code, message }: ClientError): boolean => code === 'NotTrusted' && !GUESS.test(message);
+    const isCertain = ({ code, cause }: ClientError): boolean =>
+      code === 'NotTrusted' && !(cause instanceof GrpcError && cause.mayBeUntrusted);
     return failures.every(isCertain) ? (failures[0] ?? null) : null;
   }
 
@@ -297,7 +295,7 @@ function connectError(error: unknown): ClientError {
   // What the function for `tls` throws.
   if (!(error instanceof GrpcError)) return new ClientError('NotTrusted', 'notApplied', String(error), details);
   const { code, text } = failureOf(error);
-  if (whyNotTrusted(error.cause) !== null || GUESS.test(text))
+  if (whyNotTrusted(error.cause) !== null || error.mayBeUntrusted)
     return new ClientError('NotTrusted', 'notApplied', text, details);
   if (code === 'NoLeader' || code === 'Unauthenticated') return new ClientError(code, 'notApplied', text, details);
   return new ClientError('NoAnswer', 'notApplied', text, details);

@@ -13,7 +13,7 @@ import { GrpcClient } from '../../grpc/client.ts';
 import { GrpcCode, GrpcError } from '../../grpc/status.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
 import type { Certificates, User } from '../remote/connect-options.ts';
-import { failureOf } from '../remote/failure.ts';
+import { failureOf, isAuthDisabled } from '../remote/failure.ts';
 import type { Endpoint } from './endpoints.ts';
 
 /** Time without an answer after which the client asks whether the member still lives, and time for that answer. */
@@ -255,7 +255,7 @@ export class MemberConnection {
       return { ...this.#anonymous, token: AuthenticateResponse.decode(answer).token };
     } catch (error) {
       if (!(error instanceof GrpcError)) throw error;
-      if (error.message.includes('authentication is not enabled')) return this.#anonymous;
+      if (isAuthDisabled(error)) return this.#anonymous;
       this.#login = null;
       // The call that needed this login was not sent.
       if (failureOf(error).isRefused) throw error;

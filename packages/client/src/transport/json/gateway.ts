@@ -4,7 +4,7 @@ import { LinkedController } from '../../support/linked-controller.ts';
 import type { CallLimits } from '../grpc/member-connection.ts';
 import type { User } from '../remote/connect-options.ts';
 import type { Connection } from '../remote/connections.ts';
-import { failureOf } from '../remote/failure.ts';
+import { failureOf, isAuthDisabled } from '../remote/failure.ts';
 import { decodeJson, encodeJson } from './json.ts';
 
 const CHECK_MS = 2_000;
@@ -91,7 +91,7 @@ export class Gateway implements Connection {
       return { authorization: String(decodeJson(answer)['token']) };
     } catch (error) {
       if (!(error instanceof GrpcError)) throw error;
-      if (error.message.includes('authentication is not enabled')) return {};
+      if (isAuthDisabled(error)) return {};
       this.#login = null;
       // The call that needed this login was not sent.
       if (failureOf(error).isRefused) throw error;

@@ -1,7 +1,12 @@
-/** Finds out from a server's error whether the call had an effect, and what may help. */
+/**
+ * Classifies a server's error: whether the request had an effect, and what may make a retry succeed.
+ *
+ * etcd's protocol distinguishes many errors only by their message. This file is the only one that reads those messages.
+ * All other code decides by the fields that it returns.
+ */
 
 import { GrpcCode, GrpcError } from '../../grpc/status.ts';
-import type { ErrorCode } from '../../support/error.ts';
+import { type ClientError, type ErrorCode, misused } from '../../support/error.ts';
 
 /** What may make the same call succeed. */
 type Remedy = 'none' | 'newLogin' | 'otherMember' | 'laterAttempt';
@@ -57,6 +62,18 @@ export function failureOf(error: GrpcError): Failure {
   const isLate = code === GrpcCode.deadlineExceeded || /timed out/.test(text);
   const remedyOfReads = code === GrpcCode.unavailable ? 'otherMember' : 'none';
   return { code: isLate ? 'Timeout' : 'Unknown', isRefused: false, remedy: remedyOfReads, text };
+}
+
+/** Whether a login failed only because the cluster has authentication disabled. */
+export function isAuthDisabled({ message }: GrpcError): boolean {
+  return message.includes('authentication is not enabled');
+}
+
+/** Converts the reason for which a server cancelled a watch, which comes without a status code, to an error. */
+export function watchCancelError(reason: string): ClientError | GrpcError {
+  if (/range is empty/.test(reason)) return misused('The span of the watch is empty: its end is not after its start.');
+  const code = /permission denied|auth/.test(reason) ? GrpcCode.permissionDenied : GrpcCode.unavailable;
+  return new GrpcError(code, reason || 'the server ended the watch');
 }
 
 /** Errors of other kinds are bugs, which must not look like failed calls. */

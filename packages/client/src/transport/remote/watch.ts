@@ -11,11 +11,11 @@ import type { KeyRange } from '../../store/keyspace.ts';
 import type { Change } from '../../store/types.ts';
 import { Backoff, type BackoffPolicy } from '../../support/backoff.ts';
 import type { Clock } from '../../support/clock.ts';
-import { ClientError, misused } from '../../support/error.ts';
+import { ClientError } from '../../support/error.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
 import { MAX_LOGINS } from './calls.ts';
 import type { Connection, Connections } from './connections.ts';
-import { grpcFailure } from './failure.ts';
+import { grpcFailure, watchCancelError } from './failure.ts';
 import { type Messages, type Reached, revisionOf, revisionRequest } from './wire.ts';
 
 const REVISION_MS = 5_000;
@@ -195,13 +195,7 @@ class Watch {
   }
 
   #throwCanceled({ compactRevision, cancelReason }: WatchResponse): never {
-    if (/range is empty/.test(cancelReason))
-      throw misused('The span of the watch is empty: its end is not after its start.');
-    if (compactRevision === 0n) {
-      const isPermission = /permission denied|auth/.test(cancelReason);
-      const code = isPermission ? GrpcCode.permissionDenied : GrpcCode.unavailable;
-      throw new GrpcError(code, cancelReason || 'the server ended the watch');
-    }
+    if (compactRevision === 0n) throw watchCancelError(cancelReason);
     const from = Number(compactRevision) + 1;
     const text = `The changes from revision ${this.#next} on were removed by a compaction.`;
     const advice = `Read the current state, and watch from there. The oldest revision that can still be watched is ${from}.`;
