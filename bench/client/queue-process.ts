@@ -50,7 +50,7 @@ async function connectPolderWorkers(endpoints: string, backlog: Backlog): Promis
         if (++done === jobs) stopAll();
       };
       await Promise.all(
-        stores.map((store, at) => store.queue(queue).work(perform, { atOnce: concurrency, signal: stops[at]?.signal })),
+        stores.map((store, at) => store.queue(queue).work(perform, { concurrency, signal: stops[at]?.signal })),
       );
       clearTimeout(timer);
       return done;
@@ -96,7 +96,7 @@ async function polder(endpoints: string): Promise<Library> {
         if (++done === jobs) stop.abort();
       };
       // Only the end of `work` shows that the last ends are written, so the time includes that of stopping.
-      await store.queue(queue).work(perform, { atOnce, signal: stop.signal });
+      await store.queue(queue).work(perform, { concurrency: atOnce, signal: stop.signal });
       return async () => undefined;
     },
     addBacklog: ({ queue, jobs, groups }) => {

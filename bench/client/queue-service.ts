@@ -38,7 +38,7 @@ export async function startFlow(endpoints: readonly string[], jobsPerSecond: num
   };
   for (let worker = 0; worker < WORKERS; worker++) {
     const store = await connect(endpoints, { timeout: '30s' });
-    void store.queue<Value>('flow').work(perform, { atOnce: CONCURRENCY });
+    void store.queue<Value>('flow').work(perform, { concurrency: CONCURRENCY });
   }
   const queue = (await connect(endpoints)).queue<Value>('flow');
   const produce = async (): Promise<never> => {

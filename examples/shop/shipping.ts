@@ -8,7 +8,7 @@ export function shipping(store: Store): Handler {
       // The parcel and the end of the job are one transaction, and `held` refuses it if another worker has taken over.
       await store.txn([held], [put(`shipped/${value.id}/${token}`, value.item), done]);
     },
-    { atOnce: 8, ttl: '3s' },
+    { concurrency: 8, ttl: '3s' },
   );
   // A worker that fails ends its process, so that a new one can start.
   work.catch((error: unknown) => {

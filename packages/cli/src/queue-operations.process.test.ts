@@ -50,7 +50,7 @@ class Deployment {
 
   /** The worker ends when the store closes. If it fails before, the unhandled rejection fails the test. */
   startWorker(): void {
-    void this.#queue.work(({ value }) => this.done.add(value.number), { atOnce: 16 });
+    void this.#queue.work(({ value }) => this.done.add(value.number), { concurrency: 16 });
   }
 
   /** Adds up to 100 jobs, a fifth of them in groups. Returns whether the store had room for all. */

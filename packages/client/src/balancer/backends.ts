@@ -10,6 +10,8 @@ export interface BackendOptions {
   /** Reads the address from a registered service. Default: `address` of its JSON value. */
   readonly address?: ((entry: Entry) => string) | undefined;
   /** Called with the error if a registered service has no readable address. Such a service gets no calls. */
+  readonly onInvalid?: ((error: unknown) => void) | undefined;
+  /** @deprecated Use `onInvalid`. */
   readonly onRefused?: ((error: unknown) => void) | undefined;
 }
 
@@ -125,7 +127,7 @@ export class Backends {
       originOf(address);
       return [address];
     } catch (error) {
-      this.#options.onRefused?.(error);
+      this.#options.onInvalid?.(error);
       return [];
     }
   }

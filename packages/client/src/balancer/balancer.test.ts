@@ -222,7 +222,7 @@ describe('registered services', () => {
   test('one without an address gets no calls, is reported, and does not disturb the others', async () => {
     const { push, source } = services();
     const refused: unknown[] = [];
-    using api = balancer(source, { onRefused: (error) => refused.push(error) });
+    using api = balancer(source, { onInvalid: (error) => refused.push(error) });
     await push({ address: 'a:1' }, { port: 7 }, null, { address: 'ftp://b' });
     await api.ready();
     expect(api.addresses).toEqual(['a:1']);

@@ -31,14 +31,14 @@ export class Balancer extends Backends implements Disposable {
   readonly fetch: (input: string | URL | Request, init?: BalancedInit) => Promise<Response>;
 
   constructor(source: BackendSource, options: BalancerOptions = {}) {
-    checkOptions('balancer', options, ['timeout', 'onRefused'], {
+    const resolved = checkOptions('balancer', options, ['timeout', 'onInvalid'], {
       address: is('function'),
       fetch: is('function'),
       budget: is('object'),
       runtime: is('object'),
     });
     const { runtime = systemRuntime, timeout, budget = retryBudget() } = options;
-    super(source, options, runtime.platform);
+    super(source, resolved, runtime.platform);
     const timeoutMs = timeout === undefined ? null : timeLimit(timeout, 'timeout');
     const send = options.fetch ?? ((...request: Parameters<typeof fetch>) => fetch(...request));
     this.fetch = async (input, init) =>

@@ -10,7 +10,7 @@ import type { QueueKeys } from './keys.ts';
 import type { JobNumbers } from './sort-keys.ts';
 import { when } from './transactions.ts';
 
-/** The maximum of the option `atOnce` of `add`. */
+/** The maximum of the option `concurrency` of `add`. */
 export const MAX_GROUP_LIMIT = 100;
 /** Sorts after the digits with which the second layout's value of the same key begins. */
 const SLOTS_PREFIX = 'n';

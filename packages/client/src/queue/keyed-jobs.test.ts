@@ -81,7 +81,7 @@ test('a key late in the alphabet does not wait for the backlogs of the others', 
   const started: string[] = [];
   void connect(randomLatency)
     .queue<string>('a')
-    .work(({ value }) => void started.push(value), { atOnce: 64 });
+    .work(({ value }) => void started.push(value), { concurrency: 64 });
   await clock.sleep(60 * SECOND);
   expect(started).toHaveLength(1_501);
   expect(started.indexOf('zoe')).toBeLessThan(400);
@@ -230,7 +230,7 @@ test('a burst of overdue jobs of one key holds up no other due job, and stays in
   await clock.sleep(2 * SECOND);
   const started: (string | number)[] = [];
   const slowLink = connect(() => clock.sleep(25)).queue<string | number>('a');
-  void slowLink.work(({ value }) => started.push(value), { atOnce: 4 });
+  void slowLink.work(({ value }) => started.push(value), { concurrency: 4 });
   await clock.sleep(2 * SECOND);
   expect(started).toEqual(expect.arrayContaining(['other key', 'no key', 'high']));
   const hot = started.filter((value) => typeof value === 'number');

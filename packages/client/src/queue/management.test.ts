@@ -8,14 +8,14 @@ import { virtualWorld } from '../testing/worlds.ts';
 const SECOND = 1_000;
 
 test.each([
-  { limit: 1, perMs: SECOND, workers: 1, atOnce: 1, keys: 0, jobMs: 0 },
-  { limit: 10, perMs: SECOND, workers: 4, atOnce: 4, keys: 0, jobMs: 10 },
-  { limit: 10, perMs: 5 * SECOND, workers: 3, atOnce: 1, keys: 0, jobMs: 700 },
-  { limit: 7, perMs: 60 * SECOND, workers: 8, atOnce: 2, keys: 3, jobMs: 100 },
-  { limit: 200, perMs: 10 * SECOND, workers: 2, atOnce: 16, keys: 20, jobMs: 0 },
+  { limit: 1, perMs: SECOND, workers: 1, concurrency: 1, keys: 0, jobMs: 0 },
+  { limit: 10, perMs: SECOND, workers: 4, concurrency: 4, keys: 0, jobMs: 10 },
+  { limit: 10, perMs: 5 * SECOND, workers: 3, concurrency: 1, keys: 0, jobMs: 700 },
+  { limit: 7, perMs: 60 * SECOND, workers: 8, concurrency: 2, keys: 3, jobMs: 100 },
+  { limit: 200, perMs: 10 * SECOND, workers: 2, concurrency: 16, keys: 20, jobMs: 0 },
 ])(
   'a rate limit holds in every window, and most of it is used: %j',
-  async ({ limit, perMs, workers, atOnce, keys, jobMs }) => {
+  async ({ limit, perMs, workers, concurrency, keys, jobMs }) => {
     const scene = new Scene(await virtualWorld());
     onTestFinished(() => scene.close());
     const { clock } = scene.world;
@@ -32,7 +32,7 @@ test.each([
     const stop = new AbortController();
     const working = Array.from({ length: workers }, async () => {
       const queue = (await scene.open()).queue('mail', { rateLimit: { limit, per: perMs } });
-      await queue.work(perform, { atOnce, signal: stop.signal });
+      await queue.work(perform, { concurrency, signal: stop.signal });
     });
     // Idle time must not build up a burst.
     await clock.sleep(2.9 * perMs);
@@ -133,7 +133,9 @@ class Model {
       if (ending === 'cancel') await this.#queue.cancel(id, { running: true });
     };
     const stop = new AbortController();
-    const working = [1, 3].map((atOnce) => this.#queue.work(perform, { atOnce, attempts: 1, signal: stop.signal }));
+    const working = [1, 3].map((concurrency) =>
+      this.#queue.work(perform, { concurrency, attempts: 1, signal: stop.signal }),
+    );
     await this.#scene.world.clock.sleep(5 * SECOND);
     stop.abort();
     await Promise.all(working);

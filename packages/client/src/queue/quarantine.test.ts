@@ -28,13 +28,13 @@ function connect() {
 async function loseWorker(rescued: readonly string[]) {
   const [lost, { queue }] = [connect(), connect()];
   await queue.addAll(rescued.map((value) => ({ value })));
-  void lost.queue.work(() => new Promise(() => undefined), { atOnce: 10, attempts: 2, ttl: '2s' });
+  void lost.queue.work(() => new Promise(() => undefined), { concurrency: 10, attempts: 2, ttl: '2s' });
   await clock.sleep(SECOND);
   lost.member.cut();
   const started: string[] = [];
   await queue.add('long');
   void queue.work(({ value }) => clock.sleep(started.push(value) && value === 'short' ? 0 : HOUR), {
-    atOnce: 10,
+    concurrency: 10,
     attempts: 2,
   });
   return { queue, started };

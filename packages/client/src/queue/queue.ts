@@ -73,10 +73,15 @@ class StoredQueue<T> implements Queue<T> {
     });
   }
 
-  async #add(json: string, options: AddOptions): ReturnType<Queue<T>['add']> {
-    checkOptions('add', options, ['id', 'key', 'atOnce', 'priority', 'after', 'transaction', 'signal', 'timeout'], {
-      replace: is('boolean'),
-    });
+  async #add(json: string, given: AddOptions): ReturnType<Queue<T>['add']> {
+    const options = checkOptions(
+      'add',
+      given,
+      ['id', 'key', 'concurrency', 'priority', 'after', 'transaction', 'signal', 'timeout'],
+      {
+        replace: is('boolean'),
+      },
+    );
     const { context, numbers } = this.#queues;
     const afterMs = milliseconds(options.after ?? 0, 'The option after of add');
     const place = numbers.place(afterMs);
@@ -160,9 +165,17 @@ class StoredQueue<T> implements Queue<T> {
     }
   }
 
-  async work(perform: Parameters<Queue<T>['work']>[0], options: WorkOptions<T> = {}): Promise<void> {
+  async work(perform: Parameters<Queue<T>['work']>[0], given: WorkOptions<T> = {}): Promise<void> {
     checkFunction(perform, 'The argument of work');
-    checkOptions('work', options, ['signal', 'atOnce', 'attempts', 'timeout', 'retry', 'onEnd', 'ttl']);
+    const options = checkOptions('work', given, [
+      'signal',
+      'concurrency',
+      'attempts',
+      'timeout',
+      'retry',
+      'onEnd',
+      'ttl',
+    ]);
     const { Worker } = await import('./worker.ts');
     const { context, numbers } = this.#queues;
     await new Worker<T>(
@@ -241,13 +254,15 @@ function rateOf(options: NonNullable<QueueOptions['rateLimit']>): QueueRate {
   return { limit, perMs };
 }
 
-function rulesOf({ key, atOnce, priority }: AddOptions): JobRules {
+function rulesOf({ key, concurrency, priority }: AddOptions): JobRules {
   if (key !== undefined) checkName(key, 'The key of a job');
-  if (atOnce !== undefined && (key === undefined || atOnce > MAX_GROUP_LIMIT)) {
-    throw misused(`The option atOnce of add limits the jobs of one key. Give a key, and at most ${MAX_GROUP_LIMIT}.`);
+  if (concurrency !== undefined && (key === undefined || concurrency > MAX_GROUP_LIMIT)) {
+    throw misused(
+      `The option concurrency of add limits the jobs of one key. Give a key, and at most ${MAX_GROUP_LIMIT}.`,
+    );
   }
   if (![undefined, 'high', 'normal', 'low'].includes(priority)) {
     throw misused(`The option priority of add is ${String(priority)}. Give 'high', 'normal' or 'low'.`);
   }
-  return { key, atOnce, priority: priority === 'normal' ? undefined : priority };
+  return { key, atOnce: concurrency, priority: priority === 'normal' ? undefined : priority };
 }

@@ -10,13 +10,13 @@ const JOBS = 2_000;
 const ROUND_TRIP_MS = 2;
 
 test.each([
-  { workers: 1, atOnce: 16, jobMs: 10, max: 0 },
-  { workers: 4, atOnce: 4, jobMs: 10, max: 100 },
-  { workers: 16, atOnce: 1, jobMs: 10, max: 300 },
-  { workers: 16, atOnce: 1, jobMs: 1_000, max: 20 },
+  { workers: 1, concurrency: 16, jobMs: 10, max: 0 },
+  { workers: 4, concurrency: 4, jobMs: 10, max: 100 },
+  { workers: 16, concurrency: 1, jobMs: 10, max: 300 },
+  { workers: 16, concurrency: 1, jobMs: 1_000, max: 20 },
 ])(
-  'with $workers workers of $atOnce slots and jobs of $jobMs ms, at most $max overtake a job',
-  async ({ workers, atOnce, jobMs, max }) => {
+  'with $workers workers of $concurrency slots and jobs of $jobMs ms, at most $max overtake a job',
+  async ({ workers, concurrency, jobMs, max }) => {
     const clock = new VirtualClock();
     onTestFinished(() => clock.stop());
     const server = new VirtualServer(clock);
@@ -33,7 +33,9 @@ test.each([
       if (started.push(value) === JOBS) stop.abort();
       await clock.sleep(2 * jobMs * clock.random());
     };
-    await Promise.all(Array.from({ length: workers }, () => connect().work(perform, { atOnce, signal: stop.signal })));
+    await Promise.all(
+      Array.from({ length: workers }, () => connect().work(perform, { concurrency, signal: stop.signal })),
+    );
     const overtakers = started.map((value, at) => started.slice(0, at).filter((other) => other > value).length);
     expect(Math.max(...overtakers)).toBeLessThanOrEqual(max);
   },

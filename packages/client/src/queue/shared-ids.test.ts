@@ -56,7 +56,7 @@ test('cancel removes all waiting jobs of its id (Q1)', async () => {
 test('cancel with `running` removes the running and the waiting jobs of its id', async () => {
   const aborted: string[] = [];
   void queue.work(({ value, signal }) => clock.sleep(60 * SECOND, signal).then(() => aborted.push(value)), {
-    atOnce: 2,
+    concurrency: 2,
   });
   for (const value of ['v1', 'v2', 'v3']) await replace(value).then(() => clock.sleep(SECOND));
   expect(await queue.cancel('doc', { running: true })).toBe(true);
@@ -67,12 +67,12 @@ test('cancel with `running` removes the running and the waiting jobs of its id',
 test.each([
   [1, 3],
   [3, 1],
-])('jobs of one id that fail together in %i workers with %i slots are all kept (Q1)', async (workers, atOnce) => {
+])('jobs of one id that fail together in %i workers with %i slots are all kept (Q1)', async (workers, concurrency) => {
   const failure = Promise.withResolvers<void>();
   let isBroken = true;
   const done: string[] = [];
   for (let at = 0; at < workers; at++) {
-    void connect().work(({ value }) => (isBroken ? failure.promise : done.push(value)), { attempts: 1, atOnce });
+    void connect().work(({ value }) => (isBroken ? failure.promise : done.push(value)), { attempts: 1, concurrency });
   }
   for (const value of ['v1', 'v2', 'v3']) await replace(value).then(() => clock.sleep(SECOND));
   failure.reject(new Error('no'));

@@ -43,12 +43,12 @@ export class Worker<T> {
 
   constructor(queue: WorkedQueue, perform: (job: Job<T>) => unknown, options: WorkOptions<T>) {
     const { context, keys, numbers } = queue;
-    const { signal, atOnce = 1, ttl = DEFAULT_TTL_MS } = options;
+    const { signal, concurrency = 1, ttl = DEFAULT_TTL_MS } = options;
     this.#queue = queue;
     this.#ttlMs = milliseconds(ttl, 'The option ttl of work');
     this.#attempts = new Attempts(context, keys, numbers, perform, options);
     this.#stop = new LinkedController(context.closing, signal);
-    this.#slots = new Slots(context.clock, this.#attempts, atOnce, this.#stop.signal, (ending) =>
+    this.#slots = new Slots(context.clock, this.#attempts, concurrency, this.#stop.signal, (ending) =>
       this.#dispatcher?.onEnded(ending),
     );
   }

@@ -103,7 +103,7 @@ describe.each(SEEDS)('with seed %i', (seed) => {
           // Without `held`, the write of a worker that has lost the job could come too.
           await store.txn([held], [put(`done/${id}/${token}`, ''), done]);
         },
-        { signal: stop.signal, atOnce: 2, attempts: 1_000 },
+        { signal: stop.signal, concurrency: 2, attempts: 1_000 },
       ),
     );
     const adding = ids.map(async (id, at) => {

@@ -161,7 +161,7 @@ test('of the jobs that run beside one that ends its process each time, none is g
         process.pause(1_000 * HOUR);
         await process.clock.sleep(1);
       },
-      { atOnce: 4, attempts: 3 },
+      { concurrency: 4, attempts: 3 },
     );
     // The supervisor starts the next process when this one has ended.
     await clock.sleep(30 * SECOND);
@@ -180,7 +180,7 @@ test('a worker begins no job that it has lost while another one blocked its proc
     // Other processes are not blocked, but their timers are late, too.
     if (begun.length === 1) clock.jump(60 * SECOND);
   };
-  void one.store.queue('mail').work(block, { atOnce: 3 });
+  void one.store.queue('mail').work(block, { concurrency: 3 });
   await clock.sleep(120 * SECOND);
   expect(begun).toEqual(['1, attempt 1', '1, attempt 2', '2, attempt 2', '3, attempt 2']);
 });
@@ -188,7 +188,7 @@ test('a worker begins no job that it has lost while another one blocked its proc
 test('jobs that wait for tomorrow cost the servers nothing', async () => {
   const [{ store }] = open(1) as [ReturnType<typeof open>[0]];
   let begun = 0;
-  void store.queue('mail').work(() => void begun++, { atOnce: 64 });
+  void store.queue('mail').work(() => void begun++, { concurrency: 64 });
   await Promise.all(Array.from({ length: 300 }, (_, at) => store.queue('mail').add(at, { after: '1d' })));
   // The leases that remember the additions end.
   await clock.sleep(HOUR);

@@ -11,7 +11,7 @@ import { Latest } from './shared/latest.ts';
 interface Options<T> {
   readonly parse: (json: unknown) => T;
   readonly initial: T;
-  readonly onRefused?: ((error: unknown) => void) | undefined;
+  readonly onInvalid?: ((error: unknown) => void) | undefined;
 }
 
 interface ValueContext extends RecipeContext {
@@ -22,10 +22,10 @@ interface ValueContext extends RecipeContext {
 /** Keeps the newest valid value of a key. */
 export async function value<T>(context: ValueContext, key: string, options: Options<T>): Promise<Value<T>> {
   keyBytes(key);
-  checkOptions('value', options, ['parse', 'initial', 'onRefused']);
+  const resolved = checkOptions('value', options, ['parse', 'initial', 'onInvalid']);
   checkFunction(options.parse, 'The option parse of value');
   // Fails if no member answers.
-  return new KeptValue(context, key, options, await context.store.get(key));
+  return new KeptValue(context, key, resolved, await context.store.get(key));
 }
 
 class KeptValue<T> implements Value<T> {
@@ -145,9 +145,9 @@ class KeptValue<T> implements Value<T> {
       this.#value = entry === null ? this.#options.initial : this.#options.parse(entry.json());
     } catch (error) {
       this.#refused = shown;
-      const { onRefused } = this.#options;
+      const { onInvalid } = this.#options;
       // What the program's function throws must not end the watch.
-      if (onRefused !== undefined) queueMicrotask(() => onRefused(error));
+      if (onInvalid !== undefined) queueMicrotask(() => onInvalid(error));
       return;
     }
     this.#revision = shown;

@@ -64,8 +64,8 @@ export interface StoreAnswer extends FoundRange {
 export interface Transport {
   /** Aborted with the error for later calls when the transport is closed. */
   readonly closed: AbortSignal;
-  /** Repeats a call that certainly had no effect until its time is up. `mayBeOld`: any member may answer a read by itself. */
-  call(request: StoreRequest, options: Waiting & { readonly mayBeOld?: boolean | undefined }): Promise<StoreAnswer>;
+  /** Repeats a call that certainly had no effect until its time is up. `allowStale`: any member may answer a read by itself. */
+  call(request: StoreRequest, options: Waiting & { readonly allowStale?: boolean | undefined }): Promise<StoreAnswer>;
   /** Without `from`, reports all changes after this call, even if its loop starts later. */
   watch(
     range: KeyRange,
@@ -93,8 +93,8 @@ export class StoreCalls implements BasicStore {
   }
 
   async get(key: Bytes, options: Parameters<BasicStore['get']>[1] = {}): Promise<Found> {
-    checkOptions('get', options, ['signal', 'timeout', 'revision', 'mayBeOld']);
-    const { entries, revision } = await this.#read({ from: keyBytes(key), to: null }, options);
+    const resolved = checkOptions('get', options, ['signal', 'timeout', 'revision', 'allowStale']);
+    const { entries, revision } = await this.#read({ from: keyBytes(key), to: null }, resolved);
     return { entry: entries[0] ?? null, revision };
   }
 

@@ -129,11 +129,16 @@ export interface JobEnd<T> {
   readonly tookMs: number;
 }
 
-export interface WorkOptions<T = unknown> {
+interface ConcurrencyAlias {
+  /** @deprecated Use `concurrency`. */
+  readonly atOnce?: number | undefined;
+}
+
+export interface WorkOptions<T = unknown> extends ConcurrencyAlias {
   /** When it is aborted, no new job begins, and `work` resolves after the running ones. */
   readonly signal?: AbortSignal | undefined;
   /** How many jobs run at the same time. Default: 1. */
-  readonly atOnce?: number | undefined;
+  readonly concurrency?: number | undefined;
   /** After this many attempts, a job is listed by `failed`. Default: 5. */
   readonly attempts?: number | undefined;
   /** Longest time of an attempt. Then `job.signal` is aborted, and the attempt has failed. Default: no limit. */
@@ -151,13 +156,13 @@ export interface WorkOptions<T = unknown> {
 
 export type Priority = 'high' | 'normal' | 'low';
 
-export interface AddOptions extends Waiting {
+export interface AddOptions extends Waiting, ConcurrencyAlias {
   /** With an id, repeating the call within a day adds no second job. */
   readonly id?: string | undefined;
   /** Jobs with the same key run one after the other, in the order in which they were added, by the clocks of their processes. */
   readonly key?: string | undefined;
   /** How many jobs of this key may run at the same time, at most 100. Default: 1. */
-  readonly atOnce?: number | undefined;
+  readonly concurrency?: number | undefined;
   /** Workers take a job only when none with a higher priority may begin. Default: `normal`. */
   readonly priority?: Priority | undefined;
   /** The job does not begin earlier. */
@@ -324,7 +329,13 @@ export interface TxnAnswer {
 export interface BasicStore {
   get(
     key: Bytes,
-    options?: Waiting & { readonly revision?: number | undefined; readonly mayBeOld?: boolean | undefined },
+    options?: Waiting & {
+      readonly revision?: number | undefined;
+      /** Lets any member serve the read from its own state, which may be stale (etcd: serializable). Default: false. */
+      readonly allowStale?: boolean | undefined;
+      /** @deprecated Use `allowStale`. */
+      readonly mayBeOld?: boolean | undefined;
+    },
   ): Promise<Found>;
   range(
     span: Span,
@@ -403,6 +414,9 @@ export interface Store extends BasicStore, AsyncDisposable {
     options: {
       readonly parse: (json: unknown) => T;
       readonly initial: T;
+      /** Called when the stored value is not JSON or `parse` rejects it. The last valid value stays. */
+      readonly onInvalid?: ((error: unknown) => void) | undefined;
+      /** @deprecated Use `onInvalid`. */
       readonly onRefused?: ((error: unknown) => void) | undefined;
     },
   ): Promise<Value<T>>;

@@ -44,10 +44,10 @@ const OPTIONS = {
   revision: isWhole(1),
   from: isWhole(1),
   limit: isWhole(1),
-  atOnce: isWhole(1),
+  concurrency: isWhole(1),
   attempts: isWhole(1),
   holders: isWhole(1),
-  mayBeOld: is('boolean'),
+  allowStale: is('boolean'),
   previous: is('boolean'),
   once: is('boolean'),
   isBackground: is('boolean'),
@@ -58,7 +58,7 @@ const OPTIONS = {
   value: is('string'),
   prefix: is('string'),
   parse: is('function'),
-  onRefused: is('function'),
+  onInvalid: is('function'),
   onError: is('function'),
   retry: is('function'),
   onEnd: is('function'),
@@ -82,28 +82,45 @@ const OPTIONS = {
 
 type OptionName = keyof typeof OPTIONS;
 
+/** The deprecated names of options, each with the name that replaces it. */
+const ALIASES = new Map<string, OptionName>([
+  ['atOnce', 'concurrency'],
+  ['mayBeOld', 'allowStale'],
+  ['onRefused', 'onInvalid'],
+]);
+
 /**
- * Throws `Misused` for options that `call` does not have, and for wrong values. `own`: options that only this call has.
- * They are not in the shared table, so that web pages need not load them.
+ * Throws `Misused` for unknown options and invalid values. Returns the options with each deprecated alias resolved to
+ * its current name. `own` has the checks of options that only this call has. They are not in the shared table, so that
+ * browsers need not load them.
  */
-export function checkOptions(
+export function checkOptions<Options extends object>(
   call: string,
-  options: object,
+  options: Options,
   shared: readonly OptionName[],
   own?: Readonly<Record<string, Check>>,
-): void {
+): Options {
   const allowed: readonly string[] = own === undefined ? shared : [...shared, ...Object.keys(own)];
   if (typeof options !== 'object' || options === null || Array.isArray(options)) {
     // A text may be a name with its password.
     throw misused(`The options of ${call} are ${typeOf(options)}. Give an object such as { ${allowed.join(', ')} }.`);
   }
-  for (const [name, value] of Object.entries(options)) {
+  let resolved = options;
+  for (const [given, value] of Object.entries(options)) {
+    const name = ALIASES.get(given) ?? given;
     if (!allowed.includes(name)) {
       const those = allowed.length === 0 ? 'It has none.' : `It has ${allowed.join(', ')}.`;
-      throw misused(`${call} has no option "${name}". ${those}`);
+      throw misused(`${call} has no option "${given}". ${those}`);
     }
-    if (value !== undefined) (own?.[name] ?? OPTIONS[name as OptionName])(value, `The option ${name} of ${call}`);
+    if (value === undefined) continue;
+    (own?.[name] ?? OPTIONS[name as OptionName])(value, `The option ${given} of ${call}`);
+    if (name === given) continue;
+    if (Reflect.get(options, name) !== undefined) {
+      throw misused(`${call} got both ${name} and its deprecated alias ${given}. Remove ${given}.`);
+    }
+    resolved = { ...resolved, [name]: value };
   }
+  return resolved;
 }
 
 /** `name`: of the argument, for the error. */

@@ -59,7 +59,7 @@ export function jobContract(start: StartWorld): void {
   it('as many jobs of a key run at once as they allow, and a long one holds up no other', async (scene) => {
     const [a, b] = [await scene.open(), await scene.open()];
     const queue = a.queue<number>('mail');
-    await queue.addAll(Array.from({ length: 12 }, (_, value) => ({ value, key: 'ann', atOnce: 3 })));
+    await queue.addAll(Array.from({ length: 12 }, (_, value) => ({ value, key: 'ann', concurrency: 3 })));
     let [now, most] = [0, 0];
     const ended: unknown[] = [];
     const perform = async ({ value }: Job<unknown>): Promise<void> => {
@@ -69,7 +69,7 @@ export function jobContract(start: StartWorld): void {
       now--;
       ended.push(value);
     };
-    await Promise.all([a, b].map((store) => work(scene, store, perform, () => isEmpty(a), { atOnce: 8 })));
+    await Promise.all([a, b].map((store) => work(scene, store, perform, () => isEmpty(a), { concurrency: 8 })));
     expect([most, new Set(ended).size, ended.length, ended.at(-1)]).toEqual([3, 12, 12, 0]);
   });
 
@@ -101,7 +101,7 @@ export function jobContract(start: StartWorld): void {
 
   it('options of a job that cannot be meant are refused', async (scene) => {
     const queue = (await scene.open()).queue<string>('mail');
-    for (const options of [{ atOnce: 2 }, { key: 'ann', atOnce: 101 }, { priority: 1 as never }]) {
+    for (const options of [{ concurrency: 2 }, { key: 'ann', concurrency: 101 }, { priority: 1 as never }]) {
       await expect(queue.add('x', options)).rejects.toMatchObject({ code: 'Misused' });
     }
   });

@@ -49,7 +49,7 @@ function reject(): Promise<never> {
 async function fail(scene: Scene, store: Store, ids: readonly string[], rules: Rules = {}): Promise<void> {
   const queue = store.queue('mail');
   await queue.addAll(ids.map((id) => ({ ...rules, id, value: id })));
-  await work(scene, store, reject, () => isEmpty(store), { attempts: 1, atOnce: 16 });
+  await work(scene, store, reject, () => isEmpty(store), { attempts: 1, concurrency: 16 });
 }
 
 /** Works the queue off, and returns the values in the order of their starts. */
@@ -204,7 +204,7 @@ function largeBulkContract(it: Test): void {
       Array.from({ length: 150 }, (_, at) => `job ${at}`),
     );
     let hasEnded = false;
-    const working = work(scene, store, reject, () => hasEnded, { attempts: 1, atOnce: 16 });
+    const working = work(scene, store, reject, () => hasEnded, { attempts: 1, concurrency: 16 });
     const count = await store.queue('mail').retryAll();
     hasEnded = true;
     await working;
@@ -371,7 +371,7 @@ function rateLimitContract(it: Test, rules: Rules): void {
     // The second round has new workers, which must respect the starts of the first.
     for (let round = 0; round < 2; round++) {
       const stop = new AbortController();
-      const options = { atOnce: 4, retry: () => 0, signal: stop.signal };
+      const options = { concurrency: 4, retry: () => 0, signal: stop.signal };
       const working = stores.map((store) =>
         store.queue('mail', { rateLimit: { limit: 5, per: '1h' } }).work(perform, options),
       );
@@ -396,7 +396,7 @@ function groupContract(it: Test): void {
       if (delayMs !== null) job.postpone(delayMs);
     };
     const isBlocked = async () => (await queue.get('B'))?.state === 'delayed';
-    expect(await work(scene, store, perform, isBlocked, { atOnce: 4 })).toEqual(['A', 'A', 'A', 'B']);
+    expect(await work(scene, store, perform, isBlocked, { concurrency: 4 })).toEqual(['A', 'A', 'A', 'B']);
     await queue.cancel('B');
     expect(await work(scene, store, perform, () => isEmpty(store))).toEqual(['C']);
   });

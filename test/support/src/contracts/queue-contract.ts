@@ -42,7 +42,7 @@ export function queueContract(start: StartWorld): void {
     for (let i = 0; i < 20; i++) await queue?.add(i);
     const done: unknown[] = [];
     const perform = (job: Job<unknown>) => void done.push(job.value);
-    await Promise.all(stores.map((store) => work(scene, store, perform, () => isEmpty(store), { atOnce: 2 })));
+    await Promise.all(stores.map((store) => work(scene, store, perform, () => isEmpty(store), { concurrency: 2 })));
     expect(done.toSorted((x, y) => Number(x) - Number(y))).toEqual(Array.from({ length: 20 }, (_, i) => i));
   });
 
@@ -209,7 +209,7 @@ export function queueContract(start: StartWorld): void {
       begun.push(value as number);
       await scene.world.clock.sleep(5);
     };
-    await work(scene, store, perform, () => isEmpty(store), { atOnce: 8 });
+    await work(scene, store, perform, () => isEmpty(store), { concurrency: 8 });
     const overtaken = begun.map((value, at) => begun.slice(0, at).filter((other) => other > value).length);
     expect(begun).toHaveLength(100);
     expect(Math.max(...overtaken)).toBeLessThan(8);
@@ -237,7 +237,7 @@ export function queueContract(start: StartWorld): void {
       if (at === 5) await a.txn([held], [done]);
       ended.push(at);
     };
-    const options = { atOnce: 8 };
+    const options = { concurrency: 8 };
     await Promise.all([a, b].map((store) => work(scene, store, perform, () => isEmpty(a), options)));
     const inLine = (line: number) => ended.filter((at) => at < 12 && at % 3 === line);
     expect([0, 1, 2].map(inLine)).toEqual([0, 1, 2].map((line) => [line, line + 3, line + 6, line + 9]));
@@ -257,7 +257,7 @@ export function queueContract(start: StartWorld): void {
       if (id === '1') await end.promise;
       if (id === '2' && begun.filter((other) => other === '2').length === 1) throw new Error('no');
     };
-    const working = work(scene, store, perform, () => isEmpty(store), { atOnce: 2, attempts: 1 });
+    const working = work(scene, store, perform, () => isEmpty(store), { concurrency: 2, attempts: 1 });
     await scene.until(() => begun.length > 0);
     expect((await queue.waiting()).map(({ id, key }) => [id, key])).toContainEqual(['5', 'ann']);
     expect([await queue.cancel('3'), await queue.cancel('3')]).toEqual([true, false]);
@@ -371,7 +371,7 @@ export function queueContract(start: StartWorld): void {
     const end = Promise.withResolvers<void>();
     const perform = ({ id }: Job<unknown>) => (id === 'long' ? end.promise : undefined);
     const isAlone = async () => (await queue.running()).length === 1 && (await queue.status()).waiting === 0;
-    const working = work(scene, store, perform, () => isEmpty(store), { atOnce: 2 });
+    const working = work(scene, store, perform, () => isEmpty(store), { concurrency: 2 });
     await scene.until(isAlone);
     expect(await queue.running()).toEqual([{ id: 'long', value: 'x', attempt: 1, startedMs: expect.any(Number) }]);
     expect(await queue.cancel('long')).toBe(false);
@@ -422,7 +422,7 @@ export function queueContract(start: StartWorld): void {
       store,
       ({ value }) => void done.push(value),
       () => isEmpty(store),
-      { atOnce: 64 },
+      { concurrency: 64 },
     );
     expect(done).toHaveLength(133 + 20);
     expect(new Set(done).size).toBe(133 + 20);

@@ -24,9 +24,9 @@ export function valueContract(start: StartWorld): void {
   it('keeps the last valid value', async (scene) => {
     const store = await scene.open();
     const refused: string[] = [];
-    const onRefused = (error: unknown): void => void refused.push((error as Error).message);
+    const onInvalid = (error: unknown): void => void refused.push((error as Error).message);
     await store.put('limit', '"none"');
-    const limit = await store.value('limit', { parse: parseLimit, initial: 1, onRefused });
+    const limit = await store.value('limit', { parse: parseLimit, initial: 1, onInvalid });
     expect(limit.value).toBe(1);
     await store.put('limit', '2');
     // Only the newest value is sure to be seen.

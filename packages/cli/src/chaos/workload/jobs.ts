@@ -90,7 +90,7 @@ class Service {
       await this.#recordAdd([job], () => this.#add(job));
       if (Math.random() < BACKLOGS) {
         const backlog = drawBacklog(job.name);
-        const jobs = backlog.map((each) => ({ value: drawTask(each), key: each.key, atOnce: each.limit }));
+        const jobs = backlog.map((each) => ({ value: drawTask(each), key: each.key, concurrency: each.limit }));
         await this.#recordAdd(backlog, () => this.#queue.addAll(jobs));
       }
       await sleep(Math.random() * BETWEEN_ADDS_MS);
@@ -117,7 +117,7 @@ class Service {
     const task = drawTask(job);
     if (job.kind === 'repeated') return retryUntilAnswered(() => this.#queue.add(task, { id: task.name }));
     if (job.kind !== 'transacted')
-      return this.#queue.add(task, { key: job.key, atOnce: job.limit, after: job.afterMs });
+      return this.#queue.add(task, { key: job.key, concurrency: job.limit, after: job.afterMs });
     return this.#store.transact(async (transaction) => {
       transaction.put(`${ORDERS}${task.name}`, '');
       await this.#queue.add(task, { transaction });
@@ -161,7 +161,7 @@ class Service {
     };
     record('invoke', 'work', { worker, running } satisfies Work);
     signal.addEventListener('abort', () => record('info', 'work', { worker, running } satisfies Work));
-    const options = { signal, atOnce: CONCURRENCY, attempts: ATTEMPTS, ttl: TTL_MS, retry: () => RETRY_DELAY_MS };
+    const options = { signal, concurrency: CONCURRENCY, attempts: ATTEMPTS, ttl: TTL_MS, retry: () => RETRY_DELAY_MS };
     const ended = new AbortController();
     await Promise.all([
       runProbes(store, worker, this.#process, ended.signal),

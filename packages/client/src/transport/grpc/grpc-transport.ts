@@ -35,11 +35,11 @@ export class GrpcTransport extends RemoteTransport {
 
   override async call(
     request: StoreRequest,
-    options: Waiting & { readonly mayBeOld?: boolean | undefined },
+    options: Waiting & { readonly allowStale?: boolean | undefined },
   ): Promise<StoreAnswer> {
     const isAlone =
       request.type === 'txn' ||
-      (request.type === 'range' && (options.mayBeOld === true || request.revision !== undefined));
+      (request.type === 'range' && (options.allowStale === true || request.revision !== undefined));
     if (this.#batches === null || isAlone) return super.call(request, options);
     const { response, revision } = await this.#batches.add(requestToWire(request), options);
     return answerFromWire(response?.value ?? {}, revision);

@@ -88,7 +88,7 @@ describe('the store of a member in this process', () => {
       [() => store.lock('a', { ttl: 'soon' }), { code: 'Misused' }],
       [() => store.lead('a', undefined as never), { code: 'Misused' }],
       [() => store.register('api', '1', undefined), { code: 'Misused' }],
-      [() => store.queue('a').work(() => undefined, { atOnce: 0 }), { code: 'Misused' }],
+      [() => store.queue('a').work(() => undefined, { concurrency: 0 }), { code: 'Misused' }],
     ] as const;
     for (const [call, error] of expected)
       expect(await failureOf(call())).toMatchObject({ ...error, outcome: 'notApplied' });

@@ -81,12 +81,12 @@ class MemberTransport implements Transport {
 
   call(
     request: StoreRequest,
-    { signal, timeout, mayBeOld = false }: Waiting & { readonly mayBeOld?: boolean | undefined },
+    { signal, timeout, allowStale = false }: Waiting & { readonly allowStale?: boolean | undefined },
   ): Promise<StoreAnswer> {
     const own = requestOf(request);
     if (!isRead(request)) return this.#settled('write', { signal, timeout }, this.#propose(own), answerOf);
     const read = (limits: CallLimits): Promise<MemberResult> =>
-      this.#member.read(own as MemberOperation, mayBeOld ? { ...limits, local: true } : limits);
+      this.#member.read(own as MemberOperation, allowStale ? { ...limits, local: true } : limits);
     return this.#settled('read', { signal, timeout }, read, answerOf);
   }
 

@@ -53,9 +53,9 @@ export abstract class RemoteTransport implements Transport {
 
   async call(
     request: StoreRequest,
-    options: Waiting & { readonly mayBeOld?: boolean | undefined },
+    options: Waiting & { readonly allowStale?: boolean | undefined },
   ): Promise<StoreAnswer> {
-    const { $case, value } = requestToWire(request, options.mayBeOld);
+    const { $case, value } = requestToWire(request, options.allowStale);
     const method = METHODS[$case];
     const { encode, decode } = this.#options.messages[method];
     const type = isRead(request) ? 'read' : 'write';

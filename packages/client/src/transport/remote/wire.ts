@@ -77,7 +77,7 @@ export const METHODS = {
   requestTxn: 'Txn',
 } as const satisfies Record<WireRequest['$case'], keyof Messages>;
 
-export function requestToWire(request: StoreRequest, mayBeOld = false): WireRequest {
+export function requestToWire(request: StoreRequest, allowStale = false): WireRequest {
   switch (request.type) {
     case 'put': {
       const { key, value, lease } = request;
@@ -87,7 +87,7 @@ export function requestToWire(request: StoreRequest, mayBeOld = false): WireRequ
       };
     }
     case 'range':
-      return { $case: 'requestRange', value: rangeRequest(request, mayBeOld) };
+      return { $case: 'requestRange', value: rangeRequest(request, allowStale) };
     case 'deleteRange': {
       const { key, rangeEnd = NONE } = request;
       return { $case: 'requestDeleteRange', value: { key, rangeEnd, prevKv: false } };

@@ -222,7 +222,7 @@ function optionsOf({ plan: { id, group, limit, priority, afterMs } }: ModelJob):
   return {
     id,
     key: group?.key,
-    atOnce: limit === 1 ? undefined : limit,
+    concurrency: limit === 1 ? undefined : limit,
     priority: priority === 'normal' ? undefined : priority,
     after: afterMs === 0 ? undefined : afterMs,
   };

@@ -116,7 +116,7 @@ export class WorkerPool {
     try {
       await queue.work((job) => this.#perform(worker, job, errors), {
         signal,
-        atOnce: worker.concurrency,
+        concurrency: worker.concurrency,
         attempts,
         ttl: ttlMs,
         timeout: timeoutMs,
