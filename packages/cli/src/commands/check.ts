@@ -83,9 +83,8 @@ export function verdictJson(verdict: CheckOutput['verdict']): string {
 
 /** Says in which format a line could not be read, because many files are no histories at all. */
 function formatAdvice(content: string, error: unknown): string {
-  const isAboutLine =
-    error instanceof PolderError && error.code === 'MalformedHistory' && error.message.startsWith('line ');
-  if (!isAboutLine) return '';
+  // An error with `knownFormats` means that no format was recognized, and already lists them.
+  if (!(error instanceof PolderError) || error.code !== 'MalformedHistory' || 'knownFormats' in error) return '';
   const read = formatOf(content);
   const others = FORMATS.filter((format) => format !== read).join(' or ');
   return `\nIs it a recorded history? By its content it was read as ${FORMAT_NAMES[read]}. For another format, add --format ${others}.`;

@@ -1,4 +1,5 @@
 /** Draws the latency and staleness of each level, as an SVG without external resources. */
+import { escapeMarkup } from '@polder/core/clocks';
 import type { Level } from '@polder/core/registers';
 import type { PlanReport } from '@polder/core/simulation';
 import { seenByUs } from './plan-text.ts';
@@ -110,7 +111,7 @@ function drawPanel({ title, points, marks }: Panel, leftPx: number, fromUs: numb
     parts.push(`<text class="m s" x="${xPx(us)}" y="${PLOT.bottomPx + 18}">${timeLabel(us)}</text>`);
   }
   for (const { level, region, p50Us, height } of points.filter((point) => point.region !== null)) {
-    const title = `<title>${level}, ${escaped(region ?? '')}: median ${timeLabel(p50Us)}</title>`;
+    const title = `<title>${level}, ${escapeMarkup(region ?? '')}: median ${timeLabel(p50Us)}</title>`;
     const look = `r="3.5" fill="#fff" stroke="${COLOURS[level]}" stroke-width="1.5"`;
     parts.push(`<circle cx="${xPx(p50Us)}" cy="${yPx(height)}" ${look}>${title}</circle>`);
   }
@@ -153,8 +154,4 @@ function timeLabel(us: number): string {
 
 function round(value: number): number {
   return Math.round(value * 100) / 100;
-}
-
-function escaped(text: string): string {
-  return text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;');
 }

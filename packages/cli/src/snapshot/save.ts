@@ -62,11 +62,20 @@ async function download(url: string, part: string): Promise<string> {
   }
 }
 
+/** Returns the code in a member's JSON error response, if the body is one. */
+function errorCodeOf(body: string): unknown {
+  try {
+    return JSON.parse(body).error.code;
+  } catch {
+    return undefined;
+  }
+}
+
 async function receive(url: string, part: string, signal: AbortSignal, onBytes: () => void): Promise<string> {
   const response = await memberAt(url).fetch('/polder/snapshot', { asUser: true, signal });
   if (!response.ok || response.body === null) {
     const text = (await response.text()).trim();
-    const needsRoot = response.status === 401 || text.includes('permission denied');
+    const needsRoot = response.status === 401 || errorCodeOf(text) === 'PermissionDenied';
     const why = needsRoot
       ? `${url} sends backups only to users with the role root. Check --user NAME and --password-file FILE.`
       : `${url}/polder/snapshot refused: ${response.status} ${text}`;

@@ -9,6 +9,7 @@ export {
   type ChartSpan,
   type ChartTone,
 } from './chart.ts';
+export { escapeMarkup } from './chart-drawing.ts';
 export { DottedVersionVectorSet, MAX_SIBLINGS_PER_ID } from './dotted-version-vector-set.ts';
 export * from './event-log/index.ts';
 export {

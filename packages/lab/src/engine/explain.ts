@@ -25,10 +25,7 @@ export function explain(timeline: Timeline<ProtocolTypes>, changed: readonly num
     const end = starts[i + 1] ?? event;
     while (run.simulation.events < end && run.step());
     account.observe();
-    // The account does not know messages that were sent before it began.
-    return tell(account.steps.slice(known)).map(({ text }) =>
-      withNames(text.replaceAll(/receives\s+from/g, 'receives a message from')),
-    );
+    return tell(account.steps.slice(known)).map(({ text }) => withNames(text));
   });
   return sentences.slice(-SENTENCES);
 }

@@ -9,13 +9,13 @@ import type { ChordShape, ReadShape, ReplicaShape } from './shapes.ts';
 import type { SideLabelShape } from './sides.ts';
 
 /** Makes a shape a button for pointers, keys and screen readers, if it does anything. */
-function button(label: string, onPress: (() => void) | undefined) {
-  if (onPress === undefined) return { role: 'img', 'aria-label': label.replace(/ Press Enter.*/, '') } as const;
+function button(label: string, hint: string, onPress: (() => void) | undefined) {
+  if (onPress === undefined) return { role: 'img', 'aria-label': label } as const;
   return {
     role: 'button',
     // In SVG, names of attributes are case-sensitive.
     tabindex: 0,
-    'aria-label': label,
+    'aria-label': `${label} ${hint}`,
     onClick: onPress,
     onKeyDown: (event: KeyboardEvent) => {
       if (event.key !== 'Enter' && event.key !== ' ') return;
@@ -32,12 +32,12 @@ export interface ReplicaProps {
 }
 
 export function Replica({ replica, layout, onPress }: ReplicaProps): JSX.Element {
-  const { id, x, y, name, look, lies, votes, label, read } = replica;
+  const { id, x, y, name, look, lies, votes, label, hint, read } = replica;
   const { disc, halo, isNarrow } = layout;
   const isDim = pointed.value !== 0 && pointed.value !== id;
   return (
     <g class={`replica ${look}${isDim ? ' dim' : ''}${replica.isMarked ? ' marked' : ''}`}>
-      <g class="press" {...button(label, onPress && (() => onPress(id)))}>
+      <g class="press" {...button(label, hint, onPress && (() => onPress(id)))}>
         <circle class="reach" cx={x} cy={y} r={halo + 4} />
         {(look === 'leader' || look === 'alone') && <circle class="halo" cx={x} cy={y} r={halo} />}
         {look === 'follower' && <circle class="track" cx={x} cy={y} r={halo} />}
@@ -172,10 +172,10 @@ export interface ChordProps {
 }
 
 export function Chord({ chord, onPress }: ChordProps): JSX.Element {
-  const { link, from, to, tone, isCut, label } = chord;
+  const { link, from, to, tone, isCut, label, hint } = chord;
   const line = `M${from.x.toFixed(1)} ${from.y.toFixed(1)}L${to.x.toFixed(1)} ${to.y.toFixed(1)}`;
   return (
-    <g class={`chord ${tone}${isCut ? ' is-cut' : ''}`} {...button(label, onPress && (() => onPress(link)))}>
+    <g class={`chord ${tone}${isCut ? ' is-cut' : ''}`} {...button(label, hint, onPress && (() => onPress(link)))}>
       <path class="reach" d={line} />
       <path class="line" d={line} />
       {isCut && <Canal from={from} to={to} />}
@@ -219,7 +219,7 @@ export function Water({
   readonly onHeal: (() => void) | undefined;
 }): JSX.Element {
   return (
-    <g class="water" {...button('The network is cut. Press Enter to heal it.', onHeal)}>
+    <g class="water" {...button('The network is cut.', 'Press Enter to heal it.', onHeal)}>
       <path class="water-edge" stroke-width={river.width + 3} d={river.path} />
       <path class="bed" stroke-width={river.width} d={river.path} />
       {river.ripples.map(({ x, y }) => (

@@ -67,7 +67,7 @@ describe('the ring', () => {
     ];
     const { replicas } = ringShapes(scene({ members }), layoutOf(5, WIDE));
     expect(replicas.map(({ look }) => look)).toEqual(['leader', 'alone', 'candidate', 'stopped', 'follower']);
-    expect(replicas[3]?.label).toBe('Replica D, stopped, term 1. Press Enter to start it.');
+    expect(replicas[3]).toMatchObject({ label: 'Replica D, stopped, term 1.', hint: 'Press Enter to start it.' });
     expect(replicas[2]?.votes?.map(({ isGot }) => isGot)).toEqual([false, false, true, true, false]);
   });
 

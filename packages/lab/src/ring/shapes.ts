@@ -33,6 +33,8 @@ export interface ReplicaShape extends Place {
   readonly textX: number;
   readonly textY: number;
   readonly label: string;
+  /** Tells screen readers what pressing the shape does. */
+  readonly hint: string;
 }
 
 export interface ReadShape extends Point {
@@ -59,6 +61,8 @@ export interface ChordShape {
   /** Whether the link itself is cut, without a river between the two. */
   readonly isCut: boolean;
   readonly label: string;
+  /** Tells screen readers what pressing the shape does. */
+  readonly hint: string;
 }
 
 export interface MessageShape extends Point {
@@ -189,7 +193,8 @@ function replicaShape(member: SceneMember, place: Place, scene: Scene, layout: L
     anchor: side === 'below' ? 'middle' : side === 'right' ? 'start' : 'end',
     textX,
     textY,
-    label: `Replica ${name}, ${isPlain ? roleText || 'running' : `${roleText}, term ${term}`}.${readLabel(read)} Press Enter to ${does} it.`,
+    label: `Replica ${name}, ${isPlain ? roleText || 'running' : `${roleText}, term ${term}`}.${readLabel(read)}`,
+    hint: `Press Enter to ${does} it.`,
   };
 }
 
@@ -295,8 +300,8 @@ function chordShapes(scene: Scene, layout: Layout, river: River | null): ChordSh
     const [from, to] = chordOf(layout, ...link);
     const cut = isCut(scene.cuts, ...link);
     const way = `from ${nameOf(link[0])} to ${nameOf(link[1])}`;
-    const label = cut ? `The link ${way} is cut. Press Enter to heal it.` : `Link ${way}. Press Enter to cut it.`;
-    return { link, from, to, tone, isCut: cut, label };
+    const label = cut ? `The link ${way} is cut.` : `Link ${way}.`;
+    return { link, from, to, tone, isCut: cut, label, hint: `Press Enter to ${cut ? 'heal' : 'cut'} it.` };
   });
 }
 

@@ -21,6 +21,6 @@ test('markup in the words of a lesson stays text on every page', () => {
   override(step, { name: MARKUP, says: [MARKUP], because: [MARKUP] });
   override(step.question, { asks: MARKUP });
   const pages = pagesOf(TEMPLATES, null);
-  expect(pages.get(`lessons/${lesson.id}.html`)).toContain('content="&#34;&#62;&#60;script&#62;&#38;');
+  expect(pages.get(`lessons/${lesson.id}.html`)).toContain('content="&quot;&gt;&lt;script&gt;&amp;');
   for (const [path, html] of pages) expect(html, path).not.toContain('<script');
 });

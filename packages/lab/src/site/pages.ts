@@ -2,6 +2,7 @@
  * What search engines and the previews of links read: a page of plain HTML for each lesson, and the tags that describe each
  * page. The build calls this in Node. `npm run site` adds the pictures later, at the comments "preview" and "picture".
  */
+import { escapeMarkup } from '@polder/core/clocks';
 import type { Words } from '../ring/names.tsx';
 import { nameOf } from '../run/scene.ts';
 import { LESSONS } from '../views/lessons/catalog.ts';
@@ -51,7 +52,7 @@ export function pagesOf(templates: Templates, home: string | null): Map<string, 
       page.text === undefined
         ? templates.lab
         : templates.lesson
-            .replace('<title>', () => `<title>${escaped(page.title)} · `)
+            .replace('<title>', () => `<title>${escapeMarkup(page.title)} · `)
             .replace('<!-- text -->', () => page.text ?? '');
     files.set(
       page.path,
@@ -66,11 +67,11 @@ export function pagesOf(templates: Templates, home: string | null): Map<string, 
 
 function tagsOf({ title, description }: Page, url: string | null): string {
   return [
-    `<meta name="description" content="${escaped(description)}">`,
+    `<meta name="description" content="${escapeMarkup(description)}">`,
     '<meta property="og:type" content="website">',
     '<meta property="og:site_name" content="Polder lab">',
-    `<meta property="og:title" content="${escaped(title)}">`,
-    `<meta property="og:description" content="${escaped(description)}">`,
+    `<meta property="og:title" content="${escapeMarkup(title)}">`,
+    `<meta property="og:description" content="${escapeMarkup(description)}">`,
     // "Copy link" reads the canonical address, too.
     ...(url === null ? [] : [`<meta property="og:url" content="${url}">`, `<link rel="canonical" href="${url}">`]),
   ].join('\n    ');
@@ -79,7 +80,7 @@ function tagsOf({ title, description }: Page, url: string | null): string {
 function contentsPage(): Page {
   const title = 'Lessons on Raft, Paxos and replication';
   const description = 'Guess what a cluster does, then watch it. You need to know nothing before the first lesson.';
-  const items = LESSONS.map((lesson) => `<li>${linkTo(lesson)}: ${escaped(lesson.about)}</li>`);
+  const items = LESSONS.map((lesson) => `<li>${linkTo(lesson)}: ${escapeMarkup(lesson.about)}</li>`);
   const text = [`<h1>${title}</h1>`, `<p>${description}</p>`, '<ol>', ...items, '</ol>'];
   return { path: 'lessons/index.html', title, description, text: text.join('\n') };
 }
@@ -88,14 +89,14 @@ function lessonPage(lesson: AnyLesson, index: number): Page {
   const { id, about, steps, learned, source } = lesson;
   const next = LESSONS[index + 1];
   const text = [
-    `<p class="where">Lesson ${index + 1} · ${escaped(titleOf(lesson))}</p>`,
-    `<h1>${escaped(about)}</h1>`,
+    `<p class="where">Lesson ${index + 1} · ${escapeMarkup(titleOf(lesson))}</p>`,
+    `<h1>${escapeMarkup(about)}</h1>`,
     `<a class="start" href="../#lessons/${id}/1">Guess, then watch it happen</a>`,
     '<!-- picture -->',
     ...steps.flatMap((step, i) => [
-      `<h2>${i + 1}. ${escaped(step.name)}</h2>`,
+      `<h2>${i + 1}. ${escapeMarkup(step.name)}</h2>`,
       `<p>${sentenceOf(step.says)}</p>`,
-      `<p><strong>${escaped(step.question.asks)}</strong></p>`,
+      `<p><strong>${escapeMarkup(step.question.asks)}</strong></p>`,
       listOf(step.question.options.map(([option]) => option)),
       `<details><summary>What happens</summary><p>${sentenceOf(step.because)}</p>`,
       listOf(
@@ -107,8 +108,8 @@ function lessonPage(lesson: AnyLesson, index: number): Page {
     ]),
     '<h2>What to remember</h2>',
     listOf(learned),
-    `<p>Read on: ${escaped(source.paper)}, ${escaped(source.section)}.</p>`,
-    `<p>The code that runs here: <code>${escaped(source.file)}</code></p>`,
+    `<p>Read on: ${escapeMarkup(source.paper)}, ${escapeMarkup(source.section)}.</p>`,
+    `<p>The code that runs here: <code>${escapeMarkup(source.file)}</code></p>`,
     ...(next === undefined ? [] : [`<p>Next lesson: ${linkTo(next)}</p>`]),
   ];
   const description = learned.join(' ');
@@ -116,17 +117,13 @@ function lessonPage(lesson: AnyLesson, index: number): Page {
 }
 
 function linkTo(lesson: AnyLesson): string {
-  return `<a href="./${lesson.id}.html">${escaped(titleOf(lesson))}</a>`;
+  return `<a href="./${lesson.id}.html">${escapeMarkup(titleOf(lesson))}</a>`;
 }
 
 function listOf(items: readonly string[]): string {
-  return `<ul>${items.map((item) => `<li>${escaped(item)}</li>`).join('')}</ul>`;
+  return `<ul>${items.map((item) => `<li>${escapeMarkup(item)}</li>`).join('')}</ul>`;
 }
 
 function sentenceOf(words: Words): string {
-  return words.map((part) => (typeof part === 'string' ? escaped(part) : nameOf(part))).join('');
-}
-
-function escaped(text: string): string {
-  return text.replace(/[&<>"]/g, (character) => `&#${character.charCodeAt(0)};`);
+  return words.map((part) => (typeof part === 'string' ? escapeMarkup(part) : nameOf(part))).join('');
 }

@@ -14,6 +14,11 @@ const ADVICE = 'Replace it in the simulator, for example by `node.sleep` or `nod
 /** Where `polder hunt` finds the simulation whose members never let go of the thread. */
 export const PRESENT = Symbol.for('polder.simulation');
 
+/** What `polder hunt` reads from that global with the debugger. Not for scenarios. */
+export type DrivenSimulation = Pick<Run<ProtocolTypes>['simulation'], 'present'> & {
+  readonly protocolRun: { readonly shared: Pick<Shared, 'whereOf'> };
+};
+
 type Settle = () => Promise<void>;
 
 // Tests may replace the timers of Node.

@@ -1,4 +1,5 @@
 /** Reads keys, values and leases in small pieces, because a store can be larger than the page's memory. */
+import { ClientError } from '@polder/client';
 import { afterPrefix, type EtcdClient, type EtcdResponse } from '@polder/client/etcd';
 import type { LiveHistory, LiveKey, LiveKeys, LiveLeases, LiveValue } from '@polder/lab/live-api.d.ts';
 
@@ -66,7 +67,7 @@ export async function readHistory(
   // Revision 0 stands for the present.
   while (values.length < VALUES && (revision > 0 || (values.length === 0 && before === null))) {
     const request = { key, revision: BigInt(revision) };
-    const answer = await client.call('read', 'range', request, { signal, timeout: TIMEOUT_MS }).catch(whyCompacted);
+    const answer = await client.call('read', 'range', request, { signal, timeout: TIMEOUT_MS }).catch(ignoreCompacted);
     if (answer === null) return { ...history, before: null, isCompacted: true };
     const [found] = answer.kvs;
     if (found === undefined) return { ...history, before: null, isCompacted: false };
@@ -76,8 +77,8 @@ export async function readHistory(
   return { ...history, before: revision === 0 ? null : revision + 1, isCompacted: false };
 }
 
-function whyCompacted(error: unknown): null {
-  if ((error as { cause?: Error }).cause?.message.includes('has been compacted') === true) return null;
+function ignoreCompacted(error: unknown): null {
+  if (error instanceof ClientError && error.code === 'Compacted') return null;
   throw error;
 }
 

@@ -1,4 +1,5 @@
 /** Draws how the messages of one write grow with the cluster, as an SVG without external resources. */
+import { escapeMarkup } from '@polder/core/clocks';
 import type { Compared } from '@polder/core/simulation';
 
 const WIDTH_PX = 760;
@@ -51,14 +52,10 @@ function labels(all: readonly Compared[], x: (members: number) => number, y: (me
   let lastPx = Number.NEGATIVE_INFINITY;
   return ends.map(({ name, i, fromPx, atPx }) => {
     lastPx = Math.max(atPx, lastPx + LABEL_PX);
-    return `<text x="${fromPx}" y="${lastPx + 4}" style="fill:${COLOURS[i % COLOURS.length]}">${escaped(name)}</text>`;
+    return `<text x="${fromPx}" y="${lastPx + 4}" style="fill:${COLOURS[i % COLOURS.length]}">${escapeMarkup(name)}</text>`;
   });
 }
 
 function round(value: number): number {
   return Math.round(value * 10) / 10;
-}
-
-function escaped(text: string): string {
-  return text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;');
 }

@@ -2,7 +2,7 @@
 import { Worker } from 'node:worker_threads';
 import { assert } from '@polder/core';
 import { CommandError, ExitCode } from '../../exit-code.ts';
-import { endlessCall } from './endless-call.ts';
+import { detectHang } from './hang-detector.ts';
 import type { FromWorker, Job, JobType, Result, ToWorker, Update } from './jobs.ts';
 
 /** The thread was terminated on purpose, so there is no result. */
@@ -19,7 +19,7 @@ interface PendingJob {
 
 export class WorkerThread {
   readonly #worker: Worker;
-  readonly #pulse = new Int32Array(new SharedArrayBuffer(4));
+  readonly #stepCounter = new Int32Array(new SharedArrayBuffer(4));
   #lastId = 0;
   #pending: PendingJob | null = null;
   #ended: Error | null = null;
@@ -27,7 +27,7 @@ export class WorkerThread {
 
   constructor() {
     // Searches are no faster with other limits for the young generation, or with the simulator in one bundle.
-    this.#worker = new Worker(entry(), { execArgv: flags(), workerData: this.#pulse });
+    this.#worker = new Worker(entry(), { execArgv: flags(), workerData: this.#stepCounter });
     this.#worker.on('message', (message: FromWorker) => this.#onMessage(message));
     this.#worker.on('error', (error) => this.#end(failure(`A worker thread failed: ${error.message}`)));
     this.#worker.on('exit', () => this.#end(new Interrupted('the worker thread has ended')));
@@ -51,7 +51,7 @@ export class WorkerThread {
 
   /** Ends the thread if it is caught in an endless call. */
   async #watch(signal: AbortSignal): Promise<void> {
-    const sentence = await endlessCall(this.#worker, this.#pulse, signal);
+    const sentence = await detectHang(this.#worker, this.#stepCounter, signal);
     if (sentence === null) return;
     this.#end(failure(sentence));
     await this.#worker.terminate();

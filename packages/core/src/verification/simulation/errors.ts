@@ -1,6 +1,6 @@
 /** What ends a run early: a broken promise, a mistake of the scenario, or a member that fails. */
 import { PolderError } from '../../base/error.ts';
-import type { Activity } from './protocol.ts';
+import type { Activity, ViolationDetails } from './protocol.ts';
 
 /** A broken promise: which rule was broken, how, and when. */
 export class Violation extends Error {
@@ -9,12 +9,14 @@ export class Violation extends Error {
   /** What happened, as a sentence without the rule's name. */
   readonly sentence: string;
   readonly atUs: number;
+  readonly details: ViolationDetails | undefined;
 
-  constructor(rule: string, sentence: string, atUs: number, cause?: unknown) {
+  constructor(rule: string, sentence: string, atUs: number, cause?: unknown, details?: ViolationDetails) {
     super(`${rule}: ${sentence}`, { cause });
     this.rule = rule;
     this.sentence = sentence;
     this.atUs = atUs;
+    this.details = details;
   }
 }
 

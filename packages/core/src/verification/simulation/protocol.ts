@@ -172,7 +172,17 @@ export interface Protocol<Types extends ProtocolTypes> {
 export interface RunContext {
   readonly nowUs: () => number;
   /** Reports a broken promise. It throws, unless the scenario does not ask for that rule. */
-  readonly violated: (rule: string, sentence: string) => void;
+  readonly violated: (rule: string, sentence: string, details?: ViolationDetails) => void;
+}
+
+/** The facts of a violation as fields, so that programs need not parse its sentence. Each rule sets those that apply. */
+export interface ViolationDetails {
+  /** The members that violate the rule. */
+  readonly members?: readonly number[];
+  /** The term, or the ballot in Paxos. */
+  readonly term?: number;
+  /** The log index, or the sequence number in PBFT. */
+  readonly index?: number;
 }
 
 /** The state of a protocol in one run, with the checks of its promises. */

@@ -165,9 +165,9 @@ export class Simulation<Types extends ProtocolTypes> {
     });
     this.protocolRun = protocol.begin({
       nowUs: () => this.#nowUs,
-      violated: (rule, sentence) => {
+      violated: (rule, sentence, details) => {
         if (options.rules !== undefined && !options.rules.has(rule)) return;
-        throw new Violation(rule, sentence, this.#nowUs);
+        throw new Violation(rule, sentence, this.#nowUs, undefined, details);
       },
     });
     for (const id of this.ids) this.#members[id] = this.#newMember(id, options.diskSpeed ?? DISK_SPEED);

@@ -8,7 +8,6 @@ import { type Asked, askedIn, valueText } from '../../run/asked.ts';
 import { countUntil, latest, type MemberState, type Moment, type Recording } from '../../run/recording.ts';
 import { nameOf } from '../../run/scene.ts';
 import type { Mistake } from './mistakes.ts';
-import { contradictionOf, lostIndex, replacedIndex, rivalsOf } from './violation.ts';
 
 interface Told {
   /** A few words for the small picture. */
@@ -235,23 +234,27 @@ function outcomesOf(recording: Recording, endUs: number, lost: string): Outcome[
   return outcomes;
 }
 
+type Details = NonNullable<TracedViolation['details']>;
+
 /** What the last moment shows. If a client got a wrong answer, its read is the last of `asked`. */
 type End = Told & Partial<Pick<Stop, 'lost' | 'asked'>>;
 
 /** `before` is what went wrong since the last moment of the story. */
-function endOf(recording: Recording, { rule, sentence }: TracedViolation, asked: readonly Asked[], before: Words): End {
-  if (rule === 'Election Safety') return twoLeaders(recording, sentence, before);
-  if (rule === 'Leader Completeness') return lostWrite(recording, sentence, before);
-  if (rule === 'One value chosen') return replacedWrite(recording, sentence, before);
-  if (rule === 'Agreement') return contradiction(recording, sentence, before);
+function endOf(
+  recording: Recording,
+  { rule, details = {} }: TracedViolation,
+  asked: readonly Asked[],
+  before: Words,
+): End {
+  if (rule === 'Election Safety') return twoLeaders(recording, details, before);
+  if (rule === 'Leader Completeness') return lostWrite(recording, details, before);
+  if (rule === 'One value chosen') return replacedWrite(recording, details, before);
+  if (rule === 'Agreement') return contradiction(recording, details, before);
   return wrongAnswer(asked, before);
 }
 
-function twoLeaders(recording: Recording, sentence: string, before: Words): End {
-  const {
-    members: [first, second],
-    term,
-  } = rivalsOf(sentence);
+function twoLeaders(recording: Recording, { members = [], term }: Details, before: Words): End {
+  const [first = 0, second = 0] = members;
   const votes = [first, second].map((id) => votesOf(recording, id, recording.endUs));
   const both = (votes[0] ?? []).filter((id) => votes[1]?.includes(id));
   const counted: Words = [
@@ -267,9 +270,8 @@ function twoLeaders(recording: Recording, sentence: string, before: Words): End 
   };
 }
 
-function lostWrite(recording: Recording, sentence: string, before: Words): End {
-  const leader = Number(/member (\d+)/.exec(sentence)?.[1] ?? 0);
-  const from = lostIndex(sentence);
+function lostWrite(recording: Recording, details: Details, before: Words): End {
+  const { members: [leader = 0] = [], index: from = Number.POSITIVE_INFINITY } = details;
   const text = recording.moments.findLast(({ type, index }) => type === 'saved' && index >= from)?.text ?? 'a write';
   const votes = votesOf(recording, leader, recording.endUs).filter((id) => id !== leader);
   return {
@@ -280,8 +282,8 @@ function lostWrite(recording: Recording, sentence: string, before: Words): End {
   };
 }
 
-function replacedWrite(recording: Recording, sentence: string, before: Words): End {
-  const text = acknowledgedAt(recording, replacedIndex(sentence));
+function replacedWrite(recording: Recording, { index = 0 }: Details, before: Words): End {
+  const text = acknowledgedAt(recording, index);
   const leader = newestLeader(recording);
   const votes = stateOf(recording, leader, recording.endUs)?.votes.filter((id) => id !== leader) ?? [];
   const elected =
@@ -314,8 +316,8 @@ function newestLeader(recording: Recording): number {
   return Math.max(0, terms.indexOf(Math.max(...terms)));
 }
 
-function contradiction(recording: Recording, sentence: string, before: Words): End {
-  const { member, sequence } = contradictionOf(sentence);
+function contradiction(recording: Recording, details: Details, before: Words): End {
+  const { members: [member = 0] = [], index: sequence = 0 } = details;
   const savedBy = (id: number): string =>
     stateOf(recording, id, recording.endUs)
       ?.log.filter(({ index, text }) => index > sequence - 1 && index <= sequence && text !== '')

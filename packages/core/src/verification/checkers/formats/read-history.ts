@@ -32,9 +32,9 @@ export function readHistory(source: string | Uint8Array, format?: string): Recor
     case 'edn':
       return parseEdnHistory(text);
     case null:
-      throw malformed(
-        'the file',
-        `is in none of the known formats: write JSON lines, or name it (${FORMATS.join(', ')})`,
+      throw Object.assign(
+        malformed('the file', `is in none of the known formats: write JSON lines, or name it (${FORMATS.join(', ')})`),
+        { knownFormats: FORMATS },
       );
     default:
       throw new PolderError('UnknownFormat', `there is no format "${named}": use one of ${FORMATS.join(', ')}`);

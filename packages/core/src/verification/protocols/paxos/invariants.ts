@@ -205,7 +205,7 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
     const chosen = this.#chosen.get(index);
     if (chosen !== undefined && ballot > chosen.ballot && fingerprint !== chosen.fingerprint) {
       const sentence = `ballot ${ballot} proposes another entry for index ${index} than ballot ${chosen.ballot} chose`;
-      this.violated('One value chosen', sentence);
+      this.violated('One value chosen', sentence, { term: ballot, index });
     }
     if (isConfiguration(entry) && chosen === undefined) this.#open.add(index);
     const proposed = this.#proposed.get(index * BALLOTS + ballot);
@@ -255,7 +255,10 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
     if (chosen === undefined) this.#chosen.set(index, { fingerprint, ballot, fills });
     else if (chosen.fingerprint !== fingerprint) {
       const ballots = `in ballot ${ballot}, and another one in ballot ${chosen.ballot}`;
-      this.violated('One value chosen', `a majority accepted a proposal for index ${index} ${ballots}`);
+      this.violated('One value chosen', `a majority accepted a proposal for index ${index} ${ballots}`, {
+        term: ballot,
+        index,
+      });
     }
   }
 
@@ -313,7 +316,9 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
       const index = Math.floor(key / BALLOTS);
       const chosen = this.#chosen.get(index);
       if (chosen === undefined || key % BALLOTS <= chosen.ballot || fingerprint === chosen.fingerprint) continue;
-      this.violated('One value chosen', `a later ballot proposed another entry for index ${index} than was chosen`);
+      this.violated('One value chosen', `a later ballot proposed another entry for index ${index} than was chosen`, {
+        index,
+      });
     }
   }
 

@@ -5,6 +5,7 @@ import { type Archive, Archived } from '../../../consensus/codecs.ts';
 import { PBFT_MESSAGE_TYPES, type PbftMessage, type Reply, type Vote } from '../../../consensus/pbft/index.ts';
 import type { PbftHostOptions, PbftHostStatus } from '../../../driver/pbft/host.ts';
 import { jsonMap, jsonSet } from '../../simulation/json-codecs.ts';
+import type { RunContext } from '../../simulation/protocol.ts';
 import { decoded } from './frames.ts';
 
 type Executed = Parameters<NonNullable<PbftHostOptions['onExecuted']>>[0];
@@ -19,7 +20,7 @@ const VOTES: ReadonlySet<number> = new Set(
 );
 
 export class PbftInvariants extends Archived {
-  readonly #violated: (rule: string, sentence: string) => void;
+  readonly #violated: RunContext['violated'];
   readonly #window: number;
   #counts = new Map<Counted, number>(COUNTED.map((name) => [name, 0]));
   /** The digest of the batch that correct members executed at each sequence number. */
@@ -35,7 +36,7 @@ export class PbftInvariants extends Archived {
   /** What each member's present life has counted. */
   #lives = new Map<number, Partial<Record<Counted, number>>>();
 
-  constructor(violated: (rule: string, sentence: string) => void, liars: readonly number[], window: number) {
+  constructor(violated: RunContext['violated'], liars: readonly number[], window: number) {
     super();
     this.#violated = violated;
     this.#faulty = new Set(liars);
@@ -60,7 +61,10 @@ export class PbftInvariants extends Archived {
     const before = this.#batches.get(sequence);
     this.#batches.set(sequence, digest);
     if (before !== undefined && before !== digest)
-      this.#violated('Agreement', `member ${member} executes another batch at ${sequence} than a correct member did`);
+      this.#violated('Agreement', `member ${member} executes another batch at ${sequence} than a correct member did`, {
+        members: [member],
+        index: sequence,
+      });
     for (const { client, timestamp, result } of requests) {
       const name = `${client}:${timestamp}`;
       const done = this.#requests.get(name);

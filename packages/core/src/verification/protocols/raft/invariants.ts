@@ -298,7 +298,10 @@ export class Invariants extends StoreInvariants<RaftMessage> {
   #onLeader(member: number, status: ReplicaStatus): void {
     const earlier = this.leaders.get(status.term);
     if (earlier !== undefined && earlier !== member) {
-      this.violated('Election Safety', `members ${earlier} and ${member} both lead term ${status.term}`);
+      this.violated('Election Safety', `members ${earlier} and ${member} both lead term ${status.term}`, {
+        members: [earlier, member],
+        term: status.term,
+      });
     }
     this.leaders.set(status.term, member);
     const promised = this.#promisedOf(member);
@@ -318,7 +321,11 @@ export class Invariants extends StoreInvariants<RaftMessage> {
       if (committedIn >= term) continue;
       if (index > lastIndex) {
         const sentence = `member ${member} leads term ${term} with a log that ends at ${lastIndex}`;
-        this.violated('Leader Completeness', `${sentence}, but ${index} was committed by term ${committedIn}`);
+        this.violated('Leader Completeness', `${sentence}, but ${index} was committed by term ${committedIn}`, {
+          members: [member],
+          term,
+          index,
+        });
       }
       through = Math.max(through, index);
     }
@@ -327,7 +334,11 @@ export class Invariants extends StoreInvariants<RaftMessage> {
       const applied = this.applied[i];
       if (applied !== undefined && terms[i - base] !== applied.term) {
         const sentence = `member ${member} leads term ${term} with another entry at ${i + 1}`;
-        this.violated('Leader Completeness', `${sentence} than the one committed before, of term ${applied.term}`);
+        this.violated('Leader Completeness', `${sentence} than the one committed before, of term ${applied.term}`, {
+          members: [member],
+          term,
+          index: i + 1,
+        });
       }
     }
   }

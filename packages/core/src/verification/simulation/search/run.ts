@@ -192,7 +192,8 @@ export class Run<Types extends ProtocolTypes> {
       return act();
     } catch (error) {
       if (!(error instanceof Violation)) throw error;
-      this.#notes.violation = { rule: error.rule, sentence: error.sentence, atUs: error.atUs };
+      const { rule, sentence, atUs, details } = error;
+      this.#notes.violation = { rule, sentence, atUs, ...(details && { details }) };
       this.#notes.course.stage = 'over';
       return false;
     }

@@ -9,7 +9,7 @@ import { checkArgument, STRING } from '../../../base/argument-checks.ts';
 import { PolderError } from '../../../base/error.ts';
 import { TRACE } from '../argument-kinds.ts';
 import { FAULTS, type Fault } from '../faults/index.ts';
-import type { ProtocolTypes } from '../protocol.ts';
+import type { ProtocolTypes, ViolationDetails } from '../protocol.ts';
 import type { Simulation } from '../simulation.ts';
 import type { ScriptedOperation } from '../workloads/index.ts';
 import type { FrameOverride } from '../world/frame-names.ts';
@@ -63,6 +63,7 @@ export interface TracedViolation {
   readonly rule: string;
   readonly sentence: string;
   readonly atUs: number;
+  readonly details?: ViolationDetails;
 }
 
 /** Writes a trace as JSON, with one line for each step and each frame. */

@@ -89,7 +89,7 @@ function openingOf({ atUs, member, event }: AccountStep, lateUs: number): string
     case 'received': {
       const tookUs = atUs - event.sentUs;
       const late = tookUs === 0 || tookUs < lateUs ? '' : `, sent ${durationWords(tookUs)} earlier`;
-      return `Member ${member} receives ${messageText(event.message)} from member ${event.from}${late}`;
+      return `Member ${member} receives ${messageText(event.message) || 'a message'} from member ${event.from}${late}`;
     }
     case 'missed':
       return `Member ${member} is not running, so it misses ${messageText(event.message)} from member ${event.from}`;

@@ -12,7 +12,6 @@ import { type AnyScenario, LATENCY, type Tap, TIMING } from '../../../engine/eng
 import { optionsOf } from '../../../engine/paxos.ts';
 import type { Mistake } from '../mistakes.ts';
 import { ONLY_ANSWERS, type Staging, scenarioName, type Written } from '../stagings.ts';
-import { replacedIndex } from '../violation.ts';
 import { lostValues, noting, ONE_KEY, SLOW_DISKS, WRITES } from './store.ts';
 import { TROUBLE } from './trouble.ts';
 
@@ -56,14 +55,14 @@ function scenarioOf(mistake: Mistake, tap: Tap, written: Written, goesOn: boolea
 
 function isSeen(_: unknown, report: RunReport, written: Written): boolean {
   if (report.violation?.rule !== RULE.rule) return true;
-  // What is only found at the end of the run has no moment that one could look at.
-  if (report.violation.sentence.startsWith('a later ballot')) return false;
+  // A violation without a ballot was found by the final sweep, so it has no moment that the view could show.
+  if (report.violation.details?.term === undefined) return false;
   return lostWrites(report, written).length > 0;
 }
 
 function lostWrites(report: RunReport, written: Written): unknown[] {
   if (report.violation?.rule !== RULE.rule) return [];
-  const lost = replacedIndex(report.violation.sentence);
+  const lost = report.violation.details?.index;
   return lostValues(report, written, (index) => index === lost);
 }
 

@@ -15,7 +15,6 @@ import { optionsOf } from '../../../engine/raft.ts';
 import type { AnyRun } from '../../../engine/recorder.ts';
 import type { Mistake } from '../mistakes.ts';
 import { ONLY_ANSWERS, type Staging, scenarioName, type Written } from '../stagings.ts';
-import { lostIndex, rivalsOf } from '../violation.ts';
 import { lostValues, noting, ONE_KEY, SLOW_DISKS } from './store.ts';
 import { TROUBLE } from './trouble.ts';
 
@@ -80,13 +79,13 @@ function forgetful(replica: Replica<RaftMessage>): Replica<RaftMessage> {
 function isSeen({ simulation }: AnyRun, report: RunReport, written: Written): boolean {
   const { violation } = report;
   if (violation?.rule === 'Election Safety') {
-    return rivalsOf(violation.sentence).members.every((id) => simulation.member(id).status()?.leads === true);
+    return (violation.details?.members ?? []).every((id) => simulation.member(id).status()?.leads === true);
   }
   return violation?.rule !== 'Leader Completeness' || lostWrites(report, written).length > 0;
 }
 
 function lostWrites(report: RunReport, written: Written): unknown[] {
-  const lost = lostIndex(report.violation?.sentence ?? '');
+  const lost = report.violation?.details?.index ?? Number.POSITIVE_INFINITY;
   return lostValues(report, written, (index) => index >= lost);
 }
 

@@ -1,14 +1,15 @@
 /**
- * Looks at what a busy thread is doing, with Node's debugger. So a function that never returns can be named, although its
- * thread answers nothing, and threads pay nothing for it until then.
+ * Samples a busy worker thread with Node's inspector. This names a function that never returns although its thread is
+ * unresponsive, and costs the thread nothing until then.
  */
 import { once } from 'node:events';
 import type { Session } from 'node:inspector';
 import { setTimeout } from 'node:timers/promises';
 import type { Worker } from 'node:worker_threads';
+import { findDrivenSimulation, mapSourceLocation, readDrivenPosition, readFramePosition } from './probes.ts';
 
 /** What a thread was doing when it was interrupted. */
-export interface Look {
+export interface ThreadSample {
   /** null outside of a run. */
   readonly seed: number | null;
   /** The step of the run. It stays the same while a callback runs. */
@@ -18,7 +19,7 @@ export interface Look {
   /** The callback as a call with its arguments, or an empty string. */
   readonly callback: string;
   /** File and line of the user's code that was running, or an empty string. */
-  readonly place: string;
+  readonly location: string;
 }
 
 interface Frame {
@@ -30,45 +31,44 @@ interface Frame {
 const OWN_FILES = /^$|^node:|\/(?:@polder|packages)\/(?:core|testing|cli)\/(?:dist|src)\//;
 /** Polder's checkers may compute for long, but they end by themselves. */
 const CHECKERS = /\/core\/(?:dist|src)\/verification\/checkers\//;
-/** The simulation does not call asynchronous code, so `@polder/testing` leaves it at this global place. */
-const DRIVEN = "globalThis[Symbol.for('polder.simulation')]";
+const DRIVEN_SIMULATION = call(findDrivenSimulation);
 
 /**
  * Interrupts a thread for a moment. Returns null if it runs no code of the user, waits for one of Polder's checkers, or
  * does not answer within the limit. The thread must not be terminated before this returns: a paused thread never ends.
  */
-export function lookAt(worker: Worker, limitMs: number): Promise<Look | null> {
-  const looked = turn.then(() => lookNow(worker, limitMs));
-  turn = looked.then(
+export function sampleThread(worker: Worker, limitMs: number): Promise<ThreadSample | null> {
+  const sample = previousSample.then(() => sampleNow(worker, limitMs));
+  previousSample = sample.then(
     () => {},
     () => {},
   );
-  return looked;
+  return sample;
 }
 
 /**
  * A debugging session is attached to all threads. When one ends while another has paused a thread, that thread may stay
- * paused, so there is one at a time.
+ * paused, so sessions are serialized.
  */
-let turn: Promise<void> = Promise.resolve();
+let previousSample: Promise<void> = Promise.resolve();
 
-async function lookNow(worker: Worker, limitMs: number): Promise<Look | null> {
+async function sampleNow(worker: Worker, limitMs: number): Promise<ThreadSample | null> {
   const { Session } = await import('node:inspector');
   const session = new Session();
   session.connect();
   const done = new AbortController();
-  const gone = once(worker, 'exit', { signal: done.signal }).then(
+  const exited = once(worker, 'exit', { signal: done.signal }).then(
     () => null,
     () => null,
   );
   try {
-    const late = setTimeout(limitMs, null, { ref: false });
-    const sessionId = await Promise.race([attach(session, worker.threadId), late, gone]);
+    const timedOut = setTimeout(limitMs, null, { ref: false });
+    const sessionId = await Promise.race([attach(session, worker.threadId), timedOut, exited]);
     if (sessionId === null) return null;
     const thread = new ThreadDebugger(session, sessionId);
-    const found = await Promise.race([look(thread), late, gone]);
+    const found = await Promise.race([pauseAndDescribe(thread), timedOut, exited]);
     // This lets a paused thread go on and withdraws a pause that has not begun. Disconnecting does neither.
-    await Promise.race([thread.ask('Debugger.disable'), gone]);
+    await Promise.race([thread.request('Debugger.disable'), exited]);
     return found;
   } finally {
     done.abort();
@@ -76,9 +76,9 @@ async function lookNow(worker: Worker, limitMs: number): Promise<Look | null> {
   }
 }
 
-async function look(thread: ThreadDebugger): Promise<Look | null> {
-  await thread.ask('Debugger.enable');
-  void thread.ask('Debugger.pause');
+async function pauseAndDescribe(thread: ThreadDebugger): Promise<ThreadSample | null> {
+  await thread.request('Debugger.enable');
+  void thread.request('Debugger.pause');
   return describe(thread, await thread.paused);
 }
 
@@ -93,32 +93,49 @@ function attach(session: Session, threadId: number): Promise<string> {
   });
 }
 
-async function describe(thread: ThreadDebugger, frames: readonly Frame[]): Promise<Look | null> {
+async function describe(thread: ThreadDebugger, frames: readonly Frame[]): Promise<ThreadSample | null> {
   const isOwn = ({ location }: Frame): boolean => OWN_FILES.test(thread.fileOf(location.scriptId));
   const user = frames.find((frame) => !isOwn(frame));
   const inner = user === undefined ? frames : frames.slice(0, frames.indexOf(user));
   if (inner.some(({ location }) => CHECKERS.test(thread.fileOf(location.scriptId)))) return null;
-  const place = user === undefined ? '' : await placeOf(thread, user);
-  // A property of `Simulation`, which `Run` contains. The scenario may use another copy of the package.
-  const expression = 'this?.present ?? this?.simulation?.present';
+  const location = user === undefined ? '' : await locate(thread, user);
   for (const frame of user === undefined ? [] : frames.filter(isOwn)) {
-    const present = await thread.evaluate<Look>(frame, expression);
-    if (typeof present?.step === 'number') return { ...present, place };
+    const position = await thread.evaluate(frame, call(readFramePosition, { source: 'this' }));
+    if (typeof position?.step === 'number') return { ...position, location };
   }
-  // Asynchronous code may also be between two of its steps, where none of its functions is on the stack.
-  const present = await thread.evaluate<Look>(null, `${DRIVEN}?.present`);
-  if (typeof present?.step === 'number') return { ...present, place };
-  // Checks are also called after a run, for example to tell its story.
-  return user === undefined ? null : { seed: null, step: 0, member: 0, callback: '', place };
+  // Asynchronous code may be between two steps, with none of its functions on the stack.
+  const position = await thread.evaluate(null, call(readDrivenPosition, DRIVEN_SIMULATION));
+  if (typeof position?.step === 'number') return { ...position, location };
+  // Checks also run after a run has ended, for example to explain it.
+  return user === undefined ? null : { seed: null, step: 0, member: 0, callback: '', location };
 }
 
-/** Returns file and line. Only its protocol has the source maps of a Node program. */
-async function placeOf(thread: ThreadDebugger, { location }: Frame): Promise<string> {
+/** Returns a frame's `file:line`, source-mapped if possible. */
+async function locate(thread: ThreadDebugger, { location }: Frame): Promise<string> {
   const file = thread.fileOf(location.scriptId);
   const line = location.lineNumber + 1;
-  const error = JSON.stringify({ stack: `Error\n    at ${file}:${line}:${location.columnNumber + 1}` });
-  const original = await thread.evaluate<string | null>(null, `${DRIVEN}?.protocolRun.shared.whereOf(${error})`);
+  const generated = literal(`${file}:${line}:${location.columnNumber + 1}`);
+  const original = await thread.evaluate(null, call(mapSourceLocation, DRIVEN_SIMULATION, generated));
   return original ?? `${file.slice(file.lastIndexOf('/') + 1)}:${line}`;
+}
+
+/** Source text that evaluates to a `Value` in the paused thread. */
+interface Expression<Value> {
+  readonly source: string;
+  /** Never set. It only carries the type. */
+  readonly value?: Value;
+}
+
+/** Builds the expression that calls one of the functions in probes.ts. */
+function call<Args extends unknown[], Value>(
+  probe: (...args: Args) => Value,
+  ...args: NoInfer<{ [I in keyof Args]: Expression<Args[I]> }>
+): Expression<Value> {
+  return { source: `(${String(probe)})(${args.map(({ source }) => source).join(', ')})` };
+}
+
+function literal(value: string): Expression<string> {
+  return { source: JSON.stringify(value) };
 }
 
 /** Speaks the debugger's protocol with one thread. */
@@ -128,7 +145,7 @@ class ThreadDebugger {
   readonly #session: Session;
   readonly #sessionId: string;
   readonly #files = new Map<string, string>();
-  readonly #asked = new Map<number, (reply: { readonly result?: { readonly value?: unknown } }) => void>();
+  readonly #pending = new Map<number, (reply: { readonly result?: { readonly value?: unknown } }) => void>();
   #lastId = 0;
 
   constructor(session: Session, sessionId: string) {
@@ -140,7 +157,7 @@ class ThreadDebugger {
         const message = JSON.parse(params.message);
         if (message.method === 'Debugger.scriptParsed') this.#files.set(message.params.scriptId, message.params.url);
         if (message.method === 'Debugger.paused') resolve(message.params.callFrames);
-        this.#asked.get(message.id)?.(message.result ?? {});
+        this.#pending.get(message.id)?.(message.result ?? {});
       });
     });
   }
@@ -150,10 +167,10 @@ class ThreadDebugger {
   }
 
   /** Evaluates an expression in a frame of the paused thread, or at the top level. */
-  async evaluate<Value>(frame: Frame | null, expression: string): Promise<Value | undefined> {
+  async evaluate<Value>(frame: Frame | null, { source: expression }: Expression<Value>): Promise<Value | undefined> {
     const { result } = await (frame === null
-      ? this.ask('Runtime.evaluate', { expression, returnByValue: true })
-      : this.ask('Debugger.evaluateOnCallFrame', {
+      ? this.request('Runtime.evaluate', { expression, returnByValue: true })
+      : this.request('Debugger.evaluateOnCallFrame', {
           callFrameId: frame.callFrameId,
           expression,
           returnByValue: true,
@@ -161,10 +178,10 @@ class ThreadDebugger {
     return result?.value as Value | undefined;
   }
 
-  ask(method: string, params: object = {}): Promise<{ readonly result?: { readonly value?: unknown } }> {
+  request(method: string, params: object = {}): Promise<{ readonly result?: { readonly value?: unknown } }> {
     const id = ++this.#lastId;
     return new Promise((resolve) => {
-      this.#asked.set(id, resolve);
+      this.#pending.set(id, resolve);
       const message = JSON.stringify({ id, method, params });
       this.#session.post('NodeWorker.sendMessageToWorker', { sessionId: this.#sessionId, message });
     });

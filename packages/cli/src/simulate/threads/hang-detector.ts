@@ -1,0 +1,36 @@
+/** Detects functions of a scenario that never return. */
+import { setTimeout } from 'node:timers/promises';
+import type { Worker } from 'node:worker_threads';
+import { sampleThread, type ThreadSample } from './inspect-thread.ts';
+
+/** Delay before a busy thread is first sampled. It doubles after each sample, because sampling slows the thread. */
+const FIRST_SAMPLE_MS = 3_000;
+/** A thread that is running JavaScript pauses immediately. */
+const SAMPLE_TIMEOUT_MS = 5_000;
+
+/**
+ * Watches a thread until the signal aborts. Returns a message about the function that has not returned between two
+ * samples. The thread writes its current step to `stepCounter`, and is not sampled while that advances.
+ */
+export async function detectHang(worker: Worker, stepCounter: Int32Array, signal: AbortSignal): Promise<string | null> {
+  let last: ThreadSample | null = null;
+  let lastStep: number | undefined;
+  let waitMs = FIRST_SAMPLE_MS;
+  for (;;) {
+    const step = stepCounter[0];
+    await setTimeout(waitMs, undefined, { signal, ref: false }).catch(() => {});
+    if (signal.aborted) return null;
+    if (step === 0 || stepCounter[0] !== step) continue;
+    const sample: ThreadSample | null = await sampleThread(worker, SAMPLE_TIMEOUT_MS);
+    if (signal.aborted) return null;
+    const isSame = sample !== null && sample.seed === last?.seed && sample.step === last.step && step === lastStep;
+    if (isSame) return describe(sample, waitMs);
+    [last, lastStep] = [sample, step];
+    waitMs *= 2;
+  }
+}
+
+function describe({ seed, member, callback, location }: ThreadSample, sinceMs: number): string {
+  const what = callback === '' ? 'a function of the scenario' : `member ${member}'s callback ${callback}`;
+  return `${seed === null ? 'The scenario' : `Seed ${seed}`} does not end: ${what} has not returned for ${sinceMs / 1_000} s${location === '' ? '' : `, at ${location}`}.`;
+}

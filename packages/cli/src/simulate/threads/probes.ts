@@ -1,0 +1,36 @@
+/**
+ * Functions that the debugger runs inside a paused thread. They are sent as source text, so each must be self-contained:
+ * it may use types and globals, but no other value of this module.
+ */
+import type { ProtocolTypes, Run, Simulation } from '@polder/core/simulation';
+import type { DrivenSimulation } from '@polder/testing';
+
+type AnySimulation = Simulation<ProtocolTypes>;
+
+/** The seed, step and callback that a simulation is executing. */
+export type Position = AnySimulation['present'];
+
+/**
+ * Reads the position from a stack frame's `this`, if that is a `Simulation` or a `Run`. `instanceof` would not do,
+ * because the scenario may use another copy of the package.
+ */
+export function readFramePosition(
+  receiver: Partial<Pick<AnySimulation, 'present'> & Pick<Run<ProtocolTypes>, 'simulation'>> | undefined,
+): Position | undefined {
+  return receiver?.present ?? receiver?.simulation?.present;
+}
+
+/** Asynchronous code runs outside the simulation's stack frames, so `@polder/testing` keeps the simulation in a global. */
+export function findDrivenSimulation(): DrivenSimulation | undefined {
+  return Reflect.get(globalThis, Symbol.for('polder.simulation'));
+}
+
+export function readDrivenPosition(simulation: DrivenSimulation | undefined): Position | undefined {
+  return simulation?.present;
+}
+
+/** Applies the source maps of a simulated Node program, which only its protocol has, to `file:line:column`. */
+export function mapSourceLocation(simulation: DrivenSimulation | undefined, location: string): string | null {
+  const error = { name: 'Error', message: '', stack: `Error\n    at ${location}` };
+  return simulation?.protocolRun.shared.whereOf(error) ?? null;
+}
