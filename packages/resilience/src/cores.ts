@@ -1,4 +1,7 @@
-/** The policies' synchronous cores, for simulations and for loops of one's own: they are told the time and ask for nothing. */
+/**
+ * The policies' synchronous state machines, for simulations and custom loops. They take the time as an argument and do
+ * no I/O.
+ */
 export type { Verdict } from './base/classify.ts';
 export { BreakerCore, type BreakerRules, NO_PERMIT } from './breaker/breaker-core.ts';
 export { CountWindow, TimeWindow, type Window } from './breaker/window.ts';

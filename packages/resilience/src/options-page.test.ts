@@ -51,10 +51,13 @@ function plain(comment: string): string {
 
 function optionsOf(source: string, declaration: string): Option[] {
   const [, body = ''] = new RegExp(`interface ${declaration}\\b[^{]*\\{\\n(.*?)\\n\\}`, 's').exec(source) ?? [];
-  return [...body.matchAll(/\/\*\*(.*?)\*\/\s*readonly (\w+)(\??):/gs)].map(([, comment = '', name = '', optional]) => {
-    const [meaning = '', byDefault = 'none'] = plain(comment).split(/ Default: (.*)\.$/);
-    return { name, meaning, byDefault: optional === '?' ? byDefault : null };
-  });
+  const current = body.replace(/\/\*\* @deprecated .*\n.*/g, '');
+  return [...current.matchAll(/\/\*\*(.*?)\*\/\s*readonly (\w+)(\??):/gs)].map(
+    ([, comment = '', name = '', optional]) => {
+      const [meaning = '', byDefault = 'none'] = plain(comment).split(/ Default: (.*)\.$/);
+      return { name, meaning, byDefault: optional === '?' ? byDefault : null };
+    },
+  );
 }
 
 function shown(value: unknown): string {
@@ -87,7 +90,7 @@ test('docs/RESILIENCE.md has the options of the policies (if not, run: npm run c
   const sections = POLICIES.map(([name, file, declaration]) => {
     const source = text(`packages/resilience/src/${file}.ts`);
     const rows = optionsOf(source, declaration).map(
-      ({ name: option, byDefault, meaning }) => `| \`${option}\` | ${byDefault ?? 'has to be given'} | ${meaning} |`,
+      ({ name: option, byDefault, meaning }) => `| \`${option}\` | ${byDefault ?? 'required'} | ${meaning} |`,
     );
     const table = ['| option | default | meaning |', '|---|---|---|', ...rows].join('\n');
     return `### ${name}\n\n${descriptionOf(source, name)}\n\n${table}\n`;

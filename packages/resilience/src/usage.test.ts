@@ -19,7 +19,7 @@ const UNCHECKED = new Set(['registry', 'Registry', 'isResilienceError', 'Resilie
 const FUNCTIONS = Object.keys(ENTRY_POINTS).filter(
   (name) => typeof ENTRY_POINTS[name] === 'function' && !UNCHECKED.has(name),
 );
-const MISCONFIGURED = { code: 'MISCONFIGURED', message: expect.stringMatching(/Usage: |give |needs |it has |set /) };
+const MISCONFIGURED = { code: 'MISCONFIGURED', message: expect.stringMatching(/Usage: |\. (Use|Set|Pass) /) };
 
 function call(name: string, ...given: unknown[]): unknown {
   const entry = ENTRY_POINTS[name] as () => unknown;

@@ -113,7 +113,7 @@ test.each<[string, unknown]>([
   ],
   ["Polder's client without a leader", store('NoLeader', 'notApplied')],
   ["Polder's client whose read got no answer", store('Timeout', 'notApplied', 'There was no answer within 5000 ms.')],
-])('work that was certainly not begun is refused: %s', (_, thrown) => {
+])('work that was certainly not begun is rejected: %s', (_, thrown) => {
   expect(kindOf(thrown)).toBe('refused');
   expect(counts(thrown)).toBe(true);
 });
@@ -189,7 +189,7 @@ test.each<[string, unknown]>([
   ['GraphQL', graphql('THROTTLED')],
   ["Polder's client", store('TooManyRequests', 'notApplied')],
   ['an error around one', error('no user', { cause: status(429) })],
-])('too many requests count against nobody, and are tried again: %s', (_, thrown) => {
+])('too many requests count against nobody, and are retried: %s', (_, thrown) => {
   expect(kindOf(thrown)).toBe('limited');
   expect(counts(thrown)).toBe(false);
 });

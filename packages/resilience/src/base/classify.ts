@@ -1,57 +1,60 @@
-/** What an error or a returned response says: whether the work was done, whether doing it again can help, and whose fault it was. */
+/** Classifies errors and responses: was the work executed, can a retry help, and is the target at fault? */
 import type { Call } from '../pipeline/call.ts';
-import { byConnection, isBadJson, isInvalidRequest, tellsOfLoss } from './connection-error.ts';
-import { byDatabase } from './database-error.ts';
+import { classifyConnectionError, isBadJson, isInvalidRequest, mentionsLostConnection } from './connection-error.ts';
+import { classifyDatabaseError } from './database-error.ts';
 import { checkOutcome } from './options.ts';
 import { isResilienceError, type Outcome, type OutcomePredicate, type ResilienceCode } from './outcome.ts';
-import { byService, statusOf, statusOfError } from './service-error.ts';
+import { classifyServiceError, statusOf, statusOfError } from './service-error.ts';
 
-interface Meaning {
-  /** Whether a retry policy repeats it, unless it is told otherwise. */
+interface ClassTraits {
+  /** Whether `retry` retries it by default. */
   readonly retry: boolean;
-  /** Whether the work may have been carried out, so that only idempotent work is repeated. */
+  /** Whether the work may have been executed, so that only idempotent work is retried. */
   readonly ambiguous: boolean;
-  /** What it says about the target. */
+  /** What it says about the target's health. */
   readonly target: 'works' | 'fails' | 'nothing';
 }
 
-const meaning = (retry: boolean, ambiguous: boolean, target: Meaning['target']): Meaning => ({
+const traits = (retry: boolean, ambiguous: boolean, target: ClassTraits['target']): ClassTraits => ({
   retry,
   ambiguous,
   target,
 });
 
-/** How a call can end. All policies judge by this table. */
-const MEANINGS = {
-  success: meaning(false, false, 'works'),
-  /** The target was not reached, or turned the call away because it is in trouble. */
-  refused: meaning(true, false, 'fails'),
-  /** The target works, but this caller has to call less. */
-  limited: meaning(true, false, 'works'),
-  /** A policy turned the call away before it reached the target. */
-  held: meaning(true, false, 'nothing'),
-  /** Another caller was faster, for example in a transaction. */
-  conflict: meaning(true, false, 'works'),
-  /** As `refused`, if the answer says when to come back. Otherwise it may come from a proxy that lost the connection after the work. */
-  unavailable: meaning(true, true, 'fails'),
-  /** No readable answer, or a late one. */
-  unknown: meaning(true, true, 'fails'),
-  /** An answer that the target failed in a way that trying again rarely cures. */
-  broken: meaning(true, true, 'fails'),
-  /** An error that tells nothing more. */
-  failed: meaning(true, false, 'fails'),
+/** The classes of outcomes. All policies decide by this table. */
+const TRAITS = {
+  success: traits(false, false, 'works'),
+  /** The target was unreachable, or rejected the call because it is overloaded. */
+  refused: traits(true, false, 'fails'),
+  /** The target is healthy, but rate-limits this caller. */
+  limited: traits(true, false, 'works'),
+  /** A local policy rejected the call before it reached the target. */
+  held: traits(true, false, 'nothing'),
+  /** The call lost a race, such as a transaction conflict. */
+  conflict: traits(true, false, 'works'),
+  /**
+   * A 503. With Retry-After it counts as `refused`. Without, it may come from a proxy that lost the connection after
+   * the work was done.
+   */
+  unavailable: traits(true, true, 'fails'),
+  /** The response was lost, late or unreadable. */
+  unknown: traits(true, true, 'fails'),
+  /** The target reported a server error that a retry rarely fixes. */
+  broken: traits(true, true, 'fails'),
+  /** An error that could not be classified. */
+  failed: traits(true, false, 'fails'),
   /** The caller's mistake. */
-  client: meaning(false, false, 'works'),
-  bug: meaning(false, false, 'nothing'),
-  aborted: meaning(false, false, 'nothing'),
-  /** A policy's last word. */
-  final: meaning(false, false, 'nothing'),
-} satisfies Readonly<Record<string, Meaning>>;
+  client: traits(false, false, 'works'),
+  bug: traits(false, false, 'nothing'),
+  aborted: traits(false, false, 'nothing'),
+  /** A policy's error that must not be retried. */
+  final: traits(false, false, 'nothing'),
+} satisfies Readonly<Record<string, ClassTraits>>;
 
-export type Ending = keyof typeof MEANINGS;
+export type OutcomeClass = keyof typeof TRAITS;
 
-/** More links of a chain of causes than any library makes. */
-const MAX_LINKS = 30;
+/** Bounds the walk through an error's causes, well above what any library produces. */
+const MAX_CAUSES = 30;
 
 const BUG_NAMES = new Set([
   'TypeError',
@@ -63,58 +66,68 @@ const BUG_NAMES = new Set([
   'AssertionError',
 ]);
 
-export function classify(outcome: Outcome<unknown>): Ending {
-  return outcome.ok ? byStatus(statusOf(outcome.value), 'success') : judgeError(outcome.error, new Set());
+export function classify(outcome: Outcome<unknown>): OutcomeClass {
+  return outcome.ok ? classifyStatus(statusOf(outcome.value), 'success') : classifyError(outcome.error, new Set());
 }
 
-export function meaningOf(ending: Ending): Meaning {
-  return MEANINGS[ending];
+export function traitsOf(each: OutcomeClass): ClassTraits {
+  return TRAITS[each];
 }
 
-/** Clients wrap errors, so an error that leaves the question open is judged by its causes. */
-function judgeError(error: unknown, seen: Set<unknown>): Ending {
-  if (typeof error !== 'object' || error === null || seen.has(error) || seen.size >= MAX_LINKS) return 'failed';
+/** Classifies an error. Clients wrap errors, so an inconclusive one is classified by its causes. */
+function classifyError(error: unknown, seen: Set<unknown>): OutcomeClass {
+  if (typeof error !== 'object' || error === null || seen.has(error) || seen.size >= MAX_CAUSES) return 'failed';
   seen.add(error);
-  if (isResilienceError(error)) return POLICY_ENDINGS.get(error.code) ?? 'final';
+  if (isResilienceError(error)) return POLICY_CLASSES.get(error.code) ?? 'final';
   const { name, code, message, cause } = error as Readonly<Record<string, unknown>>;
   const text = typeof message === 'string' ? message : '';
   if (text === 'fetch failed' && isInvalidRequest(cause)) return 'bug';
-  const definite = byConnection(name, code, text) ?? byDatabase(error, text) ?? byService(error, text);
+  const definite =
+    classifyConnectionError(name, code, text) ??
+    classifyDatabaseError(error, text) ??
+    classifyServiceError(error, text);
   if (definite !== undefined) return definite;
 
   const status = statusOfError(error, text);
-  const byAnswer = byStatus(status, 'failed');
-  // An error beside a good status: the answer could not be read.
+  const statusClass = classifyStatus(status, 'failed');
+  // An error with a success status means that the response could not be read.
   if (status !== undefined && status >= 200 && status < 400) return 'unknown';
-  if (status !== undefined && status >= 500 && byAnswer === 'failed') return 'broken';
-  if (byAnswer !== 'failed' && status !== 503) return byAnswer;
+  if (status !== undefined && status >= 500 && statusClass === 'failed') return 'broken';
+  if (statusClass !== 'failed' && status !== 503) return statusClass;
 
-  const inner = judgeCauses(error, seen);
-  // Somebody's own "503" may stand for a connection that was refused or lost.
+  const inner = classifyCauses(error, seen);
+  // A client may report a refused or lost connection as a 503 of its own.
   if (status === 503) return inner === 'refused' || inner === 'unknown' ? inner : 'unavailable';
   const isBug = typeof name === 'string' && BUG_NAMES.has(name);
   if (isBadJson(name, text)) return 'unknown';
-  if (code === 'ERR_NETWORK' || tellsOfLoss(text, isBug)) return SAYS_MORE.has(inner) ? inner : 'unknown';
+  if (code === 'ERR_NETWORK' || mentionsLostConnection(text, isBug))
+    return MORE_SPECIFIC.has(inner) ? inner : 'unknown';
   if (name === 'AbortError' || code === 'ABORT_ERR') return inner === 'unknown' ? 'unknown' : 'aborted';
   if (isBug) return inner === 'refused' || inner === 'unknown' ? inner : 'bug';
   return inner === 'bug' ? 'failed' : inner;
 }
 
-/** What a cause can add to the news that a connection failed. */
-const SAYS_MORE: ReadonlySet<Ending> = new Set<Ending>(['refused', 'limited', 'held', 'client', 'final']);
+/** Classes of causes that are more specific than a generic network error. */
+const MORE_SPECIFIC: ReadonlySet<OutcomeClass> = new Set<OutcomeClass>([
+  'refused',
+  'limited',
+  'held',
+  'client',
+  'final',
+]);
 
-function judgeCauses(error: object, seen: Set<unknown>): Ending {
+function classifyCauses(error: object, seen: Set<unknown>): OutcomeClass {
   // `original` is Sequelize's name for the cause, `networkError` that of GraphQL's clients.
   const { cause, original, networkError, errors } = error as Readonly<Record<string, unknown>>;
-  const several: readonly unknown[] = Array.isArray(errors) ? errors.slice(0, MAX_LINKS) : [];
-  const endings = [cause, original, networkError, ...several].map((each) => judgeError(each, seen));
-  // One of several attempts that may have been carried out is enough.
-  const ambiguous = endings.find((ending) => MEANINGS[ending].ambiguous);
-  return ambiguous ?? endings.find((ending) => ending !== 'failed') ?? 'failed';
+  const several: readonly unknown[] = Array.isArray(errors) ? errors.slice(0, MAX_CAUSES) : [];
+  const classes = [cause, original, networkError, ...several].map((each) => classifyError(each, seen));
+  // If any one attempt may have been executed, the whole outcome is ambiguous.
+  const ambiguous = classes.find((each) => TRAITS[each].ambiguous);
+  return ambiguous ?? classes.find((each) => each !== 'failed') ?? 'failed';
 }
 
-/** All other codes are a policy's last word, also those of a newer copy of this package. */
-const POLICY_ENDINGS: ReadonlyMap<string, Ending> = new Map<ResilienceCode, Ending>([
+/** Any other code is `final`, including those of a newer copy of this package. */
+const POLICY_CLASSES: ReadonlyMap<string, OutcomeClass> = new Map<ResilienceCode, OutcomeClass>([
   ['TIMEOUT', 'unknown'],
   ['REJECTED', 'held'],
   ['RATE_LIMITED', 'held'],
@@ -123,8 +136,8 @@ const POLICY_ENDINGS: ReadonlyMap<string, Ending> = new Map<ResilienceCode, Endi
 /** 520 and 524 are Cloudflare's: the server's answer was lost or late. */
 const UNKNOWN_STATUSES = new Set([408, 500, 502, 504, 520, 524]);
 
-/** A returned 503 counts as refused: the program that asked for its repetition knows what it sent. */
-function byStatus(status: number | undefined, otherwise: Ending): Ending {
+/** A returned 503 counts as `refused`: a caller who opts into retrying returned values knows what it sent. */
+function classifyStatus(status: number | undefined, otherwise: OutcomeClass): OutcomeClass {
   if (status === undefined || status < 400) return otherwise;
   if (status === 429) return 'limited';
   if (status === 425 || status === 503) return 'refused';
@@ -132,11 +145,18 @@ function byStatus(status: number | undefined, otherwise: Ending): Ending {
   return status < 500 ? 'client' : 'failed';
 }
 
-const TRANSIENT: ReadonlySet<Ending> = new Set<Ending>(['refused', 'limited', 'held', 'unavailable', 'unknown']);
+const TRANSIENT: ReadonlySet<OutcomeClass> = new Set<OutcomeClass>([
+  'refused',
+  'limited',
+  'held',
+  'unavailable',
+  'unknown',
+]);
 
 /**
- * Failures that trying again may cure: refused or broken connections, time-outs, unreadable answers, and the statuses 408, 425, 429,
- * 500, 502, 503, 504, 520 and 524, of an error or of a returned response. An error that tells nothing is not among them.
+ * Whether a retry may fix the failure: refused or broken connections, timeouts, unreadable responses, and the statuses
+ * 408, 425, 429, 500, 502, 503, 504, 520 and 524, in an error or a returned response. An unclassified error is not
+ * transient.
  */
 export function isTransient(outcome: Outcome<unknown>): boolean {
   checkOutcome(outcome, 'isTransient');
@@ -144,49 +164,50 @@ export function isTransient(outcome: Outcome<unknown>): boolean {
 }
 
 /**
- * What counts against the target: not the caller's abort, a client's error (4xx, or a database's violated constraint), a lost race
- * against another transaction, a programming error, nor what a policy refused of itself. Returned responses count by their status.
+ * Whether the outcome counts against the target's health. Aborts, client errors (4xx, or a violated database
+ * constraint), transaction conflicts, programming errors and rejections by local policies do not. Returned responses
+ * count by their status.
  */
 export function isTargetFailure(outcome: Outcome<unknown>): boolean {
   checkOutcome(outcome, 'isTargetFailure');
   return targetOf(outcome) === 'fails';
 }
 
-/** What a call's end says about the target; `ignored` says nothing. */
+/** What an outcome says about the target's health. */
 export type Verdict = 'success' | 'failure' | 'ignored';
 
 const VERDICTS = { works: 'success', fails: 'failure', nothing: 'ignored' } as const;
 
 /**
- * What a call's end says to the stage at this depth. `on` says which outcomes are failures of the target; default: `isTargetFailure` of
- * errors.
+ * Returns the verdict for the stage at this depth. `on` selects the failures, and defaults to errors for which
+ * `isTargetFailure` holds.
  */
 export function verdictOf(call: Call, depth: number, on: OutcomePredicate | undefined): Verdict {
   if (!call.ok && call.cancelledOutside(depth)) {
-    // A time-out further out, while the target was at work, says something about the target. Nothing else does.
+    // Of all outer cancellations, only a timeout while the target was working counts against the target.
     const timedOut = isResilienceError(call.error) && call.error.code === 'TIMEOUT';
-    return timedOut && call.begun ? 'failure' : 'ignored';
+    return timedOut && call.hasStarted ? 'failure' : 'ignored';
   }
   const outcome = call.outcome();
   if (on?.(outcome)) return 'failure';
   if (outcome.ok) return 'success';
-  if (on !== undefined) return isAnswer(outcome.error) ? 'success' : 'ignored';
+  if (on !== undefined) return isTargetResponse(outcome.error) ? 'success' : 'ignored';
   return VERDICTS[targetOf(outcome)];
 }
 
-function targetOf(outcome: Outcome<unknown>): Meaning['target'] {
+function targetOf(outcome: Outcome<unknown>): ClassTraits['target'] {
   if (!outcome.ok && isResilienceError(outcome.error) && outcome.error.code === 'BUDGET_EXHAUSTED') {
     return targetOf({ ok: false, error: outcome.error.cause });
   }
-  return MEANINGS[classify(outcome)].target;
+  return TRAITS[classify(outcome)].target;
 }
 
-/** Whether an error came from the target, such as "not found". If it is no failure, the target works. */
-function isAnswer(error: unknown): boolean {
-  return ANSWERS.has(classify({ ok: false, error })) || statusOf(error) !== undefined;
+/** Whether the error is a response from the target, such as "not found", which shows that the target is up. */
+function isTargetResponse(error: unknown): boolean {
+  return TARGET_RESPONSES.has(classify({ ok: false, error })) || statusOf(error) !== undefined;
 }
 
-const ANSWERS: ReadonlySet<Ending> = new Set<Ending>([
+const TARGET_RESPONSES: ReadonlySet<OutcomeClass> = new Set<OutcomeClass>([
   'limited',
   'conflict',
   'unavailable',
@@ -195,9 +216,9 @@ const ANSWERS: ReadonlySet<Ending> = new Set<Ending>([
   'client',
 ]);
 
-/** Whether a caller is better served by a substitute: not for its own mistakes. */
-export function isWorthHiding(outcome: Outcome<unknown>): boolean {
-  return !outcome.ok && !OWN_MISTAKES.has(classify(outcome));
+/** Whether a fallback or stale value should replace the outcome. The caller's own errors must stay visible. */
+export function isMaskable(outcome: Outcome<unknown>): boolean {
+  return !outcome.ok && !CALLER_ERRORS.has(classify(outcome));
 }
 
-const OWN_MISTAKES: ReadonlySet<Ending> = new Set<Ending>(['bug', 'client', 'aborted']);
+const CALLER_ERRORS: ReadonlySet<OutcomeClass> = new Set<OutcomeClass>(['bug', 'client', 'aborted']);

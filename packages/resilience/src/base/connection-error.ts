@@ -1,6 +1,6 @@
-/** How clients report a connection that was refused or lost, and an answer that they cannot read. */
+/** Recognises how client libraries report a refused or lost connection, and an unreadable response. */
 
-/** The request was certainly not sent, so nothing was carried out. */
+/** Codes that prove that the request was never sent. */
 const NOT_SENT_CODES = new Set([
   'ECONNREFUSED',
   'ENOTFOUND',
@@ -14,7 +14,7 @@ const NOT_SENT_CODES = new Set([
   'FailedToOpenSocket',
 ]);
 
-/** The connection broke, or no readable answer came, after the work may have begun. */
+/** Codes of a connection that broke after the request may have been executed. */
 const LOST_CODES = new Set([
   'ECONNRESET',
   'ECONNABORTED',
@@ -48,7 +48,7 @@ const LOST_CODES = new Set([
   'ETIMEOUT',
 ]);
 
-/** Parser errors of node:http and undici, and of unpacking a compressed answer. */
+/** Parser errors of node:http and undici, and decompression errors. */
 const UNREADABLE_CODE = /^(HPE_|Z_)/;
 
 const NOT_SENT_NAMES = new Set(['MongoServerSelectionError', 'MongoPoolClearedError']);
@@ -62,7 +62,10 @@ const LOST_NAMES = new Set([
   'PoolClearedOnNetworkError',
 ]);
 
-/** Texts of system calls, pg-pool, Deno and Safari. Only whole phrases: a wrapper's "could not connect" proves nothing. */
+/**
+ * Messages of system calls, pg-pool, Deno and Safari, which have no code. Only whole phrases count: a wrapper's "could
+ * not connect" proves nothing.
+ */
 const NOT_SENT_TEXT = new RegExp(
   [
     String.raw`\b(connect|getaddrinfo|query[A-Z]\w*) E[A-Z_]+\b`,
@@ -77,7 +80,7 @@ const NOT_SENT_TEXT = new RegExp(
   ].join('|'),
 );
 
-/** What the runtimes' fetch says, mostly in a TypeError, when there is no answer or it breaks off. */
+/** Messages with which the runtimes' `fetch` reports a missing or truncated response, mostly in a TypeError. */
 const FETCH_FAILED = new RegExp(
   `^(${[
     'fetch failed', // Node
@@ -111,11 +114,11 @@ const LOST_TEXT = new RegExp(
   'i',
 );
 
-/** What JSON parsers say of a page of HTML or half an answer; the second is Safari's `response.json()`. */
+/** Messages of JSON parsers for an HTML page or a truncated response. The second is Safari's `response.json()`. */
 const BAD_JSON = /JSON|^The string did not match the expected pattern/;
 
-/** `refused`: nothing was carried out. `unknown`: something may have been. */
-export function byConnection(name: unknown, code: unknown, text: string): 'refused' | 'unknown' | undefined {
+/** Returns `refused` if the request was never sent, and `unknown` if it may have been executed. */
+export function classifyConnectionError(name: unknown, code: unknown, text: string): 'refused' | 'unknown' | undefined {
   if (NOT_SENT_TEXT.test(text)) return 'refused';
   if (typeof code === 'string') {
     if (NOT_SENT_CODES.has(code)) return 'refused';
@@ -126,12 +129,15 @@ export function byConnection(name: unknown, code: unknown, text: string): 'refus
   return LOST_NAMES.has(name) ? 'unknown' : undefined;
 }
 
-/** Whether a text alone speaks of a lost connection. A programming error may mention one: there only the texts of fetch count. */
-export function tellsOfLoss(text: string, isBug: boolean): boolean {
+/**
+ * Whether the message describes a lost connection. A programming error may mention one, so there only the messages of
+ * `fetch` count.
+ */
+export function mentionsLostConnection(text: string, isBug: boolean): boolean {
   return FETCH_FAILED.test(text) || (!isBug && LOST_TEXT.test(text));
 }
 
-/** Why undici's `fetch` does not send a request or follow a redirect. It reports that like a network error. */
+/** Codes of requests and redirects that undici's `fetch` rejects. It reports them like network errors. */
 const INVALID_REQUEST_CODE = /^UND_ERR_(INVALID_ARG|NOT_SUPPORTED|REQ_CONTENT_LENGTH_MISMATCH)$/;
 const INVALID_REQUEST_TEXT =
   /^(unknown scheme|bad port|unexpected redirect|not implemented|about scheme|invalid method)/;

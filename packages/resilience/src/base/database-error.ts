@@ -1,36 +1,39 @@
-/** What the error codes of common databases say about whose fault it was, and whether the statement was carried out. */
-import type { Ending } from './classify.ts';
+/** Classifies the error codes of common databases: who is at fault, and whether the statement was executed. */
+import type { OutcomeClass } from './classify.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** A database's answer to a statement is its caller's fault, unless its code is listed here. Undefined: not from a database. */
-export function byDatabase(error: object, text: string): Ending | undefined {
+/**
+ * Returns undefined unless the error comes from a database. Codes that are not listed here count as the caller's fault.
+ */
+export function classifyDatabaseError(error: object, text: string): OutcomeClass | undefined {
   const { name, code, sqlState, errno, errcode, number, class: severity } = error as Fields;
   if (typeof name === 'string' && REJECTED_INPUT.test(name)) return 'client';
   if (name === 'ValidationError' && '_message' in error) return 'client'; // Mongoose
-  if (typeof sqlState === 'string') return bySqlState(sqlState, errno);
-  if (typeof number === 'number' && typeof severity === 'number') return bySqlServer(number, severity);
+  if (typeof sqlState === 'string') return classifySqlState(sqlState, errno);
+  if (typeof number === 'number' && typeof severity === 'number') return classifySqlServer(number, severity);
   if (typeof code === 'number' && typeof name === 'string' && name.startsWith('Mongo')) {
     return MONGO.get(code) ?? 'client';
   }
-  if (typeof code === 'string') return byCode(code, errcode);
+  if (typeof code === 'string') return classifyCode(code, errcode);
   return REDIS_CLIENT.test(text) ? 'client' : undefined;
 }
 
-/** Of object mappers, before they ask the database. */
+/** Validation errors that ORMs throw before they query the database. */
 const REJECTED_INPUT = /^(PrismaClientValidation|SequelizeValidation|Cast)Error$/;
 
-function byCode(code: string, errcode: unknown): Ending | undefined {
+function classifyCode(code: string, errcode: unknown): OutcomeClass | undefined {
   if (/^P[12]\d{3}$/.test(code)) return PRISMA.get(code) ?? (code.startsWith('P2') ? 'client' : undefined);
-  if (/^[\dA-Z]{5}$/.test(code)) return bySqlState(code, undefined);
-  if (code.startsWith('SQLITE_')) return bySqlite(SQLITE_NAMES.findIndex((name) => code.startsWith(`SQLITE_${name}`)));
-  if (code === 'ERR_SQLITE_ERROR' && typeof errcode === 'number') return bySqlite(errcode % 256);
+  if (/^[\dA-Z]{5}$/.test(code)) return classifySqlState(code, undefined);
+  if (code.startsWith('SQLITE_'))
+    return classifySqlite(SQLITE_NAMES.findIndex((name) => code.startsWith(`SQLITE_${name}`)));
+  if (code === 'ERR_SQLITE_ERROR' && typeof errcode === 'number') return classifySqlite(errcode % 256);
   return ORACLE.find(([pattern]) => pattern.test(code))?.[1];
 }
 
 // ── SQLSTATE: PostgreSQL, MySQL, MariaDB ───────────────────────────────────────────────────────────────────────
 
-const STATES: ReadonlyMap<string, Ending> = new Map([
+const STATES: ReadonlyMap<string, OutcomeClass> = new Map([
   ['08001', 'refused'],
   ['08004', 'refused'],
   ['25006', 'refused'], // a write on a replica, after the leader changed
@@ -50,18 +53,18 @@ const STATES: ReadonlyMap<string, Ending> = new Map([
  */
 const CLIENT_CLASSES = new Set(['0A', '21', '22', '23', '28', '3D', '3F', '42', '44', '45', '54', 'P0']);
 
-function bySqlState(state: string, errno: unknown): Ending | undefined {
+function classifySqlState(state: string, errno: unknown): OutcomeClass | undefined {
   const known = (typeof errno === 'number' ? MYSQL.get(errno) : undefined) ?? STATES.get(state);
   if (known !== undefined) return known;
   if (state.startsWith('08')) return 'unknown';
   if (state.startsWith('40')) return 'conflict';
   if (CLIENT_CLASSES.has(state.slice(0, 2))) return 'client';
   // MySQL has no better state than this for most of its errors.
-  return state === 'HY000' && typeof errno === 'number' ? byMysqlNumber(errno) : undefined;
+  return state === 'HY000' && typeof errno === 'number' ? classifyMysqlNumber(errno) : undefined;
 }
 
-/** Errors of MySQL and MariaDB that its SQLSTATE does not tell from others. */
-const MYSQL: ReadonlyMap<number, Ending> = new Map([
+/** MySQL and MariaDB errors that their SQLSTATE does not distinguish. */
+const MYSQL: ReadonlyMap<number, OutcomeClass> = new Map([
   [1_020, 'conflict'], // the row has changed since it was read
   [1_203, 'refused'], // too many connections of this user
   [1_205, 'conflict'], // waited too long for a lock
@@ -72,22 +75,22 @@ const MYSQL: ReadonlyMap<number, Ending> = new Map([
   [45_028, 'refused'], // the pool of MariaDB's client has no connection
 ]);
 
-/** Broken tables, full disks, missing memory, lost threads, interrupted statements: the server's own trouble. */
-const MYSQL_TROUBLE = new Set([
+/** Server faults: corrupt tables, full disks, out of memory, lost threads, interrupted statements. */
+const MYSQL_SERVER_FAULTS = new Set([
   ...[1_053, 1_105, 1_114, 1_119, 1_135, 1_180, 1_181, 1_194, 1_195, 1_197, 1_206, 1_296, 1_297, 1_317, 1_436, 1_637],
   ...[1_712, 1_814, 1_815, 1_878, 3_024, 3_100, 3_168, 3_169, 3_170],
 ]);
 
-function byMysqlNumber(errno: number): Ending | undefined {
-  const isTrouble = (errno > 1_010 && errno < 1_042 && errno !== 1_031) || MYSQL_TROUBLE.has(errno);
+function classifyMysqlNumber(errno: number): OutcomeClass | undefined {
+  const isTrouble = (errno > 1_010 && errno < 1_042 && errno !== 1_031) || MYSQL_SERVER_FAULTS.has(errno);
   if (isTrouble) return 'failed';
-  // The server's numbers; those above are of the client.
+  // This range belongs to the server. Higher numbers come from the client library.
   return errno >= 1_000 && errno < 7_000 ? 'client' : undefined;
 }
 
 // ── others ─────────────────────────────────────────────────────────────────────────────────────────────────────
 
-const PRISMA: ReadonlyMap<string, Ending> = new Map([
+const PRISMA: ReadonlyMap<string, OutcomeClass> = new Map([
   ['P1000', 'client'],
   ['P1001', 'refused'],
   ['P1002', 'unknown'],
@@ -101,7 +104,7 @@ const PRISMA: ReadonlyMap<string, Ending> = new Map([
   ['P2037', 'refused'],
 ]);
 
-const ORACLE: readonly (readonly [RegExp, Ending])[] = [
+const ORACLE: readonly (readonly [RegExp, OutcomeClass])[] = [
   [/^ORA-(00054|00060|08177)$/, 'conflict'],
   [/^(ORA-(03113|03114|03135)|NJS-500)$/, 'unknown'],
   // Violated constraints, unknown names, rights, dates and numbers that cannot be read, and what a procedure raised itself.
@@ -116,15 +119,15 @@ const SQLITE_NAMES = [
 ];
 const SQLITE_CLIENT = new Set(['ERROR', 'READONLY', 'TOOBIG', 'CONSTRAINT', 'MISMATCH', 'MISUSE', 'AUTH', 'RANGE']);
 
-function bySqlite(result: number): Ending | undefined {
+function classifySqlite(result: number): OutcomeClass | undefined {
   const name = SQLITE_NAMES[result] ?? '';
   if (name === 'BUSY' || name === 'LOCKED') return 'conflict';
   return SQLITE_CLIENT.has(name) ? 'client' : undefined;
 }
 
-/** All other codes of MongoDB's servers reject the operation. */
-const MONGO: ReadonlyMap<number, Ending> = new Map([
-  // It lost a connection of its own, stepped down or shut down during the operation, or ran out of time.
+/** MongoDB's error codes. Any other code means that the server rejected the operation. */
+const MONGO: ReadonlyMap<number, OutcomeClass> = new Map([
+  // The server lost a connection, stepped down, shut down or timed out during the operation.
   ...mongo('unknown', [6, 7, 50, 64, 89, 91, 189, 202, 262, 9_001, 11_600, 11_601, 11_602]),
   ...mongo('refused', [133, 134, 10_058, 10_107, 13_388, 13_435, 13_436]),
   ...mongo('conflict', [24, 46, 112, 117, 225, 246, 251, 267]),
@@ -132,12 +135,12 @@ const MONGO: ReadonlyMap<number, Ending> = new Map([
   [462, 'limited'],
 ]);
 
-function mongo(ending: Ending, codes: readonly number[]): [number, Ending][] {
-  return codes.map((code) => [code, ending]);
+function mongo(outcomeClass: OutcomeClass, codes: readonly number[]): [number, OutcomeClass][] {
+  return codes.map((code) => [code, outcomeClass]);
 }
 
 /** SQL Server's severities 11 to 16 are errors that the user can correct, except these. */
-const SQL_SERVER: ReadonlyMap<number, Ending> = new Map([
+const SQL_SERVER: ReadonlyMap<number, OutcomeClass> = new Map([
   [1_205, 'conflict'],
   [1_222, 'conflict'],
   [3_960, 'conflict'],
@@ -149,7 +152,7 @@ const SQL_SERVER: ReadonlyMap<number, Ending> = new Map([
   [40_613, 'refused'],
 ]);
 
-function bySqlServer(number: number, severity: number): Ending {
+function classifySqlServer(number: number, severity: number): OutcomeClass {
   return SQL_SERVER.get(number) ?? (severity >= 11 && severity <= 16 ? 'client' : 'failed');
 }
 

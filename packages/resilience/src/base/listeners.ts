@@ -1,6 +1,9 @@
 import { checkUsage } from './options.ts';
 
-/** Ends what it was given for, once; `using` does so at the end of the block. */
+/**
+ * A handle that undoes a subscription or an isolation. Releasing is idempotent, and `using` does it at the end of the
+ * block.
+ */
 export interface Hold extends Disposable {
   release(): void;
 }
@@ -15,7 +18,7 @@ export function hold(release: () => void): Hold {
   return { release: once, [Symbol.dispose]: once };
 }
 
-/** A listener that throws or rejects changes no result, and the other listeners are still told. */
+/** A list of listeners. One that throws or rejects affects neither the call nor the other listeners. */
 export class Listeners<Event> {
   #listeners: readonly ((event: Event) => void)[] = [];
   #thrown = 0;
@@ -31,7 +34,7 @@ export class Listeners<Event> {
 
   subscribe(listener: (event: Event) => void): Hold {
     checkUsage(typeof listener === 'function', 'subscribe((event) => { … })');
-    // A wrapper of its own, so that subscribing one function twice means two subscriptions.
+    // Wrapped, so that subscribing one function twice creates two subscriptions.
     const own = (event: Event): void => listener(event);
     this.#listeners = [...this.#listeners, own];
     return hold(() => {
@@ -42,7 +45,7 @@ export class Listeners<Event> {
   emit(event: Event): void {
     for (const listener of this.#listeners) {
       try {
-        // TypeScript accepts an async function as a listener. Unheard, its rejection would end the process.
+        // TypeScript accepts an async function as a listener. Its unhandled rejection would end the process.
         const result: unknown = listener(event);
         if (result !== undefined) Promise.resolve(result).catch(this.#count);
       } catch {

@@ -1,5 +1,6 @@
 /** What programs in JavaScript, or options from files and the environment, can get wrong. */
 import { expect, test } from 'vitest';
+import { AimdLimit } from '../cores.ts';
 import * as policies from '../index.ts';
 import { MemoryVotes, VirtualPlatform } from '../testing/index.ts';
 
@@ -61,13 +62,13 @@ test.each([
   ['sharedBreaker', 'halfOpenAfter', [{ ...shared, halfOpenAfter: 5 }]],
   ['bulkhead', 'limits', [{ limit: 5, limits: 5 }]],
   ['rateLimit', 'interval', [{ permits: 5, interval: 5 }]],
-  ['adaptiveLimit', 'max', [{ max: 5 }]],
+  ['adaptiveLimit', 'maxLimit', [{ maxLimit: 5 }]],
   ['throttle', 'rate', [{ rate: 5 }]],
   ['hedge', 'delay', [{ after: 5, idempotent: true, delay: 5 }]],
   ['fallback', 'when', [() => 1, { when: 5 }]],
   ['staleCache', 'ttl', [{ ttl: 5 }]],
   ['coalesce', 'key', [{ key: 'a' }]],
-])('%s refuses a wrong %s (%#)', (policy, option, options) => {
+])('%s rejects a wrong %s (%#)', (policy, option, options) => {
   expect(() => make[policy]?.(...options)).toThrow(
     expect.objectContaining({ code: 'MISCONFIGURED', message: expect.stringMatching(`\\b${option}\\b`) }),
   );
@@ -78,8 +79,17 @@ test('an option that is undefined is one that was left out', () => {
 });
 
 test('an adaptive limit begins within the bounds that it was given', () => {
+  expect(policies.adaptiveLimit({ max: 10 }).inspect()).toMatchObject({ limit: 10 });
+  expect(policies.adaptiveLimit({ min: 2_000 }).inspect()).toMatchObject({ limit: 2_000 });
+});
+
+test('least and most still work as aliases of min and max, but not beside them', () => {
   expect(policies.adaptiveLimit({ most: 10 }).inspect()).toMatchObject({ limit: 10 });
   expect(policies.adaptiveLimit({ least: 2_000 }).inspect()).toMatchObject({ limit: 2_000 });
+  expect(() => policies.adaptiveLimit({ most: 10, max: 10 })).toThrow('Both max and its deprecated alias most');
+  const limit = new AimdLimit({ initial: 5, least: 5, most: 5 });
+  limit.onSample({ durationMs: 1, running: 5, dropped: true });
+  expect(limit.limit).toBe(5);
 });
 
 test('changing an object of options afterwards changes no policy that was made with it', async () => {

@@ -4,86 +4,93 @@ import { type Outcome, ResilienceError } from './outcome.ts';
 /** Milliseconds, or a string with units: `250`, `'250ms'`, `'5s'`, `'1.5m'`, `'1h30m'`, `'1d'`. */
 export type Duration = number | `${number}${DurationUnit}` | `${number}${DurationUnit}${string}${DurationUnit}`;
 
-/** What a platform's timer can wait: 2^31 - 1 ms. */
-export const LONGEST_WAIT_MS = 2_147_483_647;
+/** The maximum delay of a timer: 2^31 - 1 ms. */
+export const MAX_TIMER_MS = 2_147_483_647;
 
-/** Milliseconds from 0 to about 24.8 days, or MISCONFIGURED naming the option. */
+/** Converts a duration of at most 24.8 days to milliseconds, or throws MISCONFIGURED. */
 export function durationMs(duration: Duration, option: string): number {
   const ms = typeof duration === 'number' ? duration : parseDuration(duration);
-  if (ms >= 0 && ms <= LONGEST_WAIT_MS) return ms;
-  throw misconfigured(`${option} is ${shown(duration)}: give milliseconds or a text such as '5s', of at most 24 days`);
+  if (ms >= 0 && ms <= MAX_TIMER_MS) return ms;
+  throw invalidOption(option, duration, `milliseconds or a string such as '5s', up to 24 days`);
 }
 
-/** As durationMs, and more than nothing. */
+/** Like `durationMs`, but also rejects 0. */
 export function positiveDurationMs(duration: Duration, option: string): number {
   const ms = durationMs(duration, option);
   if (ms > 0) return ms;
-  throw misconfigured(`${option} is ${shown(duration)}: give more than 0 ms`);
+  throw invalidOption(option, duration, 'more than 0 ms');
 }
 
-/** A whole number of at least `least`, or MISCONFIGURED naming the option. */
-export function wholeNumber(value: number, option: string, least: number): number {
-  if (Number.isSafeInteger(value) && value >= least) return value;
-  throw misconfigured(`${option} is ${shown(value)}: give a whole number of at least ${least}`);
+/** Returns the value if it is an integer of at least `min`, or throws MISCONFIGURED. */
+export function checkInteger(value: number, option: string, min: number): number {
+  if (Number.isSafeInteger(value) && value >= min) return value;
+  throw invalidOption(option, value, `an integer of at least ${min}`);
 }
 
-/** A number within [least, most], or MISCONFIGURED naming the option. */
-export function numberWithin(value: number, option: string, least: number, most: number): number {
-  // A text compares like a number, but adding to it appends.
-  if (typeof value === 'number' && value >= least && value <= most) return value;
-  throw misconfigured(`${option} is ${shown(value)}: give a number from ${least} to ${most}`);
+/** Returns the value if it is a number within [min, max], or throws MISCONFIGURED. */
+export function checkRange(value: number, option: string, min: number, max: number): number {
+  // A numeric string would pass the comparisons, and be concatenated by later additions.
+  if (typeof value === 'number' && value >= min && value <= max) return value;
+  throw invalidOption(option, value, `a number from ${min} to ${max}`);
 }
 
 export function misconfigured(message: string): ResilienceError<'MISCONFIGURED'> {
   return new ResilienceError('MISCONFIGURED', message);
 }
 
-/** A wrong value for a message. Texts are quoted, so that '5' does not look like a number. */
-export function shown(value: unknown): string {
+export function invalidOption(option: string, value: unknown, expected: string): ResilienceError<'MISCONFIGURED'> {
+  return misconfigured(`Invalid value for ${option}: ${formatValue(value)}. Use ${expected}.`);
+}
+
+/** Formats an invalid value for an error message. Strings are quoted, so that '5' does not look like a number. */
+export function formatValue(value: unknown): string {
   if (typeof value === 'string') return `'${value}'`;
   if (typeof value === 'function') return 'a function';
   if (Array.isArray(value)) return 'an array';
   return typeof value === 'object' && value !== null ? 'an object' : String(value);
 }
 
-/** All options of a policy, with their defaults. Undefined: there is none, or it depends on something. */
+/** Maps each option of a policy to its default, or to undefined if it has none or a computed one. */
 export type DefaultsOf<Options> = {
-  readonly [Name in Exclude<keyof Options, 'name' | 'runtime'>]-?: Options[Name] | undefined;
+  readonly [Name in Exclude<keyof Options, 'name' | 'runtime' | keyof typeof ALIASES>]-?: Options[Name] | undefined;
 };
 
 type Defaulted<Defaults> = {
   [Name in keyof Defaults]: undefined extends Defaults[Name] ? never : Name;
 }[keyof Defaults];
 
-/** Options of which those with a default are always there. */
-type Completed<Options, Defaults> = Omit<Options, Defaulted<Defaults>> & {
+/** The options after defaults are applied: those that have a default are required. */
+type WithDefaults<Options, Defaults> = Omit<Options, Defaulted<Defaults>> & {
   readonly [Name in Defaulted<Defaults> & keyof Options]-?: Exclude<Options[Name], undefined>;
 };
 
 /**
- * Returns a copy of the options, in which the defaults stand for what was left out. Whoever changes the object afterwards changes
- * nothing. Throws MISCONFIGURED for what is no object and for unknown options: programs in JavaScript and files have no types.
+ * Returns a copy of the options with defaults applied, so that later changes to the caller's object have no effect.
+ * Throws MISCONFIGURED for a non-object and for unknown options, which types do not catch in JavaScript or
+ * configuration files.
  */
-export function complete<Options extends object, Defaults extends DefaultsOf<Options>>(
+export function withDefaults<Options extends object, Defaults extends DefaultsOf<Options>>(
   policy: string,
   options: Options,
   defaults: Defaults,
-): Completed<Options, Defaults> {
+): WithDefaults<Options, Defaults> {
   const known = Object.keys(defaults);
   if (typeof options !== 'object' || options === null || Array.isArray(options)) {
     const list = known.length === 0 ? 'name' : known.join(', ');
-    throw misconfigured(`${policy} got ${shown(options)}: give an object with its options, which are ${list}`);
+    throw misconfigured(
+      `Invalid options for ${policy}: ${formatValue(options)}. Use an object with these options: ${list}.`,
+    );
   }
   const names = ['name', 'runtime', ...known];
   for (const [name, value] of Object.entries(options)) {
     if (value === undefined || names.includes(name)) continue;
-    throw misconfigured(`${policy} has no option ${name}: it has ${names.join(', ')}`);
+    throw misconfigured(`${policy} has no option ${name}. Use one of ${names.join(', ')}.`);
   }
   const given = options as Readonly<Record<string, unknown>>;
-  if (given['name'] !== undefined) checkText(given['name'], 'name');
+  if (given['name'] !== undefined) checkString(given['name'], 'name');
   if (given['runtime'] !== undefined) {
     checkMethods(given['runtime'], 'runtime', ['now', 'random']);
-    // A platform has these methods, too.
+    // A Platform also has these methods, and is easily passed by mistake.
     checkUsage(
       'platform' in (given['runtime'] as object),
       '{ runtime: new Runtime(platform) }, or the runtime of a VirtualPlatform',
@@ -91,40 +98,59 @@ export function complete<Options extends object, Defaults extends DefaultsOf<Opt
   }
   const all = defaults as Readonly<Record<string, unknown>>;
   const entries = names.map((name) => [name, all[name] === undefined ? given[name] : (given[name] ?? all[name])]);
-  return Object.fromEntries(entries) as Completed<Options, Defaults>;
+  return Object.fromEntries(entries) as WithDefaults<Options, Defaults>;
 }
 
-/** Throws MISCONFIGURED with a correct call, unless the arguments are valid. */
+/** Deprecated option names of released versions, and the names that replace them. */
+const ALIASES = { least: 'min', most: 'max' } as const;
+
+/** Returns the options with deprecated names replaced. Throws MISCONFIGURED if both names of an option are given. */
+export function resolveAliases<Options>(options: Options): Options {
+  if (typeof options !== 'object' || options === null || Array.isArray(options)) return options;
+  const resolved: Record<string, unknown> = Object.create(options);
+  Object.assign(resolved, options);
+  for (const [alias, name] of Object.entries(ALIASES)) {
+    if (resolved[alias] === undefined) continue;
+    if (resolved[name] !== undefined) {
+      throw misconfigured(`Both ${name} and its deprecated alias ${alias} are given. Use only ${name}.`);
+    }
+    resolved[name] = resolved[alias];
+    resolved[alias] = undefined;
+  }
+  return resolved as Options;
+}
+
+/** Throws MISCONFIGURED with a usage example, unless the arguments are valid. */
 export function checkUsage(isValid: boolean, usage: string): void {
   if (!isValid) throw misconfigured(`Invalid arguments. Usage: ${usage}`);
 }
 
 /** Whether all values are numbers of at least 0. */
-export function areAmounts(...values: readonly unknown[]): boolean {
+export function areNonNegative(...values: readonly unknown[]): boolean {
   return values.every((value) => typeof value === 'number' && value >= 0);
 }
 
-/** Rejects the bare error or response that is easily given in place of an outcome. */
+/** Rejects a bare error or response passed in place of an outcome. */
 export function checkOutcome(outcome: Outcome<unknown>, caller: string): void {
   if (outcome?.ok === true ? !('status' in outcome) : outcome?.ok === false && 'error' in outcome) return;
   checkUsage(false, `${caller}({ ok: false, error }) or ${caller}({ ok: true, value: response })`);
 }
 
-export function checkText(value: unknown, option: string): void {
+export function checkString(value: unknown, option: string): void {
   if (typeof value === 'string') return;
-  throw misconfigured(`${option} is ${shown(value)}: give a text`);
+  throw invalidOption(option, value, 'a string');
 }
 
 /** Returns an optional callback, or throws MISCONFIGURED if it is something else. */
-export function optionalFunction<Callback>(value: Callback, option: string): Callback {
+export function checkCallback<Callback>(value: Callback, option: string): Callback {
   if (value === undefined || typeof value === 'function') return value;
-  throw misconfigured(`${option} is ${shown(value)}: give a function`);
+  throw invalidOption(option, value, 'a function');
 }
 
 /** For callbacks whose result is used immediately. The promise of an async one would count as true. */
-export function optionalSyncFunction<Callback>(value: Callback, option: string): Callback {
-  if (Object.prototype.toString.call(value) !== '[object AsyncFunction]') return optionalFunction(value, option);
-  throw misconfigured(`${option} is an async function, but its result is not awaited: give a synchronous one`);
+export function checkSyncCallback<Callback>(value: Callback, option: string): Callback {
+  if (Object.prototype.toString.call(value) !== '[object AsyncFunction]') return checkCallback(value, option);
+  throw misconfigured(`${option} is an async function, but its result is not awaited. Use a synchronous function.`);
 }
 
 export function checkMethods(value: unknown, option: string, methods: readonly string[]): void {
@@ -132,28 +158,34 @@ export function checkMethods(value: unknown, option: string, methods: readonly s
   const missing = methods.find((method) => typeof object?.[method] !== 'function');
   if (missing === undefined) return;
   throw misconfigured(
-    `${option} is ${shown(value)} without ${missing}(): give an object that has ${methods.join(', ')}`,
+    `${option} is ${formatValue(value)} without ${missing}(). Use an object with the methods ${methods.join(', ')}.`,
   );
 }
 
-export function oneOf<Value extends string | boolean>(value: Value, option: string, values: readonly Value[]): Value {
+export function checkOneOf<Value extends string | boolean>(
+  value: Value,
+  option: string,
+  values: readonly Value[],
+): Value {
   if (values.includes(value)) return value;
-  throw misconfigured(`${option} is ${shown(value)}: give one of ${values.join(', ')}`);
+  throw invalidOption(option, value, `one of ${values.join(', ')}`);
 }
 
 /** Throws MISCONFIGURED unless the value is a policy, and not for example the options of one. */
 export function checkPolicy(value: unknown, option: string): void {
   const { run, at, inspect } = (value ?? {}) as Readonly<Record<string, unknown>>;
   if ([run, at, inspect].every((method) => typeof method === 'function')) return;
-  throw misconfigured(`${option} is ${shown(value)}: give a policy, such as retry({ maxRetries: 1 }) or bulkhead(50)`);
+  throw invalidOption(option, value, 'a policy, such as retry({ maxRetries: 1 }) or bulkhead(50)');
 }
 
 /** Throws MISCONFIGURED unless a pipeline has a name and at least one policy. */
 export function checkPolicies(name: unknown, policies: readonly unknown[]): void {
   if (typeof name !== 'string') {
-    throw misconfigured(`the name of a pipeline is ${shown(name)}. Usage: pipeline('users', timeout('5s'), retry())`);
+    throw misconfigured(
+      `Invalid pipeline name: ${formatValue(name)}. Usage: pipeline('users', timeout('5s'), retry())`,
+    );
   }
-  if (policies.length === 0) throw misconfigured(`The pipeline "${name}" has no policies: give at least one.`);
+  if (policies.length === 0) throw misconfigured(`The pipeline "${name}" has no policies. Pass at least one.`);
   for (const [index, policy] of policies.entries()) {
     checkPolicy(policy, `policy ${index + 1} of "${name}"`);
   }

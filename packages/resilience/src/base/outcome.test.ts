@@ -8,7 +8,7 @@ test('errors of another copy of the package are recognised', async () => {
   const other: typeof import('./outcome.ts') = await import(new URL('outcome.ts?copy', import.meta.url).href);
   expect(other.ResilienceError).not.toBe(ResilienceError);
   for (const thrown of [true, false]) {
-    const error = other.refusal('CIRCUIT_OPEN', 'open', 5, thrown);
+    const error = other.createRejection('CIRCUIT_OPEN', 'open', 5, thrown);
     expect(isResilienceError(error)).toBe(true);
     expect(error instanceof ResilienceError).toBe(true);
     expect(classify({ ok: false, error })).toBe('final');

@@ -1,12 +1,12 @@
-/** What a call ends with: its outcome, and the errors that policies add. */
+/** The outcome of a call, and the errors that policies throw. */
 
-/** How a value came to be when it is not the call's own answer. */
+/** The source of a value that substitutes for the call's own result. */
 export type Degradation = 'fallback' | 'stale';
 
-/** Why a retry policy lets a failure stand. */
+/** Why a retry policy stopped retrying. */
 export type GiveUpReason = 'not-retryable' | 'not-idempotent' | 'retried-within' | 'attempts' | 'deadline' | 'budget';
 
-/** A call's end as a value. */
+/** The result or error of a call, as a value. */
 export type Outcome<T> = Success<T> | Failure;
 
 export interface Success<T> {
@@ -14,7 +14,10 @@ export interface Success<T> {
   readonly value: T;
   /** Set when a fallback or a stale cache supplied the value. */
   readonly degraded?: Degradation;
-  /** Set when `retry` or `hedge` took the value for a failure, and returns it because it may not try again. */
+  /**
+   * Set when `retry` or `hedge` classified the value as a failure, and returns it because no further attempt is
+   * allowed.
+   */
   readonly gaveUp?: GiveUpReason;
 }
 
@@ -26,26 +29,28 @@ export interface Failure {
 /** Whether a policy acts on an outcome: retries it, counts it as a failure, replaces it. */
 export type OutcomePredicate = (outcome: Outcome<unknown>) => boolean;
 
-/** What a policy can say instead of letting a call through, or about a call that it gave up on. */
+/** Why a policy rejected or ended a call. */
 export type ResilienceCode =
-  | 'CIRCUIT_OPEN' // a breaker is open, or half open with all its probes under way
-  | 'ISOLATED' // somebody holds the breaker or the pipeline isolated
-  | 'TIMEOUT' // the call took too long; it may have been carried out
-  | 'REJECTED' // no slot and no place in the queue
+  | 'CIRCUIT_OPEN' // a breaker is open, or half-open with all its probes in flight
+  | 'ISOLATED' // `isolate()` was called on the breaker or the pipeline
+  | 'TIMEOUT' // the call took too long; it may have been executed
+  | 'REJECTED' // no free slot, and the queue is full
   | 'RATE_LIMITED' // more calls than the rate allows
-  | 'THROTTLED' // the backend refuses so much that most calls are refused here
+  | 'THROTTLED' // the target rejects so many calls that this one was shed locally
   | 'BUDGET_EXHAUSTED' // the call failed and there is no budget for another attempt; `cause` is the failure
-  | 'MISCONFIGURED'; // options that make no sense; thrown when the policy is made
+  | 'MISCONFIGURED'; // invalid options; thrown when the policy is created
 
-/** A policy's error. `code` discriminates; `retryAfterMs`, where known, is when trying again makes sense. */
+/**
+ * An error thrown by a policy. `code` is the discriminant. `retryAfterMs`, where known, says when a retry may succeed.
+ */
 class PolicyError<Code extends ResilienceCode> extends Error {
-  // Declared only: a field would be defined before it is assigned, and refusing calls should cost little.
+  // `declare` avoids initializing the fields twice, because rejecting a call must be cheap.
   declare readonly code: Code;
   declare readonly retryAfterMs: number | undefined;
 
   static {
     this.prototype.name = 'ResilienceError';
-    // For refusals without a stack of their own, so that what prints an error's stack prints something.
+    // Rejections created without a stack trace still print their name and message as `stack`.
     Object.defineProperty(this.prototype, 'stack', {
       configurable: true,
       get(this: Error) {
@@ -56,7 +61,7 @@ class PolicyError<Code extends ResilienceCode> extends Error {
 
   /** So that `instanceof ResilienceError` also recognises errors of another copy of this package. */
   static override [Symbol.hasInstance](value: unknown): boolean {
-    // A class derived from this one inherits the method, and has instances of its own.
+    // Subclasses inherit this method, and need the ordinary prototype check.
     return this === PolicyError
       ? isResilienceError(value)
       : Object.prototype.isPrototypeOf.call(this.prototype, value as object);
@@ -90,10 +95,10 @@ export function isResilienceError(error: unknown): error is ResilienceError {
 }
 
 /**
- * A refusal. As a value, for a caller that takes outcomes as values, it is an Error in every respect but that no stack was taken for
- * it: that is nine tenths of an error's price, and the caller is at the await.
+ * Creates the error for a rejected call. If it will be returned by `tryRun` rather than thrown, it gets no stack trace:
+ * capturing one is nine tenths of an error's cost.
  */
-export function refusal<Code extends ResilienceCode>(
+export function createRejection<Code extends ResilienceCode>(
   code: Code,
   message: string,
   retryAfterMs: number | undefined,

@@ -1,7 +1,7 @@
 /**
- * HTTP clients follow redirects. So "connection refused" or a 429 may come from the second request, after a POST was carried out, and
- * the error does not show it. In Node, the diagnostics channels of undici and `node:http` do. They do not say on whose behalf a request
- * was sent, so a redirect casts doubt on all attempts that are in flight at that time.
+ * Detects redirects. HTTP clients follow them, so "connection refused" or a 429 may come from the second request, after
+ * a POST was executed. The error does not show this, but Node's diagnostics channels for undici and `node:http` do.
+ * They do not identify the caller, so a redirect makes every attempt in flight ambiguous.
  */
 import { type Context, lastAttemptSerial } from '../pipeline/context.ts';
 import type { Outcome } from './outcome.ts';

@@ -3,11 +3,11 @@ import { systemRuntime } from '../runtime/system.ts';
 import { checkOutcome } from './options.ts';
 import { isResilienceError, type Outcome } from './outcome.ts';
 
-/** Responses of HTTP clients: reading them for several callers, ending them unread, and when they ask to be called again. */
+/** Helpers for HTTP responses: sharing one among callers, discarding one unread, and reading Retry-After. */
 
 /**
- * The status if the value is an HTTP response that says that the service failed (from 500 on) or asks for a retry (408, 425, 429): a `Response`
- * of any `fetch`, an answer of undici, or an `IncomingMessage`. Other objects may have a status that means something else.
+ * Returns the status if the value is an HTTP response with 5xx, 408, 425 or 429. Only a `Response` of any `fetch`, a
+ * response of undici, or an `IncomingMessage` counts: the `status` of another object may mean something else.
  */
 export function failedStatusOf(value: unknown): number | undefined {
   if (typeof value !== 'object' || value === null) return undefined;
@@ -22,12 +22,12 @@ function isResponse(value: unknown): boolean {
 
 // ── for several readers ────────────────────────────────────────────────────────────────────────────────────────
 
-/** What is used of a `Response`, whichever library made it. */
+/** The part of `Response` that is used here, which every library's version has. */
 export interface UnreadResponse {
   readonly status: number;
   readonly statusText: string;
   readonly headers: unknown;
-  /** Streams of Node, as in node-fetch, have no `cancel`. */
+  /** Node streams, as in node-fetch, have no `cancel`. */
   readonly body?: { cancel?(): Promise<void> };
   arrayBuffer(): Promise<unknown>;
   clone(): UnreadResponse;
@@ -35,8 +35,8 @@ export interface UnreadResponse {
 
 type ResponseClass = new (body: unknown, init: object) => object;
 
-/** What a response knows of its request. Its constructor does not accept them. */
-const ABOUT_THE_REQUEST = ['url', 'redirected', 'type'] as const;
+/** Properties that the `Response` constructor does not accept, and that are therefore copied separately. */
+const REQUEST_PROPERTIES = ['url', 'redirected', 'type'] as const;
 
 /** Whether the value is a response with a body that nobody has begun to read. */
 export function isUnreadResponse(value: unknown): value is UnreadResponse {
@@ -49,13 +49,13 @@ export function isUnreadResponse(value: unknown): value is UnreadResponse {
 }
 
 /**
- * Reads the whole body and returns a function that makes equal, unread responses. Clones would not do: each clone adds a stream
- * behind the last one, and a body that breaks off would only show when it is read.
+ * Buffers the body and returns a factory of unread copies of the response. `clone()` would chain one stream per caller,
+ * and would reveal a truncated body only when it is read.
  */
-export async function readForMany(response: UnreadResponse): Promise<() => unknown> {
+export async function bufferResponse(response: UnreadResponse): Promise<() => unknown> {
   const bytes = await response.arrayBuffer();
   const { status, statusText, headers } = response;
-  const about = ABOUT_THE_REQUEST.map((name) => [
+  const about = REQUEST_PROPERTIES.map((name) => [
     name,
     { value: (response as unknown as Record<string, unknown>)[name] },
   ]);
@@ -69,8 +69,8 @@ export async function readForMany(response: UnreadResponse): Promise<() => unkno
 // ── of no use any more ─────────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * Ends the unread body of a response that nobody will see, since an unread body keeps its connection open. The response is the value
- * itself or what an HTTP client's error carries.
+ * Cancels the unread body of a discarded response, which would otherwise keep its connection open. The response is
+ * either the outcome's value or a property of an HTTP client's error.
  */
 export function releaseResponse(outcome: Outcome<unknown>): void {
   const response = outcome.ok ? outcome.value : property(outcome.error, 'response');
@@ -80,10 +80,10 @@ export function releaseResponse(outcome: Outcome<unknown>): void {
 function release(body: unknown): void {
   const { getReader, cancel, pipe, on, destroy } = (body ?? {}) as Record<string, unknown>;
   if (typeof getReader === 'function' && typeof cancel === 'function') {
-    // A body that somebody is reading, such as a listener, refuses to be cancelled.
+    // `cancel` rejects if somebody, such as a listener, is reading the body.
     void Promise.resolve(cancel.call(body)).catch(() => {});
   } else if (typeof pipe === 'function' && typeof on === 'function' && typeof destroy === 'function') {
-    // Some streams report their own destruction as an error, which would end the process if nobody listened.
+    // Some streams emit an error when they are destroyed, which would end the process without a listener.
     on.call(body, 'error', () => {});
     destroy.call(body);
   }
@@ -96,9 +96,9 @@ function property(subject: unknown, name: string): unknown {
 // ── Retry-After ────────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * How long the other side asked to be left alone, in ms: a policy's `retryAfterMs`, or HTTP's Retry-After of a response, returned or
- * carried by the error (RFC 9110, 10.2.3). A date is compared with the response's own Date, so that our clock need not be right. Only a
- * response without one is compared with the platform's clock; browsers hide that header from scripts.
+ * Returns the requested retry delay in ms: a policy error's `retryAfterMs`, or the Retry-After header of a response
+ * that was returned or attached to the error (RFC 9110, 10.2.3). A date is compared with the response's Date header,
+ * which is immune to clock skew. Without that header, which browsers hide from scripts, the platform's clock is used.
  */
 export function retryAfterOf(
   outcome: Outcome<unknown>,
@@ -106,8 +106,8 @@ export function retryAfterOf(
 ): number | undefined {
   checkOutcome(outcome, 'retryAfterOf');
   let subject = outcome.ok ? outcome.value : outcome.error;
-  // Programs wrap the errors of their clients.
-  for (let link = 0; link < MAX_LINKS; link++) {
+  // Programs wrap the errors of their clients, so follow the causes.
+  for (let link = 0; link < MAX_CAUSES; link++) {
     const afterMs = retryAfterOfLink(subject, platform);
     const cause = outcome.ok ? undefined : (subject as { cause?: unknown } | null | undefined)?.cause;
     if (afterMs !== undefined || cause === undefined) return afterMs;
@@ -116,8 +116,8 @@ export function retryAfterOf(
   return undefined;
 }
 
-/** More causes than any program wraps. */
-const MAX_LINKS = 10;
+/** Bounds the walk through an error's causes. */
+const MAX_CAUSES = 10;
 
 function retryAfterOfLink(subject: unknown, platform: Pick<Platform, 'unixMs'>): number | undefined {
   if (isResilienceError(subject)) return subject.retryAfterMs;
@@ -151,7 +151,7 @@ const HTTP_DATES = [
   /^\w{3} (?<month>\w{3}) (?<day>[ \d]\d) (?<time>\d\d:\d\d:\d\d) (?<year>\d{4})$/,
 ];
 
-/** Milliseconds since 1970. No clock is read. */
+/** Parses an HTTP date to milliseconds since 1970. */
 function httpDateMs(text: string): number | undefined {
   for (const form of HTTP_DATES) {
     const { day, month = '', year, time = '' } = form.exec(text)?.groups ?? {};

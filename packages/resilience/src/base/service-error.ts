@@ -1,16 +1,18 @@
-/** What the clients of services report: HTTP, gRPC, GraphQL, the AWS SDK, and Polder's own stores. */
+/** Classifies the errors of service clients: HTTP, gRPC, GraphQL, the AWS SDK, and Polder's own stores. */
 
-import type { Ending } from './classify.ts';
+import type { OutcomeClass } from './classify.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 
-export function byService(error: object, text: string): Ending | undefined {
-  return byStore(error, text) ?? byGrpc(error) ?? byAws(error) ?? byGraphql(error);
+export function classifyServiceError(error: object, text: string): OutcomeClass | undefined {
+  return classifyStoreError(error, text) ?? classifyGrpc(error) ?? classifyAws(error) ?? classifyGraphql(error);
 }
 
 // ── HTTP ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** HTTP's status of a response, or of an error that carries one (`status`, `statusCode`, `response.status`). */
+/**
+ * Returns the HTTP status of a response, or of an error that carries one (`status`, `statusCode`, `response.status`).
+ */
 export function statusOf(value: unknown): number | undefined {
   const { status, statusCode, response } = fieldsOf(value);
   if (typeof status === 'number') return status;
@@ -18,7 +20,7 @@ export function statusOf(value: unknown): number | undefined {
   return response === undefined || response === value ? undefined : statusOf(response);
 }
 
-/** As statusOf, but also where only errors have it: in AWS's metadata, Google's `code`, and the text that many programs write. */
+/** Like `statusOf`, but also looks in AWS's metadata, Google's `code`, and the message. */
 export function statusOfError(error: object, text: string): number | undefined {
   const { $metadata, code } = error as Fields;
   const { httpStatusCode } = fieldsOf($metadata);
@@ -30,7 +32,7 @@ export function statusOfError(error: object, text: string): number | undefined {
 /** `HTTP 404`, `HTTP/1.1 503`, `HTTP error! status: 500`, `status code 502`, `"status":504`. */
 const STATUS_IN_TEXT = /(?:\bHTTP(?:\/[\d.]+)?(?: error)?|status(?: ?code)?["']?(?: of| was| is)?)[ :=(]+([45]\d\d)\b/i;
 
-/** `404 Not Found`, as in the first line of an answer. */
+/** `404 Not Found`, as in a status line. */
 const STATUS_WITH_REASON =
   /\b([45]\d\d) \(?(?:Bad Request|Unauthorized|Forbidden|Not Found|Conflict|Gone|Unprocessable|Too Many Requests|Internal Server Error|Bad Gateway|Service Unavailable|Gateway Time)/;
 
@@ -41,13 +43,16 @@ function statusInText(text: string): number | undefined {
 
 const SAFE_METHODS = new Set(['GET', 'HEAD', 'OPTIONS']);
 
-/** Whether repeating a request with this method does no harm (RFC 9110, 9.2.1). */
+/** Whether the method is safe, so that a request can be retried (RFC 9110, 9.2.1). */
 export function isSafeMethod(method: string): boolean {
   return SAFE_METHODS.has(method.toUpperCase());
 }
 
-/** Whether the error says that it ended a GET, HEAD or OPTIONS, as those of axios, got, ky and superagent do. */
-export function endedSafeRequest(error: unknown): boolean {
+/**
+ * Whether the error belongs to a GET, HEAD or OPTIONS request. Errors of axios, got, ky and superagent carry the
+ * method.
+ */
+export function isErrorOfSafeRequest(error: unknown): boolean {
   for (const link of chainOf(error)) {
     const { config, options, request, response } = link;
     const named = [config, options, request, fieldsOf(response)['req']].map((each) => fieldsOf(each)['method']);
@@ -57,17 +62,17 @@ export function endedSafeRequest(error: unknown): boolean {
   return false;
 }
 
-/** A client that has repeated the failed request by itself. */
-export interface OwnRetries {
+/** Describes a client library that has already retried the failed request. */
+export interface LibraryRetries {
   readonly client: string;
-  /** Requests, the first one included. */
+  /** The number of requests, including the first. */
   readonly attempts: number;
-  /** What ends this. */
+  /** How to disable the library's retries. */
   readonly remedy: string;
 }
 
-/** Null if the error does not show that its client has repeated the request. */
-export function ownRetriesOf(error: unknown): OwnRetries | null {
+/** Returns null unless the error shows that its client library retried the request. */
+export function libraryRetriesOf(error: unknown): LibraryRetries | null {
   for (const { $metadata, request, options, data, retries, name, response } of chainOf(error)) {
     const known: readonly (readonly [string, string, unknown])[] = [
       ['The AWS SDK', 'set its option maxAttempts to 1', fieldsOf($metadata)['attempts']],
@@ -87,7 +92,7 @@ function plusOne(retries: unknown): unknown {
   return typeof retries === 'number' ? retries + 1 : undefined;
 }
 
-/** ky does not count, but its options say which answers it repeats. */
+/** ky does not report a count, but its options say which statuses it retries. */
 function kyAttempts({ retry, method }: Fields, response: unknown): unknown {
   const { limit, methods, statusCodes } = fieldsOf(retry);
   const repeats = (list: unknown, value: unknown): boolean => Array.isArray(list) && list.includes(value);
@@ -97,8 +102,8 @@ function kyAttempts({ retry, method }: Fields, response: unknown): unknown {
 
 // ── gRPC ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** By gRPC's status codes, from 0. */
-const GRPC_ENDINGS: readonly (readonly [string, Ending | undefined])[] = [
+/** Indexed by gRPC status code. */
+const GRPC_CLASSES: readonly (readonly [string, OutcomeClass | undefined])[] = [
   ['OK', undefined],
   ['CANCELLED', 'aborted'],
   ['UNKNOWN', 'unknown'],
@@ -119,10 +124,10 @@ const GRPC_ENDINGS: readonly (readonly [string, Ending | undefined])[] = [
 ];
 
 /** Errors of `@grpc/grpc-js`, Connect (numbers) and protobuf-ts (names). The numbers of a DOMException mean something else. */
-function byGrpc(error: object): Ending | undefined {
+function classifyGrpc(error: object): OutcomeClass | undefined {
   const { code } = error as Fields;
   if (!('metadata' in error || 'details' in error)) return undefined;
-  return GRPC_ENDINGS.find(([name], index) => code === index || code === name)?.[1];
+  return GRPC_CLASSES.find(([name], index) => code === index || code === name)?.[1];
 }
 
 // ── AWS ────────────────────────────────────────────────────────────────────────────────────────────────────────
@@ -132,7 +137,7 @@ const AWS_LIMITED =
 const AWS_CONFLICT = /^(TransactionConflict|TransactionInProgress|ConcurrentModification)/;
 
 /** AWS reports throttling and lost races as a 400. */
-function byAws(error: object): Ending | undefined {
+function classifyAws(error: object): OutcomeClass | undefined {
   if (!('$metadata' in error)) return undefined;
   const { name, $fault, $retryable, $metadata, CancellationReasons: reasons } = error as Fields;
   const names = [name, ...(Array.isArray(reasons) ? reasons.map((each) => fieldsOf(each)['Code']) : [])].map(String);
@@ -144,32 +149,34 @@ function byAws(error: object): Ending | undefined {
 
 // ── GraphQL ────────────────────────────────────────────────────────────────────────────────────────────────────
 
-const GRAPHQL_ENDINGS: readonly (readonly [RegExp, Ending])[] = [
+const GRAPHQL_CLASSES: readonly (readonly [RegExp, OutcomeClass])[] = [
   [/INTERNAL|UNEXPECTED|UNAVAILABLE|TIMEOUT/i, 'unknown'],
   [/THROTTLED|RATE_?LIMIT|TOO_?MANY/i, 'limited'],
   [/./, 'client'],
 ];
 
-/** GraphQL answers 200 also when resolvers failed. Each of its errors may say why; one that does not leaves it open. */
-function byGraphql(error: object): Ending | undefined {
+/**
+ * GraphQL responds with 200 even if resolvers failed. Its errors may carry codes; one without a code is inconclusive.
+ */
+function classifyGraphql(error: object): OutcomeClass | undefined {
   const { response, graphQLErrors, name, errors } = error as Fields;
   const { errors: answered, status } = fieldsOf(response);
   const all = answered ?? graphQLErrors ?? (name === 'CombinedGraphQLErrors' ? errors : undefined);
   if (!Array.isArray(all) || all.length === 0 || (typeof status === 'number' && status >= 400)) return undefined;
   const codes = all.map((each) => fieldsOf(fieldsOf(each)['extensions'])['code'] ?? fieldsOf(each)['type']);
   if (codes.some((code) => typeof code !== 'string')) return 'unknown';
-  return GRAPHQL_ENDINGS.find(([pattern]) => codes.some((code) => pattern.test(code as string)))?.[1];
+  return GRAPHQL_CLASSES.find(([pattern]) => codes.some((code) => pattern.test(code as string)))?.[1];
 }
 
 // ── Polder ─────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** Reasons of `notApplied` that the store has, and not its caller. */
-const STORE_TROUBLE = new Set([
+/** Codes of `notApplied` errors for which the store is at fault, not its caller. */
+const STORE_FAULTS = new Set([
   ...['NoAnswer', 'NoLeader', 'NotLeader', 'NotApplied', 'NotTrusted', 'NoSpace', 'Timeout', 'Unknown'],
 ]);
 
 /** Errors of `@polder/client` and of embedded members say whether the call had an effect. */
-function byStore(error: object, text: string): Ending | undefined {
+function classifyStoreError(error: object, text: string): OutcomeClass | undefined {
   const { code, outcome, cause } = error as Fields;
   if (typeof code !== 'string' || (outcome !== 'notApplied' && outcome !== 'unknown')) return undefined;
   if (code === 'Aborted') return fieldsOf(cause)['name'] === 'TimeoutError' ? 'unknown' : 'aborted';
@@ -178,18 +185,18 @@ function byStore(error: object, text: string): Ending | undefined {
   if (code === 'TooManyRequests') return 'limited';
   // Somebody else has the lock, the name or the permits.
   if (code === 'Conflict' || code === 'Taken' || /^.* (was not free|were in use)/.test(text)) return 'conflict';
-  return STORE_TROUBLE.has(code) ? 'refused' : 'client';
+  return STORE_FAULTS.has(code) ? 'refused' : 'client';
 }
 
 // ── reading fields ─────────────────────────────────────────────────────────────────────────────────────────────
 
-/** More causes than any program wraps. */
-const MAX_LINKS = 10;
+/** Bounds the walk through an error's causes. */
+const MAX_CAUSES = 10;
 
-/** The error and its causes. */
+/** Yields the error and its causes. */
 function* chainOf(error: unknown): Generator<Fields> {
   let link = error;
-  for (let count = 0; count < MAX_LINKS && typeof link === 'object' && link !== null; count++) {
+  for (let count = 0; count < MAX_CAUSES && typeof link === 'object' && link !== null; count++) {
     yield link as Fields;
     link = (link as Fields)['cause'];
   }

@@ -117,7 +117,7 @@ describe('the breaker, exhaustively', () => {
       paths++;
       if (path.length < 6) for (const step of STEPS) walk([...path, step]);
     };
-    // Opened beforehand in half of the walks, so that six steps reach far into half open.
+    // Opened beforehand in half of the walks, so that six steps reach far into half-open.
     walk([]);
     const opening: Step[] = [
       'call',

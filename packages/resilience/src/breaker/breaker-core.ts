@@ -1,6 +1,6 @@
 import type { Verdict } from '../base/classify.ts';
-import { areAmounts, checkUsage } from '../base/options.ts';
-import { Turnstile } from '../pipeline/stage.ts';
+import { areNonNegative, checkUsage } from '../base/options.ts';
+import { FastPath } from '../pipeline/stage.ts';
 import type { Window } from './window.ts';
 
 /**
@@ -12,34 +12,37 @@ import type { Window } from './window.ts';
  *      │                  └──────── too many probes failed ──────────┘  │
  *      └──────────────────────── enough probes succeeded ───────────────┘
  *
- * Each passage begins a new epoch. A permit belongs to the epoch that gave it, so a late result changes nothing.
+ * Each transition starts a new epoch. A permit is valid only in its epoch, so late results are ignored.
  */
 export type BreakerState = 'closed' | 'open' | 'half-open';
 
-/** `metrics-only` watches and reports its state but refuses nobody; `forced-closed` does not even change state. */
+/** `metrics-only` tracks and reports its state but rejects no call; `forced-closed` never changes state. */
 export type BreakerMode = 'enforcing' | 'metrics-only' | 'forced-closed';
 
 export interface BreakerRules {
-  /** Opens after this many failures in a row; Infinity for none. */
+  /** Opens after this many consecutive failures. Infinity disables it. */
   readonly consecutiveFailures: number;
   readonly window: Window | null;
-  /** Of the window's calls; above 1 for none. */
+  /** Opens when this fraction of the window's calls fails. A value above 1 disables it. */
   readonly failureRate: number;
-  /** Rates need this many calls in the window. With fewer, this many failed or slow calls in a row open the breaker. */
+  /**
+   * Minimum number of calls in the window before the rates apply. With fewer, this many consecutive failed or slow
+   * calls open the breaker.
+   */
   readonly minimumCalls: number;
-  /** From how long on a call is slow; Infinity for none. */
+  /** The latency from which a call counts as slow. Infinity disables it. */
   readonly slowAfterMs: number;
   readonly slowRate: number;
   readonly openForMs: number;
-  /** Each reopening doubles the time open, up to this. */
+  /** Each reopening doubles the open time, up to this. */
   readonly maxOpenForMs: number;
-  /** Time open is stretched by up to this share, so that a fleet does not probe in step. */
+  /** Extends the open time by a random fraction of up to this, so that a fleet does not probe in lockstep. */
   readonly jitter: number;
-  /** Calls let through while half open. */
+  /** The number of probe calls admitted while half-open. */
   readonly probes: number;
-  /** How many of them must succeed to close it. */
+  /** The number of probes that must succeed to close the breaker. */
   readonly successes: number;
-  /** A probe without an end gives its place back after this. */
+  /** After this time, an unfinished probe is replaced by a new one. */
   readonly probeForMs: number;
   readonly mode: BreakerMode;
 }
@@ -58,17 +61,17 @@ export interface BreakerChange {
     | 'reset';
 }
 
-/** A breaker's memory as plain data, with times as differences, for another process or a restart. */
+/** A breaker's state as plain data with relative times, for another process or a restart. */
 export interface BreakerSnapshot {
   readonly version: 1;
   readonly state: BreakerState;
   readonly openings: number;
   readonly remainingMs: number;
-  /** Failures in a row while closed; otherwise those that keep it open. */
+  /** While closed, the consecutive failures. Otherwise the failures that keep it open. */
   readonly consecutive: number;
 }
 
-/** From `decide`: not admitted. Every other number is a permit. */
+/** Returned by `decide` for a rejected call. Every other number is a permit. */
 export const NO_PERMIT = -1;
 
 interface Probe {
@@ -83,26 +86,30 @@ const NUMERIC_RULES = [
 
 function hasAllRules(rules: BreakerRules): boolean {
   return (
-    NUMERIC_RULES.every((name) => areAmounts(rules?.[name])) && rules.window !== undefined && rules.mode !== undefined
+    NUMERIC_RULES.every((name) => areNonNegative(rules?.[name])) &&
+    rules.window !== undefined &&
+    rules.mode !== undefined
   );
 }
 
 export class BreakerCore {
   readonly rules: BreakerRules;
-  /** Open to calls while closed, with the epoch as their permit. */
-  readonly turnstile = new Turnstile();
+  /** Admits calls while the breaker is closed, with the epoch as their permit. */
+  readonly fastPath = new FastPath();
+  /** @deprecated Use `fastPath`. */
+  readonly turnstile = this.fastPath;
   #isolated = false;
   readonly #random: () => number;
   readonly #onChange: (change: BreakerChange) => void;
   #state: BreakerState = 'closed';
-  /** Names the epoch, and each probe within it. */
+  /** The counter from which epochs and probe permits are numbered. */
   #serial = 0;
   #epoch = 0;
   #consecutive = 0;
   #consecutiveSlow = 0;
   /** While not closed: the failures that opened it, and the probes that failed since. */
   #failuresWhileOpen = 0;
-  /** How often in a row it opened without closing. */
+  /** How often it has opened since it was last closed. */
   #openings = 0;
   #openUntilMs = 0;
   #probes: Probe[] = [];
@@ -119,7 +126,7 @@ export class BreakerCore {
     this.rules = rules;
     this.#random = random;
     this.#onChange = onChange;
-    this.#turn();
+    this.#updateFastPath();
   }
 
   get state(): BreakerState {
@@ -134,26 +141,29 @@ export class BreakerCore {
     return this.#lastFailureMs;
   }
 
-  /** While closed, the failures in a row or in the window. Otherwise those that opened it, and the probes that failed since. */
+  /**
+   * While closed, the consecutive failures or those in the window. Otherwise the failures that opened it, plus the
+   * failed probes.
+   */
   failures(now: number): number {
     if (this.#state !== 'closed') return this.#failuresWhileOpen;
     this.rules.window?.advance(now);
     return this.rules.window?.failures ?? this.#consecutive;
   }
 
-  /** While isolated it refuses everything, and its state goes on. */
+  /** An isolated breaker rejects every call, but keeps its state. */
   setIsolated(isolated: boolean): void {
     this.#isolated = isolated;
-    this.#turn();
+    this.#updateFastPath();
   }
 
   get isolated(): boolean {
     return this.#isolated;
   }
 
-  /** Whether a call may pass at `now`: a permit for `settle`, or NO_PERMIT. */
+  /** Returns a permit to pass to `settle`, or NO_PERMIT if the call is rejected. */
   decide(now: number): number {
-    if (this.#isolated) return this.#refuse();
+    if (this.#isolated) return this.#reject();
     if (this.#state === 'closed') return this.#epoch;
     if (this.#state === 'open' && now >= this.#openUntilMs) this.#change('half-open', 'probing');
     if (this.#state === 'half-open') {
@@ -165,10 +175,10 @@ export class BreakerCore {
         return permit;
       }
     }
-    return this.rules.mode === 'enforcing' ? this.#refuse() : this.#epoch;
+    return this.rules.mode === 'enforcing' ? this.#reject() : this.#epoch;
   }
 
-  /** The call that got `permit` has ended, after `durationMs`. If that says nothing, a probe's permit goes to another call. */
+  /** Records the outcome of the call that holds `permit`. An `ignored` probe frees its permit for another call. */
   settle(now: number, permit: number, verdict: Verdict, durationMs: number): void {
     if (verdict === 'failure') this.#lastFailureMs = now;
     if (this.#state === 'closed') {
@@ -178,7 +188,7 @@ export class BreakerCore {
     if (this.#state === 'half-open') this.#settleProbe(now, permit, verdict, durationMs);
   }
 
-  /** How long until a call may pass, as far as is known. */
+  /** Estimates the time until a call will be admitted. */
   retryAfterMs(now: number): number {
     switch (this.#state) {
       case 'closed':
@@ -188,13 +198,13 @@ export class BreakerCore {
       case 'half-open': {
         let soonest = Infinity;
         for (const probe of this.#probes) soonest = Math.min(soonest, probe.expiresMs);
-        // The probes decide before they expire, or they expire: nobody has to wait longer than a time open.
+        // A probe finishes or expires, so the next chance comes within one open time.
         return Math.max(0, Math.min(soonest - now, this.rules.openForMs));
       }
     }
   }
 
-  /** Opens because others say so, for at least `forMs`. */
+  /** Opens for at least `forMs` because of other processes' votes. */
   openFor(now: number, forMs: number): void {
     if (this.rules.mode === 'forced-closed') return;
     const wasOpen = this.#state === 'open';
@@ -203,12 +213,12 @@ export class BreakerCore {
     if (!wasOpen) this.#change('open', 'votes');
   }
 
-  /** Closed, and everything forgotten. */
+  /** Closes the breaker and clears its counts. */
   reset(): void {
     this.#openings = 0;
-    if (this.#state === 'closed') this.#forget();
+    if (this.#state === 'closed') this.#clearCounts();
     else this.#change('closed', 'reset');
-    this.#turn();
+    this.#updateFastPath();
   }
 
   snapshot(now: number): BreakerSnapshot {
@@ -221,29 +231,29 @@ export class BreakerCore {
     };
   }
 
-  /** Takes over a snapshot. Probes under way are not in it: half open comes back as open with its time over. */
+  /** Restores a snapshot. It has no probes in flight, so half-open is restored as open with no time remaining. */
   hydrate(now: number, snapshot: BreakerSnapshot): void {
-    this.#forget();
+    this.#clearCounts();
     this.#epoch = ++this.#serial;
     this.#openings = snapshot.openings;
     this.#consecutive = snapshot.consecutive;
     this.#failuresWhileOpen = snapshot.consecutive;
     this.#state = snapshot.state === 'closed' ? 'closed' : 'open';
-    // A snapshot from elsewhere cannot keep it open longer than it would stay open by itself.
+    // A foreign snapshot must not keep the breaker open longer than its own rules allow.
     const longestMs = this.rules.maxOpenForMs * (1 + this.rules.jitter);
     this.#openUntilMs = now + Math.min(snapshot.remainingMs, longestMs);
-    this.#turn();
+    this.#updateFastPath();
   }
 
-  #refuse(): typeof NO_PERMIT {
+  #reject(): typeof NO_PERMIT {
     this.#refused++;
     return NO_PERMIT;
   }
 
-  /** Lets the turnstile say what the state says. */
-  #turn(): void {
-    this.turnstile.permit = this.#state === 'closed' && !this.#isolated ? this.#epoch : NO_PERMIT;
-    this.turnstile.heedsSuccess = this.rules.window !== null || this.#consecutive > 0;
+  /** Updates the fast path from the current state. */
+  #updateFastPath(): void {
+    this.fastPath.permit = this.#state === 'closed' && !this.#isolated ? this.#epoch : NO_PERMIT;
+    this.fastPath.heedsSuccess = this.rules.window !== null || this.#consecutive > 0;
   }
 
   #count(now: number, failed: boolean, durationMs: number): void {
@@ -252,9 +262,9 @@ export class BreakerCore {
     if (!failed) this.#consecutive = 0;
     else this.#consecutive++;
     this.#consecutiveSlow = slow ? this.#consecutiveSlow + 1 : 0;
-    this.turnstile.heedsSuccess = rules.window !== null || this.#consecutive > 0;
+    this.fastPath.heedsSuccess = rules.window !== null || this.#consecutive > 0;
     rules.window?.record(now, failed, slow);
-    // Only what counts against the target can trip it.
+    // Only a failed or slow call can trip the breaker.
     if (!failed && !slow) return;
     const reason = this.#trippedBy(now);
     if (reason === null || rules.mode === 'forced-closed') return;
@@ -269,7 +279,7 @@ export class BreakerCore {
     if (window === null) return null;
     window.advance(now);
     if (window.calls < rules.minimumCalls) {
-      // A target that is seldom called never fills the window.
+      // A rarely called target never fills the window.
       if (rules.failureRate <= 1 && this.#consecutive >= rules.minimumCalls) return 'failures';
       return rules.slowRate <= 1 && this.#consecutiveSlow >= rules.minimumCalls ? 'slow-rate' : null;
     }
@@ -306,13 +316,13 @@ export class BreakerCore {
   #change(to: BreakerState, reason: BreakerChange['reason']): void {
     const from = this.#state;
     this.#state = to;
-    this.#forget();
+    this.#clearCounts();
     this.#epoch = ++this.#serial;
-    this.#turn();
+    this.#updateFastPath();
     this.#onChange({ from, to, reason });
   }
 
-  #forget(): void {
+  #clearCounts(): void {
     this.#consecutive = 0;
     this.#consecutiveSlow = 0;
     this.#probes = [];

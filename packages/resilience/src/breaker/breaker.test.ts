@@ -121,7 +121,7 @@ describe('a closed breaker', () => {
     expect(guard.state.state).toBe('closed');
   });
 
-  test('P6: what policies further in refuse is no failure', async () => {
+  test('P6: what policies further in reject is no failure', async () => {
     const { clock, guard } = setUp({ consecutiveFailures: 1 });
     const users = pipeline('users', guard, bulkhead({ limit: 1, runtime: clock.runtime }));
     void users.run(() => new Promise(() => {}));
@@ -148,7 +148,7 @@ describe('a closed breaker', () => {
     expect(guard.state).toMatchObject({ state: 'open', lastFailure: { error: { status: 503 } } });
   });
 
-  test('opens when the target hangs and a time-out around it ends the calls', async () => {
+  test('opens when the target hangs and a timeout around it ends the calls', async () => {
     const { clock, guard } = setUp({ consecutiveFailures: 2 });
     const users = pipeline('users', timeout({ after: '1s', runtime: clock.runtime }), guard);
     for (let call = 0; call < 2; call++) watch(users.run(() => new Promise(() => {})));
@@ -179,7 +179,7 @@ describe('a closed breaker', () => {
 });
 
 describe('an open breaker', () => {
-  test('refuses at once, and says when to come back', async () => {
+  test('rejects immediately, with retryAfterMs', async () => {
     const { clock, guard } = await opened();
     await clock.advance(4_000);
     let calls = 0;
@@ -235,7 +235,7 @@ describe('an open breaker', () => {
     ]);
   });
 
-  test('calls are answered again within a minute after an outage of a quarter of an hour', async () => {
+  test('calls succeed again within a minute after an outage of a quarter of an hour', async () => {
     const clock = new VirtualPlatform();
     const guard = breaker({ failureRate: 0.5, runtime: clock.runtime });
     const callUntil = async (ms: number, work: () => unknown): Promise<boolean> => {
@@ -260,7 +260,7 @@ describe('an open breaker', () => {
   });
 });
 
-describe('a refusal of a later attempt has the failure of the earlier ones as its cause', () => {
+describe('a rejection of a later attempt has the failure of the earlier ones as its cause', () => {
   const expired = () => Promise.reject(new Error('password expired'));
 
   test.each([
@@ -369,7 +369,7 @@ describe('a half-open breaker', () => {
     expect(few.guard.state.state).toBe('open');
   });
 
-  test('P9: a probe that hangs gives its place back in the end, and its late result counts no more', async () => {
+  test('P9: a probe that hangs eventually frees its permit, and its late result is ignored', async () => {
     const { clock, guard, ok } = await halfOpen({ consecutiveFailures: 1, probeFor: '5s' });
     const hung = new Deferred<number>();
     watch(guard.run(() => hung.promise));
@@ -418,7 +418,7 @@ describe('a half-open breaker', () => {
     expect(guard.state.state).toBe('closed');
   });
 
-  test('learns nothing from a call that a policy further in refused', async () => {
+  test('learns nothing from a call that a policy further in rejected', async () => {
     const { clock, guard } = await halfOpen({ consecutiveFailures: 1 });
     const full = bulkhead({ limit: 1, runtime: clock.runtime });
     watch(full.run(() => new Promise(() => {})));
@@ -437,7 +437,7 @@ describe('a half-open breaker', () => {
 });
 
 describe('a breaker under orders', () => {
-  test('metrics-only: changes state and says so, and refuses nobody', async () => {
+  test('metrics-only: changes state and says so, and rejects nobody', async () => {
     const changes: BreakerChange[] = [];
     const { clock, guard, bad, ok } = setUp({
       consecutiveFailures: 2,
@@ -519,7 +519,7 @@ describe('a breaker under orders', () => {
     ['consecutive', { version: 1, state: 'open', openings: 1, remainingMs: 5 }],
     ['snapshot', { version: 2, state: 'open', openings: 1, remainingMs: 5, consecutive: 0 }],
     ['snapshot', null],
-  ])('a snapshot without a valid %s is refused, and changes nothing', async (name, snapshot) => {
+  ])('a snapshot without a valid %s is rejected, and changes nothing', async (name, snapshot) => {
     const { guard } = await opened();
     expect(() => guard.hydrate(snapshot as unknown as BreakerSnapshot)).toThrow(
       expect.objectContaining({ code: 'MISCONFIGURED', message: expect.stringContaining(name) }),
@@ -527,7 +527,7 @@ describe('a breaker under orders', () => {
     expect(guard.state.state).toBe('open');
   });
 
-  test('options that make no sense are refused when it is made', () => {
+  test('options that make no sense are rejected when it is made', () => {
     const wrong = (options: unknown) => () => breaker(options as BreakerOptions);
     const misconfigured = expect.objectContaining({ code: 'MISCONFIGURED' });
     expect(wrong({})).toThrow(misconfigured);

@@ -1,21 +1,21 @@
 import { type Verdict, verdictOf } from '../base/classify.ts';
 import { type Hold, hold, Listeners } from '../base/listeners.ts';
 import {
-  complete,
+  checkCallback,
+  checkInteger,
+  checkOneOf,
+  checkRange,
+  checkSyncCallback,
   type Duration,
+  invalidOption,
   misconfigured,
-  numberWithin,
-  oneOf,
-  optionalFunction,
-  optionalSyncFunction,
   positiveDurationMs,
-  shown,
-  wholeNumber,
+  withDefaults,
 } from '../base/options.ts';
 import type { OutcomePredicate } from '../base/outcome.ts';
 import type { Call } from '../pipeline/call.ts';
 import { type Part, Policy, type PolicyOptions } from '../pipeline/policy.ts';
-import { ADMITTED, type Admission, type Departure, PASSED, type Stage, type Turnstile } from '../pipeline/stage.ts';
+import { ADMITTED, type Admission, type Departure, type FastPath, PASSED, type Stage } from '../pipeline/stage.ts';
 import {
   type BreakerChange,
   BreakerCore,
@@ -28,46 +28,57 @@ import {
 import { CountWindow, TimeWindow, type Window } from './window.ts';
 
 export interface SlowCalls {
-  /** From how long on a call is slow. */
+  /** The latency from which a call counts as slow. */
   readonly after: Duration;
-  /** Opens when this share of the calls is slow. */
+  /** Opens when this fraction of the calls is slow. */
   readonly rate: number;
 }
 
 interface AnyBreakerOptions extends PolicyOptions {
-  /** Opens after this many failures in a row. Every breaker needs this, `failureRate` or `slow`. */
+  /** Opens after this many consecutive failures. Every breaker needs this, `failureRate` or `slow`. */
   readonly consecutiveFailures?: number;
-  /** Opens when this share of the calls fails. */
+  /** Opens when this fraction of the calls fails. */
   readonly failureRate?: number;
-  /** Opens when the share `rate` of the calls takes longer than `after`. */
+  /** Opens when the fraction `rate` of the calls takes longer than `after`. */
   readonly slow?: SlowCalls;
-  /** The rates are those of this time. Default: 30s. */
+  /** The length of the sliding time window for the rates. Default: 30s. */
   readonly window?: Duration;
-  /** The rates are those of the last so many calls, instead of those of a time. */
+  /** Computes the rates over the last this many calls, instead of over a time window. */
   readonly calls?: number;
-  /** Rates need this many calls in the window. With fewer, this many failed (or slow) calls in a row open it, however far apart. Default: 10, or `calls` if that is less. */
+  /**
+   * Minimum number of calls in the window before the rates apply. With fewer, this many consecutive failed (or slow)
+   * calls open the breaker, however far apart. Default: 10, or `calls` if that is less.
+   */
   readonly minimumCalls?: number;
-  /** How long it stays open at least, the first time. Doubles with each failed probing. Default: 5s, unless you set a shorter `maxOpenFor`. */
+  /**
+   * How long the breaker stays open the first time. Doubles each time probing fails. Default: 5s, unless you set a
+   * shorter `maxOpenFor`.
+   */
   readonly openFor?: Duration;
-  /** The longest time open. Default: 10 times `openFor`. */
+  /** The maximum time that it stays open. Default: 10 times `openFor`. */
   readonly maxOpenFor?: Duration;
-  /** The time open is stretched by up to this share. Default: 0.2. */
+  /** Extends the open time by a random fraction of up to this. Default: 0.2. */
   readonly jitter?: number;
-  /** Calls let through while half open. Default: 1. */
+  /** The number of probe calls admitted while half-open. Default: 1. */
   readonly probes?: number;
-  /** How many of them must succeed. Default: all. */
+  /** The number of probes that must succeed. Default: all. */
   readonly successes?: number;
-  /** After this, a probe that has not ended gives its place to another. Default: `openFor` if that is given, otherwise 30s. */
+  /**
+   * After this time, an unfinished probe is replaced by a new one. Default: `openFor` if that is given, otherwise 30s.
+   */
   readonly probeFor?: Duration;
-  /** What counts against the target. Default: errors for which `isTargetFailure` holds, and no returned value. */
+  /**
+   * Selects the outcomes that count as failures. Default: errors for which `isTargetFailure` holds, and no returned
+   * value.
+   */
   readonly on?: OutcomePredicate;
-  /** `metrics-only` changes its state but refuses nobody; `forced-closed` never opens. Default: enforcing. */
+  /** `metrics-only` tracks its state but rejects no call; `forced-closed` never opens. Default: enforcing. */
   readonly mode?: BreakerMode;
-  /** Is told each change of state. */
+  /** Called on each state change. */
   readonly onStateChange?: (change: BreakerChange) => void;
 }
 
-/** When a breaker opens: exactly one of failures in a row, or rates in a window of time or of calls. */
+/** A breaker opens either on consecutive failures, or on rates over a time or count window. */
 type BreakerTrigger =
   | {
       readonly consecutiveFailures: number;
@@ -106,9 +117,12 @@ export const BREAKER_DEFAULTS = {
 
 export interface BreakerInspection extends Readonly<Record<string, unknown>> {
   readonly state: BreakerState | 'isolated';
-  /** While closed, in a row or in the window. Otherwise those that opened it, and the probes that failed since. */
+  /**
+   * While closed, the consecutive failures or those in the window. Otherwise the failures that opened it, plus the
+   * failed probes.
+   */
   readonly failures: number;
-  /** In a row, or as a share of the window's calls; null when only slow calls open it. */
+  /** The number of consecutive failures, or the failure rate, that opens it. Null if only slow calls do. */
   readonly threshold: number | null;
   readonly lastFailure: { readonly error: unknown; readonly agoMs: number } | null;
   readonly retryAfterMs: number;
@@ -119,22 +133,22 @@ export class Breaker extends Policy {
   readonly core: BreakerCore;
   readonly #on: OutcomePredicate | undefined;
   readonly #listeners = new Listeners<BreakerChange>();
-  /** Made once: refusing is what has to be cheap. */
-  readonly #refusal: string;
+  /** Built once, because rejecting must be cheap. */
+  readonly #openMessage: string;
   #holds = 0;
   #lastFailure: unknown = undefined;
 
   constructor(options: BreakerOptions) {
-    const given = complete<AnyBreakerOptions, typeof BREAKER_DEFAULTS>('breaker', options, BREAKER_DEFAULTS);
+    const given = withDefaults<AnyBreakerOptions, typeof BREAKER_DEFAULTS>('breaker', options, BREAKER_DEFAULTS);
     super('breaker', given);
     this.core = new BreakerCore(rulesOf(given), this.runtime.random, (change) => this.#listeners.emit(change));
-    this.#on = optionalSyncFunction(given.on, 'on');
-    this.#refusal = `"${this.name}" is open, or half open with its probes under way: try again after retryAfterMs`;
-    const onStateChange = optionalFunction(given.onStateChange, 'onStateChange');
+    this.#on = checkSyncCallback(given.on, 'on');
+    this.#openMessage = `"${this.name}" is open, or half-open with all probes in flight. Retry after retryAfterMs.`;
+    const onStateChange = checkCallback(given.onStateChange, 'onStateChange');
     if (onStateChange !== undefined) this.#listeners.subscribe(onStateChange);
   }
 
-  /** Refuses every call with ISOLATED, in every pipeline, until each hold has been released. */
+  /** Rejects every call with ISOLATED, in every pipeline, until every hold has been released. */
   isolate(): Hold {
     this.#holds++;
     this.core.setIsolated(true);
@@ -144,7 +158,7 @@ export class Breaker extends Policy {
     });
   }
 
-  /** Now, without changing anything. */
+  /** The current state. Reading it has no side effects. */
   get state(): BreakerInspection {
     const now = this.runtime.now();
     const { core } = this;
@@ -165,7 +179,7 @@ export class Breaker extends Policy {
     return this.state;
   }
 
-  /** Closed, and everything forgotten. */
+  /** Closes the breaker and clears its counts. */
   reset(): void {
     this.core.reset();
   }
@@ -190,7 +204,7 @@ export class Breaker extends Policy {
   }
 
   /** @internal */
-  get judgesValues(): boolean {
+  get hasPredicate(): boolean {
     return this.#on !== undefined;
   }
 
@@ -202,27 +216,31 @@ export class Breaker extends Policy {
   }
 
   /** @internal */
-  refuse(call: Call, now: number): Admission {
-    if (this.core.isolated) return call.refuse('ISOLATED', `"${this.name}" is isolated: release the hold on it`);
+  reject(call: Call, now: number): Admission {
+    if (this.core.isolated)
+      return call.reject('ISOLATED', `"${this.name}" is isolated. Release the hold that isolate() returned.`);
     const after = this.core.retryAfterMs(now);
-    return call.refuse('CIRCUIT_OPEN', this.#refusal, after);
+    return call.reject('CIRCUIT_OPEN', this.#openMessage, after);
   }
 }
 
-/** Stops calling what keeps failing, and finds out with few calls when it works again. */
+/**
+ * Creates a circuit breaker: it rejects calls to a failing target, and probes with a few calls until the target
+ * recovers.
+ */
 export function breaker(options: BreakerOptions): Breaker {
   return new Breaker(options);
 }
 
 class BreakerStage implements Stage {
   /** Null when a predicate has to see each value, or each call has to be timed. */
-  readonly turnstile: Turnstile | null;
+  readonly fastPath: FastPath | null;
   readonly givesPermits = true;
   readonly #breaker: Breaker;
   readonly #core: BreakerCore;
   readonly #depth: number;
   readonly #timesCalls: boolean;
-  /** Reading the clock is dear beside all else here. */
+  /** Whether a success needs a timestamp. Reading the clock costs more than everything else here. */
   readonly #timesSuccesses: boolean;
 
   constructor(owner: Breaker, depth: number) {
@@ -232,127 +250,132 @@ class BreakerStage implements Stage {
     this.#depth = depth;
     this.#timesCalls = core.rules.slowAfterMs !== Infinity;
     this.#timesSuccesses = this.#timesCalls || (core.rules.window?.timed ?? false);
-    this.turnstile = this.#timesCalls || owner.judgesValues ? null : core.turnstile;
+    this.fastPath = this.#timesCalls || owner.hasPredicate ? null : core.fastPath;
   }
 
-  leaveLight(permit: number): void {
+  leaveFastPath(permit: number): void {
     this.#core.settle(this.#timesSuccesses ? this.#breaker.runtime.now() : 0, permit, 'success', 0);
   }
 
   enter(call: Call): Admission {
-    const closed = this.#core.turnstile.permit;
+    const closed = this.#core.fastPath.permit;
     if (closed >= 0 && !this.#timesCalls) {
-      call.notes[this.#depth] = closed;
+      call.stageState[this.#depth] = closed;
       return ADMITTED;
     }
     const now = call.runtime.now();
     const permit = this.#core.decide(now);
-    if (permit === NO_PERMIT) return this.#breaker.refuse(call, now);
-    const note: number | TimedNote = this.#timesCalls ? { permit, startedMs: now } : permit;
-    call.notes[this.#depth] = note;
+    if (permit === NO_PERMIT) return this.#breaker.reject(call, now);
+    const state: number | TimedPermit = this.#timesCalls ? { permit, startedMs: now } : permit;
+    call.stageState[this.#depth] = state;
     return ADMITTED;
   }
 
   leave(call: Call): Departure {
-    const note = call.notes[this.#depth] as number | TimedNote;
+    const state = call.stageState[this.#depth] as number | TimedPermit;
     let verdict: Verdict = 'ignored';
     try {
       verdict = this.#breaker.judge(call, this.#depth);
     } finally {
       const now = verdict === 'success' && !this.#timesSuccesses ? 0 : call.runtime.now();
-      if (typeof note === 'number') this.#core.settle(now, note, verdict, 0);
-      else this.#core.settle(now, note.permit, verdict, now - note.startedMs);
+      if (typeof state === 'number') this.#core.settle(now, state, verdict, 0);
+      else this.#core.settle(now, state.permit, verdict, now - state.startedMs);
     }
     return PASSED;
   }
 }
 
-interface TimedNote {
+interface TimedPermit {
   readonly permit: number;
   readonly startedMs: number;
 }
 
-/** No rate reaches it. */
+/** A threshold that is never reached. */
 const NEVER = Infinity;
 const OPEN_FOR_MS = 5_000;
-/** Longer than the first time open: a probe of a slow target must be able to end. */
+/** Longer than the default open time, so that a probe of a slow target can finish. */
 const PROBE_FOR_MS = 30_000;
 
-type Given = ReturnType<typeof complete<AnyBreakerOptions, typeof BREAKER_DEFAULTS>>;
+type Given = ReturnType<typeof withDefaults<AnyBreakerOptions, typeof BREAKER_DEFAULTS>>;
 
 function rulesOf(options: Given): BreakerRules {
-  const { openForMs, maxOpenForMs } = timesOpen(options);
-  const probes = wholeNumber(options.probes, 'probes', 1);
-  const successes = wholeNumber(options.successes ?? probes, 'successes', 1);
-  if (successes > probes) throw misconfigured(`successes is ${successes} of ${probes} probes: it could never close`);
+  const { openForMs, maxOpenForMs } = openTimesOf(options);
+  const probes = checkInteger(options.probes, 'probes', 1);
+  const successes = checkInteger(options.successes ?? probes, 'successes', 1);
+  if (successes > probes)
+    throw misconfigured(
+      `successes (${successes}) exceeds probes (${probes}), so the breaker could never close. Lower it.`,
+    );
   const { consecutiveFailures, failureRate, slow } = options;
-  if (slow !== undefined) complete('slow', slow, { after: undefined, rate: undefined });
+  if (slow !== undefined) withDefaults('slow', slow, { after: undefined, rate: undefined });
   if ((consecutiveFailures === undefined) === (failureRate === undefined && slow === undefined)) {
-    throw misconfigured('a breaker needs either consecutiveFailures, or failureRate or slow: set one of them');
+    throw misconfigured('A breaker needs either consecutiveFailures, or failureRate or slow. Set one of them.');
   }
-  refuseWithoutEffect(options as object as Readonly<Record<string, unknown>>);
+  rejectUnusedOptions(options as object as Readonly<Record<string, unknown>>);
   return {
     consecutiveFailures:
-      consecutiveFailures === undefined ? NEVER : wholeNumber(consecutiveFailures, 'consecutiveFailures', 1),
+      consecutiveFailures === undefined ? NEVER : checkInteger(consecutiveFailures, 'consecutiveFailures', 1),
     window: windowOf(options),
-    failureRate: failureRate === undefined ? NEVER : rate(failureRate, 'failureRate'),
+    failureRate: failureRate === undefined ? NEVER : checkRate(failureRate, 'failureRate'),
     minimumCalls: minimumOf(options),
     slowAfterMs: slow === undefined ? NEVER : positiveDurationMs(slow.after, 'slow.after'),
-    slowRate: slow === undefined ? NEVER : rate(slow.rate, 'slow.rate'),
+    slowRate: slow === undefined ? NEVER : checkRate(slow.rate, 'slow.rate'),
     openForMs,
     maxOpenForMs,
-    jitter: numberWithin(options.jitter, 'jitter', 0, 1),
+    jitter: checkRange(options.jitter, 'jitter', 0, 1),
     probes,
     successes,
     probeForMs: positiveDurationMs(options.probeFor ?? options.openFor ?? PROBE_FOR_MS, 'probeFor'),
-    mode: oneOf(options.mode, 'mode', ['enforcing', 'metrics-only', 'forced-closed']),
+    mode: checkOneOf(options.mode, 'mode', ['enforcing', 'metrics-only', 'forced-closed']),
   };
 }
 
-function refuseWithoutEffect(options: Readonly<Record<string, unknown>>): void {
+function rejectUnusedOptions(options: Readonly<Record<string, unknown>>): void {
   const trigger = options['consecutiveFailures'] === undefined ? 'calls' : 'consecutiveFailures';
   const unused = trigger === 'calls' ? ['window'] : ['window', 'calls', 'minimumCalls'];
   const given = options[trigger] === undefined ? undefined : unused.find((name) => options[name] !== undefined);
-  if (given !== undefined) throw misconfigured(`${given} has no effect beside ${trigger}: leave one of them out`);
+  if (given !== undefined) throw misconfigured(`${given} has no effect together with ${trigger}. Remove one of them.`);
 }
 
-function timesOpen({ openFor, maxOpenFor }: Given): Pick<BreakerRules, 'openForMs' | 'maxOpenForMs'> {
-  const mostMs = maxOpenFor === undefined ? null : positiveDurationMs(maxOpenFor, 'maxOpenFor');
+function openTimesOf({ openFor, maxOpenFor }: Given): Pick<BreakerRules, 'openForMs' | 'maxOpenForMs'> {
+  const maxMs = maxOpenFor === undefined ? null : positiveDurationMs(maxOpenFor, 'maxOpenFor');
   const openForMs =
-    openFor === undefined ? Math.min(OPEN_FOR_MS, mostMs ?? OPEN_FOR_MS) : positiveDurationMs(openFor, 'openFor');
-  const maxOpenForMs = mostMs ?? openForMs * 10;
+    openFor === undefined ? Math.min(OPEN_FOR_MS, maxMs ?? OPEN_FOR_MS) : positiveDurationMs(openFor, 'openFor');
+  const maxOpenForMs = maxMs ?? openForMs * 10;
   if (maxOpenForMs >= openForMs) return { openForMs, maxOpenForMs };
-  throw misconfigured(`maxOpenFor is ${maxOpenForMs} ms, which is less than openFor, ${openForMs} ms`);
+  throw misconfigured(`maxOpenFor (${maxOpenForMs} ms) is less than openFor (${openForMs} ms). Raise it.`);
 }
 
 function windowOf(options: Given): Window | null {
   if (options.consecutiveFailures !== undefined) return null;
   if (options.calls === undefined) return new TimeWindow(positiveDurationMs(options.window ?? '30s', 'window'));
-  // It remembers each call in one byte.
-  return new CountWindow(wholeNumber(numberWithin(options.calls, 'calls', 1, 1e9), 'calls', 1));
+  // The window uses one byte per call.
+  return new CountWindow(checkInteger(checkRange(options.calls, 'calls', 1, 1e9), 'calls', 1));
 }
 
 function minimumOf(options: Given): number {
   if (options.consecutiveFailures !== undefined) return 1;
-  const minimum = wholeNumber(options.minimumCalls ?? 10, 'minimumCalls', 1);
+  const minimum = checkInteger(options.minimumCalls ?? 10, 'minimumCalls', 1);
   if (options.calls === undefined || minimum <= options.calls) return minimum;
   if (options.minimumCalls === undefined) return options.calls;
-  throw misconfigured(`minimumCalls is ${minimum} of the last ${options.calls} calls: it could never open`);
+  throw misconfigured(
+    `minimumCalls (${minimum}) exceeds calls (${options.calls}), so the breaker could never open. Lower it.`,
+  );
 }
 
-/** A share above 0, of which 0 would open the breaker at the first call. */
-function rate(value: number, option: string): number {
+/** Validates a fraction in (0, 1]. A rate of 0 would open the breaker on the first call. */
+function checkRate(value: number, option: string): number {
   if (typeof value === 'number' && value > 0 && value <= 1) return value;
-  throw misconfigured(`${option} is ${shown(value)}: give a share above 0, up to 1`);
+  throw invalidOption(option, value, 'a fraction above 0, up to 1');
 }
 
-/** Throws MISCONFIGURED unless the value, which may come from a file, is a whole snapshot. */
+/** Throws MISCONFIGURED unless the value, which may come from a file, is a valid snapshot. */
 export function checkSnapshot(snapshot: BreakerSnapshot): void {
   if (typeof snapshot !== 'object' || snapshot === null || snapshot.version !== 1) {
-    throw misconfigured('This is not a snapshot of a breaker, or it is of another version: drop it.');
+    throw misconfigured('Invalid breaker snapshot, or one of another version. Use a value that snapshot() returned.');
   }
-  oneOf(snapshot.state, 'state', ['closed', 'open', 'half-open']);
-  wholeNumber(snapshot.openings, 'openings', 0);
-  numberWithin(snapshot.remainingMs, 'remainingMs', 0, Number.MAX_VALUE);
-  wholeNumber(snapshot.consecutive, 'consecutive', 0);
+  checkOneOf(snapshot.state, 'state', ['closed', 'open', 'half-open']);
+  checkInteger(snapshot.openings, 'openings', 0);
+  checkRange(snapshot.remainingMs, 'remainingMs', 0, Number.MAX_VALUE);
+  checkInteger(snapshot.consecutive, 'consecutive', 0);
 }

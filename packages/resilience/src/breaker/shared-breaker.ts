@@ -1,34 +1,37 @@
 import type { Hold } from '../base/listeners.ts';
-import { checkMethods, checkText, complete, wholeNumber } from '../base/options.ts';
+import { checkInteger, checkMethods, checkString, withDefaults } from '../base/options.ts';
 import { BREAKER_DEFAULTS, Breaker, type BreakerOptions } from './breaker.ts';
 import type { BreakerChange } from './breaker-core.ts';
 
-/** An observer's word that a target is failing. */
+/** One process's report that a target is failing. */
 export interface BreakerVote {
-  /** One per process; a process that votes twice has one vote. */
+  /** Identifies the process. Each observer counts once, however often it votes. */
   readonly observer: string;
   /** Grows with each vote of an observer. */
   readonly sequence: number;
-  /** How much longer it holds. */
+  /** The vote's remaining lifetime. */
   readonly forMs: number;
 }
 
-/** Where observers see each other's votes: a store with leases is enough. Any method may fail, at any time. */
+/** The shared store for votes, such as one with leases. Any method may fail at any time. */
 export interface BreakerVotes {
   cast(target: string, vote: BreakerVote): Promise<void>;
   withdraw(target: string, observer: string): Promise<void>;
-  /** Calls back with all votes that hold, now and whenever they change. */
+  /** Calls back with all unexpired votes, immediately and on each change. */
   watch(target: string, listener: (votes: readonly BreakerVote[]) => void): Hold;
 }
 
 interface VotingOptions {
-  /** Where the observers see each other's votes, such as `store.breakerVotes()` of `@polder/client`. */
+  /** The shared store for votes, such as `store.breakerVotes()` of `@polder/client`. */
   readonly votes: BreakerVotes;
-  /** What is called, under the name that all observers use for it. */
+  /** The name of the called service, the same for all observers. */
   readonly target: string;
-  /** This process. */
+  /** A unique name for this process. */
   readonly observer: string;
-  /** So many observers open it for everybody; at least 2, so that one that is itself the trouble opens only its own. */
+  /**
+   * The number of votes that opens every observer's breaker. At least 2, so that one faulty observer opens only its
+   * own.
+   */
   readonly quorum: number;
 }
 
@@ -44,32 +47,32 @@ export const SHARED_BREAKER_DEFAULTS = {
 } as const;
 
 /**
- * A breaker that also opens when a quorum of observers see their target fail. What this process sees itself always opens its own
- * breaker, and is all there is while the store cannot be reached.
+ * A breaker that also opens when a quorum of observers see the target fail. Local failures always open the local
+ * breaker. While the store is unreachable, it works as an ordinary breaker.
  */
 export class SharedBreaker extends Breaker implements Disposable {
   readonly #options: VotingOptions;
   readonly #changes: Hold;
   /** Null when the store could not be watched. */
   readonly #watch: Hold | null;
-  /** The newest vote of each observer that has been acted on: after a recovery here, old votes do not open it again. */
-  readonly #heeded = new Map<string, number>();
+  /** The last vote acted on for each observer, so that old votes do not reopen the breaker after a local recovery. */
+  readonly #applied = new Map<string, number>();
   #sequence = 0;
   #storeFailures = 0;
 
   constructor(options: SharedBreakerOptions) {
-    complete<object, object>('sharedBreaker', options, SHARED_BREAKER_DEFAULTS);
+    withDefaults<object, object>('sharedBreaker', options, SHARED_BREAKER_DEFAULTS);
     const { votes, target, observer, quorum, ...own } = options;
     super(own as BreakerOptions);
     checkMethods(votes, 'votes', ['cast', 'withdraw', 'watch']);
-    checkText(target, 'target');
-    checkText(observer, 'observer');
-    this.#options = { votes, target, observer, quorum: wholeNumber(quorum, 'quorum', 2) };
+    checkString(target, 'target');
+    checkString(observer, 'observer');
+    this.#options = { votes, target, observer, quorum: checkInteger(quorum, 'quorum', 2) };
     this.#changes = this.subscribe((change) => this.#onChange(change));
     this.#watch = this.#watchVotes();
   }
 
-  /** How often the store failed; meanwhile this breaker is a local one. */
+  /** The number of failed store operations. */
   get storeFailures(): number {
     return this.#storeFailures;
   }
@@ -92,9 +95,9 @@ export class SharedBreaker extends Breaker implements Disposable {
     const { votes, target, observer } = this.#options;
     if (change.to === 'open' && change.reason !== 'votes') {
       const forMs = this.core.retryAfterMs(this.runtime.now());
-      this.#try(() => votes.cast(target, { observer, sequence: ++this.#sequence, forMs }));
+      this.#ignoreFailure(() => votes.cast(target, { observer, sequence: ++this.#sequence, forMs }));
     } else if (change.to === 'closed') {
-      this.#try(() => votes.withdraw(target, observer));
+      this.#ignoreFailure(() => votes.withdraw(target, observer));
     }
   }
 
@@ -104,19 +107,19 @@ export class SharedBreaker extends Breaker implements Disposable {
       const known = newest.get(vote.observer);
       if (vote.forMs > 0 && (known === undefined || known.sequence < vote.sequence)) newest.set(vote.observer, vote);
     }
-    const standing = [...newest.values()];
-    if (standing.length < this.#options.quorum) return;
-    // Equal, not older: an observer that was restarted counts from 1 again.
-    if (standing.every((vote) => this.#heeded.get(vote.observer) === vote.sequence)) return;
-    this.#heeded.clear();
-    for (const vote of standing) this.#heeded.set(vote.observer, vote.sequence);
-    // As long as a quorum stands, and not as long as the longest vote.
-    standing.sort((left, right) => right.forMs - left.forMs);
-    const forMs = standing[this.#options.quorum - 1]?.forMs ?? 0;
+    const active = [...newest.values()];
+    if (active.length < this.#options.quorum) return;
+    // Compares for equality, not order, because a restarted observer counts from 1 again.
+    if (active.every((vote) => this.#applied.get(vote.observer) === vote.sequence)) return;
+    this.#applied.clear();
+    for (const vote of active) this.#applied.set(vote.observer, vote.sequence);
+    // Stay open as long as a quorum of votes lasts, not as long as the longest vote.
+    active.sort((left, right) => right.forMs - left.forMs);
+    const forMs = active[this.#options.quorum - 1]?.forMs ?? 0;
     this.core.openFor(this.runtime.now(), Math.min(forMs, this.core.rules.maxOpenForMs * 2));
   }
 
-  #try(store: () => Promise<void>): void {
+  #ignoreFailure(store: () => Promise<void>): void {
     const failed = (): void => {
       this.#storeFailures++;
     };

@@ -1,11 +1,11 @@
-import { areAmounts, checkUsage } from '../base/options.ts';
+import { areNonNegative, checkUsage } from '../base/options.ts';
 
-/** What a breaker remembers of the calls while it is closed. Counts only: size and cost do not grow with traffic. */
+/** A sliding window of call outcomes. It stores only counts, so its size does not grow with traffic. */
 export interface Window {
   /** Whether `record` needs the time. */
   readonly timed: boolean;
   record(now: number, failed: boolean, slow: boolean): void;
-  /** Drops what is too old, before counts are read. */
+  /** Drops expired calls. Call it before reading the counts. */
   advance(now: number): void;
   clear(): void;
   readonly calls: number;
@@ -33,7 +33,7 @@ export class CountWindow implements Window {
     const mark = (failed ? 1 : 0) | (slow ? 2 : 0);
     this.#ring[this.#at] = mark;
     this.#at = this.#at + 1 === this.#ring.length ? 0 : this.#at + 1;
-    // Before the ring is full its old marks are zeros, which take nothing away.
+    // Until the ring is full, the overwritten entries are zeros and subtract nothing.
     if (this.calls < this.#ring.length) this.calls++;
     this.failures += (mark & 1) - (old & 1);
     this.slow += (mark >> 1) - (old >> 1);
@@ -52,14 +52,14 @@ export class CountWindow implements Window {
 
 const BUCKETS = 10;
 
-/** The calls of the last `durationMs`, by tenths of it. */
+/** The calls of the last `durationMs`, in ten buckets. */
 export class TimeWindow implements Window {
   readonly timed = true;
   readonly #bucketMs: number;
   readonly #calls = new Float64Array(BUCKETS);
   readonly #failures = new Float64Array(BUCKETS);
   readonly #slow = new Float64Array(BUCKETS);
-  /** When the bucket in use ends. */
+  /** The end of the current bucket. */
   #endMs = -Infinity;
   #at = 0;
   calls = 0;
@@ -67,7 +67,7 @@ export class TimeWindow implements Window {
   slow = 0;
 
   constructor(durationMs: number) {
-    checkUsage(areAmounts(durationMs) && durationMs > 0, 'new TimeWindow(30_000)');
+    checkUsage(areNonNegative(durationMs) && durationMs > 0, 'new TimeWindow(30_000)');
     this.#bucketMs = durationMs / BUCKETS;
   }
 
@@ -106,7 +106,7 @@ export class TimeWindow implements Window {
     this.slow = 0;
   }
 
-  /** Moves on to the oldest bucket, and empties it. */
+  /** Advances to the oldest bucket, and empties it. */
   #drop(): void {
     this.#at = (this.#at + 1) % BUCKETS;
     this.calls -= this.#calls[this.#at] ?? 0;

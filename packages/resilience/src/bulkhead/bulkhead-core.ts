@@ -1,50 +1,54 @@
-import { areAmounts, checkUsage } from '../base/options.ts';
-import { Turnstile } from '../pipeline/stage.ts';
+import { areNonNegative, checkUsage } from '../base/options.ts';
+import { FastPath } from '../pipeline/stage.ts';
 
-/** Someone in a queue. */
+/** A queued call. */
 export interface Waiting {
   readonly priority: number;
-  /** Has its slot now. */
+  /** Called when the call gets a slot. */
   admitted(): void;
-  /** Made room for someone of higher priority. */
+  /** Called when a call of higher priority evicts it from the queue. */
   displaced(): void;
 }
 
 export type BulkheadDecision = 'admitted' | 'queued' | 'refused';
 
-/** Slots and a bounded queue: higher priority first, then first come first served. */
+/** A semaphore with a bounded queue, ordered by priority and then by arrival. */
 export class BulkheadCore {
   /** Holds the count of running calls and the limit. */
-  readonly turnstile = new Turnstile();
+  readonly fastPath = new FastPath();
+  /** @deprecated Use `fastPath`. */
+  readonly turnstile = this.fastPath;
   readonly #queueSize: number;
   readonly #queue: Waiting[] = [];
 
   constructor(limit: number, queueSize: number) {
-    checkUsage(areAmounts(limit, queueSize), 'new BulkheadCore(limit, queueSize)');
-    this.turnstile.limit = limit;
+    checkUsage(areNonNegative(limit, queueSize), 'new BulkheadCore(limit, queueSize)');
+    this.fastPath.limit = limit;
     this.#queueSize = queueSize;
   }
 
   get limit(): number {
-    return this.turnstile.limit;
+    return this.fastPath.limit;
   }
 
   get running(): number {
-    return this.turnstile.running;
+    return this.fastPath.running;
   }
 
   get waiting(): number {
     return this.#queue.length;
   }
 
-  /** Takes a slot when one is free; nobody waits while one is. */
+  /** Takes a slot if one is free. The queue is always empty while one is. */
   tryAcquire(): boolean {
-    if (this.turnstile.running >= this.turnstile.limit) return false;
-    this.turnstile.running++;
+    if (this.fastPath.running >= this.fastPath.limit) return false;
+    this.fastPath.running++;
     return true;
   }
 
-  /** After tryAcquire said no. A full queue puts out its last of lower priority rather than a newcomer of higher. */
+  /**
+   * Queues a call after `tryAcquire` failed. A full queue evicts its last entry if the new call has a higher priority.
+   */
   enqueue(waiting: Waiting): BulkheadDecision {
     if (this.#queue.length >= this.#queueSize) {
       const last = this.#queue.at(-1);
@@ -52,38 +56,38 @@ export class BulkheadCore {
       this.#queue.pop();
       last.displaced();
     }
-    let place = this.#queue.length;
-    while (place > 0 && (this.#queue[place - 1] as Waiting).priority < waiting.priority) place--;
-    this.#queue.splice(place, 0, waiting);
-    this.turnstile.heedsSuccess = true;
+    let index = this.#queue.length;
+    while (index > 0 && (this.#queue[index - 1] as Waiting).priority < waiting.priority) index--;
+    this.#queue.splice(index, 0, waiting);
+    this.fastPath.heedsSuccess = true;
     return 'queued';
   }
 
-  /** False when it is not in the queue any more. */
+  /** Removes a call from the queue. Returns false if it was no longer queued. */
   leaveQueue(waiting: Waiting): boolean {
-    const place = this.#queue.indexOf(waiting);
-    if (place === -1) return false;
-    this.#queue.splice(place, 1);
+    const index = this.#queue.indexOf(waiting);
+    if (index === -1) return false;
+    this.#queue.splice(index, 1);
     return true;
   }
 
   release(): void {
-    this.turnstile.running--;
+    this.fastPath.running--;
     this.fill();
   }
 
-  /** Adaptive limits move it; calls under way above a lower limit just end. */
+  /** Changes the limit. Calls already in flight above a lowered limit run to completion. */
   setLimit(limit: number): void {
-    this.turnstile.limit = limit;
+    this.fastPath.limit = limit;
     this.fill();
   }
 
-  /** After a slot was given back through the turnstile. */
+  /** Admits queued calls while slots are free. */
   fill(): void {
-    while (this.#queue.length > 0 && this.turnstile.running < this.turnstile.limit) {
-      this.turnstile.running++;
+    while (this.#queue.length > 0 && this.fastPath.running < this.fastPath.limit) {
+      this.fastPath.running++;
       this.#queue.shift()?.admitted();
     }
-    this.turnstile.heedsSuccess = this.#queue.length > 0;
+    this.fastPath.heedsSuccess = this.#queue.length > 0;
   }
 }

@@ -24,7 +24,7 @@ function setUp(options: Omit<BulkheadOptions, 'runtime'>) {
 }
 
 describe('a bulkhead', () => {
-  test('lets so many calls run at a time, so many wait, and refuses the rest at once', async () => {
+  test('runs up to limit calls concurrently, queues up to queue, and rejects the rest', async () => {
     const { clock, limit, start, started, finish } = setUp({ limit: 2, queue: 1 });
     const calls = ['a', 'b', 'c', 'd'].map((name) => start(name));
     await clock.settle();
@@ -63,7 +63,7 @@ describe('a bulkhead', () => {
     expect(urgent.state).toBe('pending');
   });
 
-  test('P21: a queued task that is aborted rejects and frees its place at once', async () => {
+  test('P21: a queued task that is aborted rejects and leaves the queue immediately', async () => {
     const { clock, limit, start, started, finish } = setUp({ limit: 1, queue: 1 });
     start('running');
     const controller = new AbortController();
@@ -79,7 +79,7 @@ describe('a bulkhead', () => {
     expect(started).toEqual(['running', 'next']);
   });
 
-  test('lets nobody wait longer than told', async () => {
+  test('queues no call longer than queueFor', async () => {
     const { clock, limit, start } = setUp({ limit: 1, queue: 5, queueFor: '2s' });
     start('running');
     const queued = start('queued');

@@ -1,25 +1,25 @@
-import { complete, type Duration, positiveDurationMs, wholeNumber } from '../base/options.ts';
+import { checkInteger, type Duration, positiveDurationMs, withDefaults } from '../base/options.ts';
 import type { Call } from '../pipeline/call.ts';
 import { type Part, Policy, type PolicyOptions } from '../pipeline/policy.ts';
 import {
   ADMITTED,
   type Admission,
   type Departure,
+  type FastPath,
   PASSED,
   QUEUED,
   type Stage,
-  type Turnstile,
   type Waiter,
 } from '../pipeline/stage.ts';
 import type { Alarm } from '../runtime/runtime.ts';
 import { BulkheadCore, type Waiting } from './bulkhead-core.ts';
 
 export interface BulkheadOptions extends PolicyOptions {
-  /** Calls at a time. */
+  /** Maximum number of concurrent calls. */
   readonly limit: number;
-  /** Calls that may wait for a slot. Default: 0. */
+  /** Maximum number of calls that wait for a slot. Default: 0. */
   readonly queue?: number;
-  /** How long they may wait. Default: no limit. */
+  /** Maximum time that a call waits for a slot. Default: no limit. */
   readonly queueFor?: Duration;
 }
 
@@ -31,9 +31,9 @@ export class Bulkhead extends Policy {
   readonly #queueForMs: number;
 
   constructor(options: BulkheadOptions) {
-    const { limit, queue, queueFor, ...own } = complete('bulkhead', options, BULKHEAD_DEFAULTS);
+    const { limit, queue, queueFor, ...own } = withDefaults('bulkhead', options, BULKHEAD_DEFAULTS);
     super('bulkhead', own);
-    this.core = new BulkheadCore(wholeNumber(limit, 'limit', 1), wholeNumber(queue, 'queue', 0));
+    this.core = new BulkheadCore(checkInteger(limit, 'limit', 1), checkInteger(queue, 'queue', 0));
     this.#queueForMs = queueFor === undefined ? Infinity : positiveDurationMs(queueFor, 'queueFor');
   }
 
@@ -49,28 +49,30 @@ export class Bulkhead extends Policy {
   }
 }
 
-/** Lets at most so many calls through at a time. A slot is held for as long as the work runs, also when its caller has given up on it. */
+/**
+ * Limits the number of concurrent calls. A slot is held until the work settles, even if its caller has abandoned it.
+ */
 export function bulkhead(options: number | BulkheadOptions): Bulkhead {
   return new Bulkhead(typeof options === 'object' ? options : { limit: options });
 }
 
 export class BulkheadStage implements Stage {
-  readonly turnstile: Turnstile;
+  readonly fastPath: FastPath;
   readonly #core: BulkheadCore;
   readonly #queueForMs: number;
   readonly #name: string;
   readonly #onSlot: ((call: Call) => void) | undefined;
 
-  /** `onSlot` is called when a call gets its slot, at once or after waiting. */
+  /** `onSlot` is called when a call gets its slot, immediately or after queueing. */
   constructor(core: BulkheadCore, queueForMs: number, name: string, onSlot?: (call: Call) => void) {
     this.#core = core;
     this.#queueForMs = queueForMs;
     this.#name = name;
     this.#onSlot = onSlot;
-    this.turnstile = core.turnstile;
+    this.fastPath = core.fastPath;
   }
 
-  leaveLight(): void {
+  leaveFastPath(): void {
     this.#core.fill();
   }
 
@@ -87,7 +89,7 @@ export class BulkheadStage implements Stage {
         return QUEUED;
       }
     }
-    return call.refuse('REJECTED', `"${this.#name}" has no slot left: call less at a time, or give it a queue`);
+    return call.reject('REJECTED', `"${this.#name}" has no free slot. Reduce concurrency, or set the queue option.`);
   }
 
   leave(call: Call): Departure {
@@ -116,7 +118,8 @@ class QueuedCall implements Waiting, Waiter {
   startTimer(queueForMs: number): void {
     if (queueForMs === Infinity) return;
     this.#alarm = this.#call.runtime.platform.schedule(queueForMs, () => {
-      if (this.#core.leaveQueue(this)) this.#turnAway(`waited ${queueForMs} ms for a slot of "${this.#name}"`);
+      if (this.#core.leaveQueue(this))
+        this.#reject(`Timed out after ${queueForMs} ms waiting for a slot of "${this.#name}".`);
     });
   }
 
@@ -127,7 +130,7 @@ class QueuedCall implements Waiting, Waiter {
   }
 
   displaced(): void {
-    this.#turnAway(`a call of higher priority took its place in the queue of "${this.#name}"`);
+    this.#reject(`A call of higher priority evicted this one from the queue of "${this.#name}".`);
   }
 
   cancel(): void {
@@ -135,8 +138,8 @@ class QueuedCall implements Waiting, Waiter {
     this.#core.leaveQueue(this);
   }
 
-  #turnAway(message: string): void {
+  #reject(message: string): void {
     this.#alarm?.cancel();
-    this.#call.turnAway(this.#call.refusal('REJECTED', message));
+    this.#call.rejectQueued(this.#call.createRejection('REJECTED', message));
   }
 }

@@ -42,7 +42,7 @@ describe('coalescing', () => {
     expect(calls.map((call) => call.state)).toEqual(['failed', 'failed']);
   });
 
-  test('the one who was first may leave: the others still get the answer', async () => {
+  test('the other callers still get the result if the first one aborts', async () => {
     const { clock, shared, works, signals, work } = setUp();
     const controller = new AbortController();
     const first = watch(shared.run(work, { key: 'a', signal: controller.signal }));

@@ -1,14 +1,14 @@
-import { complete } from '../base/options.ts';
+import { withDefaults } from '../base/options.ts';
 import type { Outcome } from '../base/outcome.ts';
-import { isUnreadResponse, readForMany } from '../base/response.ts';
+import { bufferResponse, isUnreadResponse } from '../base/response.ts';
 import type { Call, Work } from '../pipeline/call.ts';
 import type { Context } from '../pipeline/context.ts';
 import type { Branch, Frame } from '../pipeline/frame.ts';
 import { type Part, Policy, type PolicyOptions } from '../pipeline/policy.ts';
 
-/** Work under way for everybody who asked for the same key meanwhile. */
+/** A call in flight that all callers with the same key share, as in Go's singleflight. */
 interface Flight {
-  /** Returns each caller's outcome. */
+  /** Resolves with a function that creates each caller's own copy of the outcome. */
   readonly outcomes: Promise<() => Outcome<unknown>>;
   readonly controller: AbortController;
   callers: number;
@@ -19,7 +19,7 @@ export class Coalesce extends Policy<never, 'key'> {
   #joined = 0;
 
   constructor(options: PolicyOptions = {}) {
-    super('coalesce', complete('coalesce', options, {}));
+    super('coalesce', withDefaults('coalesce', options, {}));
   }
 
   /** @internal */
@@ -35,14 +35,14 @@ export class Coalesce extends Policy<never, 'key'> {
   async #execute(inner: Frame, work: Work<unknown>, call: Call, context: Context): Promise<Outcome<unknown>> {
     const key = call.options?.key;
     if (key === undefined) {
-      return (await inner.run(work, call.optionsWithin(context, context.signal), false)) as Outcome<unknown>;
+      return (await inner.run(work, call.innerOptions(context, context.signal), false)) as Outcome<unknown>;
     }
-    const flight = this.#flights.get(key) ?? this.#take(key, inner, work, call, context);
+    const flight = this.#flights.get(key) ?? this.#start(key, inner, work, call, context);
     if (flight.callers++ > 0) {
       this.#joined++;
       call.reporter.coalesced(key);
     }
-    // A caller may also leave later, while it reads the body of the response.
+    // A caller may also abort later, while it reads the response body.
     const { signal } = context;
     const listener = { handleEvent: () => this.#leave(key, flight, signal.reason) };
     // The work has begun, and may have aborted the caller's signal itself.
@@ -52,14 +52,14 @@ export class Coalesce extends Policy<never, 'key'> {
     return outcomeForOne();
   }
 
-  /** The flight has a signal of its own: the caller who happened to be first may leave, and the others still want the answer. */
-  #take(key: string, inner: Frame, work: Work<unknown>, call: Call, context: Context): Flight {
+  /** Starts a flight. It has its own signal, because the first caller may abort while others still wait. */
+  #start(key: string, inner: Frame, work: Work<unknown>, call: Call, context: Context): Flight {
     const controller = new AbortController();
-    // Others will share the outcome, so it may depend neither on this caller's time nor on what failed for it before.
-    const options = { ...call.optionsWithin(context, controller.signal), parent: undefined, failure: undefined };
+    // The outcome is shared, so it must depend neither on this caller's deadline nor on its earlier errors.
+    const options = { ...call.innerOptions(context, controller.signal), parent: undefined, failure: undefined };
     const outcomes = inner.run(work, options, false).then((settled) => {
-      this.#land(key, flight);
-      return forEach(flight.callers, settled as Outcome<unknown>);
+      this.#remove(key, flight);
+      return shareOutcome(flight.callers, settled as Outcome<unknown>);
     });
     const flight: Flight = { outcomes, controller, callers: 0 };
     this.#flights.set(key, flight);
@@ -68,26 +68,26 @@ export class Coalesce extends Policy<never, 'key'> {
 
   #leave(key: string, flight: Flight, reason: unknown): void {
     if (--flight.callers > 0) return;
-    // A new caller must not get the outcome of work that is being stopped.
-    this.#land(key, flight);
+    // A new caller must not join work that is being aborted.
+    this.#remove(key, flight);
     flight.controller.abort(reason);
   }
 
-  #land(key: string, flight: Flight): void {
+  #remove(key: string, flight: Flight): void {
     if (this.#flights.get(key) === flight) this.#flights.delete(key);
   }
 }
 
-/** Callers who ask for the same key at the same time share one call. It is stopped when all of them have left. */
+/** Deduplicates concurrent calls with the same key into one. That call is aborted once all its callers have aborted. */
 export function coalesce(options?: PolicyOptions): Coalesce {
   return new Coalesce(options);
 }
 
-/** What each of several callers gets. Each reads its own response. */
-async function forEach(callers: number, outcome: Outcome<unknown>): Promise<() => Outcome<unknown>> {
+/** Returns a function that gives each caller the outcome, with its own copy of a response. */
+async function shareOutcome(callers: number, outcome: Outcome<unknown>): Promise<() => Outcome<unknown>> {
   if (callers < 2 || !outcome.ok || !isUnreadResponse(outcome.value)) return () => outcome;
   try {
-    const copy = await readForMany(outcome.value);
+    const copy = await bufferResponse(outcome.value);
     return () => ({ ...outcome, value: copy() });
   } catch (error) {
     return () => ({ ok: false, error });

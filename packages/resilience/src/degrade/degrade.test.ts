@@ -10,7 +10,7 @@ import { fallback } from './fallback.ts';
 import { staleCache } from './stale-cache.ts';
 
 describe('a fallback', () => {
-  test('answers with something lesser, marked so in the outcome', async () => {
+  test('returns a substitute, marked as degraded', async () => {
     const { runtime } = new VirtualPlatform();
     const users = fallback(() => 'anonymous', { runtime });
     expect(await users.tryRun(() => Promise.reject(failure()))).toEqual({
@@ -42,7 +42,7 @@ describe('a fallback', () => {
     expect(await thrown.tryRun(() => Promise.reject(failure()))).toMatchObject({ ok: false });
   });
 
-  test('takes over from an open breaker and from a time-out', async () => {
+  test('takes over from an open breaker and from a timeout', async () => {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
     const guard = breaker({ consecutiveFailures: 1, runtime });
@@ -60,7 +60,7 @@ describe('a fallback', () => {
     expect(users.counters()).toMatchObject({ degraded: 2, succeeded: 2, failed: 0 });
   });
 
-  test('P14: does not answer a caller who has left', async () => {
+  test('P14: does not run for a caller who aborted', async () => {
     const clock = new VirtualPlatform();
     const controller = new AbortController();
     const users = fallback(() => 'late', { runtime: clock.runtime });
@@ -71,7 +71,7 @@ describe('a fallback', () => {
     expect(call.state).toBe('failed');
   });
 
-  test('P14: an abort while the fallback takes its time settles at once', async () => {
+  test('P14: an abort while the fallback takes its time settles immediately', async () => {
     const clock = new VirtualPlatform();
     const controller = new AbortController();
     const copy = new Deferred<string>();
@@ -84,7 +84,7 @@ describe('a fallback', () => {
     expect(call).toMatchObject({ state: 'failed', error: { message: 'left' } });
   });
 
-  test('does not hide programming errors and client errors, unless told', async () => {
+  test('does not hide programming errors and client errors, by default', async () => {
     const { runtime } = new VirtualPlatform();
     const users = fallback(() => 0, { runtime });
     const bug = new TypeError('x is undefined');
@@ -124,7 +124,7 @@ test('a fallback may return the response that it was given', async () => {
 });
 
 describe('a stale cache', () => {
-  test('answers a failed call with the last good answer under its key, marked as stale', async () => {
+  test('replaces a failure with the last good result for its key, marked as stale', async () => {
     const { runtime } = new VirtualPlatform();
     const users = staleCache({ runtime });
     expect(await users.tryRun(() => 'ann', { key: 'a' })).toEqual({ ok: true, value: 'ann' });
@@ -136,7 +136,7 @@ describe('a stale cache', () => {
     expect(await users.tryRun(() => Promise.reject(failure()), { key: 'b' })).toMatchObject({ ok: false });
   });
 
-  test('knows no answer that is too old', async () => {
+  test('does not return a result older than maxAge', async () => {
     const clock = new VirtualPlatform();
     const users = staleCache({ runtime: clock.runtime, maxAge: '1m' });
     await users.run(() => 'ann', { key: 'a' });
@@ -155,7 +155,7 @@ describe('a stale cache', () => {
     expect(users.inspect()).toMatchObject({ entries: 3 });
   });
 
-  test('does not hide a client error: the answer has changed, the target is well', async () => {
+  test('does not hide a client error: the result has changed, and the target is healthy', async () => {
     const { runtime } = new VirtualPlatform();
     const users = staleCache({ runtime });
     await users.run(() => 'ann', { key: 'a' });

@@ -1,10 +1,10 @@
-import { isWorthHiding } from '../base/classify.ts';
-import { complete, misconfigured, optionalSyncFunction, shown } from '../base/options.ts';
+import { isMaskable } from '../base/classify.ts';
+import { checkSyncCallback, formatValue, misconfigured, withDefaults } from '../base/options.ts';
 import type { Outcome, OutcomePredicate } from '../base/outcome.ts';
 import { releaseResponse } from '../base/response.ts';
 import type { Call } from '../pipeline/call.ts';
 import { type Part, Policy, type PolicyOptions } from '../pipeline/policy.ts';
-import { ADMITTED, type Admission, type Departure, PASSED, PENDING, type Stage, Turnstile } from '../pipeline/stage.ts';
+import { ADMITTED, type Admission, type Departure, FastPath, PASSED, PENDING, type Stage } from '../pipeline/stage.ts';
 
 export interface FallbackOptions extends PolicyOptions {
   /** Which outcomes are replaced. Default: every error but programming errors, client errors and aborts. */
@@ -15,20 +15,18 @@ export interface FallbackOptions extends PolicyOptions {
 export const FALLBACK_DEFAULTS = { on: undefined } as const;
 
 export class Fallback<T> extends Policy<T> {
-  readonly #give: (outcome: Outcome<unknown>) => T | PromiseLike<T>;
+  readonly #substitute: (outcome: Outcome<unknown>) => T | PromiseLike<T>;
   readonly #on: OutcomePredicate | undefined;
   #used = 0;
 
-  constructor(give: (outcome: Outcome<unknown>) => T | PromiseLike<T>, options: FallbackOptions = {}) {
-    if (typeof give !== 'function') {
-      throw misconfigured(
-        `fallback got ${shown(give)}: give a function that returns the value, as in fallback(() => value)`,
-      );
+  constructor(substitute: (outcome: Outcome<unknown>) => T | PromiseLike<T>, options: FallbackOptions = {}) {
+    if (typeof substitute !== 'function') {
+      throw misconfigured(`Invalid fallback: ${formatValue(substitute)}. Use a function, as in fallback(() => value).`);
     }
-    const { on, ...own } = complete('fallback', options, FALLBACK_DEFAULTS);
+    const { on, ...own } = withDefaults('fallback', options, FALLBACK_DEFAULTS);
     super('fallback', own);
-    this.#give = give;
-    this.#on = optionalSyncFunction(on, 'on');
+    this.#substitute = substitute;
+    this.#on = checkSyncCallback(on, 'on');
   }
 
   /** @internal */
@@ -43,29 +41,29 @@ export class Fallback<T> extends Policy<T> {
 
   #degrade(outcome: Outcome<unknown>): unknown {
     this.#used++;
-    return this.#give(outcome);
+    return this.#substitute(outcome);
   }
 }
 
-/** Answers with something lesser rather than with an error. The outcome says `degraded: 'fallback'`. */
+/** Returns a substitute value instead of an error. The outcome has `degraded: 'fallback'`. */
 export function fallback<T>(
-  give: (outcome: Outcome<unknown>) => T | PromiseLike<T>,
+  substitute: (outcome: Outcome<unknown>) => T | PromiseLike<T>,
   options?: FallbackOptions,
 ): Fallback<T> {
-  return new Fallback(give, options);
+  return new Fallback(substitute, options);
 }
 
 class FallbackStage implements Stage {
-  readonly turnstile: Turnstile | null;
-  readonly #give: (outcome: Outcome<unknown>) => unknown;
+  readonly fastPath: FastPath | null;
+  readonly #substitute: (outcome: Outcome<unknown>) => unknown;
   readonly #on: OutcomePredicate | undefined;
   readonly #depth: number;
 
-  constructor(give: (outcome: Outcome<unknown>) => unknown, on: OutcomePredicate | undefined, depth: number) {
-    this.#give = give;
+  constructor(substitute: (outcome: Outcome<unknown>) => unknown, on: OutcomePredicate | undefined, depth: number) {
+    this.#substitute = substitute;
     this.#on = on;
     this.#depth = depth;
-    this.turnstile = on === undefined ? new Turnstile() : null;
+    this.fastPath = on === undefined ? new FastPath() : null;
   }
 
   enter(): Admission {
@@ -75,23 +73,23 @@ class FallbackStage implements Stage {
   leave(call: Call): Departure {
     if ((call.ok && this.#on === undefined) || call.cancelledOutside(this.#depth)) return PASSED;
     const outcome = call.outcome();
-    if (!(this.#on ?? isWorthHiding)(outcome)) return PASSED;
-    const given = this.#give(outcome);
+    if (!(this.#on ?? isMaskable)(outcome)) return PASSED;
+    const result = this.#substitute(outcome);
     call.degraded = 'fallback';
-    if (!isPromiseLike(given)) {
+    if (!isPromiseLike(result)) {
       call.reporter.degraded('fallback');
-      call.succeed(replace(outcome, given));
+      call.succeed(replace(outcome, result));
       return PASSED;
     }
-    call.pending = Promise.resolve(given).then((value) => {
-      if (!call.interrupted) call.reporter.degraded('fallback');
+    call.pending = Promise.resolve(result).then((value) => {
+      if (!call.isCancelled) call.reporter.degraded('fallback');
       return replace(outcome, value);
     });
     return PENDING;
   }
 }
 
-/** The function that gives the new value may have read the old one, or may return it. */
+/** Releases the replaced response, unless the fallback returned that same response. */
 function replace(outcome: Outcome<unknown>, value: unknown): unknown {
   if (outcome.ok && outcome.value !== value) releaseResponse(outcome);
   return value;

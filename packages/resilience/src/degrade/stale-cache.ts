@@ -1,26 +1,26 @@
-import { classify, isWorthHiding } from '../base/classify.ts';
-import { complete, type Duration, optionalSyncFunction, positiveDurationMs, wholeNumber } from '../base/options.ts';
+import { classify, isMaskable } from '../base/classify.ts';
+import { checkInteger, checkSyncCallback, type Duration, positiveDurationMs, withDefaults } from '../base/options.ts';
 import type { Outcome, OutcomePredicate } from '../base/outcome.ts';
-import { isUnreadResponse, readForMany, releaseResponse } from '../base/response.ts';
+import { bufferResponse, isUnreadResponse, releaseResponse } from '../base/response.ts';
 import type { Call } from '../pipeline/call.ts';
 import { type Part, Policy, type PolicyOptions } from '../pipeline/policy.ts';
-import { ADMITTED, type Admission, type Departure, HeavyStage, PASSED } from '../pipeline/stage.ts';
+import { ADMITTED, type Admission, type Departure, PASSED, SlowPathStage } from '../pipeline/stage.ts';
 
 export interface StaleCacheOptions extends PolicyOptions {
-  /** How old an answer may be. Default: 1h. */
+  /** Maximum age of a cached result. Default: 1h. */
   readonly maxAge?: Duration;
-  /** How many answers are kept. The least recently stored goes first. Default: 1,000. */
+  /** Maximum number of cached results. The least recently stored is evicted first. Default: 1,000. */
   readonly maxEntries?: number;
   /**
-   * What counts as a failed answer: it is not kept, and the last good one replaces it. Returned values with a status from 400 are never
-   * kept. Default: every error but programming errors, client errors and aborts.
+   * Selects the failed outcomes, which are not cached and are replaced by the last good result. Returned values with a
+   * status of 400 or above are never cached. Default: every error but programming errors, client errors and aborts.
    */
   readonly on?: OutcomePredicate;
 }
 
 interface Entry {
-  /** Returns the answer; a response is a new one each time. */
-  readonly give: () => unknown;
+  /** Returns the cached result. A response is copied each time. */
+  readonly read: () => unknown;
   readonly storedMs: number;
 }
 
@@ -31,16 +31,16 @@ export class StaleCache extends Policy<never, 'key'> {
   readonly #maxAgeMs: number;
   readonly #maxEntries: number;
   readonly #on: OutcomePredicate | undefined;
-  /** In the order in which they were stored. */
+  /** The entries, in insertion order. */
   readonly #entries = new Map<string, Entry>();
   #used = 0;
 
   constructor(options: StaleCacheOptions = {}) {
-    const { maxAge, maxEntries, on, ...own } = complete('staleCache', options, STALE_CACHE_DEFAULTS);
+    const { maxAge, maxEntries, on, ...own } = withDefaults('staleCache', options, STALE_CACHE_DEFAULTS);
     super('stale-cache', own);
     this.#maxAgeMs = positiveDurationMs(maxAge, 'maxAge');
-    this.#maxEntries = wholeNumber(maxEntries, 'maxEntries', 1);
-    this.#on = optionalSyncFunction(on, 'on');
+    this.#maxEntries = checkInteger(maxEntries, 'maxEntries', 1);
+    this.#on = checkSyncCallback(on, 'on');
   }
 
   /** @internal */
@@ -52,29 +52,29 @@ export class StaleCache extends Policy<never, 'key'> {
     return { entries: this.#entries.size, used: this.#used };
   }
 
-  /** @internal Keeps an answer if it is a good one. */
+  /** @internal Caches the outcome if it is a success. */
   offer(key: string, outcome: Outcome<unknown>): void {
     if (!outcome.ok || classify(outcome) !== 'success') return;
     const { value } = outcome;
     const storedMs = this.runtime.now();
     if (!isUnreadResponse(value)) {
-      this.#store(key, { give: () => value, storedMs });
+      this.#store(key, { read: () => value, storedMs });
       return;
     }
-    // The caller reads the original. A body that breaks off is no good answer, so it is not kept.
-    readForMany(value.clone()).then(
-      (give) => this.#store(key, { give, storedMs }),
+    // The caller reads the original. A response whose body fails midway is not cached.
+    bufferResponse(value.clone()).then(
+      (read) => this.#store(key, { read, storedMs }),
       () => {},
     );
   }
 
   /** @internal */
   replaces(outcome: Outcome<unknown>): boolean {
-    return (this.#on ?? isWorthHiding)(outcome);
+    return (this.#on ?? isMaskable)(outcome);
   }
 
   #store(key: string, entry: Entry): void {
-    // A body may have been read in full only after a newer answer's.
+    // An older response's body may finish after a newer one's.
     if ((this.#entries.get(key)?.storedMs ?? -Infinity) > entry.storedMs) return;
     this.#entries.delete(key);
     this.#entries.set(key, entry);
@@ -99,14 +99,14 @@ export class StaleCache extends Policy<never, 'key'> {
 }
 
 /**
- * Answers a call that failed with the last good answer under its key, if that is not too old. It is no cache otherwise: every
- * call goes to the target. The outcome says `degraded: 'stale'`.
+ * Replaces a failure with the last good result for its key, like HTTP's `stale-if-error`. Every call still goes to the
+ * target. The outcome has `degraded: 'stale'`.
  */
 export function staleCache(options?: StaleCacheOptions): StaleCache {
   return new StaleCache(options);
 }
 
-class StaleCacheStage extends HeavyStage {
+class StaleCacheStage extends SlowPathStage {
   readonly #cache: StaleCache;
   readonly #depth: number;
 
@@ -125,14 +125,14 @@ class StaleCacheStage extends HeavyStage {
     if (key === undefined || call.cancelledOutside(this.#depth)) return PASSED;
     const outcome = call.outcome();
     if (!this.#cache.replaces(outcome)) {
-      // What was degraded further in is not the target's answer.
+      // A substitute from an inner policy is not the target's result, and is not cached.
       if (call.degraded === undefined) this.#cache.offer(key, outcome);
       return PASSED;
     }
     const entry = this.#cache.find(key);
     if (entry === undefined) return PASSED;
     releaseResponse({ ok: true, value: call.value });
-    call.succeed(entry.give());
+    call.succeed(entry.read());
     call.degraded = 'stale';
     call.reporter.degraded('stale');
     return PASSED;

@@ -1,8 +1,8 @@
-import { areAmounts, checkUsage } from '../base/options.ts';
+import { areNonNegative, checkUsage } from '../base/options.ts';
 import { backoffMs, JITTERS, type Jitter } from '../retry/retry-core.ts';
 import { VirtualPlatform } from '../testing/virtual-platform.ts';
 
-/** The exponential wait and up to a tenth more, as many tutorials show it. */
+/** `tenth` adds up to 10% to the exponential delay, as many tutorials do. */
 export type ContentionJitter = Jitter | 'tenth';
 
 export interface ContentionResult {
@@ -13,31 +13,32 @@ export interface ContentionResult {
 }
 
 /**
- * Clients that all want to change the same row under optimistic locking: each reads a version, writes, and backs off when another
- * was faster. Brooker, Exponential Backoff and Jitter, 2015: one way takes 10 ms on average, waits start at 5 ms and end at 2 s.
+ * Simulates clients that contend for one row under optimistic locking: each reads the version, writes, and backs off on
+ * a conflict. The parameters are from Brooker, Exponential Backoff and Jitter, 2015: 10 ms mean one-way latency, and
+ * delays from 5 ms to 2 s.
  */
 export function simulateContention(clients: number, jitter: ContentionJitter, seed: number): ContentionResult {
-  const isValid = areAmounts(clients) && [...JITTERS, 'tenth'].includes(jitter);
+  const isValid = areNonNegative(clients) && [...JITTERS, 'tenth'].includes(jitter);
   checkUsage(isValid, "simulateContention(100, 'full', seed)");
   const clock = new VirtualPlatform(seed);
   const random = (): number => clock.random();
-  const wayMs = (): number => Math.max(0, 10 + 2 * normal(random));
+  const latencyMs = (): number => Math.max(0, 10 + 2 * normal(random));
   let [version, calls, completionMs] = [0, 0, 0];
 
   const client = (): void => {
     let [failures, previousMs] = [0, 0];
     const read = (): void => {
-      clock.schedule(wayMs(), () => {
+      clock.schedule(latencyMs(), () => {
         const seen = version;
-        clock.schedule(wayMs(), () => write(seen));
+        clock.schedule(latencyMs(), () => write(seen));
       });
     };
     const write = (seen: number): void => {
       calls++;
-      clock.schedule(wayMs(), () => {
+      clock.schedule(latencyMs(), () => {
         const accepted = version === seen;
         if (accepted) version++;
-        clock.schedule(wayMs(), () => answer(accepted));
+        clock.schedule(latencyMs(), () => answer(accepted));
       });
     };
     const answer = (accepted: boolean): void => {
@@ -62,7 +63,7 @@ function waitMs(jitter: ContentionJitter, failures: number, previousMs: number, 
   return backoffMs({ ...backoff, jitter: 'none' }, failures, previousMs, random) * (1 + random() * 0.1);
 }
 
-/** Near enough to a normal draw, from additions only: the sum of twelve uniform ones, less six. */
+/** Approximates a standard normal value with additions only: the sum of twelve uniform values, minus six. */
 function normal(random: () => number): number {
   let sum = -6;
   for (let draw = 0; draw < 12; draw++) sum += random();

@@ -1,4 +1,4 @@
-import { areAmounts, checkUsage } from '../base/options.ts';
+import { areNonNegative, checkUsage } from '../base/options.ts';
 import { BreakerCore, NO_PERMIT } from '../breaker/breaker-core.ts';
 import { TimeWindow } from '../breaker/window.ts';
 import { GradientLimit, type LimitAlgorithm } from '../limits/limit-algorithm.ts';
@@ -7,19 +7,19 @@ import { JITTERS, type Jitter, RetryBudget, RetryCore } from '../retry/retry-cor
 import { VirtualPlatform } from '../testing/virtual-platform.ts';
 
 export interface BackendOptions {
-  /** Requests it works on at a time. */
+  /** The number of requests served concurrently. */
   readonly workers: number;
   readonly serviceMs: number;
-  /** Requests that wait; the next is turned away. */
+  /** The queue length. Further requests are rejected. */
   readonly queue: number;
 }
 
-/** What every client of the fleet puts around its calls. */
+/** The policies that every client of the fleet uses. */
 export interface FleetPolicies {
-  /** Retries of a call; 0 for none. */
+  /** Maximum number of retries per call. */
   readonly maxRetries: number;
   readonly jitter: Jitter;
-  /** Null for none. */
+  /** The retry budget's ratio, or null for no budget. */
   readonly budgetRatio: number | null;
   readonly breaker: boolean;
   readonly adaptiveLimit: boolean;
@@ -32,7 +32,7 @@ export interface FleetOptions {
   readonly callsPerSecond: number;
   readonly timeoutMs: number;
   readonly backend: BackendOptions;
-  /** From, to and with how many workers the backend is browned out. */
+  /** The interval of the brownout, and the number of workers that the backend has during it. */
   readonly brownout: { readonly fromMs: number; readonly toMs: number; readonly workers: number };
   readonly untilMs: number;
   readonly sampleMs: number;
@@ -40,28 +40,31 @@ export interface FleetOptions {
   readonly seed: number;
 }
 
-/** Per sample, in the order of time; rates are per second. */
+/** The fleet's metrics over one sampling interval. Counts are rates per second. */
 export interface FleetSample {
   readonly atMs: number;
   /** New calls. */
   readonly offered: number;
-  /** Attempts that reached the backend's door. */
+  /** Attempts sent to the backend. */
   readonly load: number;
   /** Calls that succeeded in time. */
   readonly goodput: number;
-  /** Calls and attempts that a policy refused at the client. */
+  /** Calls and attempts that a policy rejected at the client. */
   readonly refused: number;
-  /** Part of the load: attempts after a failed one. */
+  /** The part of `load` that is retries. */
   readonly retries: number;
-  /** Attempts that the backend finished, also those whose client had given up. */
+  /** Attempts that the backend finished, including those whose client had timed out. */
   readonly served: number;
-  /** Mean time from the arrival of these attempts at the backend to their end, in the queue and at work; 0: none ended. */
+  /** Mean latency of the served attempts, including queueing, or 0 if there were none. */
   readonly latencyMs: number;
 }
 
 const BACKOFF = { growth: 'exponential', baseMs: 100, maxMs: 2_000 } as const;
 
-/** The standard scene: a backend for 1,000 calls per second gets 800, and has 30 % of its workers for ten seconds. */
+/**
+ * The default scenario: a backend with capacity for 1,000 calls per second gets 800, and drops to 30% of its workers
+ * for ten seconds.
+ */
 export const BROWNOUT: Omit<FleetOptions, 'policies'> = {
   clients: 100,
   callsPerSecond: 800,
@@ -73,7 +76,7 @@ export const BROWNOUT: Omit<FleetOptions, 'policies'> = {
   seed: 1,
 };
 
-/** Runs a fleet through a brown-out, with the very cores that serve. The same options give the same samples, anywhere. */
+/** Simulates a fleet of clients through a brownout, using the production policy cores. It is deterministic. */
 export function simulateFleet(options: FleetOptions): FleetSample[] {
   checkUsage(
     isFleet(options),
@@ -105,7 +108,7 @@ function isFleet(options: FleetOptions | undefined): boolean {
       (value) => Number.isFinite(value) && Number(value) >= 0,
     ) &&
     sampleMs !== 0 &&
-    areAmounts(
+    areNonNegative(
       backend?.workers,
       backend?.serviceMs,
       backend?.queue,
@@ -113,26 +116,26 @@ function isFleet(options: FleetOptions | undefined): boolean {
       brownout?.toMs,
       brownout?.workers,
     ) &&
-    areAmounts(policies?.maxRetries, policies?.budgetRatio ?? 0) &&
+    areNonNegative(policies?.maxRetries, policies?.budgetRatio ?? 0) &&
     JITTERS.includes(policies?.jitter as Jitter)
   );
 }
 
-const NOTHING = { offered: 0, load: 0, goodput: 0, refused: 0, retries: 0, served: 0, servedMs: 0 };
+const ZERO_COUNTS = { offered: 0, load: 0, goodput: 0, refused: 0, retries: 0, served: 0, servedMs: 0 };
 
 class Tally {
   readonly #clock: VirtualPlatform;
   readonly #sampleMs: number;
-  readonly #counts: (typeof NOTHING)[];
+  readonly #counts: (typeof ZERO_COUNTS)[];
 
   constructor(clock: VirtualPlatform, sampleMs: number, untilMs: number) {
     this.#clock = clock;
     this.#sampleMs = sampleMs;
     const samples = Math.ceil(untilMs / sampleMs);
-    this.#counts = Array.from({ length: samples }, () => ({ ...NOTHING }));
+    this.#counts = Array.from({ length: samples }, () => ({ ...ZERO_COUNTS }));
   }
 
-  add(what: keyof typeof NOTHING, amount = 1): void {
+  add(what: keyof typeof ZERO_COUNTS, amount = 1): void {
     const sample = this.#counts[Math.floor(this.#clock.now() / this.#sampleMs)];
     if (sample !== undefined) sample[what] += amount;
   }
@@ -153,8 +156,8 @@ class Tally {
 }
 
 /**
- * A service with some workers and one queue, first come first served. Like most, it does not know that a client has given up: it
- * does the work all the same, which is what makes overload feed itself.
+ * A service with a pool of workers and a FIFO queue. Like most services, it keeps working on requests whose client has
+ * timed out, which makes overload self-sustaining.
  */
 class Backend {
   readonly #clock: VirtualPlatform;
@@ -172,7 +175,7 @@ class Backend {
     this.#workers = options.workers;
   }
 
-  /** A brown-out and its end. */
+  /** Starts or ends a brownout. */
   setWorkers(workers: number): void {
     this.#workers = workers;
     this.#fill();
@@ -182,7 +185,7 @@ class Backend {
     return this.#queue.length - this.#head;
   }
 
-  /** Calls back when the request was served, or with false at once when the queue is full. */
+  /** Calls back with true when the request was served, or immediately with false if the queue is full. */
   request(done: (served: boolean) => void): void {
     if (this.#busy >= this.#workers && this.waiting >= this.#options.queue) {
       done(false);
@@ -195,7 +198,7 @@ class Backend {
   #fill(): void {
     while (this.#busy < this.#workers && this.waiting > 0) {
       const done = this.#queue[this.#head++] as (served: boolean) => void;
-      // Moving the head costs nothing; now and then the dead front goes.
+      // Dequeuing only advances the head, and the array is compacted occasionally.
       if (this.#head > 1_000) {
         this.#queue.splice(0, this.#head);
         this.#head = 0;
@@ -241,7 +244,7 @@ class Client {
           : new RetryBudget({ ratio: policies.budgetRatio, retriesPerSecond: 0, burst: 3 }),
     });
     this.#breaker = policies.breaker ? breakerOf(random) : null;
-    this.#limit = policies.adaptiveLimit ? new GradientLimit({ initial: 4, least: 1, most: 50 }) : null;
+    this.#limit = policies.adaptiveLimit ? new GradientLimit({ initial: 4, min: 1, max: 50 }) : null;
     this.#throttle = policies.throttle ? new ThrottleCore(2, 10_000) : null;
   }
 
@@ -284,7 +287,7 @@ class Client {
     });
   }
 
-  /** A permit of the breaker, or null when some policy refuses. */
+  /** Returns the breaker's permit, or null if a policy rejects the attempt. */
   #admit(): number | null {
     const now = this.#clock.now();
     if (this.#throttle?.decide(now, this.#random()) === false) return null;

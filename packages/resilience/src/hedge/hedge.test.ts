@@ -24,7 +24,7 @@ function setUp(durationsMs: number[], options: Partial<HedgeOptions> = {}) {
 }
 
 describe('a hedge', () => {
-  test('starts slow work once more, takes the first success and cancels the loser', async () => {
+  test('hedges slow work, takes the first success and cancels the loser', async () => {
     const { clock, policy, work, started, stopped } = setUp([1_000, 50]);
     const call = watch(policy.run(work));
     await clock.advance(150);
@@ -33,7 +33,7 @@ describe('a hedge', () => {
     expect(stopped).toContain(150);
   });
 
-  test('leaves the signal of the start that won alone: the body of its response may still be on the way', async () => {
+  test('leaves the signal of the winning attempt alone: the body of its response may still be on the way', async () => {
     const { clock, policy } = setUp([]);
     const signals: AbortSignal[] = [];
     const work = ({ signal }: { signal: AbortSignal }) => {
@@ -60,7 +60,7 @@ describe('a hedge', () => {
     expect(failing.clock.pending).toBe(0);
   });
 
-  test('waits for the other start when one fails', async () => {
+  test('waits for the other attempt when one fails', async () => {
     const { clock, policy, work } = setUp([-150, 100]);
     const call = watch(policy.run(work));
     await clock.advance(199);
@@ -86,12 +86,12 @@ describe('a hedge', () => {
       return { early, call, cancelled };
     }
 
-    test('does not win while another start may still answer', async () => {
+    test('does not win while another attempt may still succeed', async () => {
       const { early, call, cancelled } = await answers(200, isTransient);
       expect([early, call.value?.status, cancelled]).toEqual(['pending', 200, [1]]);
     });
 
-    test('is the answer when every start failed, with a body to read', async () => {
+    test('is returned when every attempt failed, with a body to read', async () => {
       const { early, call, cancelled } = await answers(502, isTransient);
       expect([early, call.value?.status, cancelled]).toEqual(['pending', 503, [2]]);
     });
@@ -104,7 +104,7 @@ describe('a hedge', () => {
     });
   });
 
-  test('starts no more than told', async () => {
+  test('starts at most maxHedges further attempts', async () => {
     const { clock, policy, work, started } = setUp([5_000, 5_000, 5_000, 5_000], { maxHedges: 2 });
     watch(policy.run(work));
     await clock.advance(10_000);
@@ -143,7 +143,7 @@ describe('a hedge', () => {
     expect(policy.delayMs()).toBe(7);
   });
 
-  test('P14: an abort stops every start, and settles at once', async () => {
+  test('P14: an abort stops every attempt, and settles immediately', async () => {
     const { clock, policy, work, stopped } = setUp([5_000, 5_000]);
     const controller = new AbortController();
     const call = watch(policy.run(work, { signal: controller.signal }));
@@ -173,7 +173,7 @@ describe('a hedge', () => {
     expect(users.counters()).toMatchObject({ calls: 1, succeeded: 1, hedges: 2, timeouts: 1, retries: 1 });
   });
 
-  test('retries further in happen within each start', async () => {
+  test('inner retries happen within each hedged attempt', async () => {
     const { clock, policy } = setUp([]);
     const { runtime } = clock;
     let calls = 0;

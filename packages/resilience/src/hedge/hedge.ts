@@ -1,12 +1,12 @@
 import {
+  checkInteger,
   checkMethods,
-  complete,
+  checkRange,
+  checkSyncCallback,
   type Duration,
   durationMs,
   misconfigured,
-  numberWithin,
-  optionalSyncFunction,
-  wholeNumber,
+  withDefaults,
 } from '../base/options.ts';
 import type { Outcome, OutcomePredicate } from '../base/outcome.ts';
 import { releaseResponse } from '../base/response.ts';
@@ -19,20 +19,23 @@ import type { Alarm } from '../runtime/runtime.ts';
 
 export interface HedgeOptions extends PolicyOptions {
   /**
-   * How long to wait before the work is started once more: fixed, or `{ percentile, initial }`: as long as this share of the calls takes at
-   * most, and `initial` until enough calls were seen.
+   * The delay before a hedged attempt starts. Either fixed, or `{ percentile, initial }`: that percentile of recent
+   * latencies, and `initial` until there are enough samples.
    */
   readonly after: Duration | { readonly percentile: number; readonly initial: Duration };
-  /** The work will be done twice: say that this does no harm. */
+  /** Must be true, to confirm that the work is safe to execute twice. */
   readonly idempotent: true;
-  /** How often the work is started again at most. Default: 1. */
+  /** Maximum number of hedged attempts per call. Default: 1. */
   readonly maxHedges?: number;
   /**
-   * Limits how many calls are started again; null: no limit. `retriesPerSecond` has no effect here, because a slow call gets its answer
-   * even if it is not started again. Default: a tenth of the calls.
+   * Limits the hedged attempts, or null for no limit. `retriesPerSecond` has no effect here, because a slow call
+   * completes without a hedge, too. Default: a tenth of the calls.
    */
   readonly budget?: RetryBudget | null;
-  /** What counts as a failed start, after which another that is running may still answer. Default: every error, and no returned value. */
+  /**
+   * Selects the outcomes that count as a failed attempt, after which another running attempt may still win. Default:
+   * every error, and no returned value.
+   */
   readonly on?: OutcomePredicate;
 }
 
@@ -45,8 +48,8 @@ export const HEDGE_DEFAULTS = {
   on: undefined,
 } as const;
 
-/** Latencies seen before a percentile means something. */
-const ENOUGH = 20;
+/** Minimum number of latency samples before the percentile is used. */
+const MIN_SAMPLES = 20;
 
 export class Hedge extends Policy {
   readonly #percentile: number | null;
@@ -57,22 +60,22 @@ export class Hedge extends Policy {
   readonly #latencies = new Latencies(256);
 
   constructor(options: HedgeOptions) {
-    const { after, idempotent, maxHedges, budget, on, ...own } = complete('hedge', options, HEDGE_DEFAULTS);
+    const { after, idempotent, maxHedges, budget, on, ...own } = withDefaults('hedge', options, HEDGE_DEFAULTS);
     super('hedge', own);
     if (idempotent !== true) {
-      throw misconfigured('hedge does the work twice: set idempotent to true to say that this does no harm');
+      throw misconfigured('hedge may execute the work twice. Set idempotent to true to confirm that this is safe.');
     }
     if (typeof after === 'object' && after !== null) {
-      this.#percentile = numberWithin(after.percentile, 'after.percentile', 0, 1);
+      this.#percentile = checkRange(after.percentile, 'after.percentile', 0, 1);
       this.#initialMs = durationMs(after.initial, 'after.initial');
     } else {
       this.#percentile = null;
       this.#initialMs = durationMs(after, 'after');
     }
     if (budget !== undefined && budget !== null) checkMethods(budget, 'budget', ['deposit', 'tryWithdraw']);
-    this.#maxHedges = wholeNumber(maxHedges, 'maxHedges', 1);
+    this.#maxHedges = checkInteger(maxHedges, 'maxHedges', 1);
     this.#budget = budget === undefined ? new RetryBudget({ ratio: 0.1 }) : budget;
-    this.#on = optionalSyncFunction(on, 'on') ?? isError;
+    this.#on = checkSyncCallback(on, 'on') ?? isError;
   }
 
   /** @internal */
@@ -80,7 +83,7 @@ export class Hedge extends Policy {
     const branch: Branch = {
       execute: (inner, work, call, context) => {
         if (!context.repeats) this.#budget?.deposit();
-        // A call may say that it is not to be done twice.
+        // An individual call can opt out with `idempotent: false`.
         const maxHedges = call.options?.idempotent === false ? 0 : this.#maxHedges;
         const race = new HedgeRace(this, inner, work, call, context, maxHedges);
         return race.run();
@@ -94,11 +97,11 @@ export class Hedge extends Policy {
   }
 
   delayMs(): number {
-    if (this.#percentile === null || this.#latencies.count < ENOUGH) return this.#initialMs;
+    if (this.#percentile === null || this.#latencies.count < MIN_SAMPLES) return this.#initialMs;
     return this.#latencies.quantile(this.#percentile);
   }
 
-  /** @internal Whether a start failed. The latencies of the others say when work is slow. */
+  /** @internal Returns whether an attempt failed, and records the latency of a successful one. */
   judge(outcome: Outcome<unknown>, durationMs: number): boolean {
     const failed = this.#on(outcome);
     if (!failed && outcome.ok && this.#percentile !== null) this.#latencies.record(durationMs);
@@ -111,7 +114,10 @@ export class Hedge extends Policy {
   }
 }
 
-/** Starts slow work once more, takes whichever succeeds first, and cancels the other. Dean and Barroso, The Tail at Scale, 2013. */
+/**
+ * Hedges slow calls: starts another attempt, takes the first success and cancels the rest. Dean and Barroso, The Tail
+ * at Scale, 2013.
+ */
 export function hedge(options: HedgeOptions): Hedge {
   return new Hedge(options);
 }
@@ -120,13 +126,13 @@ function isError(outcome: Outcome<unknown>): boolean {
   return !outcome.ok;
 }
 
-/** How one start of the work ended. */
-interface End {
+/** A finished attempt. */
+interface FinishedAttempt {
   readonly outcome: Outcome<unknown>;
   readonly controller: AbortController;
 }
 
-/** One call's starts of the work. */
+/** The racing attempts of one call. */
 class HedgeRace {
   readonly #hedge: Hedge;
   readonly #inner: Frame;
@@ -138,7 +144,7 @@ class HedgeRace {
   #finished = false;
   #running = 0;
   #alarm: Alarm | null = null;
-  #firstFailure: End | null = null;
+  #firstFailure: FinishedAttempt | null = null;
   #resolve: (outcome: Outcome<unknown>) => void = () => {};
 
   constructor(owner: Hedge, inner: Frame, work: Work<unknown>, call: Call, context: Context, maxHedges: number) {
@@ -155,16 +161,16 @@ class HedgeRace {
       this.#resolve = resolve;
       this.#context.signal.addEventListener('abort', this);
       this.#start();
-      this.#await();
+      this.#scheduleHedge();
     });
   }
 
-  /** The caller has left, perhaps while it was reading the winner's response. */
+  /** Handles the caller's abort, which may arrive while it reads the winner's response. */
   handleEvent(): void {
     this.#cancel(this.#controllers, this.#context.signal.reason);
   }
 
-  #await(): void {
+  #scheduleHedge(): void {
     if (this.#controllers.length > this.#maxHedges) return;
     this.#alarm = this.#call.runtime.platform.schedule(this.#hedge.delayMs(), () => this.#onSlow());
   }
@@ -173,7 +179,7 @@ class HedgeRace {
     if (!this.#hedge.mayHedge()) return;
     this.#call.reporter.hedged(this.#context.attempt);
     this.#start();
-    this.#await();
+    this.#scheduleHedge();
   }
 
   #start(): void {
@@ -181,14 +187,14 @@ class HedgeRace {
     const attempt = this.#context.attempt + this.#controllers.length;
     this.#controllers.push(controller);
     this.#running++;
-    const options = { ...this.#call.optionsWithin(this.#context, controller.signal), attempt };
+    const options = { ...this.#call.innerOptions(this.#context, controller.signal), attempt };
     const startedMs = this.#call.runtime.now();
     void this.#inner.run(this.#work, options, false).then((outcome) => {
       this.#onEnd({ outcome: outcome as Outcome<unknown>, controller }, this.#call.runtime.now() - startedMs);
     });
   }
 
-  #onEnd(end: End, durationMs: number): void {
+  #onEnd(end: FinishedAttempt, durationMs: number): void {
     if (this.#finished) return;
     this.#running--;
     try {
@@ -203,17 +209,17 @@ class HedgeRace {
     }
     if (this.#firstFailure === null) this.#firstFailure = end;
     else releaseResponse(end.outcome);
-    // What failed before it was slow is a retry policy's business.
+    // A failure does not trigger a hedge. That is a retry policy's job.
     if (this.#running === 0) this.#finish(this.#firstFailure);
   }
 
-  /** Stops the other starts. The response that is returned may still have a body to read: only the caller may stop that. */
-  #finish(end: End): void {
+  /** Cancels the other attempts. The winner's signal stays live, because the caller may still read its body. */
+  #finish(end: FinishedAttempt): void {
     this.#finished = true;
     const failure = this.#firstFailure;
     if (failure !== null && failure !== end) releaseResponse(failure.outcome);
     const losers = this.#controllers.filter((controller) => controller !== end.controller);
-    this.#cancel(losers, new Error('another start of this work has answered'));
+    this.#cancel(losers, new Error('Cancelled because another hedged attempt finished first.'));
     const { outcome } = end;
     this.#resolve(outcome.ok && end === failure ? { gaveUp: 'attempts', ...outcome } : outcome);
   }
@@ -224,7 +230,7 @@ class HedgeRace {
   }
 }
 
-/** The quantile of the last latencies: bounded memory, and sorted only now and then. */
+/** Estimates quantiles from a ring buffer of recent latencies. */
 export class Latencies {
   readonly #recent: Float64Array;
   #count = 0;
@@ -241,7 +247,7 @@ export class Latencies {
   record(durationMs: number): void {
     this.#recent[this.#count % this.#recent.length] = durationMs;
     this.#count++;
-    // An estimate from a few calls ago is as good.
+    // Sorting again every 16 samples is accurate enough.
     if (this.#count % 16 === 0) this.#sorted = null;
   }
 

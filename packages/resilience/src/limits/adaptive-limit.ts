@@ -1,35 +1,43 @@
-import { classify, type Ending, isTransient } from '../base/classify.ts';
+import { classify, isTransient, type OutcomeClass } from '../base/classify.ts';
 import {
-  complete,
+  checkInteger,
+  checkOneOf,
+  checkSyncCallback,
   type Duration,
   misconfigured,
-  oneOf,
-  optionalSyncFunction,
   positiveDurationMs,
-  wholeNumber,
+  resolveAliases,
+  withDefaults,
 } from '../base/options.ts';
 import { isResilienceError, type Outcome, type OutcomePredicate } from '../base/outcome.ts';
 import { BulkheadStage } from '../bulkhead/bulkhead.ts';
 import { BulkheadCore } from '../bulkhead/bulkhead-core.ts';
 import type { Call } from '../pipeline/call.ts';
 import { type Part, Policy, type PolicyOptions } from '../pipeline/policy.ts';
-import { type Admission, type Departure, HeavyStage, PASSED } from '../pipeline/stage.ts';
+import { type Admission, type Departure, PASSED, SlowPathStage } from '../pipeline/stage.ts';
 import { AimdLimit, GradientLimit, type LimitAlgorithm, type LimitBounds } from './limit-algorithm.ts';
 
 export interface AdaptiveLimitOptions extends PolicyOptions {
-  /** `gradient` follows latency, `aimd` only drops. Default: gradient. */
+  /** `gradient` reacts to latency, `aimd` only to dropped calls. Default: gradient. */
   readonly algorithm?: 'gradient' | 'aimd';
-  /** The first limit. Default: 20, or the nearest that `least` and `most` allow. */
+  /** The initial limit. Default: 20, or the nearest that `min` and `max` allow. */
   readonly initial?: number;
   /** The lowest limit. Default: 1. */
+  readonly min?: number;
+  /** The highest limit. Default: 1,000, or `min` if that is more. */
+  readonly max?: number;
+  /** @deprecated Use `min`. */
   readonly least?: number;
-  /** The highest limit. Default: 1,000, or `least` if that is more. */
+  /** @deprecated Use `max`. */
   readonly most?: number;
-  /** Calls that may wait for a slot. Default: 0. */
+  /** Maximum number of calls that wait for a slot. Default: 0. */
   readonly queue?: number;
-  /** How long they may wait. Default: no limit. */
+  /** Maximum time that a call waits for a slot. Default: no limit. */
   readonly queueFor?: Duration;
-  /** What counts as dropped by the target, which lowers the limit. Default: errors for which `isTransient` holds, and no returned value. */
+  /**
+   * Selects the outcomes that count as dropped, which lowers the limit. Default: errors for which `isTransient` holds,
+   * and no returned value.
+   */
   readonly on?: OutcomePredicate;
 }
 
@@ -37,8 +45,8 @@ export interface AdaptiveLimitOptions extends PolicyOptions {
 export const ADAPTIVE_LIMIT_DEFAULTS = {
   algorithm: 'gradient',
   initial: undefined,
-  least: 1,
-  most: undefined,
+  min: 1,
+  max: undefined,
   queue: 0,
   queueFor: undefined,
   on: undefined,
@@ -51,14 +59,14 @@ export class AdaptiveLimit extends Policy {
   readonly #on: OutcomePredicate | undefined;
 
   constructor(options: AdaptiveLimitOptions = {}) {
-    const given = complete('adaptiveLimit', options, ADAPTIVE_LIMIT_DEFAULTS);
+    const given = withDefaults('adaptiveLimit', resolveAliases(options), ADAPTIVE_LIMIT_DEFAULTS);
     super('adaptive-limit', given);
     const bounds = boundsOf(given);
-    const algorithm = oneOf(given.algorithm, 'algorithm', ['gradient', 'aimd']);
+    const algorithm = checkOneOf(given.algorithm, 'algorithm', ['gradient', 'aimd']);
     this.algorithm = algorithm === 'aimd' ? new AimdLimit(bounds) : new GradientLimit(bounds);
-    this.slots = new BulkheadCore(bounds.initial, wholeNumber(given.queue, 'queue', 0));
+    this.slots = new BulkheadCore(bounds.initial, checkInteger(given.queue, 'queue', 0));
     this.#queueForMs = given.queueFor === undefined ? Infinity : positiveDurationMs(given.queueFor, 'queueFor');
-    this.#on = optionalSyncFunction(given.on, 'on');
+    this.#on = checkSyncCallback(given.on, 'on');
   }
 
   /** @internal */
@@ -73,26 +81,26 @@ export class AdaptiveLimit extends Policy {
   }
 }
 
-/** Lets as many calls through at a time as do the target good, found out from its latency and its refusals. */
+/** Limits concurrency, and adapts the limit to the target's latency and dropped calls. */
 export function adaptiveLimit(options?: AdaptiveLimitOptions): AdaptiveLimit {
   return new AdaptiveLimit(options);
 }
 
-function boundsOf(options: Pick<AdaptiveLimitOptions, 'initial' | 'most'> & { readonly least: number }): LimitBounds {
-  const least = wholeNumber(options.least, 'least', 1);
-  const most = wholeNumber(options.most ?? Math.max(1_000, least), 'most', 1);
-  const initial = wholeNumber(options.initial ?? Math.max(least, Math.min(20, most)), 'initial', 1);
-  if (least <= initial && initial <= most) return { initial, least, most };
-  throw misconfigured(`an adaptive limit needs least <= initial <= most: they are ${least}, ${initial} and ${most}`);
+function boundsOf(options: Pick<AdaptiveLimitOptions, 'initial' | 'max'> & { readonly min: number }): LimitBounds {
+  const min = checkInteger(options.min, 'min', 1);
+  const max = checkInteger(options.max ?? Math.max(1_000, min), 'max', 1);
+  const initial = checkInteger(options.initial ?? Math.max(min, Math.min(20, max)), 'initial', 1);
+  if (min <= initial && initial <= max) return { initial, min, max };
+  throw misconfigured(`An adaptive limit needs min <= initial <= max, but they are ${min}, ${initial} and ${max}.`);
 }
 
-/** Taken when a call gets its slot: the time that it spent in our own queue says nothing about the target. */
-interface AdaptiveNote {
+/** Recorded when a call gets its slot, because time in the local queue says nothing about the target. */
+interface SlotTiming {
   readonly running: number;
   readonly startedMs: number;
 }
 
-class AdaptiveStage extends HeavyStage {
+class AdaptiveStage extends SlowPathStage {
   readonly #policy: AdaptiveLimit;
   readonly #slots: BulkheadStage;
   readonly #on: OutcomePredicate;
@@ -111,12 +119,12 @@ class AdaptiveStage extends HeavyStage {
   }
 
   #onSlot(call: Call): void {
-    const note: AdaptiveNote = { running: this.#policy.slots.running, startedMs: call.runtime.now() };
-    call.notes[this.#depth] = note;
+    const timing: SlotTiming = { running: this.#policy.slots.running, startedMs: call.runtime.now() };
+    call.stageState[this.#depth] = timing;
   }
 
   override leave(call: Call): Departure {
-    const { running, startedMs } = call.notes[this.#depth] as AdaptiveNote;
+    const { running, startedMs } = call.stageState[this.#depth] as SlotTiming;
     try {
       const dropped = this.#dropped(call);
       if (dropped !== null) {
@@ -129,23 +137,23 @@ class AdaptiveStage extends HeavyStage {
     return PASSED;
   }
 
-  /** Null when the call's end says nothing about the target. */
+  /** Returns whether the target dropped the call, or null if the outcome says nothing about the target. */
   #dropped(call: Call): boolean | null {
     const outcome = call.outcome();
     if (!call.ok) {
       const timedOut = isResilienceError(call.error) && call.error.code === 'TIMEOUT';
-      if (!call.begun) return null;
+      if (!call.hasStarted) return null;
       if (call.cancelledOutside(this.#depth)) return timedOut ? true : null;
-      // What a policy refused never reached the target.
+      // A call that a policy rejected never reached the target.
       if (isResilienceError(call.error) && !timedOut) return null;
     }
     if (this.#on(outcome)) return true;
-    return call.ok || WORKED.has(classify(outcome)) ? false : null;
+    return call.ok || MEASURABLE.has(classify(outcome)) ? false : null;
   }
 }
 
-/** Errors after which the time that the target took says as much as that of a success. */
-const WORKED: ReadonlySet<Ending> = new Set<Ending>(['conflict', 'broken', 'failed']);
+/** Errors whose latency is as meaningful as that of a success. */
+const MEASURABLE: ReadonlySet<OutcomeClass> = new Set<OutcomeClass>(['conflict', 'broken', 'failed']);
 
 function isDrop(outcome: Outcome<unknown>): boolean {
   return !outcome.ok && isTransient(outcome);

@@ -1,11 +1,11 @@
-import { areAmounts, checkUsage } from '../base/options.ts';
+import { areNonNegative, checkUsage, resolveAliases } from '../base/options.ts';
 
-/** One call's end, for an algorithm that finds out how many calls at a time do good. */
+/** The measurement of one finished call, from which an algorithm adapts the limit. */
 export interface LimitSample {
   readonly durationMs: number;
-  /** Calls that ran when it began, itself included. */
+  /** The number of calls in flight when it began, including itself. */
   readonly running: number;
-  /** It timed out, or the target turned it away. */
+  /** The call timed out, or the target rejected it. */
   readonly dropped: boolean;
 }
 
@@ -16,21 +16,35 @@ export interface LimitAlgorithm {
 
 export interface LimitBounds {
   readonly initial: number;
+  readonly min: number;
+  readonly max: number;
+}
+
+interface DeprecatedLimitBounds {
+  readonly initial: number;
+  /** @deprecated Use `min`. */
   readonly least: number;
+  /** @deprecated Use `max`. */
   readonly most: number;
 }
 
+function checkBounds(given: LimitBounds | DeprecatedLimitBounds, className: string): LimitBounds {
+  const bounds = resolveAliases(given) as LimitBounds;
+  checkUsage(areNonNegative(bounds?.initial, bounds?.min, bounds?.max), `new ${className}({ initial, min, max })`);
+  return bounds;
+}
+
 /**
- * Additive increase, multiplicative decrease (Chiu and Jain, 1989): the limit's root more per round of calls, a tenth less per drop. But a
- * drop costs no more than ten successes bring. Otherwise one failure in a hundred would hold back a target for many calls.
+ * Additive increase, multiplicative decrease (Chiu and Jain, 1989). The limit grows by its square root per round of
+ * calls, and shrinks by a tenth per drop. A drop costs at most what ten successes gain; otherwise a 1% error rate would
+ * keep a large limit far too low.
  */
 export class AimdLimit implements LimitAlgorithm {
   readonly #bounds: LimitBounds;
   #limit: number;
 
-  constructor(bounds: LimitBounds) {
-    checkUsage(areAmounts(bounds?.initial, bounds?.least, bounds?.most), 'new AimdLimit({ initial, least, most })');
-    this.#bounds = bounds;
+  constructor(bounds: LimitBounds | DeprecatedLimitBounds) {
+    this.#bounds = checkBounds(bounds, 'AimdLimit');
     this.#limit = bounds.initial;
   }
 
@@ -40,30 +54,35 @@ export class AimdLimit implements LimitAlgorithm {
 
   onSample(sample: LimitSample): void {
     const step = 1 / Math.sqrt(this.#limit);
-    if (sample.dropped) this.#limit = Math.max(this.#bounds.least, this.#limit - Math.min(this.#limit / 10, 10 * step));
-    // A limit that is not used says nothing about whether a higher one would do good.
-    else if (sample.running * 2 >= this.#limit) this.#limit = Math.min(this.#bounds.most, this.#limit + step);
+    if (sample.dropped) this.#limit = Math.max(this.#bounds.min, this.#limit - Math.min(this.#limit / 10, 10 * step));
+    // An underused limit gives no evidence that a higher one would help.
+    else if (sample.running * 2 >= this.#limit) this.#limit = Math.min(this.#bounds.max, this.#limit + step);
   }
 }
 
 /** Latency may rise to this many times the unloaded one before the limit falls. */
 const TOLERANCE = 1.5;
-/** The share of a new estimate that is taken over at once. */
+/** The weight of a new estimate in the moving average. */
 const SMOOTHING = 0.5;
-/** Calls that make up a measurement of the unloaded latency, at least. */
+/** Minimum number of calls in a baseline (no-load latency) measurement. */
 const BASELINE_CALLS = 20;
-/** Also at least: short calls end first, so that those of a single round would be too short. */
+/**
+ * Minimum number of rounds in a baseline measurement. Short calls finish first, so a single round would underestimate
+ * it.
+ */
 const BASELINE_ROUNDS = 3;
-/** Rounds after which it is measured again. */
+/** The number of rounds between baseline measurements. */
 const ROUNDS = 25;
-/** The first measurement is made at whatever limit it began with, which may have been too high. */
+/** The first baseline is replaced sooner, because the initial limit may have been too high for it. */
 const FIRST_ROUNDS = 5;
 
 /**
- * Follows the ratio of the unloaded latency to the present one: a target's queue shows as latency before anything fails. A round is
- * as many calls as the limit; room for a queue of the limit's root lets it probe upwards (after Netflix's concurrency-limits).
- * A long average for the unloaded latency would drift up with the load and the limit after it, so now and then the limit falls to
- * a quarter for a few calls, which measure it (as Envoy's adaptive concurrency does).
+ * Adapts the limit to the ratio of baseline (no-load) latency to current latency, because a target's queue shows up as
+ * latency before anything fails. A round is `limit` calls. Headroom of sqrt(limit) lets it probe upwards, as in
+ * Netflix's concurrency-limits.
+ *
+ * A long-term average would drift up with the load, so the limit periodically drops to a quarter for a few calls to
+ * measure the baseline again, as in Envoy's adaptive concurrency.
  */
 export class GradientLimit implements LimitAlgorithm {
   readonly #bounds: LimitBounds;
@@ -71,13 +90,12 @@ export class GradientLimit implements LimitAlgorithm {
   #baselineMs = 0;
   readonly #baseline = new Mean();
   readonly #round = new Mean();
-  /** Above 0: rounds until the next measurement; 0: measuring. */
+  /** Rounds until the next baseline measurement, or 0 while measuring. */
   #roundsLeft = 0;
   #first = true;
 
-  constructor(bounds: LimitBounds) {
-    checkUsage(areAmounts(bounds?.initial, bounds?.least, bounds?.most), 'new GradientLimit({ initial, least, most })');
-    this.#bounds = bounds;
+  constructor(bounds: LimitBounds | DeprecatedLimitBounds) {
+    this.#bounds = checkBounds(bounds, 'GradientLimit');
     this.#limit = bounds.initial;
   }
 
@@ -87,7 +105,7 @@ export class GradientLimit implements LimitAlgorithm {
 
   onSample(sample: LimitSample): void {
     if (sample.dropped) {
-      this.#limit = Math.max(this.#bounds.least, this.#limit * 0.9);
+      this.#limit = Math.max(this.#bounds.min, this.#limit * 0.9);
       return;
     }
     if (this.#roundsLeft === 0) this.#measure(sample);
@@ -95,7 +113,7 @@ export class GradientLimit implements LimitAlgorithm {
   }
 
   #quarter(): number {
-    return Math.max(this.#bounds.least, Math.floor(this.#limit / 4));
+    return Math.max(this.#bounds.min, Math.floor(this.#limit / 4));
   }
 
   #measure(sample: LimitSample): void {
@@ -109,7 +127,7 @@ export class GradientLimit implements LimitAlgorithm {
   }
 
   #follow(sample: LimitSample): void {
-    // A limit that is not used says nothing about whether a higher one would do good.
+    // An underused limit gives no evidence that a higher one would help.
     if (sample.running * 2 < this.#limit) return;
     this.#round.add(sample.durationMs);
     if (this.#round.count < this.#limit) return;
@@ -117,7 +135,7 @@ export class GradientLimit implements LimitAlgorithm {
     const gradient = Math.max(0.5, Math.min(1, (TOLERANCE * this.#baselineMs) / presentMs));
     const target = this.#limit * gradient + Math.sqrt(this.#limit);
     const next = this.#limit * (1 - SMOOTHING) + target * SMOOTHING;
-    this.#limit = Math.max(this.#bounds.least, Math.min(this.#bounds.most, next));
+    this.#limit = Math.max(this.#bounds.min, Math.min(this.#bounds.max, next));
     this.#roundsLeft--;
   }
 }
@@ -131,7 +149,7 @@ class Mean {
     this.#sum += value;
   }
 
-  /** The mean so far. Begins again with the next value. */
+  /** Returns the mean, and resets it. */
   take(): number {
     const mean = this.#sum / this.count;
     this.count = 0;

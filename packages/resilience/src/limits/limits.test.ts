@@ -81,7 +81,7 @@ describe('a rate limit', () => {
     expect(core.available(20_000)).toBe(2_000);
   });
 
-  test('lets calls wait their turn, in order, but not longer than told', async () => {
+  test('queues calls in order, for at most waitFor', async () => {
     const clock = new VirtualPlatform();
     const limit = rateLimit({ permits: 1, per: '1s', waitFor: '2s', runtime: clock.runtime });
     const at: number[] = [];
@@ -92,7 +92,7 @@ describe('a rate limit', () => {
     expect(at).toEqual([0, 1_000, 2_000]);
   });
 
-  test('P21: an aborted wait rejects at once and gives its token back', async () => {
+  test('P21: an aborted wait rejects immediately and gives its token back', async () => {
     const clock = new VirtualPlatform();
     const limit = rateLimit({ permits: 1, per: '1s', waitFor: '1s', runtime: clock.runtime });
     await limit.run(() => 1);
@@ -120,7 +120,7 @@ function settleAt(algorithm: AimdLimit | GradientLimit, capacity: number, dropsA
 }
 
 describe('an adaptive limit', () => {
-  const bounds = { initial: 20, least: 1, most: 1_000 };
+  const bounds = { initial: 20, min: 1, max: 1_000 };
 
   test('gradient: settles near what the target can do, from below and from above', () => {
     for (const initial of [2, 20, 400]) {
@@ -180,7 +180,7 @@ describe('an adaptive limit', () => {
     expect(limit.limit).toBe(20);
   });
 
-  test('refuses above its limit, and lowers it as calls time out', async () => {
+  test('rejects above its limit, and lowers it as calls time out', async () => {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
     const limit = adaptiveLimit({ algorithm: 'aimd', initial: 10, runtime });
@@ -270,7 +270,7 @@ test.each(['adaptive limit', 'throttle'])(
     const guard = throttle({ runtime });
     const full = bulkhead({ limit: 1, runtime });
     watch(full.run(() => new Promise(() => {})));
-    // Behind a policy that splits the pipeline, the refusal looks like the work's own error.
+    // Behind a policy that splits the pipeline, the rejection looks like the work's own error.
     const users = pipeline('users', kind === 'throttle' ? guard : limit, coalesce({ runtime }), full);
     for (let call = 0; call < 50; call++) {
       expect(await users.tryRun(() => 1, { key: 'a' })).toMatchObject({ error: { code: 'REJECTED' } });
@@ -283,7 +283,7 @@ test.each(['adaptive limit', 'throttle'])(
 );
 
 describe('a throttle', () => {
-  test('refuses nothing while the target accepts at least half', async () => {
+  test('rejects nothing while the target accepts at least half', async () => {
     const { runtime } = new VirtualPlatform();
     const guard = throttle({ runtime });
     for (let call = 0; call < 500; call++) {
@@ -292,7 +292,7 @@ describe('a throttle', () => {
     expect(guard.inspect()).toEqual({ refuseProbability: 0, refused: 0 });
   });
 
-  test('sends about twice as much as the target can take, refusing the rest here', async () => {
+  test('sends about twice as much as the target can take, rejecting the rest here', async () => {
     const clock = new VirtualPlatform();
     const guard = throttle({ runtime: clock.runtime, window: '10s' });
     let [sent, accepted, freeMs] = [0, 0, 0];
@@ -313,7 +313,7 @@ describe('a throttle', () => {
     expect(codes).toEqual(new Set([undefined, 'THROTTLED']));
   });
 
-  test('refuses calls to a target that hangs, also when the time-out is further out', async () => {
+  test('rejects calls to a target that hangs, also when the timeout is further out', async () => {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
     const guard = throttle({ runtime });

@@ -1,23 +1,26 @@
-import { areAmounts, checkUsage } from '../base/options.ts';
+import { areNonNegative, checkUsage } from '../base/options.ts';
 
-/** A token bucket (Turner, 1986): `permits` per `perMs` in the long run, `burst` at once after quiet times. */
+/** A token bucket (Turner, 1986): `permits` per `perMs` in the long run, with bursts of up to `burst` calls. */
 export class RateLimitCore {
   readonly permits: number;
   readonly perMs: number;
   readonly burst: number;
-  /** Below 0 when calls wait for tokens to come. */
+  /** Negative while calls wait for future tokens. */
   #tokens: number;
   #filledMs: number | null = null;
 
   constructor(permits: number, perMs: number, burst: number) {
-    checkUsage(areAmounts(permits, perMs, burst), 'new RateLimitCore(permits, perMs, burst)');
+    checkUsage(areNonNegative(permits, perMs, burst), 'new RateLimitCore(permits, perMs, burst)');
     this.permits = permits;
     this.perMs = perMs;
     this.burst = burst;
     this.#tokens = burst;
   }
 
-  /** How long the call has to wait, having its token; -1 when that would be longer than `maxWaitMs`. */
+  /**
+   * Reserves a token and returns the time until it is valid. Returns -1 and reserves nothing if that exceeds
+   * `maxWaitMs`.
+   */
   decide(now: number, maxWaitMs: number): number {
     this.#fill(now);
     const waitMs = this.waitMs(now);
@@ -26,15 +29,15 @@ export class RateLimitCore {
     return waitMs;
   }
 
-  /** Until there would be a token. */
+  /** Returns the time until a token is available. */
   waitMs(now: number): number {
     this.#fill(now);
-    // Rounding may leave a bucket a hair short of a token.
+    // Allows for rounding, which may leave the bucket just short of a token.
     const missing = 1 - this.#tokens;
     return missing < 1e-9 ? 0 : (missing * this.perMs) / this.permits;
   }
 
-  /** Takes back the token of a call that gave up waiting for its start at `_startMs`. */
+  /** Returns the token of a call that was cancelled while waiting to start at `_startMs`. */
   giveBack(_startMs?: number): void {
     this.#tokens = Math.min(this.burst, this.#tokens + 1);
   }
@@ -52,14 +55,14 @@ export class RateLimitCore {
   }
 }
 
-/** Starts that may be out of date before the list is cut: cutting copies it. */
-const WORTH_CUTTING = 1_000;
+/** Minimum number of expired entries before the list is compacted, which copies it. */
+const MIN_COMPACTION = 1_000;
 
-/** At most `permits` calls in any `perMs`, wherever that time begins. It remembers when each of these calls started. */
+/** A sliding-window log: admits at most `permits` calls in any interval of `perMs`. */
 export class WindowLimitCore extends RateLimitCore {
-  /** Ascending. Starts in the future belong to calls that wait. */
+  /** Start times in ascending order. Future ones belong to waiting calls. */
   readonly #starts: number[] = [];
-  /** Place of the first start that still counts. */
+  /** The index of the first entry that is still in the window. */
   #first = 0;
 
   constructor(permits: number, perMs: number) {
@@ -74,35 +77,35 @@ export class WindowLimitCore extends RateLimitCore {
   }
 
   override waitMs(now: number): number {
-    this.#forget(now);
-    // The next call may start when the call that many places before it has left the window.
-    const place = this.#starts.length - this.permits;
-    if (place < this.#first) return 0;
-    const waitMs = (this.#starts[place] ?? now) + this.perMs - now;
-    // Sums of times are rounded: who comes back after `retryAfterMs` must not be a hair too early.
+    this.#expire(now);
+    // The next call may start once the call `permits` entries before it has left the window.
+    const index = this.#starts.length - this.permits;
+    if (index < this.#first) return 0;
+    const waitMs = (this.#starts[index] ?? now) + this.perMs - now;
+    // Allows for rounding, so that a caller who retries after exactly `retryAfterMs` is admitted.
     return waitMs < 0.001 ? 0 : waitMs;
   }
 
   override giveBack(startMs = this.#starts.at(-1)): void {
-    const place = startMs === undefined ? -1 : this.#starts.lastIndexOf(startMs);
-    if (place >= this.#first) this.#starts.splice(place, 1);
+    const index = startMs === undefined ? -1 : this.#starts.lastIndexOf(startMs);
+    if (index >= this.#first) this.#starts.splice(index, 1);
   }
 
   override available(now: number): number {
-    this.#forget(now);
+    this.#expire(now);
     return Math.max(0, this.permits - (this.#starts.length - this.#first));
   }
 
-  /** Where a waiting call gave up, the next one may start before others that wait. */
+  /** Inserts in order: after a waiting call was cancelled, a new call may start before others that wait. */
   #insert(startMs: number): void {
-    let place = this.#starts.length;
-    while (place > this.#first && (this.#starts[place - 1] ?? 0) > startMs) place--;
-    this.#starts.splice(place, 0, startMs);
+    let index = this.#starts.length;
+    while (index > this.#first && (this.#starts[index - 1] ?? 0) > startMs) index--;
+    this.#starts.splice(index, 0, startMs);
   }
 
-  #forget(now: number): void {
+  #expire(now: number): void {
     while ((this.#starts[this.#first] ?? Infinity) + this.perMs <= now) this.#first++;
-    if (this.#first < WORTH_CUTTING || this.#first * 2 < this.#starts.length) return;
+    if (this.#first < MIN_COMPACTION || this.#first * 2 < this.#starts.length) return;
     this.#starts.splice(0, this.#first);
     this.#first = 0;
   }

@@ -1,29 +1,29 @@
-import { complete, type Duration, durationMs, numberWithin, positiveDurationMs } from '../base/options.ts';
+import { checkRange, type Duration, durationMs, positiveDurationMs, withDefaults } from '../base/options.ts';
 import type { Call } from '../pipeline/call.ts';
 import { type Part, Policy, type PolicyOptions } from '../pipeline/policy.ts';
 import {
   ADMITTED,
   type Admission,
   type Departure,
-  HeavyStage,
   PASSED,
   QUEUED,
+  SlowPathStage,
   type Waiter,
 } from '../pipeline/stage.ts';
 import type { Alarm, Runtime } from '../runtime/runtime.ts';
 import { RateLimitCore, WindowLimitCore } from './rate-limit-core.ts';
 
 export interface RateLimitOptions extends PolicyOptions {
-  /** The most calls in any `per`. */
+  /** Maximum number of calls in any interval of `per`. */
   readonly permits: number;
-  /** The time in which that holds. Default: 1s. */
+  /** The length of that interval. Default: 1s. */
   readonly per?: Duration;
   /**
-   * Spreads the calls evenly, except for this many at once after a quiet time. The burst comes on top: with 100 `permits` and
-   * a `burst` of 10, up to 110 calls pass in one `per`. Default: calls are not spread.
+   * Spaces calls evenly with a token bucket of this size. The burst comes on top: with 100 `permits` and a `burst` of
+   * 10, up to 110 calls pass in one `per`. Default: calls are not spread.
    */
   readonly burst?: number;
-  /** How long a call may wait for its turn. Default: 0. */
+  /** Maximum time that a call waits for a permit. Default: 0. */
   readonly waitFor?: Duration;
 }
 
@@ -35,7 +35,7 @@ export class RateLimit extends Policy {
   readonly #waitForMs: number;
 
   constructor(options: RateLimitOptions) {
-    const { permits, per, burst, waitFor, ...own } = complete('rateLimit', options, RATE_LIMIT_DEFAULTS);
+    const { permits, per, burst, waitFor, ...own } = withDefaults('rateLimit', options, RATE_LIMIT_DEFAULTS);
     super('rate-limit', own);
     this.core = coreOf(permits, per, burst);
     this.#waitForMs = durationMs(waitFor, 'waitFor');
@@ -53,20 +53,20 @@ export class RateLimit extends Policy {
   }
 }
 
-/** Lets at most so many calls through in a time. */
+/** Limits the number of calls per time interval. */
 export function rateLimit(options: RateLimitOptions): RateLimit {
   return new RateLimit(options);
 }
 
 function coreOf(permits: number, per: Duration, burst: number | undefined): RateLimitCore {
-  numberWithin(permits, 'permits', 0.001, 1e9);
+  checkRange(permits, 'permits', 0.001, 1e9);
   const perMs = positiveDurationMs(per, 'per');
-  if (burst !== undefined) return new RateLimitCore(permits, perMs, numberWithin(burst, 'burst', 1, 1e9));
-  // Half a call per second is one call in two seconds; of two and a half, two fit into each second.
+  if (burst !== undefined) return new RateLimitCore(permits, perMs, checkRange(burst, 'burst', 1, 1e9));
+  // A window needs whole permits: 0.5 per second becomes 1 per 2 seconds, and 2.5 becomes 2.
   return permits < 1 ? new WindowLimitCore(1, perMs / permits) : new WindowLimitCore(Math.floor(permits), perMs);
 }
 
-class RateLimitStage extends HeavyStage {
+class RateLimitStage extends SlowPathStage {
   readonly #core: RateLimitCore;
   readonly #waitForMs: number;
   readonly #name: string;
@@ -89,7 +89,7 @@ class RateLimitStage extends HeavyStage {
       return QUEUED;
     }
     const after = this.#core.waitMs(now);
-    return call.refuse('RATE_LIMITED', `"${this.#name}" allows no more calls now: try again after retryAfterMs`, after);
+    return call.reject('RATE_LIMITED', `"${this.#name}" has reached its rate limit. Retry after retryAfterMs.`, after);
   }
 
   override leave(): Departure {

@@ -1,12 +1,13 @@
-import { areAmounts, checkUsage } from '../base/options.ts';
+import { areNonNegative, checkUsage } from '../base/options.ts';
 import { TimeWindow } from '../breaker/window.ts';
 
-/** With fewer calls let through, it would notice a recovery late. */
-const MOST_REFUSED = 0.9;
+/** Caps the rejection probability, so that enough calls get through to notice a recovery. */
+const MAX_REJECT_PROBABILITY = 0.9;
 
 /**
- * Client-side throttling (Beyer and others, Site Reliability Engineering, 2016, chapter 21): refuse a call here with probability
- * max(0, (requests - ratio * accepts) / (requests + 1)), counting what is refused here among the requests, but never more than 0.9.
+ * Client-side throttling (Beyer and others, Site Reliability Engineering, 2016, chapter 21). Rejects a call locally
+ * with probability max(0, (requests - ratio * accepts) / (requests + 1)), capped at 0.9. Local rejections count as
+ * requests.
  */
 export class ThrottleCore {
   readonly ratio: number;
@@ -14,12 +15,12 @@ export class ThrottleCore {
   #refused = 0;
 
   constructor(ratio: number, windowMs: number) {
-    checkUsage(areAmounts(ratio, windowMs), 'new ThrottleCore(ratio, windowMs)');
+    checkUsage(areNonNegative(ratio, windowMs), 'new ThrottleCore(ratio, windowMs)');
     this.ratio = ratio;
     this.#window = new TimeWindow(windowMs);
   }
 
-  /** Whether the call may go; `draw` is uniform in [0, 1). */
+  /** Returns whether the call is admitted. `draw` is a random value in [0, 1). */
   decide(now: number, draw: number): boolean {
     if (draw >= this.refuseProbability(now)) return true;
     this.#window.record(now, true, false);
@@ -35,7 +36,7 @@ export class ThrottleCore {
     const window = this.#window;
     window.advance(now);
     const accepts = window.calls - window.failures;
-    return Math.min(MOST_REFUSED, Math.max(0, (window.calls - this.ratio * accepts) / (window.calls + 1)));
+    return Math.min(MAX_REJECT_PROBABILITY, Math.max(0, (window.calls - this.ratio * accepts) / (window.calls + 1)));
   }
 
   get refused(): number {

@@ -1,17 +1,20 @@
 import { verdictOf } from '../base/classify.ts';
-import { complete, type Duration, numberWithin, optionalSyncFunction, positiveDurationMs } from '../base/options.ts';
+import { checkRange, checkSyncCallback, type Duration, positiveDurationMs, withDefaults } from '../base/options.ts';
 import type { OutcomePredicate } from '../base/outcome.ts';
 import type { Call } from '../pipeline/call.ts';
 import { type Part, Policy, type PolicyOptions } from '../pipeline/policy.ts';
-import { ADMITTED, type Admission, type Departure, HeavyStage, PASSED } from '../pipeline/stage.ts';
+import { ADMITTED, type Admission, type Departure, PASSED, SlowPathStage } from '../pipeline/stage.ts';
 import { ThrottleCore } from './throttle-core.ts';
 
 export interface ThrottleOptions extends PolicyOptions {
-  /** Requests sent for each one accepted, when the target refuses. Default: 2. */
+  /** Requests sent per accepted request while the target is rejecting. Default: 2. */
   readonly ratio?: number;
-  /** It judges by the calls of this time. Default: 30s. */
+  /** The length of the sliding window over which calls are counted. Default: 30s. */
   readonly window?: Duration;
-  /** What counts as not accepted. Default: errors for which `isTargetFailure` holds, and no returned value. */
+  /**
+   * Selects the outcomes that count as not accepted. Default: errors for which `isTargetFailure` holds, and no returned
+   * value.
+   */
   readonly on?: OutcomePredicate;
 }
 
@@ -23,10 +26,10 @@ export class Throttle extends Policy {
   readonly #on: OutcomePredicate | undefined;
 
   constructor(options: ThrottleOptions = {}) {
-    const { ratio, window, on, ...own } = complete('throttle', options, THROTTLE_DEFAULTS);
+    const { ratio, window, on, ...own } = withDefaults('throttle', options, THROTTLE_DEFAULTS);
     super('throttle', own);
-    this.core = new ThrottleCore(numberWithin(ratio, 'ratio', 1, 1_000), positiveDurationMs(window, 'window'));
-    this.#on = optionalSyncFunction(on, 'on');
+    this.core = new ThrottleCore(checkRange(ratio, 'ratio', 1, 1_000), positiveDurationMs(window, 'window'));
+    this.#on = checkSyncCallback(on, 'on');
   }
 
   /** @internal */
@@ -40,12 +43,15 @@ export class Throttle extends Policy {
   }
 }
 
-/** Refuses here a share of the calls that an overloaded target would refuse anyway. It always lets some calls through. */
+/**
+ * Sheds load on the client: rejects a fraction of the calls that an overloaded target would reject anyway. Some calls
+ * always pass.
+ */
 export function throttle(options?: ThrottleOptions): Throttle {
   return new Throttle(options);
 }
 
-class ThrottleStage extends HeavyStage {
+class ThrottleStage extends SlowPathStage {
   readonly #core: ThrottleCore;
   readonly #on: OutcomePredicate | undefined;
   readonly #name: string;
@@ -61,11 +67,14 @@ class ThrottleStage extends HeavyStage {
 
   override enter(call: Call): Admission {
     if (this.#core.decide(call.runtime.now(), call.runtime.random())) return ADMITTED;
-    return call.refuse('THROTTLED', `"${this.#name}" holds calls back while the target refuses many: let it recover`);
+    return call.reject(
+      'THROTTLED',
+      `"${this.#name}" is shedding load because the target rejects many calls. Let it recover.`,
+    );
   }
 
   override leave(call: Call): Departure {
-    const neverBegan = !call.ok && !call.begun;
+    const neverBegan = !call.ok && !call.hasStarted;
     const verdict = neverBegan ? 'ignored' : verdictOf(call, this.#depth, this.#on);
     if (verdict !== 'ignored') this.#core.settle(call.runtime.now(), verdict === 'success');
     return PASSED;

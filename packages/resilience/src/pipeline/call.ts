@@ -1,44 +1,44 @@
-import { misconfigured, shown } from '../base/options.ts';
+import { invalidOption } from '../base/options.ts';
 import {
+  createRejection,
   type Degradation,
   type GiveUpReason,
   isResilienceError,
   type Outcome,
   type ResilienceCode,
   type ResilienceError,
-  refusal,
 } from '../base/outcome.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import { bodyOf, Context, cancelWithSignal, FailedResponse } from './context.ts';
 import type { Reporter } from './reporter.ts';
-import { REFUSED, type Waiter } from './stage.ts';
+import { REJECTED, type Waiter } from './stage.ts';
 
 export type Work<T> = (context: Context) => T | PromiseLike<T>;
 
-/** What a caller may say about one call. */
+/** Options for one call. */
 export interface RunOptions {
   /**
-   * Aborting it settles the call at once with the signal's reason, wherever the call is. If the call has returned a response, this also
-   * stops its body.
+   * Aborting it rejects the call immediately with the signal's reason. If the call has already returned a response,
+   * this aborts its body.
    */
   readonly signal?: AbortSignal | undefined;
-  /** Whether doing the work twice does no harm; overrides the retry policy's word. */
+  /** Whether the work is safe to execute twice. Overrides the retry policy's option. */
   readonly idempotent?: boolean | undefined;
-  /** Higher goes first in a bulkhead's queue; 0 unless told. */
+  /** Calls with a higher priority leave a bulkhead's queue first. Default: 0. */
   readonly priority?: number | undefined;
-  /** Names the result, for coalescing and stale caches. */
+  /** The cache key for `coalesce` and `staleCache`. */
   readonly key?: string | undefined;
-  /** The context of the call within which this one is made: its signal, deadline and repetitions count here too. */
+  /** The context of the enclosing call. This call inherits its signal, its deadline, and whether it is a retry. */
   readonly parent?: Context | undefined;
 }
 
 /** What a branch adds when it runs the inner frame. */
 export interface CallOptions extends RunOptions {
-  /** The number of its first attempt, as the work sees it. */
+  /** The attempt number that the work sees first. */
   readonly attempt?: number;
-  /** The work cannot be started again. */
+  /** The work must not be started a second time. */
   readonly once?: boolean;
-  /** Why the attempt before this one failed. */
+  /** The error of the previous attempt. */
   readonly failure?: unknown;
 }
 
@@ -46,22 +46,22 @@ const NO_SIGNALS: readonly AbortSignal[] = [];
 
 /** No stage has cancelled the call. */
 const NOT_CANCELLED = Number.MAX_SAFE_INTEGER;
-/** The caller cancelled it: further out than every stage. */
+/** The depth of a cancellation by the caller, who is outside every stage. */
 const BY_CALLER = -1;
 
 /**
- * One call on its way through the stages. It is cancelled *at a depth*: the stage there turns that into its own outcome, and
- * stages further in are left without a say. Its frame is parked on at most one promise at a time.
+ * The state of one call as it passes through the stages. A cancellation has a depth: the stage at that depth turns it
+ * into an outcome, and deeper stages cannot override it. The frame awaits at most one promise per call at a time.
  */
 export class Call {
   readonly runtime: Runtime;
   readonly reporter: Reporter;
   readonly options: CallOptions | undefined;
-  /** Whether the outcome is thrown; then refusals carry stacks. */
+  /** Whether a failure is thrown (`run`) rather than returned (`tryRun`). Only thrown rejections get a stack trace. */
   readonly throws: boolean;
-  /** What the stages remember of this call, by depth. */
-  // Room for most pipelines at once: an array that grows takes room for many more.
-  readonly notes: unknown[] = [undefined, undefined, undefined, undefined];
+  /** Each stage's state for this call, indexed by depth. */
+  // Preallocated for typical pipelines, because a growing array over-allocates.
+  readonly stageState: unknown[] = [undefined, undefined, undefined, undefined];
 
   // The outcome so far.
   ok = false;
@@ -70,37 +70,37 @@ export class Call {
   degraded: Degradation | undefined = undefined;
   gaveUp: GiveUpReason | undefined = undefined;
 
-  // The attempt.
+  // The current attempt.
   attempt = 1;
   deadline = Infinity;
   context: Context | null = null;
-  /** This attempt has got as far as the work. */
-  begun = false;
+  /** The current attempt passed all stages and started the work. */
+  hasStarted = false;
   /** The work is being awaited. */
-  underWay = false;
-  /** The frame went on without waiting for the work's end. */
+  isRunning = false;
+  /** The frame stopped waiting for work that is still running. */
   abandoned = false;
 
   /** The call cannot wait in a queue. */
   immediate = false;
 
-  // What a stage asks of the frame.
+  // Requests from a stage to the frame.
   delayMs = 0;
-  /** What has to be done before the next attempt. */
+  /** Work to await before the next attempt. */
   preparation: Work<unknown> | null = null;
   waiter: Waiter | null = null;
   pending: PromiseLike<unknown> | null = null;
 
-  /** Those that end the call when they are aborted. */
+  /** The caller's signals, which cancel the call. */
   #signals: readonly AbortSignal[] = NO_SIGNALS;
   #cancelledAt = NOT_CANCELLED;
   #cancelError: unknown = undefined;
-  /** The cancelling stage lets the work under way end by itself. */
-  #patient = false;
+  /** The cancelling stage waits for the running work to settle. */
+  #isCooperative = false;
   #admitted = false;
-  /** What the frame waits for, if that is a result. */
+  /** The work's promise, while the frame awaits it. */
   #awaited: Promise<unknown> | null = null;
-  /** Ends the frame's waiting. */
+  /** Resumes the waiting frame. */
   #wake: ((reason?: unknown) => void) | null = null;
 
   constructor(runtime: Runtime, reporter: Reporter, options: CallOptions | undefined, throws: boolean) {
@@ -114,13 +114,13 @@ export class Call {
     this.deadline = options.parent?.deadline ?? Infinity;
   }
 
-  /** Listens to the caller's signals. False when one was aborted beforehand. */
+  /** Subscribes to the caller's signals. Returns false if one is invalid or already aborted. */
   open(): boolean {
     if (this.options === undefined) return true;
     const signals = callerSignals(this.options);
     for (const signal of signals) {
       if (typeof signal.addEventListener !== 'function') {
-        this.fail(misconfigured(`signal is ${shown(signal)}: give an AbortSignal, such as controller.signal`));
+        this.fail(invalidOption('signal', signal, 'an AbortSignal, such as controller.signal'));
         return false;
       }
       if (signal.aborted) {
@@ -133,9 +133,9 @@ export class Call {
     return true;
   }
 
-  /** The caller's abort still reaches a body that the caller reads after the call. */
+  /** Unsubscribes from the caller's signals, but lets them abort a response body that is still unread. */
   close(): void {
-    if (!this.watched) return;
+    if (!this.hasSignals) return;
     const body = this.unreadBody();
     for (const signal of this.#signals) {
       signal.removeEventListener('abort', this);
@@ -143,7 +143,7 @@ export class Call {
     }
   }
 
-  /** The body that came with the result, if it may still heed the signal of the work. */
+  /** Returns the result's body, if the work used its signal and the body can therefore still be aborted. */
   unreadBody(): object | null {
     if (this.context?.hasSignal !== true) return null;
     if (this.ok) return bodyOf(this.value);
@@ -151,35 +151,35 @@ export class Call {
   }
 
   /** Whether anybody outside the frame can cancel the call. */
-  get watched(): boolean {
+  get hasSignals(): boolean {
     return this.#signals.length > 0;
   }
 
-  /** Whether this attempt repeats earlier work, or was called by one that does. */
-  get repeats(): boolean {
+  /** Whether this attempt is a retry, or runs within one. */
+  get isRetry(): boolean {
     return this.attempt > 1 || (this.options?.parent?.repeats ?? false);
   }
 
-  /** For a branch that runs the inner frame once: the options of that call. */
-  optionsWithin(context: Context, signal: AbortSignal): CallOptions {
+  /** Returns the options with which a branch runs its inner frame once. */
+  innerOptions(context: Context, signal: AbortSignal): CallOptions {
     return { ...this.options, parent: context, signal, attempt: context.attempt, failure: this.error };
   }
 
-  /** For a stage that does not let the call in. */
-  refuse(code: ResilienceCode, message: string, retryAfterMs?: number): typeof REFUSED {
-    this.fail(this.refusal(code, message, retryAfterMs));
-    return REFUSED;
+  /** Rejects the call on behalf of a stage. */
+  reject(code: ResilienceCode, message: string, retryAfterMs?: number): typeof REJECTED {
+    this.fail(this.createRejection(code, message, retryAfterMs));
+    return REJECTED;
   }
 
-  /** Counts a refusal. Its cause is what the earlier attempts of this very call failed with. */
-  refusal(code: ResilienceCode, message: string, retryAfterMs?: number): ResilienceError {
+  /** Counts a rejection and creates its error, whose cause is the error of this call's previous attempt. */
+  createRejection(code: ResilienceCode, message: string, retryAfterMs?: number): ResilienceError {
     this.reporter.refused(code);
     const { error } = this;
-    const wasHeld = isResilienceError(error) && (error.code === 'REJECTED' || error.code === 'RATE_LIMITED');
-    return refusal(code, message, retryAfterMs, this.throws, wasHeld ? error.cause : error);
+    const wasLocalRejection = isResilienceError(error) && (error.code === 'REJECTED' || error.code === 'RATE_LIMITED');
+    return createRejection(code, message, retryAfterMs, this.throws, wasLocalRejection ? error.cause : error);
   }
 
-  /** The call is over. */
+  /** Counts the finished call as succeeded or failed. */
   count(): void {
     if (this.ok) this.reporter.succeeded++;
     else this.reporter.failed++;
@@ -198,13 +198,13 @@ export class Call {
     this.error = error;
   }
 
-  /** The work threw: that is the outcome, unless it stopped because it was told to. */
+  /** Fails with the work's error, or with the cancellation reason if the call was cancelled. */
   failWith(error: unknown): void {
-    if (this.interrupted) this.failAsCancelled();
+    if (this.isCancelled) this.failAsCancelled();
     else this.fail(error);
   }
 
-  /** A branch ended with this outcome. */
+  /** Takes over the outcome of a branch. */
   #adopt(outcome: Outcome<unknown>): void {
     if (!outcome.ok) {
       this.fail(outcome.error);
@@ -222,45 +222,47 @@ export class Call {
     return gaveUp === undefined ? success : { ...success, gaveUp };
   }
 
-  /** Starts an attempt at the work. False when the call has been cancelled meanwhile. */
+  /** Starts an attempt. Returns false if the call has been cancelled. */
   begin(): boolean {
-    if (this.interrupted) {
+    if (this.isCancelled) {
       this.failAsCancelled();
       return false;
     }
-    this.context = new Context(this.runtime, this.attempt, this.deadline, this.repeats);
-    this.begun = true;
-    this.underWay = true;
+    this.context = new Context(this.runtime, this.attempt, this.deadline, this.isRetry);
+    this.hasStarted = true;
+    this.isRunning = true;
     return true;
   }
 
-  /** The attempt has ended, or was abandoned. A branch's result is itself an outcome. */
+  /** Ends an attempt that settled or was abandoned. The value of a branch is itself an outcome, and is unwrapped. */
   end(branched: boolean): void {
-    this.underWay = false;
-    this.#patient = false;
+    this.isRunning = false;
+    this.#isCooperative = false;
     this.#wake = null;
     this.#awaited = null;
     if (branched && this.ok) this.#adopt(this.value as Outcome<unknown>);
   }
 
-  /** Forgets the attempt that ended, before the next one. */
-  repeat(): void {
+  /** Resets the per-attempt state before a retry. */
+  nextAttempt(): void {
     this.attempt++;
-    this.begun = false;
+    this.hasStarted = false;
     this.abandoned = false;
     this.degraded = undefined;
   }
 
-  get interrupted(): boolean {
+  get isCancelled(): boolean {
     return this.#cancelledAt !== NOT_CANCELLED;
   }
 
-  /** Cancelled by a stage further out than this depth, or by the caller: whatever comes of it is not this stage's to change. */
+  /**
+   * Whether the caller or an outer stage cancelled the call. The stage at this depth must then leave the outcome alone.
+   */
   cancelledOutside(depth: number): boolean {
     return this.#cancelledAt < depth;
   }
 
-  /** The reason for the cancelling in force becomes the outcome. */
+  /** Fails the call with the reason of the current cancellation. */
   failAsCancelled(): void {
     this.fail(this.#cancelError);
   }
@@ -269,61 +271,64 @@ export class Call {
     if (this.#cancelledAt <= depth) return;
     this.#cancelledAt = depth;
     this.#cancelError = error;
-    this.#patient = cooperative && this.underWay;
-    if (this.underWay) this.context?.cancel(error);
-    if (this.#patient || this.#wake === null) return;
+    this.#isCooperative = cooperative && this.isRunning;
+    if (this.isRunning) this.context?.cancel(error);
+    if (this.#isCooperative || this.#wake === null) return;
     this.#abandon();
     this.#resume();
   }
 
-  /** The stage at this depth has dealt with its own cancelling. */
+  /** Clears a cancellation that the stage at this depth caused and has handled. */
   clearCancelled(depth: number): void {
     if (this.#cancelledAt === depth) this.#cancelledAt = NOT_CANCELLED;
   }
 
-  /** The call is itself the listener to its caller's signals, which spares a closure. */
+  /** Handles the abort event. The call is its own listener, which saves a closure. */
   handleEvent(): void {
     this.cancel(BY_CALLER, this.#signals.find((signal) => signal.aborted)?.reason, false);
   }
 
-  /** Waits for the waiter's word. False when there is no place or the call was cancelled: the reason is the outcome. */
-  async queued(): Promise<boolean> {
+  /** Waits in a stage's queue. Returns false if the call was rejected or cancelled, with the reason as its outcome. */
+  async waitInQueue(): Promise<boolean> {
     this.#admitted = false;
     await this.#park();
     this.waiter = null;
     return this.#admitted;
   }
 
-  /** By the waiter. */
+  /** Called by the waiter when the call may proceed. */
   admit(): void {
     this.#admitted = true;
     this.#resume();
   }
 
-  /** By the waiter. */
-  turnAway(error: unknown): void {
+  /** Called by the waiter when the queued call is rejected. */
+  rejectQueued(error: unknown): void {
     this.fail(error);
     this.#resume();
   }
 
-  /** Sleeps for `delayMs`. False when cancelled meanwhile: the reason is the outcome. */
+  /** Sleeps for `delayMs`. Returns false if the call was cancelled, with the reason as its outcome. */
   async sleep(): Promise<boolean> {
-    // Parked first: tests replace timers by some that ring at once.
+    // Park first: some fake timers fire synchronously.
     const parked = this.#park();
     const alarm = this.runtime.platform.schedule(this.delayMs, () => this.#resume());
     await parked;
     alarm.cancel();
-    return !this.interrupted;
+    return !this.isCancelled;
   }
 
-  /** Does what the next attempt needs, as if that was the work. False if it failed or was cancelled: the reason is the outcome. */
+  /**
+   * Runs the preparation of the next attempt. Returns false if it failed or was cancelled, with the reason as the
+   * call's outcome.
+   */
   async prepare(preparation: Work<unknown>): Promise<boolean> {
     this.preparation = null;
     this.context = new Context(this.runtime, this.attempt + 1, this.deadline, true);
-    this.underWay = true;
+    this.isRunning = true;
     try {
       await this.race(preparation(this.context));
-      return !this.interrupted;
+      return !this.isCancelled;
     } catch (error) {
       this.failWith(error);
       return false;
@@ -332,8 +337,8 @@ export class Call {
     }
   }
 
-  /** The work returned this. A call that was cancelled in the same moment stays cancelled, as its signal is aborted. */
-  returned(value: unknown): void {
+  /** Records the work's result, unless the call was abandoned in the same tick: its signal is then already aborted. */
+  onResult(value: unknown): void {
     if (!this.abandoned) this.succeed(value);
   }
 
@@ -348,22 +353,22 @@ export class Call {
     this.#awaited = null;
   }
 
-  /** Waits as `await` does. Rejects as soon as the call is cancelled; the work is then left to itself. */
+  /** Awaits the result, but rejects as soon as the call is cancelled. The work then continues unobserved. */
   race(result: unknown): Promise<unknown> {
     const awaited = Promise.resolve(result);
     this.#awaited = awaited;
     return new Promise((resolve, reject) => {
-      // V8 finds the callers for an error's stack only through a promise's own `resolve`, and only if nothing else listens.
+      // V8 builds async stack traces only through a promise's own `resolve`, and only if there is no other listener.
       awaited.then(resolve, reject);
       this.#wake = reject;
-      if (!this.interrupted || this.#patient) return;
+      if (!this.isCancelled || this.#isCooperative) return;
       this.#abandon();
       this.#resume();
     });
   }
 
   #park(): Promise<void> {
-    if (this.interrupted) {
+    if (this.isCancelled) {
       this.#abandon();
       return Promise.resolve();
     }
@@ -375,7 +380,7 @@ export class Call {
   #abandon(): void {
     this.waiter?.cancel();
     this.waiter = null;
-    this.abandoned = this.underWay;
+    this.abandoned = this.isRunning;
     this.failAsCancelled();
     const { context } = this;
     if (!this.abandoned || context === null) return;
@@ -390,10 +395,10 @@ export class Call {
   }
 }
 
-/** The caller's own signal, and that of the call within which this one is made. */
+/** Returns the caller's signal and that of the enclosing call. */
 function callerSignals({ signal, parent }: RunOptions): readonly AbortSignal[] {
   const outer = parent?.signal;
-  // Programs in JavaScript may give null, as they may to fetch.
+  // JavaScript callers may pass null, which `fetch` also accepts.
   const own = signal ?? outer;
   if (own === undefined) return NO_SIGNALS;
   return outer === undefined || outer === own ? [own] : [own, outer];

@@ -1,26 +1,26 @@
 import type { GiveUpReason } from '../base/outcome.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 
-/** Attempts of this process, so that it is known which of two began first. */
+/** Counts the attempts in this process, to order them by their start. */
 let attempts = 0;
 
 export function lastAttemptSerial(): number {
   return attempts;
 }
 
-/** What a pipeline tells the work it runs; one per attempt. Pass it on as `parent` to a pipeline that is called from within. */
+/** The context of one attempt, passed to the work. Pass it on as `parent` to a nested pipeline. */
 export class Context {
-  /** 1 for the first try. */
+  /** The attempt number, starting at 1. */
   readonly attempt: number;
-  /** When the call's time ends, in the runtime's milliseconds; Infinity without a time-out. */
+  /** The call's deadline on the runtime's clock, or Infinity without a timeout. */
   readonly deadline: number;
-  /** Whether this repeats earlier work, or was called by what does: its load is already in somebody's budget. */
+  /** Whether this attempt is a retry, or runs within one. Its load has then been charged to a retry budget already. */
   readonly repeats: boolean;
-  /** @internal Counts all attempts of this process in the order of their beginning. */
+  /** @internal Orders all attempts in this process by their start. */
   readonly serial: number = ++attempts;
   readonly #runtime: Runtime;
-  /** Most attempts end without anybody having asked for a signal, cancelled or abandoned them. */
-  #ending: Ending | null = null;
+  /** Allocated lazily: most attempts never read their signal, and are neither cancelled nor abandoned. */
+  #cancellation: Cancellation | null = null;
 
   constructor(runtime: Runtime, attempt: number, deadline: number, repeats: boolean) {
     this.#runtime = runtime;
@@ -30,45 +30,45 @@ export class Context {
   }
 
   /**
-   * Aborted when this attempt is to stop: a time-out, the caller's abort, a hedge that won. The first two also abort it later, while the
-   * caller reads the body of a response. Made when first asked for.
+   * Aborts when this attempt should stop: on a timeout, on the caller's abort, or when a hedged attempt wins. The first
+   * two also abort it after the call, while the caller reads a response body. Created on first access.
    */
   get signal(): AbortSignal {
-    return this.#end().signal();
+    return this.#getCancellation().signal();
   }
 
-  /** Milliseconds left, never less than 0; Infinity without a time-out. */
+  /** Returns the milliseconds until the deadline: at least 0, and Infinity without a timeout. */
   remainingMs(): number {
     return this.deadline === Infinity ? Infinity : Math.max(0, this.deadline - this.#runtime.now());
   }
 
   /** @internal Whether the work asked for its signal. */
   get hasSignal(): boolean {
-    return this.#ending?.hasSignal ?? false;
+    return this.#cancellation?.hasSignal ?? false;
   }
 
   /** @internal */
   cancel(reason: unknown): void {
-    this.#end().cancel(reason);
+    this.#getCancellation().cancel(reason);
   }
 
-  /** @internal The work has ended, perhaps long after the call that wanted it. */
+  /** @internal Signals that the work has settled, possibly long after its call was abandoned. */
   settle(): void {
-    this.#ending?.settle();
+    this.#cancellation?.settle();
   }
 
-  /** @internal For work that was cancelled: at its end, or now when it has ended already. */
+  /** @internal Calls back when cancelled work has settled, or immediately if it already has. */
   whenSettled(callback: () => void): void {
-    this.#end().whenSettled(callback);
+    this.#getCancellation().whenSettled(callback);
   }
 
-  #end(): Ending {
-    this.#ending ??= new Ending();
-    return this.#ending;
+  #getCancellation(): Cancellation {
+    this.#cancellation ??= new Cancellation();
+    return this.#cancellation;
   }
 }
 
-class Ending {
+class Cancellation {
   readonly #callbacks: (() => void)[] = [];
   #settled = false;
   #controller: AbortController | null = null;
@@ -107,13 +107,13 @@ class Ending {
 
 // ── bodies that callers read after the call ────────────────────────────────────────────────────────────────────
 
-/** A response that counts as a failure. Its caller may still get it, if no attempt brings a better one. */
+/** Wraps a response that counts as a failure. The caller still gets the response if no attempt succeeds. */
 export class FailedResponse extends Error {
   override readonly name = 'FailedResponse';
   readonly status: number;
   readonly headers: unknown;
   readonly response: object;
-  /** Set by the retry policy that lets this response stand. */
+  /** Set by the retry policy that gave up on this response. */
   gaveUp: GiveUpReason | undefined = undefined;
 
   constructor(status: number, response: object) {
@@ -124,10 +124,13 @@ export class FailedResponse extends Error {
   }
 }
 
-/** Made at first use, as older workers have none. There, what watches over a body ends with its timer or signal. */
+/**
+ * Created on first use, because older worker runtimes lack it. There, a body's timer and abort listener remain until
+ * they fire.
+ */
 let collected: FinalizationRegistry<() => void> | null = null;
 
-/** Calls back once nobody can read the body any more. `callback` must not refer to the body. */
+/** Calls back after the body has been garbage-collected. `callback` must not reference the body. */
 export function whenCollected(body: object, callback: () => void): void {
   if (typeof FinalizationRegistry === 'undefined') return;
   collected ??= new FinalizationRegistry((call) => call());
@@ -146,8 +149,8 @@ export function cancelWithSignal(body: object, context: Context, signal: AbortSi
 }
 
 /**
- * The stream that a result consists of or carries: the body of a response of `fetch`, `undici` or `node:http`, the data of one of
- * axios. Connections are none: they can also be written, and live on after the call that made them.
+ * Returns the stream that a result is or contains: a response body of `fetch`, `undici` or `node:http`, or axios's
+ * `data`. Duplex streams such as sockets do not count, because they outlive the call that opened them.
  */
 export function bodyOf(result: unknown): object | null {
   if (typeof result !== 'object' || result === null) return null;

@@ -76,7 +76,7 @@ describe('a pipeline', () => {
     expect(await guard.run(() => 1)).toBe(1);
   });
 
-  test('P14: an abort during backoff settles at once with the reason, and no further call is made', async () => {
+  test('P14: an abort during backoff settles immediately with the reason, and no further call is made', async () => {
     const { clock, runtime } = world();
     const controller = new AbortController();
     let calls = 0;
@@ -96,7 +96,7 @@ describe('a pipeline', () => {
     expect(clock.pending).toBe(0);
   });
 
-  test('P14: an abort while the work runs settles at once, even if the work ignores its signal', async () => {
+  test('P14: an abort while the work runs settles immediately, even if the work ignores its signal', async () => {
     const { clock } = world();
     const users = everything(clock);
     const controller = new AbortController();
@@ -144,7 +144,7 @@ describe('a pipeline', () => {
     expect(await everything(clock).tryRun(() => 1, nothing)).toMatchObject({ ok: true, value: 1 });
   });
 
-  test('a signal that is none is refused, and the call is over', async () => {
+  test('a signal that is none is rejected, and the call is over', async () => {
     const { clock } = world();
     const users = everything(clock);
     const signal = new AbortController() as unknown as AbortSignal;
@@ -168,7 +168,7 @@ describe('a pipeline', () => {
     expect(users.counters().listenersThrown).toBe(2);
   });
 
-  test('P22: a time-out inside a retry policy aborts that attempt alone', async () => {
+  test('P22: a timeout inside a retry policy aborts that attempt alone', async () => {
     const { clock, runtime } = world();
     const users = pipeline(
       'users',
@@ -258,7 +258,7 @@ describe('a pipeline', () => {
     expect(limit.core.running).toBe(0);
   });
 
-  test('refuses policies of different runtimes, and the same policy twice', () => {
+  test('rejects policies of different runtimes, and the same policy twice', () => {
     const one = retry({ runtime: new VirtualPlatform().runtime });
     const other = retry({ runtime: new VirtualPlatform().runtime });
     expect(() => pipeline('mixed', one, other)).toThrow(expect.objectContaining({ code: 'MISCONFIGURED' }));
@@ -282,7 +282,7 @@ describe('a slot', () => {
     expect(users.inspect()).toMatchObject({ inFlight: 0 });
   });
 
-  test('opens a breaker when told of a failure, and decides nothing when released without a word', () => {
+  test('opens a breaker on fail(), and records nothing on a bare release()', () => {
     const { runtime } = world();
     const guard = breaker({ consecutiveFailures: 1, runtime });
     const users = pipeline('users', guard);
@@ -296,8 +296,8 @@ describe('a slot', () => {
   });
 });
 
-describe('calls without options, which take the light way', () => {
-  test('are over when they ended in time: their time-out does nothing later', async () => {
+describe('calls without options, which take the fast path', () => {
+  test('are over when they ended in time: their timeout does nothing later', async () => {
     const { clock, runtime } = world();
     const limit = bulkhead({ limit: 2, runtime });
     for (const users of [
@@ -334,7 +334,7 @@ describe('calls without options, which take the light way', () => {
     expect(limit.core.waiting).toBe(0);
   });
 
-  test('are retried under their time-out, which ends the whole', async () => {
+  test('are retried under their timeout, which ends the whole', async () => {
     const { clock, runtime } = world();
     const users = pipeline(
       'users',
@@ -389,7 +389,7 @@ describe('cancelling', () => {
     expect(slow).toMatchObject({ state: 'ok', value: 'late' });
   });
 
-  test('by the caller goes through a cooperative time-out', async () => {
+  test('by the caller goes through a cooperative timeout', async () => {
     const { clock, runtime } = world();
     const patient = timeout({ after: 100, mode: 'cooperative', runtime });
     const controller = new AbortController();

@@ -1,6 +1,6 @@
 import { type Hold, hold } from '../base/listeners.ts';
 import { checkPolicies, misconfigured } from '../base/options.ts';
-import { type Outcome, refusal } from '../base/outcome.ts';
+import { createRejection, type Outcome } from '../base/outcome.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import { Call, type Work } from './call.ts';
 import type { Frame } from './frame.ts';
@@ -13,7 +13,7 @@ export interface PipelineInspection {
   readonly isolated: boolean;
   readonly inFlight: number;
   readonly counters: PipelineCounters;
-  /** Outer to inner. */
+  /** The policies, outermost first. */
   readonly policies: readonly {
     readonly kind: string;
     readonly name: string;
@@ -21,7 +21,7 @@ export interface PipelineInspection {
   }[];
 }
 
-/** Policies in a fixed order around calls to one target. Make one per target and keep it. */
+/** An ordered list of policies around the calls to one target. Create one per target and reuse it. */
 export class Pipeline<Adds = never, Needs extends Need = never> extends Runner<Adds, Needs> {
   readonly name: string;
   readonly policies: readonly AnyPolicy[];
@@ -36,10 +36,10 @@ export class Pipeline<Adds = never, Needs extends Need = never> extends Runner<A
     checkPolicies(name, policies);
     const runtime = policies[0].runtime;
     if (policies.some((policy) => policy.runtime !== runtime)) {
-      throw misconfigured(`the policies of "${name}" have different runtimes: give all of them the same one`);
+      throw misconfigured(`The policies of "${name}" have different runtimes. Use the same one for all.`);
     }
     if (new Set(policies).size < policies.length) {
-      throw misconfigured(`the pipeline "${name}" has the same policy twice: make two of them`);
+      throw misconfigured(`The pipeline "${name}" has the same policy twice. Create a second one.`);
     }
     this.name = name;
     this.policies = policies;
@@ -59,7 +59,7 @@ export class Pipeline<Adds = never, Needs extends Need = never> extends Runner<A
     return super.tryRun(work, ...options);
   }
 
-  /** Refuses every call with ISOLATED until each hold that was taken has been released. Calls under way go on. */
+  /** Rejects new calls with ISOLATED until every hold has been released. Calls in flight continue. */
   isolate(): Hold {
     this.#holds++;
     return hold(() => {
@@ -68,15 +68,15 @@ export class Pipeline<Adds = never, Needs extends Need = never> extends Runner<A
   }
 
   /**
-   * For streams and hand-written loops: what the breakers, bulkheads and limits of this pipeline allow right now, without
-   * waiting. Say `succeed()` or `fail(error)` before releasing it; a slot released without a word decides nothing.
+   * Acquires a slot from the pipeline's breakers, bulkheads and limits without waiting, for streams and custom loops.
+   * Call `succeed()` or `fail(error)` on the slot. A slot that is only released counts as neither.
    */
   tryAcquire(): SlotResult {
     if (this.#holds > 0) return { ok: false, error: this.#isolated(false), [Symbol.dispose]() {} };
     return acquire(this.#gates, this.#runtime, this.#reporter);
   }
 
-  /** Is told what happens to calls, from now on. */
+  /** Subscribes to the pipeline's events. */
   subscribe(listener: (event: PipelineEvent) => void): Hold {
     return this.#reporter.listeners.subscribe(listener);
   }
@@ -102,11 +102,16 @@ export class Pipeline<Adds = never, Needs extends Need = never> extends Runner<A
 
   #isolated(withStack: boolean): Error {
     this.#reporter.refused('ISOLATED');
-    return refusal('ISOLATED', `"${this.name}" is isolated: release the hold on it`, undefined, withStack);
+    return createRejection(
+      'ISOLATED',
+      `"${this.name}" is isolated. Release the hold that isolate() returned.`,
+      undefined,
+      withStack,
+    );
   }
 }
 
-/** Policies composed outer to inner: the first sees a call first and its outcome last. */
+/** Composes policies, outermost first: the first policy sees a call first and its outcome last. */
 export function pipeline<const Policies extends readonly [AnyPolicy, ...AnyPolicy[]]>(
   name: string,
   ...policies: Policies
@@ -123,7 +128,7 @@ function gatesOf(policies: readonly AnyPolicy[]): Stage[] {
   return gates;
 }
 
-/** Both ways of ending are disposable, so that `using slot = pipeline.tryAcquire()` is all one needs. */
+/** Both variants are disposable, so that `using slot = pipeline.tryAcquire()` always works. */
 export type SlotResult = Slot | RefusedSlot;
 
 export interface RefusedSlot extends Disposable {
@@ -131,7 +136,10 @@ export interface RefusedSlot extends Disposable {
   readonly error: unknown;
 }
 
-/** A place in a pipeline that somebody else's loop occupies. It ends once; later words are ignored. */
+/**
+ * A slot acquired with `tryAcquire`. The first call of `succeed`, `fail` or `release` frees it, and later ones are
+ * ignored.
+ */
 export class Slot implements Disposable {
   readonly ok = true;
   readonly #stages: readonly Stage[];
@@ -143,21 +151,21 @@ export class Slot implements Disposable {
     this.#call = call;
   }
 
-  /** The work went well. */
+  /** Frees the slot and reports a success. */
   succeed(value?: unknown): void {
     if (this.#ended) return;
     this.#call.succeed(value);
     this.#end();
   }
 
-  /** The work failed. */
+  /** Frees the slot and reports a failure. */
   fail(error: unknown): void {
     if (this.#ended) return;
     this.#call.fail(error);
     this.#end();
   }
 
-  /** Gives the place back; without an earlier word, as work whose end says nothing. */
+  /** Frees the slot without reporting a success or a failure. */
   release(): void {
     if (this.#ended) return;
     this.#call.handleEvent();
@@ -174,7 +182,7 @@ export class Slot implements Disposable {
   }
 }
 
-/** Goes through the gates outer to inner, and back again where one refuses. */
+/** Enters the gates (stages that admit or reject) in order. If one rejects, leaves those already entered. */
 export function acquire(gates: readonly Stage[], runtime: Runtime, reporter: Reporter): SlotResult {
   const call = new Call(runtime, reporter, undefined, false);
   call.immediate = true;

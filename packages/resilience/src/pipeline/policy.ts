@@ -6,10 +6,10 @@ import { type Branch, Frame } from './frame.ts';
 import { Reporter } from './reporter.ts';
 import type { Stage } from './stage.ts';
 
-/** The names of the options that a call must give. */
+/** The name of a run option that a policy requires. */
 export type Need = keyof RunOptions;
 
-/** A call's options: none needed, or these. */
+/** The options argument of `run`: optional, unless a policy requires some of them. */
 export type OptionsFor<Needs extends Need> = [Needs] extends [never]
   ? [options?: RunOptions]
   : [options: RunOptions & { readonly [Name in Needs]-?: NonNullable<RunOptions[Name]> }];
@@ -17,8 +17,8 @@ export type OptionsFor<Needs extends Need> = [Needs] extends [never]
 declare const types: unique symbol;
 
 /**
- * Whatever runs work: a pipeline, or a policy alone. `Adds` is what may come back besides the work's own value (a fallback's
- * value); `Needs`, the options without which a call makes no sense (a cache's key).
+ * Base class of pipelines and standalone policies. `Adds` is the type of substitute results, such as a fallback's
+ * value. `Needs` lists the required run options, such as a cache's key.
  */
 export abstract class Runner<Adds = never, Needs extends Need = never> {
   /** For inference only. */
@@ -29,7 +29,7 @@ export abstract class Runner<Adds = never, Needs extends Need = never> {
     return this.frame().run(work, options[0], true) as Promise<T | Adds>;
   }
 
-  /** As run, with the outcome as a value: nothing is thrown, and a refusal costs no stack trace. */
+  /** Like `run`, but returns the outcome as a value. It never throws, and a rejection captures no stack trace. */
   tryRun<T>(work: Work<T>, ...options: OptionsFor<Needs>): Promise<Outcome<T | Adds>> {
     return this.frame().run(work, options[0], false) as Promise<Outcome<T | Adds>>;
   }
@@ -41,20 +41,20 @@ export abstract class Runner<Adds = never, Needs extends Need = never> {
 export type AddsOf<R> = R extends { readonly [types]?: { readonly adds: infer Adds } } ? Adds : never;
 export type NeedsOf<R> = R extends { readonly [types]?: { readonly needs: infer Needs extends Need } } ? Needs : never;
 
-/** A policy at a place of a pipeline. */
+/** What a policy contributes to a pipeline: a stage, or a branch. */
 export type Part =
   | { readonly type: 'stage'; readonly stage: Stage; readonly cancels: boolean; readonly gate: boolean }
   | { readonly type: 'branch'; readonly branch: Branch };
 
-/** What every policy's options may hold. */
+/** Options common to all policies. */
 export interface PolicyOptions {
-  /** Named in errors and inspection. Default: the kind of the policy. */
+  /** The name used in errors and inspection. Default: the kind of the policy. */
   readonly name?: string;
-  /** Time and chance. All policies of a pipeline share one. Default: the system's. */
+  /** The clock and random source. All policies of a pipeline share one. Default: the system's. */
   readonly runtime?: Runtime;
 }
 
-/** One rule about calls. It works alone and in any number of pipelines at once, which then share what it has learnt. */
+/** Base class of all policies. A policy works standalone or in any number of pipelines, which then share its state. */
 export abstract class Policy<Adds = never, Needs extends Need = never> extends Runner<Adds, Needs> {
   readonly kind: string;
   readonly name: string;
@@ -74,7 +74,7 @@ export abstract class Policy<Adds = never, Needs extends Need = never> extends R
   /** @internal */
   abstract at(depth: number): Part;
 
-  /** Plain data about now, for registries and exporters. */
+  /** Returns the current state as plain data, for registries and exporters. */
   abstract inspect(): Readonly<Record<string, unknown>>;
 
   protected frame(): Frame {
@@ -83,10 +83,10 @@ export abstract class Policy<Adds = never, Needs extends Need = never> extends R
   }
 }
 
-/** Any policy at all, for lists of them. */
+/** A policy with any type arguments, for use in lists. */
 export type AnyPolicy = Policy<unknown, Need>;
 
-/** Fuses the policies, outer to inner, into one frame; a branch among them begins another frame further in. */
+/** Fuses the policies, outermost first, into one frame. A branch starts a nested frame for the policies after it. */
 export function buildFrame(
   policies: readonly AnyPolicy[],
   runtime: Runtime,

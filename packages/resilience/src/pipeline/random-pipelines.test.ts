@@ -76,7 +76,7 @@ interface Plan {
   readonly key: string;
   readonly priority: number;
   readonly value: boolean;
-  /** Without any options calls may take the light way. */
+  /** Without any options calls may take the fast path. */
   readonly bare: boolean;
 }
 
@@ -194,7 +194,7 @@ describe('random pipelines', () => {
     );
   });
 
-  test('P14: an aborted call fails with the reason at once, unless it had ended', async () => {
+  test('P14: an aborted call fails with the reason immediately, unless it had ended', async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.array(fc.constantFrom(...KINDS), { minLength: 1, maxLength: 4 }),

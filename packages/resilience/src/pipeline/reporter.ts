@@ -1,14 +1,14 @@
 import { Listeners } from '../base/listeners.ts';
 import type { Degradation, GiveUpReason, Outcome, ResilienceCode } from '../base/outcome.ts';
 
-/** What happens to a pipeline's calls besides their outcomes. */
+/** An event that a pipeline reports to its subscribers. */
 export type PipelineEvent =
   | {
       readonly type: 'retry';
       readonly pipeline: string;
-      /** The attempt that failed, from 1. */
+      /** The number of the attempt that failed, starting at 1. */
       readonly attempt: number;
-      /** How long until the next. */
+      /** The backoff delay before the next attempt. */
       readonly delayMs: number;
       readonly outcome: Outcome<unknown>;
     }
@@ -25,7 +25,7 @@ export type PipelineEvent =
   | { readonly type: 'coalesced'; readonly pipeline: string; readonly key: string }
   | { readonly type: 'degraded'; readonly pipeline: string; readonly how: Degradation };
 
-/** Totals since the pipeline was made. */
+/** Totals since the pipeline was created. */
 export interface PipelineCounters {
   readonly calls: number;
   readonly succeeded: number;
@@ -40,7 +40,7 @@ export interface PipelineCounters {
   readonly listenersThrown: number;
 }
 
-/** Counts, and tells listeners. Numbers only: what it costs does not grow with traffic. */
+/** Keeps a pipeline's counters and notifies its listeners. Its memory use is constant. */
 export class Reporter {
   readonly pipeline: string;
   readonly listeners = new Listeners<PipelineEvent>();

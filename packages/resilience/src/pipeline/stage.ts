@@ -1,63 +1,69 @@
 import type { RetryBudget } from '../retry/retry-core.ts';
 import type { Call } from './call.ts';
 
-/** The call may go further in. */
+/** The call proceeds to the next stage. */
 export const ADMITTED = 0;
-/** `call.refuse` has been given the reason; the call turns back here. */
-export const REFUSED = 1;
-/** The call waits for a place: `call.waiter` is set, and will admit it or turn it away. */
+/** The stage rejected the call with `call.reject`. */
+export const REJECTED = 1;
+/** The call is queued: `call.waiter` is set, and will admit or reject it later. */
 export const QUEUED = 2;
-export type Admission = typeof ADMITTED | typeof REFUSED | typeof QUEUED;
+export type Admission = typeof ADMITTED | typeof REJECTED | typeof QUEUED;
 
-/** The outcome in the call, perhaps changed, goes further out. */
+/** The call's outcome, which the stage may have changed, passes to the next outer stage. */
 export const PASSED = 0;
-/** Inward again after `call.delayMs` and `call.preparation`. */
-export const AGAIN = 1;
-/** `call.pending` holds the outcome in the making, which replaces the call's. */
+/** The call is retried after `call.delayMs` and `call.preparation`. */
+export const RETRY = 1;
+/** `call.pending` is a promise of the value that replaces the call's outcome. */
 export const PENDING = 2;
-export type Departure = typeof PASSED | typeof AGAIN | typeof PENDING;
+export type Departure = typeof PASSED | typeof RETRY | typeof PENDING;
 
 /**
- * A policy at its place in one pipeline: the thin side of its synchronous core that faces the frame. A stage that has admitted a
- * call is left exactly once for it; one that refused it, or in whose queue it gave up, is not left.
+ * A policy's adapter for one position in one pipeline. The frame calls `leave` exactly once for each call that the
+ * stage admitted, and never for a call that was rejected or cancelled while queued.
  */
 export interface Stage {
   enter(call: Call): Admission;
   leave(call: Call): Departure;
 
-  /** Through which calls pass without a Call being made for them, when nobody can cancel them; null when each needs one. */
-  readonly turnstile: Turnstile | null;
-  /** Whether the turnstile's permits differ: it goes to the call's notes if a Call becomes necessary. */
+  /**
+   * The state that lets calls without options pass without allocating a `Call`. Null if the stage must see every call.
+   */
+  readonly fastPath: FastPath | null;
+  /**
+   * Whether the permit varies, as a breaker's epoch does. It is then copied to `call.stageState` when a call leaves the
+   * fast path.
+   */
   readonly givesPermits?: boolean;
-  /** A call that came through the turnstile has succeeded, and the turnstile heeds that, or has another permit now. */
-  leaveLight?(permit: number): void;
+  /** Called after a fast-path call succeeded, if `fastPath.heedsSuccess` is set or the fast path has closed since. */
+  leaveFastPath?(permit: number): void;
 }
 
-/** What waits in a stage's queue on behalf of a call. */
+/** Represents a call in a stage's queue. */
 export interface Waiter {
-  /** The call has been cancelled: free the place at once. */
+  /** Removes the cancelled call from the queue. */
   cancel(): void;
 }
 
-/** A stage that always needs the whole call. */
-export abstract class HeavyStage implements Stage {
-  readonly turnstile = null;
+/** Base class for stages that have no fast path. */
+export abstract class SlowPathStage implements Stage {
+  readonly fastPath = null;
 
   abstract enter(call: Call): Admission;
   abstract leave(call: Call): Departure;
 }
 
 /**
- * What of a policy's state lets an ordinary call through without asking the policy. All policies keep it in this one shape, so
- * that a frame reads it with a few loads where a method call on any of a dozen classes costs several nanoseconds.
+ * The part of a policy's state that decides whether an ordinary call passes. All policies share this one shape, so that
+ * the frame reads a few monomorphic fields instead of making a megamorphic method call, which costs several
+ * nanoseconds.
  */
-export class Turnstile {
-  /** What a call takes with it; below 0 while the policy has to look at every call itself. */
+export class FastPath {
+  /** The permit given to each call. Negative while the fast path is closed and the policy must see every call. */
   permit = 0;
   running = 0;
   limit = Infinity;
-  /** Gets its share of every call. */
+  /** The retry budget that each call deposits into. */
   budget: RetryBudget | null = null;
-  /** Whether the policy has to be told of a success. */
+  /** Whether the policy must be notified of successes. */
   heedsSuccess = false;
 }

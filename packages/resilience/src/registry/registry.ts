@@ -2,17 +2,17 @@ import { misconfigured } from '../base/options.ts';
 import { type Pipeline, type PipelineInspection, pipeline } from '../pipeline/pipeline.ts';
 import type { AddsOf, AnyPolicy, Need, NeedsOf } from '../pipeline/policy.ts';
 
-/** Pipelines by name, to look at while they run. */
+/** Keeps pipelines by name, for inspection and metrics. */
 export class Registry {
   readonly #pipelines = new Map<string, Pipeline<unknown, Need>>();
 
-  /** Makes a pipeline and keeps it. MISCONFIGURED when the name is taken. */
+  /** Creates and registers a pipeline. Throws MISCONFIGURED if the name is taken. */
   pipeline<const Policies extends readonly [AnyPolicy, ...AnyPolicy[]]>(
     name: string,
     ...policies: Policies
   ): Pipeline<AddsOf<Policies[number]>, NeedsOf<Policies[number]>> {
     if (this.#pipelines.has(name)) {
-      throw misconfigured(`there is a pipeline "${name}" already: keep the one that was made, or take another name`);
+      throw misconfigured(`A pipeline named "${name}" already exists. Reuse it, or choose another name.`);
     }
     const made = pipeline(name, ...policies);
     this.#pipelines.set(name, made as unknown as Pipeline<unknown, Need>);
@@ -27,7 +27,7 @@ export class Registry {
     return this.#pipelines.delete(name);
   }
 
-  /** What every pipeline is doing now, in the order in which they were made. Plain data. */
+  /** Returns the current state of every pipeline as plain data, in order of creation. */
   inspect(): PipelineInspection[] {
     return Array.from(this.#pipelines.values(), (each) => each.inspect());
   }

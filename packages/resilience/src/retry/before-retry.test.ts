@@ -60,7 +60,7 @@ describe('beforeRetry', () => {
     expect(signals.map(({ aborted }) => aborted)).toEqual([true, true]);
   });
 
-  test('holds the places of policies further out until it ends, although the caller has left', async () => {
+  test('holds the slots of outer policies until it ends, although the caller has left', async () => {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
     const limit = bulkhead({ limit: 1, runtime });

@@ -1,15 +1,16 @@
-import { areAmounts, checkUsage, complete, numberWithin } from '../base/options.ts';
+import { areNonNegative, checkRange, checkUsage, withDefaults } from '../base/options.ts';
 import type { GiveUpReason } from '../base/outcome.ts';
 
 export const GROWTHS = ['constant', 'linear', 'exponential'] as const;
 export const JITTERS = ['full', 'equal', 'decorrelated', 'none'] as const;
 
-/** How waits grow with the attempts. */
+/** How the backoff delay grows with each attempt. */
 export type Growth = (typeof GROWTHS)[number];
 
 /**
- * How waits are spread, so that clients that failed together do not come back together: `full` draws from [0, wait], `equal` from
- * [wait/2, wait], `decorrelated` from [base, 3 times the last draw], each capped. Brooker, Exponential Backoff and Jitter, 2015.
+ * Randomizes delays, so that clients that failed together do not retry together. `full` picks from [0, delay], `equal`
+ * from [delay/2, delay], and `decorrelated` from [base, 3 times the previous delay], each capped. Brooker, Exponential
+ * Backoff and Jitter, 2015.
  */
 export type Jitter = (typeof JITTERS)[number];
 
@@ -20,9 +21,11 @@ export interface Backoff {
   readonly maxMs: number;
 }
 
-/** The wait in ms after the `failures`-th failure, from 1; `previousMs` is the wait before it, 0 at first. */
+/**
+ * Returns the backoff delay after `failures` failed attempts. `previousMs` is the previous delay, or 0 for the first.
+ */
 export function backoffMs(backoff: Backoff, failures: number, previousMs: number, random: () => number): number {
-  const isValid = isBackoff(backoff) && areAmounts(failures, previousMs) && typeof random === 'function';
+  const isValid = isBackoff(backoff) && areNonNegative(failures, previousMs) && typeof random === 'function';
   checkUsage(isValid, 'backoffMs({ growth, jitter, baseMs, maxMs }, failures, previousMs, random)');
   const { baseMs, maxMs } = backoff;
   const fullMs = Math.min(maxMs, baseMs * multiplier(backoff.growth, failures));
@@ -42,7 +45,9 @@ export function backoffMs(backoff: Backoff, failures: number, previousMs: number
 
 function isBackoff(backoff: Backoff): boolean {
   return (
-    GROWTHS.includes(backoff?.growth) && JITTERS.includes(backoff.jitter) && areAmounts(backoff.baseMs, backoff.maxMs)
+    GROWTHS.includes(backoff?.growth) &&
+    JITTERS.includes(backoff.jitter) &&
+    areNonNegative(backoff.baseMs, backoff.maxMs)
   );
 }
 
@@ -61,14 +66,14 @@ function multiplier(growth: Growth, failures: number): number {
 }
 
 export interface RetryBudgetOptions {
-  /** Retries per call, in the long run. With 0.2, the load stays within 1.2 times the calls. Default: 0.2. */
+  /** Long-run ratio of retries to calls. With 0.2, retries add at most 20% to the load. Default: 0.2. */
   readonly ratio?: number;
   /**
-   * Retries per second besides that share, so that a process with few calls keeps its retries. Each process has its own: give 0 where
-   * very many processes call one target. Default: 3.
+   * Retries per second allowed on top of `ratio`, so that a process with little traffic can still retry. The allowance
+   * is per process: use 0 if very many processes call one target. Default: 3.
    */
   readonly retriesPerSecond?: number;
-  /** Retries that may come at once after quiet times. Default: 10. */
+  /** Maximum burst of retries after an idle period. Default: 10. */
   readonly burst?: number;
 }
 
@@ -76,44 +81,44 @@ export interface RetryBudgetOptions {
 export const RETRY_BUDGET_DEFAULTS = { ratio: 0.2, retriesPerSecond: 3, burst: 10 } as const;
 
 /**
- * Bounds retries by a share of the calls and a few per second, whatever fails. Every first attempt puts `ratio` tokens in, every second
- * `retriesPerSecond`, and every retry takes one out.
- * Share one among all that call one target. (A bucket that only successes fill would forbid the retries that end an outage.)
+ * A token bucket that limits retries. Each first attempt deposits `ratio` tokens, each second adds `retriesPerSecond`,
+ * and each retry withdraws one. Share one budget among all policies that call the same target. Failed first attempts
+ * deposit too: a bucket that only successes fill would forbid the retries that end an outage.
  */
 export class RetryBudget {
   readonly ratio: number;
   readonly burst: number;
   readonly retriesPerSecond: number;
   #tokens: number;
-  /** When time last put tokens in; undefined while the budget has not been used. */
+  /** Time of the last refill, or undefined before the first use. */
   #refilledMs: number | undefined = undefined;
   #refused = 0;
 
   constructor(options: RetryBudgetOptions = {}) {
-    const { ratio, retriesPerSecond, burst } = complete('retryBudget', options, RETRY_BUDGET_DEFAULTS);
-    this.ratio = numberWithin(ratio, 'ratio', 0, 10);
-    this.burst = numberWithin(burst, 'burst', 0, 1_000_000);
-    this.retriesPerSecond = numberWithin(retriesPerSecond, 'retriesPerSecond', 0, 1_000_000);
+    const { ratio, retriesPerSecond, burst } = withDefaults('retryBudget', options, RETRY_BUDGET_DEFAULTS);
+    this.ratio = checkRange(ratio, 'ratio', 0, 10);
+    this.burst = checkRange(burst, 'burst', 0, 1_000_000);
+    this.retriesPerSecond = checkRange(retriesPerSecond, 'retriesPerSecond', 0, 1_000_000);
     this.#tokens = this.burst;
   }
 
-  /** A call that repeats nothing. */
+  /** Credits one first attempt. */
   deposit(): void {
     const tokens = this.#tokens + this.ratio;
     this.#tokens = tokens < this.burst ? tokens : Math.max(this.burst, this.#tokens);
   }
 
-  /** Puts in what time has earned. `now` is the runtime's time in ms. */
+  /** Adds the tokens accrued since the last refill. `now` is the runtime's time in ms. */
   refill(now: number): void {
     const earned = (Math.max(0, now - (this.#refilledMs ?? now)) / 1_000) * this.retriesPerSecond;
     this.#refilledMs = now;
     this.#tokens = Math.max(this.#tokens, Math.min(this.burst, this.#tokens + earned));
   }
 
-  /** Whether one more attempt fits. Without `now`, only the share of the calls counts. */
+  /** Withdraws the token for one retry, if there is one. Without `now`, no time-based refill happens first. */
   tryWithdraw(now?: number): boolean {
     if (now !== undefined) this.refill(now);
-    // A little less than 1, because five fifths need not add up to one.
+    // Allows for rounding: five times 0.2 may add up to slightly less than 1.
     if (this.#tokens < 0.999_999) {
       this.#refused++;
       return false;
@@ -122,7 +127,7 @@ export class RetryBudget {
     return true;
   }
 
-  /** Retries that could be made right now. */
+  /** The number of retries that the budget currently allows. */
   get available(): number {
     return Math.floor(this.#tokens + 0.000_001);
   }
@@ -132,7 +137,10 @@ export class RetryBudget {
   }
 }
 
-/** Limits the retries of all policies that share it, to a share of the calls and a few per second. */
+/**
+ * Creates a budget that limits the retries of all policies that share it to a fraction of the calls, plus a few per
+ * second.
+ */
 export function retryBudget(options?: RetryBudgetOptions): RetryBudget {
   return new RetryBudget(options);
 }
@@ -140,32 +148,32 @@ export function retryBudget(options?: RetryBudgetOptions): RetryBudget {
 export interface RetryRules {
   readonly maxRetries: number;
   readonly backoff: Backoff;
-  /** The longest Retry-After that is heeded. */
+  /** Upper bound for the delay that a Retry-After header can request. */
   readonly maxRetryAfterMs: number;
-  /** For the call as a whole, from its first attempt; Infinity without. */
+  /** Time limit for the whole call, measured from its first attempt, or Infinity. */
   readonly deadlineMs: number;
   readonly budget: RetryBudget | null;
 }
 
-/** One call's retries so far. */
+/** The retry state of one call. */
 export interface RetryProgress {
-  /** Attempts that failed. */
+  /** The number of failed attempts. */
   failures: number;
   previousDelayMs: number;
 }
 
-/** What is known of the failure at hand. */
+/** The facts about a failed attempt that the retry decision depends on. */
 export interface FailedAttempt {
   readonly retryable: boolean;
-  /** May have been carried out. */
+  /** The outcome is unknown: the work may have been executed. */
   readonly ambiguous: boolean;
   readonly idempotent: boolean;
-  /** A retry policy further in has tried and given up. */
+  /** An inner retry policy has already exhausted its retries. */
   readonly retriedWithin: boolean;
   /** The retry costs no budget. */
   readonly isFree?: boolean;
   readonly retryAfterMs: number | undefined;
-  /** When the call's time ends; Infinity without. */
+  /** The call's deadline, or Infinity. */
   readonly deadline: number;
 }
 
@@ -173,24 +181,24 @@ export type RetryDecision =
   | { readonly type: 'retry'; readonly delayMs: number }
   | { readonly type: 'give-up'; readonly reason: GiveUpReason };
 
-/** Whether and when a failed call is tried again. */
+/** Decides whether and when to retry a failed call. */
 export class RetryCore {
   readonly rules: RetryRules;
 
   constructor(rules: RetryRules) {
     checkUsage(
-      isBackoff(rules?.backoff) && areAmounts(rules.maxRetries, rules.maxRetryAfterMs),
+      isBackoff(rules?.backoff) && areNonNegative(rules.maxRetries, rules.maxRetryAfterMs),
       'new RetryCore({ maxRetries, backoff: { growth, jitter, baseMs, maxMs }, maxRetryAfterMs, deadlineMs, budget })',
     );
     this.rules = rules;
   }
 
-  /** A call begins; `repeats` when it is itself part of somebody's retry, which has paid for it. */
+  /** Credits a new call to the budget, unless it is itself part of an outer retry (`repeats`). */
   begin(repeats: boolean): void {
     if (!repeats) this.rules.budget?.deposit();
   }
 
-  /** After a failed attempt at `now`. Counts the failure in `progress`, and takes the retry out of the budget. */
+  /** Decides about an attempt that failed at `now`. Updates `progress`, and charges a retry to the budget. */
   decide(now: number, progress: RetryProgress, failed: FailedAttempt, random: () => number): RetryDecision {
     const { rules } = this;
     progress.failures++;

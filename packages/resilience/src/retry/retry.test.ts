@@ -26,7 +26,7 @@ async function attempts(error: () => unknown, options: RetryOptions = {}, forMs 
 }
 
 describe('a retry policy', () => {
-  test('tries again with growing waits, then lets the last error stand', async () => {
+  test('retries with exponential backoff, then throws the last error', async () => {
     const { times, call } = await attempts(failure, { maxRetries: 3, baseDelay: '1s', maxDelay: '60s' });
     expect(times).toEqual([0, 1_000, 3_000, 7_000]);
     expect(call).toMatchObject({ state: 'failed', error: { message: 'the backend failed' } });
@@ -62,7 +62,7 @@ describe('a retry policy', () => {
     expect([...codes].every((text) => /Operation failed|retry budget/.test(text))).toBe(true);
   });
 
-  test('tries a returned value again when told to', async () => {
+  test('retries a returned value that `on` selects', async () => {
     const clock = new VirtualPlatform();
     const answers = [{ status: 503 }, { status: 429 }, { status: 200 }];
     const call = watch(retry({ runtime: clock.runtime, on: isTransient }).run(() => answers.shift()));
@@ -78,7 +78,7 @@ describe('a retry policy', () => {
     expect(given).toEqual({ status: 503 });
   });
 
-  test('tells onRetry the attempt, the wait and what happened', async () => {
+  test('passes the attempt, the delay and the outcome to onRetry', async () => {
     const seen: unknown[] = [];
     await attempts(refused, { maxRetries: 2, baseDelay: 10, onRetry: (event) => void seen.push(event) });
     const outcome = { ok: false, error: expect.objectContaining({ code: 'ECONNREFUSED' }) };
@@ -179,12 +179,12 @@ test.each([
   ['onRetry', { onRetry: 'log' } as unknown as RetryOptions],
   ['jitter', { jitter: 'ful' as Jitter }],
   ['growth', { growth: 'exponental' as Growth }],
-])('refuses a wrong %s', (option, options) => {
+])('rejects a wrong %s', (option, options) => {
   const expected = { code: 'MISCONFIGURED', message: expect.stringContaining(option) };
   expect(() => retry(options)).toThrow(expect.objectContaining(expected));
 });
 
-describe('P16, S13: not tried again', () => {
+describe('P16, S13: not retried', () => {
   test.each([
     ['a programming error', () => new TypeError('x is not a function')],
     ['an assertion', () => Object.assign(new Error('assert'), { name: 'AssertionError' })],
@@ -211,7 +211,7 @@ describe('P16, S13: not tried again', () => {
     ['a 503 that does not say when to come back', () => status(503)],
     ['a time-out of fetch', () => new DOMException('timeout', 'TimeoutError')],
     ['a fetch that lost its connection', () => Object.assign(new TypeError('fetch failed'), { cause: broken() })],
-  ])('P16: %s, which may have been carried out, unless the work is idempotent', async (_, error) => {
+  ])('P16: %s, which may have been executed, unless the work is idempotent', async (_, error) => {
     expect((await attempts(error)).times).toHaveLength(1);
     expect((await attempts(error, { idempotent: true })).times).toHaveLength(4);
   });
@@ -224,7 +224,7 @@ describe('P16, S13: not tried again', () => {
       'a program around axios',
       (method: string) => new Error('no', { cause: Object.assign(broken(), { config: { method } }) }),
     ],
-  ])('P16: a GET that the error of %s names is tried again, but no POST or DELETE', async (_, error) => {
+  ])('P16: a GET that the error of %s names is retried, but no POST or DELETE', async (_, error) => {
     const counts = async (options?: RetryOptions) =>
       Promise.all(
         ['GET', 'HEAD', 'POST', 'DELETE'].map(
@@ -257,11 +257,11 @@ describe('P16, S13: not tried again', () => {
     ['a 503 with Retry-After', () => Object.assign(status(503), { headers: { 'retry-after': '1' } })],
     ['a transaction that lost against another one', () => Object.assign(new Error('deadlock'), { code: '40P01' })],
     ['a fetch that never connected', () => Object.assign(new TypeError('fetch failed'), { cause: refused() })],
-  ])('but %s was certainly not carried out, and is', async (_, error) => {
+  ])('but %s was certainly not executed, and is', async (_, error) => {
     expect((await attempts(error)).times).toHaveLength(4);
   });
 
-  test('a full bulkhead further in is tried again, for nothing was carried out', async () => {
+  test('a full bulkhead further in is retried, for nothing was executed', async () => {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
     const users = pipeline(
@@ -297,7 +297,7 @@ describe('P17, S13: a budget', () => {
     expect(attempted).toBeGreaterThan(1_100);
   });
 
-  test('P17: without a word every policy has one', async () => {
+  test('P17: every policy has one by default', async () => {
     const clock = new VirtualPlatform();
     const users = retry({ runtime: clock.runtime, baseDelay: 1 });
     let attempted = 0;
@@ -370,7 +370,7 @@ describe('P17, S13: a budget', () => {
     }
   });
 
-  test('P17: layers that insist are bounded by their shared budget, and repeats put nothing in', async () => {
+  test('P17: nested retries are bounded by their shared budget, and deposit nothing', async () => {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
     const budget = retryBudget({ ratio: 0.2, retriesPerSecond: 0, burst: 5 });
@@ -396,7 +396,7 @@ describe('P17, S13: a budget', () => {
     expect(calls).toBeLessThanOrEqual(100 * 1.4 + 5);
   });
 
-  test('P17: a policy inside another one puts nothing in for calls that the outer one repeats', async () => {
+  test('P17: a policy inside another one deposits nothing for calls that the outer one retries', async () => {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
     const budget = retryBudget({ ratio: 1, retriesPerSecond: 0, burst: 10 });
@@ -509,7 +509,7 @@ describe('P18: Retry-After', () => {
     expect(times).toEqual([0, 10_000]);
   });
 
-  test('P18: never sleeps past its deadline, nor past a time-out around it: it gives up at once', async () => {
+  test('P18: never sleeps past its deadline, nor past a timeout around it: it gives up at once', async () => {
     const own = await attempts(refused, { deadline: '3s', baseDelay: '1s', maxRetries: 10 }, 1_000);
     expect(own.times).toEqual([0, 1_000]);
     expect(own.call.state).toBe('failed');
@@ -563,7 +563,7 @@ describe('P19, S13: backoff', () => {
   const growths: readonly Growth[] = ['constant', 'linear', 'exponential'];
   const jitters: readonly Jitter[] = ['full', 'equal', 'decorrelated', 'none'];
 
-  test('waits stay within their bounds for every growth and jitter', () => {
+  test('delays stay within their bounds for every growth and jitter', () => {
     fc.assert(
       fc.property(
         fc.record({

@@ -1,25 +1,27 @@
 import { checkMethods } from '../base/options.ts';
 
-/** A timer that was asked for. */
+/** A handle for a scheduled timer. */
 export interface Alarm {
   cancel(): void;
-  /** Whether the process stays alive for it; platforms without that notion leave it out. */
+  /** Sets whether the timer keeps the process alive, like Node's `ref` and `unref`. Optional. */
   keepAlive?(keep: boolean): void;
 }
 
-/** Time and chance, injected. Give your own for tests and simulations; times only have to be consistent with each other. */
+/** The clock, timers and random source that policies use. Inject your own in tests and simulations. */
 export interface Platform {
-  /** Milliseconds from any start, never going back: wall clocks jump, so do not give one. */
+  /** Monotonic time in milliseconds, from any origin. Do not use a wall clock, which can jump. */
   now(): number;
   /** Calls back once, not before `delayMs` have passed. */
   schedule(delayMs: number, callback: () => void): Alarm;
-  /** Milliseconds since 1970, which may jump; only for dates that other machines send. Left out, such dates are ignored. */
+  /**
+   * Wall-clock time in milliseconds since 1970, used only to interpret HTTP dates. Without it, such dates are ignored.
+   */
   unixMs?(): number;
-  /** Uniform in [0, 1). */
+  /** Returns a uniformly distributed value in [0, 1). */
   random(): number;
 }
 
-/** A platform as policies use it. Those that share a pipeline share a runtime. */
+/** Wraps a platform for use by policies. All policies of a pipeline must share one runtime. */
 export class Runtime {
   readonly platform: Platform;
 
@@ -32,6 +34,6 @@ export class Runtime {
     return this.platform.now();
   }
 
-  /** Bound, to be handed on. */
+  /** A bound function, so that it can be passed as a callback. */
   readonly random = (): number => this.platform.random();
 }

@@ -89,7 +89,7 @@ describe('policies without a runtime of their own', () => {
     expect(await guard.run(() => 1)).toBe(1);
   });
 
-  test('a retry continues when a test makes timers ring at once', async () => {
+  test('a retry continues when a test makes timers fire synchronously', async () => {
     vi.stubGlobal('setTimeout', (callback: () => void) => callback());
     let calls = 0;
     const call = watch(retry({ baseDelay: '10s' }).run(() => (++calls === 1 ? fail() : 'good')));

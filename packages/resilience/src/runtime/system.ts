@@ -1,6 +1,6 @@
 import { type Alarm, type Platform, Runtime } from './runtime.ts';
 
-// The only file that touches the real clock, real timers and real chance.
+// The only file that uses the real clock, timers and `Math.random`.
 
 /** What `performance` and `Date` have in common. */
 interface Clock {
@@ -8,14 +8,14 @@ interface Clock {
 }
 
 /**
- * The time of `performance`, which continues without a jump when fake timers come and go. Their time starts anywhere, and a breaker
- * that opened before would otherwise stay open for hours. Some fake timers replace `Date` but not `performance`: then this clock
- * advances with both.
+ * A monotonic clock based on `performance.now` that does not jump when fake timers are installed or removed. Fake time
+ * starts at an arbitrary value, so a breaker that opened earlier could otherwise stay open for hours. Some fake timers
+ * replace `Date` but not `performance`; this clock then advances with both.
  */
 export class SystemClock {
   #performanceNow = (performance as Clock).now;
   #dateNow = (Date as Clock).now;
-  /** Reads the `performance` that was in place last, even after it was replaced. */
+  /** Reads the most recently seen `performance.now`, even after it has been replaced. */
   #read = readerOf(performance);
   #offsetMs = 0;
   #fakeDate = fakeDate(this.#read());
@@ -40,10 +40,13 @@ export class SystemClock {
   }
 }
 
-/** Dates are whole milliseconds, so one that runs at the speed of `performance` is now and then up to this much ahead. */
+/**
+ * `Date.now` is rounded to milliseconds, so it can appear this far ahead of `performance` while running at the same
+ * speed.
+ */
 const ROUNDING_MS = 2;
 
-/** Tells by how much a date that was replaced runs ahead of `performance`. */
+/** Measures how far a faked `Date` runs ahead of `performance`. */
 class FakeDate {
   #dateMs = Date.now();
   #performanceMs: number;
@@ -52,11 +55,14 @@ class FakeDate {
     this.#performanceMs = performanceMs;
   }
 
-  /** Returns how much further than `performance` the date went since the last look. A date that stops or goes back changes nothing. */
+  /**
+   * Returns how much more the date advanced than `performance` since the last call. A date that stops or goes back
+   * yields 0.
+   */
   aheadMs(readPerformance: () => number): number {
     const performanceMs = readPerformance();
     const dateMs = Date.now();
-    // If the process had to pause between the two, they say nothing about each other.
+    // If the process was paused between the two readings, they are not comparable.
     if (readPerformance() - performanceMs >= 1) return 0;
     const aheadMs = dateMs - this.#dateMs - (performanceMs - this.#performanceMs);
     if (aheadMs >= 0 && aheadMs < ROUNDING_MS) return 0;
@@ -66,7 +72,7 @@ class FakeDate {
   }
 }
 
-/** Null for the real date, whose jumps must change nothing. */
+/** Returns null for the real `Date`, whose jumps must be ignored. */
 function fakeDate(performanceMs: number): FakeDate | null {
   const isReal = Function.prototype.toString.call((Date as Clock).now).includes('[native code]');
   return isReal ? null : new FakeDate(performanceMs);
@@ -77,7 +83,10 @@ function readerOf(source: Clock): () => number {
   return () => now.call(source);
 }
 
-/** A global timer. Fake timers may replace the global functions while it runs, so it keeps the one that can clear it. */
+/**
+ * Wraps `setTimeout`. It keeps the matching `clearTimeout`, because fake timers may replace the globals in the
+ * meantime.
+ */
 class SystemAlarm implements Alarm {
   #callback: (() => void) | null;
   readonly #clear: typeof clearTimeout;
@@ -86,14 +95,14 @@ class SystemAlarm implements Alarm {
   constructor(delayMs: number, callback: () => void) {
     this.#callback = callback;
     this.#clear = clearTimeout;
-    // Node cuts fractions off, which would ring too early.
-    this.#timer = setTimeout(() => this.#ring(), Math.ceil(delayMs));
+    // Node truncates fractional delays, which would fire too early.
+    this.#timer = setTimeout(() => this.#fire(), Math.ceil(delayMs));
   }
 
   cancel(): void {
-    // Some fake timers replace only one of the two functions. Then the timer rings all the same, for nobody.
+    // Some fake timers replace only one of the two functions, so the timer may still fire.
     this.#callback = null;
-    // Browsers refuse to run it as a method.
+    // Browsers throw if `clearTimeout` is called as a method of another object.
     const clear = this.#clear;
     clear(this.#timer as Parameters<typeof clearTimeout>[0]);
   }
@@ -104,7 +113,7 @@ class SystemAlarm implements Alarm {
     else timer.unref?.();
   }
 
-  #ring(): void {
+  #fire(): void {
     const callback = this.#callback;
     this.#callback = null;
     callback?.();

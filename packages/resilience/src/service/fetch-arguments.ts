@@ -2,11 +2,11 @@
  * `fetch` reads its arguments when it is called (Fetch Standard, 5.4), but a service may send the request later, and more than once. So
  * it copies them. The copies keep their form, because they may go to any implementation of `fetch`, which also validates them.
  */
-import { shown } from '../base/options.ts';
+import { formatValue } from '../base/options.ts';
 
 type Fields = Record<PropertyKey, unknown>;
 
-/** The arguments of one call of `fetch`, which nobody else can change. */
+/** A private copy of the arguments of one `fetch` call. */
 export interface FetchArguments {
   readonly input: string | URL | Request;
   readonly init: RequestInit;
@@ -31,13 +31,14 @@ export function copyFetchArguments(input: unknown, given?: unknown, ignored: rea
   const target = original ?? (tagOf(input) === 'URL' ? construct<URL>(input, input) : `${input as string}`);
   const { signal = original?.signal, ...init } = copyInit(given, ignored);
   if (signal !== undefined && signal !== null && typeof (signal as Fields)['addEventListener'] !== 'function') {
-    throw invalid(`signal is ${shown(signal)}: give an AbortSignal, such as controller.signal`);
+    throw invalid(`Invalid value for signal: ${formatValue(signal)}. Use an AbortSignal, such as controller.signal.`);
   }
   const usesOwnBody = (init['body'] ?? null) === null && (original?.body ?? null) !== null;
   // A new Request takes the body over, so that the caller can no longer read it.
   const request = usesOwnBody && original instanceof Request ? new Request(original) : original;
   if (original !== null) {
-    // Any member of `init` resets the referrer, and each attempt adds a signal.
+    // Passing any `init` member resets the referrer, and each attempt passes a signal, so the referrer is kept
+    // explicitly.
     if (MEMBERS.every((name) => (given as Fields | null | undefined)?.[name] === undefined)) {
       const { referrer, referrerPolicy } =
         original instanceof Request && !usesOwnBody ? new Request(original) : (request as Request);
@@ -55,11 +56,14 @@ export function copyFetchArguments(input: unknown, given?: unknown, ignored: rea
   };
 }
 
-/** Own members that the standard does not know are kept for other implementations, such as the `agent` of node-fetch. */
+/** Copies `init`, including non-standard members for other implementations, such as node-fetch's `agent`. */
 function copyInit(given: unknown, ignored: readonly string[]): Fields {
   const init: Fields = {};
   if (given === undefined || given === null) return init;
-  if (!isObject(given)) throw invalid(`init is ${shown(given)}: give an object, as in fetch(url, { method: 'POST' })`);
+  if (!isObject(given))
+    throw invalid(
+      `Invalid value for init: ${formatValue(given)}. Use an object, as in fetch(url, { method: 'POST' }).`,
+    );
   for (const name of new Set([...MEMBERS, ...Object.keys(given)])) {
     const value = ignored.includes(name) ? undefined : given[name];
     if (value === undefined) continue;

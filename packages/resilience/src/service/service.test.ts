@@ -104,7 +104,7 @@ describe('fetch', () => {
     expect(await statusAfter(clock, send(URL_OF_USERS))).toBe(200);
   });
 
-  test('returns other answers at once', async () => {
+  test('returns other responses without a retry', async () => {
     const { clock, requests, users } = setUp([404]);
     expect(await statusAfter(clock, users.fetch(URL_OF_USERS))).toBe(404);
     expect(requests).toHaveLength(1);
@@ -133,7 +133,7 @@ describe('fetch', () => {
     expect(body.state).toBe('pending');
   });
 
-  test('a request that waited for a place in vain was never sent, so it may wait again', async () => {
+  test('a request that timed out in the queue was never sent, so it may be retried', async () => {
     const first = new Deferred<Response>();
     const { clock, requests, users } = setUp([first.promise, 200], ({ runtime }) => ({
       limit: bulkhead({ limit: 1, runtime }),
@@ -181,13 +181,13 @@ test.each([
   ['perAttempt', { perAttempt: [{ failureRate: 0.5 }] }],
   ['fetch', { fetch: 'undici' }],
   ['retries', { retries: 3 }],
-])('refuses a wrong %s', (option, options) => {
+])('rejects a wrong %s', (option, options) => {
   const expected = { code: 'MISCONFIGURED', message: expect.stringContaining(option) };
   expect(() => service('users', options as ServiceOptions)).toThrow(expect.objectContaining(expected));
 });
 
 describe('run', () => {
-  test('repeats idempotent work, and other work only if it was certainly not carried out', async () => {
+  test('retries idempotent work, and other work only if it was certainly not executed', async () => {
     const attempts = async (error: () => Error, options?: { idempotent: boolean }) => {
       const { clock, users } = setUp([]);
       let count = 0;
@@ -270,7 +270,7 @@ describe('a failed response is a failure for each policy', () => {
     expect([response.status, await response.text()]).toEqual([200, 'ann']);
   });
 
-  test('hedge: it does not beat a start that is still running', async () => {
+  test('hedge: it does not beat an attempt that is still running', async () => {
     const slow = new Deferred<Response>();
     const { clock, users } = setUp([slow.promise, 503], ({ runtime }) => ({
       perAttempt: [hedge({ after: 50, idempotent: true, runtime })],

@@ -1,13 +1,12 @@
 import {
+  checkCallback,
+  checkOneOf,
   checkPolicy,
   checkUsage,
-  complete,
   type Duration,
-  misconfigured,
-  oneOf,
-  optionalFunction,
+  invalidOption,
   positiveDurationMs,
-  shown,
+  withDefaults,
 } from '../base/options.ts';
 import type { Outcome } from '../base/outcome.ts';
 import { failedStatusOf } from '../base/response.ts';
@@ -25,15 +24,15 @@ import { copyFetchArguments } from './fetch-arguments.ts';
 type Fetch = (input: string | URL | Request, init?: RequestInit) => Promise<Response>;
 
 export interface ServiceOptions<PerCall extends readonly AnyPolicy[] = readonly []> {
-  /** For the whole call, with all attempts and waits, until the caller has read the response; null: no limit. Default: 5s. */
+  /** Timeout for the whole call, including retries and reading the response body, or null for none. Default: 5s. */
   readonly timeout?: Duration | null;
-  /** For each attempt until there is a response; null: no limit. Default: two fifths of `timeout`. */
+  /** Timeout for each attempt, until the response arrives, or null for none. Default: two fifths of `timeout`. */
   readonly attemptTimeout?: Duration | null;
-  /** The policy that repeats failed calls; null: none. Default: `retry()`. */
+  /** The retry policy, or null for none. Default: `retry()`. */
   readonly retry?: AnyPolicy | null;
   /**
-   * The policy that limits simultaneous calls; null: none. Default: an `adaptiveLimit` that begins at 100 and falls when calls fail. Further
-   * calls wait for up to three fifths of `timeout`.
+   * The concurrency limit, or null for none. Default: an `adaptiveLimit` that begins at 100 and falls when calls fail.
+   * Further calls wait for up to three fifths of `timeout`.
    */
   readonly limit?: AnyPolicy | null;
   /** Further policies around the whole call, from outer to inner, such as `fallback`. Default: none. */
@@ -42,7 +41,7 @@ export interface ServiceOptions<PerCall extends readonly AnyPolicy[] = readonly 
   readonly perAttempt?: readonly AnyPolicy[];
   /** Sends the requests of `fetch`. Default: the global `fetch`. */
   readonly fetch?: Fetch;
-  /** Time and chance, which all policies share. Default: the system's. */
+  /** The clock and random source shared by all policies. Default: the system's. */
   readonly runtime?: Runtime;
 }
 
@@ -57,11 +56,11 @@ export const SERVICE_DEFAULTS = {
   fetch: undefined,
 } as const;
 
-/** As for `fetch`. */
+/** The `init` argument of `fetch`, with two more options. */
 export interface ServiceInit extends RequestInit {
-  /** Whether the request may be repeated. Default: true for GET, HEAD and OPTIONS. */
+  /** Whether the request may be retried. Default: true for GET, HEAD and OPTIONS. */
   readonly idempotent?: boolean | undefined;
-  /** Names the answer, for coalescing and stale caches. */
+  /** The cache key for `coalesce` and `staleCache`. */
   readonly key?: string | undefined;
 }
 
@@ -71,17 +70,20 @@ type InitFor<Needs extends Need> = [Needs] extends [never]
 
 const TIMEOUT_MS = 5_000;
 const ATTEMPT_SHARE = 0.4;
-/** Who waits longer has no time left for an attempt, but would still take a place. */
+/**
+ * Fraction of the timeout that a call may spend queued. After that it has no time left for an attempt, but would still
+ * take a slot.
+ */
 const QUEUE_SHARE = 0.6;
 
-/** A pipeline that knows HTTP: a response with a status from 500 on, or 429, is a failure for each of its policies. */
+/** An HTTP-aware pipeline: its policies treat a response with status 429 or 5xx as a failure. */
 export class Service<Adds = never, Needs extends Need = never> extends Pipeline<Adds, Needs> {
   readonly #fetch: Fetch;
 
   constructor(name: string, options: ServiceOptions<readonly AnyPolicy[]> = {}) {
     checkUsage(typeof name === 'string', "service('users', { timeout: '5s' })");
-    const given = complete('service', options, SERVICE_DEFAULTS);
-    optionalFunction(given.fetch, 'fetch');
+    const given = withDefaults('service', options, SERVICE_DEFAULTS);
+    checkCallback(given.fetch, 'fetch');
     super(name, policiesOf(given));
     // Looked up for each request: tests and monitoring replace it.
     // oxlint-disable-next-line no-restricted-globals
@@ -89,13 +91,14 @@ export class Service<Adds = never, Needs extends Need = never> extends Pipeline<
   }
 
   /**
-   * Works like the global `fetch`. Repeats a GET, HEAD or OPTIONS, and others only if they are `idempotent`; never a request whose body
-   * can be sent only once. If the service goes on failing, the last response is returned. Clients that take a `fetch` can have this one.
+   * A drop-in replacement for the global `fetch`. Retries GET, HEAD and OPTIONS, and other methods only if they are
+   * marked `idempotent`. Never retries a request whose body cannot be replayed. If all attempts fail, returns the last
+   * response.
    */
   readonly fetch = async (input: string | URL | Request, ...[init]: InitFor<Needs>): Promise<Response | Adds> => {
     const request = copyFetchArguments(input, init, ['idempotent', 'key']);
     const { idempotent, key } = (init ?? {}) as ServiceInit;
-    const mayRetry = oneOf(idempotent ?? isSafeMethod(request.method), 'idempotent', [true, false]);
+    const mayRetry = checkOneOf(idempotent ?? isSafeMethod(request.method), 'idempotent', [true, false]);
     const once = !mayRetry || !request.isReplayable;
     const options: CallOptions = { signal: request.signal, key, idempotent: !once, once };
     const work: Work<Response> = ({ signal }) => this.#fetch(request.input, { ...request.init, signal });
@@ -104,7 +107,7 @@ export class Service<Adds = never, Needs extends Need = never> extends Pipeline<
 
   override async run<T>(work: Work<T>, ...options: OptionsFor<Needs>): Promise<T | Adds> {
     try {
-      return await super.run(failing(work), ...options);
+      return await super.run(throwOnFailedResponse(work), ...options);
     } catch (error) {
       if (error instanceof FailedResponse) return error.response as T;
       throw error;
@@ -112,7 +115,7 @@ export class Service<Adds = never, Needs extends Need = never> extends Pipeline<
   }
 
   override async tryRun<T>(work: Work<T>, ...options: OptionsFor<Needs>): Promise<Outcome<T | Adds>> {
-    const outcome = await super.tryRun(failing(work), ...options);
+    const outcome = await super.tryRun(throwOnFailedResponse(work), ...options);
     if (outcome.ok || !(outcome.error instanceof FailedResponse)) return outcome;
     const { response, gaveUp } = outcome.error;
     return { ok: true, value: response as T, ...(gaveUp === undefined ? {} : { gaveUp }) };
@@ -120,8 +123,8 @@ export class Service<Adds = never, Needs extends Need = never> extends Pipeline<
 }
 
 /**
- * Calls a service well, without further options: with a time-out for the call and for each attempt, repetitions within a budget, and a
- * limit that adapts. Make one for each service and keep it.
+ * Wraps calls to one service with timeouts, budgeted retries and an adaptive concurrency limit. Create one per service
+ * and reuse it.
  */
 export function service<const PerCall extends readonly AnyPolicy[] = readonly []>(
   name: string,
@@ -139,15 +142,15 @@ function policiesOf(options: ServiceOptions<readonly AnyPolicy[]>): readonly [An
     if ((options[option] ?? null) !== null) checkPolicy(options[option], option);
   for (const option of ['perCall', 'perAttempt'] as const) {
     const given: unknown = options[option] ?? [];
-    if (!Array.isArray(given)) throw misconfigured(`${option} is ${shown(given)}: give a list of policies`);
+    if (!Array.isArray(given)) throw invalidOption(option, given, 'an array of policies');
     for (const policy of given) checkPolicy(policy, option);
   }
-  const { retry: again = retry(shared), perCall = [], perAttempt = [] } = options;
+  const { retry: retryPolicy = retry(shared), perCall = [], perAttempt = [] } = options;
   const { limit = adaptiveLimit({ ...shared, ...queueFor, algorithm: 'aimd', initial: 100, queue: 10_000 }) } = options;
   const all: readonly (AnyPolicy | null)[] = [
     ...perCall,
     limitMs === null ? null : timeout({ ...shared, after: limitMs }),
-    again,
+    retryPolicy,
     ...perAttempt,
     limit,
     attemptMs === null ? null : timeout({ ...shared, name: 'attempt', after: attemptMs, body: false }),
@@ -160,9 +163,9 @@ function timeLimit(given: Duration | null | undefined, option: string, otherwise
   return given === null ? null : positiveDurationMs(given, option);
 }
 
-/** Throws the responses that are failures, so that each policy sees them as errors. */
-function failing<T>(work: Work<T>): Work<T> {
-  // The pipeline rejects it.
+/** Wraps the work so that it throws failed responses, which each policy then sees as errors. */
+function throwOnFailedResponse<T>(work: Work<T>): Work<T> {
+  // The pipeline reports this usage error.
   if (typeof work !== 'function') return work;
   return async (context) => {
     const value = await work(context);

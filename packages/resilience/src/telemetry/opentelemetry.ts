@@ -11,7 +11,7 @@ import {
   trace,
 } from '@opentelemetry/api';
 import { type Hold, hold } from '../base/listeners.ts';
-import { checkMethods, complete } from '../base/options.ts';
+import { checkMethods, withDefaults } from '../base/options.ts';
 import { isResilienceError, type Outcome } from '../base/outcome.ts';
 import type { Call, Work } from '../pipeline/call.ts';
 import type { Context } from '../pipeline/context.ts';
@@ -22,9 +22,9 @@ import { checkInspectable, type Inspectable } from './prometheus.ts';
 const SCOPE = '@polder/resilience';
 
 export interface TelemetryOptions extends PolicyOptions {
-  /** Makes the spans. Default: the global tracer. */
+  /** The tracer for the spans. Default: the global tracer. */
   readonly tracer?: Tracer;
-  /** Records the durations. Default: the global meter. */
+  /** The meter for the durations. Default: the global meter. */
   readonly meter?: Meter;
 }
 
@@ -36,7 +36,7 @@ export class Telemetry extends Policy {
   readonly #durations: Histogram;
 
   constructor(options: TelemetryOptions = {}) {
-    const { tracer, meter, ...own } = complete('telemetry', options, TELEMETRY_DEFAULTS);
+    const { tracer, meter, ...own } = withDefaults('telemetry', options, TELEMETRY_DEFAULTS);
     if (tracer !== undefined) checkMethods(tracer, 'tracer', ['startSpan']);
     if (meter !== undefined) checkMethods(meter, 'meter', ['createHistogram']);
     super('telemetry', own);
@@ -64,7 +64,7 @@ export class Telemetry extends Policy {
     const span = this.#tracer.startSpan(`resilience ${pipeline}`, { attributes: { 'resilience.pipeline': pipeline } });
     const within = trace.setSpan(contexts.active(), span);
     const attempt: Work<unknown> = (attemptContext) => this.#attempt(work, attemptContext);
-    const options = call.optionsWithin(context, context.signal);
+    const options = call.innerOptions(context, context.signal);
     const outcome = (await contexts.with(within, () => inner.run(attempt, options, false))) as Outcome<unknown>;
     const attributes: Attributes = { 'resilience.pipeline': pipeline, ...describe(outcome) };
     this.#durations.record((call.runtime.now() - startedMs) / 1_000, attributes);
@@ -74,7 +74,7 @@ export class Telemetry extends Policy {
     return outcome;
   }
 
-  /** A span for each attempt, so that waits and repetitions can be seen. */
+  /** Creates a span for each attempt, so that traces show retries and backoff delays. */
   async #attempt(work: Work<unknown>, context: Context): Promise<unknown> {
     const attributes: Attributes = { 'resilience.attempt': context.attempt };
     const span = this.#tracer.startSpan('resilience attempt', { kind: SpanKind.INTERNAL, attributes });
@@ -95,7 +95,7 @@ export function telemetry(options?: TelemetryOptions): Telemetry {
   return new Telemetry(options);
 }
 
-/** Reports counters and states when the meter collects, so that calls pay nothing for it. */
+/** Exports counters and states as observable metrics, which add no cost per call. */
 export function observe(source: Inspectable, meter: Meter = metrics.getMeter(SCOPE)): Hold {
   checkInspectable(source, 'observe');
   checkMethods(meter, 'meter', ['createObservableCounter']);
@@ -138,7 +138,7 @@ function describe(outcome: Outcome<unknown>): Attributes {
   return { ...(degraded && { 'resilience.degraded': degraded }), ...(gaveUp && { 'resilience.gave_up': gaveUp }) };
 }
 
-/** OpenTelemetry asks for few distinct values: a code, or a class. */
+/** Returns a code or a class name, because `error.type` must have low cardinality. */
 function errorType(error: unknown): string {
   if (isResilienceError(error)) return error.code;
   if (typeof error !== 'object' || error === null) return '_OTHER';

@@ -87,7 +87,7 @@ describe('OpenTelemetry', () => {
     ]);
   });
 
-  test('refuses options that it does not know, and things that are no tracer or meter', () => {
+  test('rejects options that it does not know, and things that are no tracer or meter', () => {
     expect(() => telemetry({ metre: {} } as object)).toThrow(/telemetry has no option metre/);
     expect(() => telemetry({ tracer: {} } as object)).toThrow(/tracer is .* without startSpan/);
     expect(() => telemetry({ meter: {} } as object)).toThrow(/meter is .* without createHistogram/);

@@ -4,9 +4,9 @@ import type { BreakerVote, BreakerVotes } from '../breaker/shared-breaker.ts';
 
 type Listener = (votes: readonly BreakerVote[]) => void;
 
-/** Votes within one process, with leases on a clock that the test moves. */
+/** An in-memory vote store for tests. Votes expire by the given clock. */
 export class MemoryVotes implements BreakerVotes {
-  /** False: every call fails, and nobody is told anything. */
+  /** Set to false to simulate an outage: every call then fails. */
   reachable = true;
   readonly #clock: { now(): number };
   readonly #cast = new Map<string, Map<string, { vote: BreakerVote; untilMs: number }>>();
@@ -18,7 +18,7 @@ export class MemoryVotes implements BreakerVotes {
   }
 
   async cast(target: string, vote: BreakerVote): Promise<void> {
-    this.#reach();
+    this.#checkReachable();
     const votes = this.#cast.get(target) ?? new Map<string, { vote: BreakerVote; untilMs: number }>();
     votes.set(vote.observer, { vote, untilMs: this.#clock.now() + vote.forMs });
     this.#cast.set(target, votes);
@@ -26,33 +26,33 @@ export class MemoryVotes implements BreakerVotes {
   }
 
   async withdraw(target: string, observer: string): Promise<void> {
-    this.#reach();
+    this.#checkReachable();
     this.#cast.get(target)?.delete(observer);
     this.repeat(target);
   }
 
   watch(target: string, listener: Listener): Hold {
-    this.#reach();
+    this.#checkReachable();
     const listeners = this.#listeners.get(target) ?? new Set<Listener>();
     listeners.add(listener);
     this.#listeners.set(target, listeners);
-    listener(this.#standing(target));
+    listener(this.#activeVotes(target));
     return hold(() => void listeners.delete(listener));
   }
 
-  /** Tells everybody again what stands. */
+  /** Sends the current votes to all listeners again. */
   repeat(target: string): void {
-    for (const listener of this.#listeners.get(target) ?? []) listener(this.#standing(target));
+    for (const listener of this.#listeners.get(target) ?? []) listener(this.#activeVotes(target));
   }
 
-  #standing(target: string): BreakerVote[] {
+  #activeVotes(target: string): BreakerVote[] {
     const now = this.#clock.now();
     return [...(this.#cast.get(target)?.values() ?? [])]
       .filter((cast) => cast.untilMs > now)
       .map(({ vote, untilMs }) => ({ ...vote, forMs: untilMs - now }));
   }
 
-  #reach(): void {
+  #checkReachable(): void {
     if (!this.reachable) throw new Error('the store of votes cannot be reached');
   }
 }

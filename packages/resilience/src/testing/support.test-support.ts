@@ -20,10 +20,10 @@ export class Deferred<T> {
 /** A failure that tells nothing more. */
 export const failure = (): Error => new Error('the backend failed');
 
-/** A refused connection: certainly not carried out. */
+/** A refused connection: certainly not executed. */
 export const refused = (): Error => Object.assign(new Error('connect ECONNREFUSED'), { code: 'ECONNREFUSED' });
 
-/** A broken connection: perhaps carried out. */
+/** A broken connection: perhaps executed. */
 export const broken = (): Error => Object.assign(new Error('read ECONNRESET'), { code: 'ECONNRESET' });
 
 /** An HTTP error as clients throw it. */

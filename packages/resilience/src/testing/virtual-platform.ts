@@ -1,13 +1,13 @@
-import { areAmounts, checkUsage } from '../base/options.ts';
+import { areNonNegative, checkUsage } from '../base/options.ts';
 import { type Alarm, type Platform, Runtime } from '../runtime/runtime.ts';
 
-/** Microtasks that may follow from one alarm; a chain of promises longer than this is none of ours. */
-const TURNS = 64;
+/** Microtask rounds that `settle` waits. No promise chain in this package is longer. */
+const MICROTASK_ROUNDS = 64;
 
 class VirtualAlarm implements Alarm {
   readonly dueMs: number;
   readonly order: number;
-  /** Null once it has rung or was cancelled. */
+  /** Null once it has fired or was cancelled. */
   callback: (() => void) | null;
 
   constructor(dueMs: number, order: number, callback: () => void) {
@@ -21,18 +21,18 @@ class VirtualAlarm implements Alarm {
   }
 }
 
-/** Equal times ring in the order in which they were asked for. */
+/** Timers with equal due times fire in the order in which they were scheduled. */
 function isBefore(left: VirtualAlarm, right: VirtualAlarm): boolean {
   return left.dueMs < right.dueMs || (left.dueMs === right.dueMs && left.order < right.order);
 }
 
-/** Time that passes only when told to, and chance that repeats: for tests of code that uses policies. */
+/** A virtual clock and a seeded random source, for testing code that uses policies. */
 export class VirtualPlatform implements Platform {
   readonly runtime: Runtime;
   #nowMs = 0;
   #order = 0;
   #seed: number;
-  /** A binary heap. Cancelled alarms stay in it until their time. */
+  /** A binary heap. Cancelled timers stay in it until they are due. */
   readonly #heap: VirtualAlarm[] = [];
 
   constructor(seed = 1) {
@@ -70,35 +70,38 @@ export class VirtualPlatform implements Platform {
     return ((mixed ^ (mixed >>> 15)) >>> 0) / 4_294_967_296;
   }
 
-  /** Alarms that have not rung. */
+  /** The number of pending timers. */
   get pending(): number {
     return this.#heap.filter(({ callback }) => callback !== null).length;
   }
 
-  /** Lets time pass: every alarm rings at its time, and what follows from it happens before the next. */
+  /**
+   * Advances the clock. Each timer fires at its due time, and the promises that it triggers settle before the next one
+   * fires.
+   */
   async advance(forMs: number): Promise<void> {
-    checkUsage(areAmounts(forMs), 'advance(5_000), in milliseconds');
+    checkUsage(areNonNegative(forMs), 'advance(5_000), in milliseconds');
     const untilMs = this.#nowMs + forMs;
     await this.settle();
-    while (this.#ringNext(untilMs)) await this.settle();
+    while (this.#fireNext(untilMs)) await this.settle();
     this.#nowMs = untilMs;
   }
 
-  /** As advance, for code without promises: nothing is awaited. */
+  /** Like `advance`, for code without promises. */
   advanceSynchronously(forMs: number): void {
-    checkUsage(areAmounts(forMs), 'advanceSynchronously(5_000), in milliseconds');
+    checkUsage(areNonNegative(forMs), 'advanceSynchronously(5_000), in milliseconds');
     const untilMs = this.#nowMs + forMs;
-    while (this.#ringNext(untilMs));
+    while (this.#fireNext(untilMs));
     this.#nowMs = untilMs;
   }
 
-  /** Lets happen what can happen without time. */
+  /** Flushes pending microtasks without advancing the clock. */
   async settle(): Promise<void> {
-    for (let turn = 0; turn < TURNS; turn++) await undefined;
+    for (let turn = 0; turn < MICROTASK_ROUNDS; turn++) await undefined;
   }
 
-  /** False when no alarm is due until then. */
-  #ringNext(untilMs: number): boolean {
+  /** Fires the next timer that is due by `untilMs`. Returns false if there is none. */
+  #fireNext(untilMs: number): boolean {
     for (;;) {
       const next = this.#heap[0];
       if (next === undefined || next.dueMs > untilMs) return false;

@@ -9,7 +9,7 @@ import { type TimeoutOptions, timeout } from './timeout.ts';
 
 const hang = () => new Promise<never>(() => {});
 
-describe('a time-out', () => {
+describe('a timeout', () => {
   test('names its policy and its pipeline, and its stack shows who called', async () => {
     const prices = pipeline('prices', timeout({ after: 1, name: 'patience' }));
     const showPrices = async () => {
@@ -17,12 +17,12 @@ describe('a time-out', () => {
     };
     const error = (await showPrices().catch((reason: unknown) => reason)) as Error;
     expect(error).toMatchObject({ code: 'TIMEOUT' });
-    expect(error.message).toMatch(/^"patience" of "prices": not done within 1 ms/);
+    expect(error.message).toMatch(/^"patience" of "prices" timed out after 1 ms/);
     expect(error.stack).toContain('showPrices');
   });
 
   test('says its name once when it works alone', async () => {
-    await expect(timeout(1).run(hang)).rejects.toThrow(/^"timeout": not done/);
+    await expect(timeout(1).run(hang)).rejects.toThrow(/^"timeout" timed out/);
   });
 
   test('leaves no timer behind, however many lengths were used (P23)', async () => {
@@ -48,8 +48,8 @@ describe('a time-out', () => {
 
   test.each<[string, object]>([
     ['no option mod', { after: 5, mod: 'cooperative' }],
-    ['mode is', { after: 5, mode: 'coperative' }],
-  ])('refuses options that it does not know: %s', (message, options) => {
+    ['Invalid value for mode', { after: 5, mode: 'coperative' }],
+  ])('rejects options that it does not know: %s', (message, options) => {
     expect(() => timeout(options as TimeoutOptions)).toThrow(message);
   });
 });
@@ -73,7 +73,7 @@ describe('the body of a response, which is read after the call', () => {
     ['of fetch', response],
     ['of undici or axios', () => ({ data: (async function* () {})() })],
     ['that is the result itself', () => new ReadableStream()],
-  ])('ends with the time-out, each attempt with its own: %s', async (_, result) => {
+  ])('ends with the timeout, each attempt with its own: %s', async (_, result) => {
     for (const order of ['outside', 'inside']) {
       const { clock, runtime, work, signal } = start(result);
       const policies = [timeout({ after: 100, runtime }), retry({ runtime })] as const;

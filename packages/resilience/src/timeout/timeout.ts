@@ -1,9 +1,9 @@
-import { complete, type Duration, oneOf, positiveDurationMs } from '../base/options.ts';
+import { checkOneOf, type Duration, positiveDurationMs, withDefaults } from '../base/options.ts';
 import { ResilienceError } from '../base/outcome.ts';
 import type { Call } from '../pipeline/call.ts';
 import { type Context, whenCollected } from '../pipeline/context.ts';
 import { type Part, Policy, type PolicyOptions } from '../pipeline/policy.ts';
-import { ADMITTED, type Admission, type Departure, HeavyStage, PASSED } from '../pipeline/stage.ts';
+import { ADMITTED, type Admission, type Departure, PASSED, SlowPathStage } from '../pipeline/stage.ts';
 import type { Alarm } from '../runtime/runtime.ts';
 
 export interface TimeoutOptions extends PolicyOptions {
@@ -12,8 +12,8 @@ export interface TimeoutOptions extends PolicyOptions {
   /** Whether that includes the time in which the caller reads the body of a response. Default: true. */
   readonly body?: boolean;
   /**
-   * `abandoning`: the call ends when time is up, whether or not the work heeds its signal. `cooperative`: the work is told by its signal
-   * and waited for; a value that it returns nevertheless counts. Default: abandoning.
+   * `abandoning`: the call fails when the time is up, even if the work ignores its signal. `cooperative`: the signal
+   * aborts and the work is awaited; if it still returns a value, the call succeeds. Default: abandoning.
    */
   readonly mode?: 'abandoning' | 'cooperative';
 }
@@ -28,11 +28,11 @@ export class Timeout extends Policy {
   readonly #cooperative: boolean;
 
   constructor(options: TimeoutOptions) {
-    const { after, body, mode, ...own } = complete('timeout', options, TIMEOUT_DEFAULTS);
+    const { after, body, mode, ...own } = withDefaults('timeout', options, TIMEOUT_DEFAULTS);
     super('timeout', own);
     this.afterMs = positiveDurationMs(after, 'after');
-    this.coversBody = oneOf(body, 'body', [true, false]);
-    this.#cooperative = oneOf(mode, 'mode', ['abandoning', 'cooperative']) === 'cooperative';
+    this.coversBody = checkOneOf(body, 'body', [true, false]);
+    this.#cooperative = checkOneOf(mode, 'mode', ['abandoning', 'cooperative']) === 'cooperative';
   }
 
   /** @internal */
@@ -46,12 +46,12 @@ export class Timeout extends Policy {
   }
 }
 
-/** Ends what takes too long with TIMEOUT: the whole call, or each attempt when it stands inside a retry policy. */
+/** Fails a slow call with TIMEOUT. It covers the whole call, or each attempt if it is placed inside a retry policy. */
 export function timeout(options: Duration | TimeoutOptions): Timeout {
   return new Timeout(typeof options === 'object' ? options : { after: options });
 }
 
-class TimeoutStage extends HeavyStage {
+class TimeoutStage extends SlowPathStage {
   readonly #policy: Timeout;
   readonly #depth: number;
   readonly #cooperative: boolean;
@@ -65,13 +65,13 @@ class TimeoutStage extends HeavyStage {
 
   enter(call: Call): Admission {
     const timer = new CallTimer(call, this.#policy, this.#depth, this.#cooperative);
-    call.notes[this.#depth] = timer;
+    call.stageState[this.#depth] = timer;
     call.deadline = Math.min(call.deadline, call.runtime.now() + this.#policy.afterMs);
     return ADMITTED;
   }
 
   leave(call: Call): Departure {
-    const timer = call.notes[this.#depth] as CallTimer;
+    const timer = call.stageState[this.#depth] as CallTimer;
     timer.leave(call);
     call.deadline = timer.outerDeadline;
     call.clearCancelled(this.#depth);
@@ -80,8 +80,8 @@ class TimeoutStage extends HeavyStage {
 }
 
 /**
- * Each call has a timer of its own. A shared one would run in the async context of the call that started it, and would be lost with that
- * request on Cloudflare Workers, or with the fake timers of a test.
+ * One call's timer. A shared timer would run in the async context of the call that started it, and would be lost with
+ * that request on Cloudflare Workers, or with a test's fake timers.
  */
 class CallTimer {
   readonly outerDeadline: number;
@@ -90,7 +90,7 @@ class CallTimer {
   readonly #depth: number;
   readonly #cooperative: boolean;
   readonly #alarm: Alarm;
-  /** Null once the stage was left: a timer that goes on for a body must not keep that body in memory. */
+  /** Null once the stage was left, so that a timer that keeps running for a response body does not retain that body. */
   #call: Call | null;
   #context: Context | null = null;
   #error: Error | null = null;
@@ -105,7 +105,7 @@ class CallTimer {
     this.#alarm = call.runtime.platform.schedule(policy.afterMs, () => this.#expire());
   }
 
-  /** Unless told otherwise, the time-out covers the body of a response too, which the caller reads after the call. */
+  /** By default the timer keeps running for the response body, which the caller reads after the call has returned. */
   leave(call: Call): void {
     const alarm = this.#alarm;
     const body = this.#policy.coversBody ? call.unreadBody() : null;
@@ -126,8 +126,8 @@ class CallTimer {
       this.#context?.cancel(timedOut(this.#policy, this.#pipeline, undefined));
       return;
     }
-    // Between attempts, the failure of the last one says more than that time is up.
-    const cause = call.underWay ? undefined : call.error;
+    // Between attempts, the last attempt's error becomes the cause.
+    const cause = call.isRunning ? undefined : call.error;
     const error = timedOut(this.#policy, this.#pipeline, cause);
     this.#error = error;
     call.reporter.timedOut(this.#policy.afterMs);
@@ -135,7 +135,10 @@ class CallTimer {
   }
 }
 
-/** The stack of a timer says nothing. Here, V8 finds the callers who wait for the call; other engines may lack the function. */
+/**
+ * Replaces the timer's useless stack trace with the async stack of the waiting callers. Only V8 is known to have this
+ * function.
+ */
 function showCallers(error: Error): void {
   const { captureStackTrace } = Error as { readonly captureStackTrace?: (error: Error) => void };
   captureStackTrace?.(error);
@@ -143,6 +146,6 @@ function showCallers(error: Error): void {
 
 function timedOut(policy: Timeout, pipeline: string, cause: unknown): ResilienceError<'TIMEOUT'> {
   const where = pipeline === policy.name ? `"${policy.name}"` : `"${policy.name}" of "${pipeline}"`;
-  const message = `${where}: not done within ${policy.afterMs} ms; it may have been carried out`;
+  const message = `${where} timed out after ${policy.afterMs} ms. The work may have been executed.`;
   return new ResilienceError('TIMEOUT', message, undefined, cause === undefined ? undefined : { cause });
 }
