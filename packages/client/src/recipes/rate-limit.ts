@@ -64,6 +64,7 @@ export class SharedRateLimit implements RateLimit {
         'Timeout',
         'notApplied',
         `All ${this.#limit} permits of ${this.#prefix} were in use. Try again later.`,
+        { isContended: true },
       );
     const permit = Promise.withResolvers<void>();
     this.#waiting.add(permit);

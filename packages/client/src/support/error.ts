@@ -26,6 +26,7 @@ export interface ErrorDetails {
   readonly cause?: unknown;
   readonly from?: number | undefined;
   readonly endpoints?: ReadonlyMap<string, string> | undefined;
+  readonly isContended?: true;
 }
 
 /** Every error that this package throws. */
@@ -37,13 +38,17 @@ export class ClientError extends Error {
   declare readonly from?: number;
   /** With errors of `connect`: what each endpoint answered. */
   declare readonly endpoints?: ReadonlyMap<string, string>;
+  /** With `Timeout`: the call was waiting for a lock or a permit. Circuit breakers do not count that against the store. */
+  declare readonly isContended?: true;
 
-  constructor(code: ErrorCode, outcome: Outcome, message: string, { cause, from, endpoints }: ErrorDetails = {}) {
+  constructor(code: ErrorCode, outcome: Outcome, message: string, details: ErrorDetails = {}) {
+    const { cause, from, endpoints, isContended } = details;
     super(message, cause === undefined ? undefined : { cause });
     this.code = code;
     this.outcome = outcome;
     if (from !== undefined) Object.assign(this, { from });
     if (endpoints !== undefined) Object.assign(this, { endpoints });
+    if (isContended) Object.assign(this, { isContended });
   }
 }
 

@@ -175,7 +175,7 @@ test.each<[string, unknown]>([
   ['DynamoDB', aws('TransactionCanceledException', 400, { CancellationReasons: [{ Code: 'TransactionConflict' }] })],
   [
     "Polder's client, a lock that somebody else has",
-    store('Timeout', 'notApplied', 'The lock a was not free in time, or no member answered.'),
+    Object.assign(store('Timeout', 'notApplied'), { isContended: true }),
   ],
 ])('who lost against another one may try again, and the target works: %s', (_, thrown) => {
   expect(kindOf(thrown)).toBe('conflict');

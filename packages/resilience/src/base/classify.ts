@@ -83,9 +83,7 @@ function classifyError(error: unknown, seen: Set<unknown>): OutcomeClass {
   const text = typeof message === 'string' ? message : '';
   if (text === 'fetch failed' && isInvalidRequest(cause)) return 'bug';
   const definite =
-    classifyConnectionError(name, code, text) ??
-    classifyDatabaseError(error, text) ??
-    classifyServiceError(error, text);
+    classifyConnectionError(name, code, text) ?? classifyDatabaseError(error, text) ?? classifyServiceError(error);
   if (definite !== undefined) return definite;
 
   const status = statusOfError(error, text);

@@ -4,8 +4,8 @@ import type { OutcomeClass } from './classify.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 
-export function classifyServiceError(error: object, text: string): OutcomeClass | undefined {
-  return classifyStoreError(error, text) ?? classifyGrpc(error) ?? classifyAws(error) ?? classifyGraphql(error);
+export function classifyServiceError(error: object): OutcomeClass | undefined {
+  return classifyStoreError(error) ?? classifyGrpc(error) ?? classifyAws(error) ?? classifyGraphql(error);
 }
 
 // ── HTTP ───────────────────────────────────────────────────────────────────────────────────────────────────────
@@ -176,15 +176,15 @@ const STORE_FAULTS = new Set([
 ]);
 
 /** Errors of `@polder/client` and of embedded members say whether the call had an effect. */
-function classifyStoreError(error: object, text: string): OutcomeClass | undefined {
-  const { code, outcome, cause } = error as Fields;
+function classifyStoreError(error: object): OutcomeClass | undefined {
+  const { code, outcome, cause, isContended } = error as Fields;
   if (typeof code !== 'string' || (outcome !== 'notApplied' && outcome !== 'unknown')) return undefined;
   if (code === 'Aborted') return fieldsOf(cause)['name'] === 'TimeoutError' ? 'unknown' : 'aborted';
   if (code === 'Closed' || code === 'Stopped') return 'aborted';
   if (outcome === 'unknown') return 'unknown';
   if (code === 'TooManyRequests') return 'limited';
   // Somebody else has the lock, the name or the permits.
-  if (code === 'Conflict' || code === 'Taken' || /^.* (was not free|were in use)/.test(text)) return 'conflict';
+  if (code === 'Conflict' || code === 'Taken' || isContended === true) return 'conflict';
   return STORE_FAULTS.has(code) ? 'refused' : 'client';
 }
 

@@ -211,5 +211,6 @@ export function timedOut(name: string): ClientError {
     'Timeout',
     'notApplied',
     `${name} was not free in time, or no member answered. Try again later.`,
+    { isContended: true },
   );
 }

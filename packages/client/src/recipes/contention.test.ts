@@ -1,0 +1,20 @@
+import { isTargetFailure } from '@polder/resilience';
+import { expect, test } from 'vitest';
+import { VirtualClock } from '../testing/virtual-clock.ts';
+import { VirtualServer } from '../testing/virtual-server.ts';
+import { embeddedStore } from '../transport/in-process/in-process.ts';
+import { withRecipes } from './index.ts';
+
+test('a timeout while waiting for a lock or a permit does not count against the store', async ({ onTestFinished }) => {
+  const clock = new VirtualClock();
+  onTestFinished(() => clock.stop());
+  const store = withRecipes(embeddedStore(new VirtualServer(clock).connect(), { clock }), clock);
+  const limit = store.rateLimit('api', { limit: 1, per: '1h' });
+  await store.lock('a');
+  await limit.take();
+  for (const wait of [() => store.lock('a', { timeout: '1s' }), () => limit.take({ timeout: '1s' })]) {
+    const error = await wait().catch((thrown: unknown) => thrown);
+    expect(error).toMatchObject({ code: 'Timeout', isContended: true });
+    expect(isTargetFailure({ ok: false, error })).toBe(false);
+  }
+});
