@@ -59,7 +59,7 @@ const DULL = new RegExp(
 function excerptOf(story: string, shows: RegExp): string[] {
   return story
     .split('\n')
-    .filter((line) => /^ *[\d.]+ ms /.test(line) && (shows.test(line) || line.includes('This breaks')))
+    .filter((line) => /^ *[\d.]+ ms /.test(line) && (shows.test(line) || line.includes('This violates')))
     .map((line) => line.replace(/ \((?:[\w./-]+:\d+|sent )[^)]*\)/g, ''))
     .map((line) =>
       line
@@ -83,7 +83,7 @@ describe.skipIf(!isInstalled)('the gallery (needs `npm ci --ignore-scripts` in e
     const command = `npx polder hunt --scenario ${name}.scenario.ts`;
     const block = [
       `${command} --from ${seed} --seeds 1\n\`\`\`\n\n\`\`\``,
-      `${report.violation?.rule} is broken, by seed ${seed}:`,
+      `Seed ${seed} violates the invariant "${report.violation?.rule}":`,
       `  ${report.violation?.sentence.replace('examples/gallery/', '')}\n`,
       ...excerptOf(text, shows),
     ];

@@ -39,7 +39,9 @@ async function expectFinding(scenario: AnyScenario, excerpt: string): Promise<Tr
   const story = accountText(told.story, { members: trace.members, widthColumns: 2_000 });
   const inItsFolder = story.replaceAll('test/dist/simulation-guide/broken/', '');
   const [head, ...parts] = excerpt.split('…\n');
-  expect(head).toBe(`${trace.violation?.rule} is broken, by seed ${found?.seed}:\n  ${trace.violation?.sentence}\n`);
+  expect(head).toBe(
+    `Seed ${found?.seed} violates the invariant "${trace.violation?.rule}":\n  ${trace.violation?.sentence}\n`,
+  );
   expect(parts).not.toEqual([]);
   for (const part of parts) expect(`${inItsFolder}\n`).toContain(part);
   return trace;

@@ -116,7 +116,7 @@ test('the parts of a campaign together have the same results as the whole', asyn
 test('finds a violation in the scenario of a file, shrinks it, saves it and replays it', async () => {
   const found = await polder('hunt', '--scenario', 'broken.ts', '--seeds', '40', '--out', 'found');
   expect(found.code).toBe(1);
-  expect(found.out).toMatch(/ is broken, by seed \d+:/);
+  expect(found.out).toMatch(/Seed \d+ violates the invariant ".+":/);
   expect(found.out).toContain('the smallest that still breaks the rule');
   const [page, name, ...others] = readdirSync(join(directory, 'found')).toSorted();
   expect(others).toEqual([]);

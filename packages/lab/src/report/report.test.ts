@@ -29,7 +29,7 @@ describe('a saved run', () => {
     const end = looksAt(told, told.violation?.atUs ?? 0);
     expect(end.leaders).toEqual(['B 2', 'C 1']);
     expect(end.finding?.title.replaceAll('\u00a0', ' ')).toBe('Client 3 read x = 1, but x = 2 was already written.');
-    expect(end.story.at(-1)?.text).toBe('This breaks Linearizability.');
+    expect(end.story.at(-1)?.text).toBe('This violates the invariant "Linearizability".');
     expect(looksAt(told, 130_000).leaders).toEqual(['C 1']);
     expect(looksAt(told, 1_000).leaders).toEqual([]);
   });
@@ -37,7 +37,7 @@ describe('a saved run', () => {
   test('is understood if only its end was kept', () => {
     const { finding, story } = looksAt({ ...told, steps: told.steps.slice(-40) }, 0);
     expect(finding?.result).toBe('broken');
-    expect(story.at(-1)?.text).toBe('This breaks Linearizability.');
+    expect(story.at(-1)?.text).toBe('This violates the invariant "Linearizability".');
   });
 
   test('is packed into the page, whatever text it contains', async () => {

@@ -1,4 +1,4 @@
-/** What a node's file needs. It loads neither the simulator nor anything else. */
+/** The API for writing Maelstrom nodes. It does not load the simulator. */
 export { KeyValue } from './key-value.ts';
 export { type Body, ErrorCode, RpcError } from './message.ts';
 export type { Handler, Node, NodeProgram, Reply, Value } from './node.ts';

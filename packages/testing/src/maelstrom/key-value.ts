@@ -24,7 +24,7 @@ export class KeyValue {
     await this.#node.rpc(this.#service, { type: 'write', key, value });
   }
 
-  /** Whether the key held `from`, or did not exist, and now holds `to`. */
+  /** Compare-and-set. Returns true if the key held `from` or did not exist, and now holds `to`. */
   async swap(key: string, from: unknown, to: unknown): Promise<boolean> {
     try {
       await this.#node.rpc(this.#service, { type: 'cas', key, from, to, create_if_not_exists: true });

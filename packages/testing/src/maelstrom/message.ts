@@ -24,7 +24,7 @@ export const ErrorCode = {
   txnConflict: 30,
 } as const;
 
-/** Errors after which nobody knows whether the request was executed. Codes that Maelstrom does not define are the same. */
+/** Errors that leave the outcome of a request unknown. Codes that Maelstrom does not define are also indefinite. */
 const INDEFINITE: readonly number[] = [ErrorCode.timeout, ErrorCode.crash];
 const KNOWN: readonly number[] = Object.values(ErrorCode);
 
@@ -33,7 +33,7 @@ export function isDefinite(code: number): boolean {
   return KNOWN.includes(code) && !INDEFINITE.includes(code);
 }
 
-/** The error that a request was answered with, or that a handler wants its request to be answered with. */
+/** An error reply. `rpc` throws it, and a handler throws it to reply with an error. */
 export class RpcError extends Error {
   override readonly name = 'RpcError';
   readonly code: number;

@@ -3,33 +3,33 @@ import { type Body, ErrorCode, RpcError } from './message.ts';
 /** A plain JSON value. */
 export type Value = null | boolean | number | string | readonly Value[] | { readonly [name: string]: Value };
 
-/** The fields of a reply. Its type is the request's with `_ok`, so a handler that has nothing to say returns `{}`. */
+/** The fields of a reply. Its type is the request's type plus `_ok`. Return `{}` for an empty reply. */
 export type Reply = Readonly<Record<string, unknown>>;
 export type Handler = (body: Body, src: string) => Reply | Promise<Reply>;
 
-/** What a node may use. The same code runs in the simulator and, with `serve`, as a process. */
+/** The API of a node. The same code runs in the simulator and, with `serve`, as a real process. */
 export interface Node {
-  /** This node's name, such as `n1`. A process knows it once `init` has come. */
+  /** This node's name, such as `n1`. In a real process, it is known once `init` has arrived. */
   readonly id: string;
   /** The names of all nodes. */
   readonly ids: readonly string[];
   /** The names of the other nodes. */
   readonly peers: readonly string[];
-  /** The values that earlier lives of this node have saved. */
+  /** The values that earlier incarnations of this node saved. */
   readonly stored: Readonly<Record<string, Value>>;
   /**
-   * Answers requests of this type with what the handler returns. If it throws an `RpcError`, the request is answered with
-   * that error. The handler of `init` is called at the start.
+   * Registers the handler for requests of this type. Its return value is the reply, and a thrown `RpcError` becomes an
+   * error reply. The handler for `init` is called at startup.
    */
   on(type: string, handler: Handler): this;
   /** Sends a message to another node, which may never arrive. */
   send(dest: string, body: Body): void;
-  /** Sends a request and waits for the answer. Throws an `RpcError` with the answer's code, or with 0 after the time. */
+  /** Sends a request and waits for the reply. Throws an `RpcError` with the reply's code, or with code 0 on timeout. */
   rpc(dest: string, body: Body, timeoutMs?: number): Promise<Body>;
   sleep(ms: number): Promise<void>;
   /** Saves a value. It survives a crash once the promise is fulfilled. */
   save(name: string, value: Value): Promise<void>;
-  /** The node's own clock in milliseconds. It never goes back. */
+  /** The node's monotonic clock in milliseconds. */
   nowMs(): number;
   /** Milliseconds since 1970 by the node's wall clock, which can be wrong and may jump. */
   wallMs(): number;
@@ -39,21 +39,21 @@ export interface Node {
   expose(state: () => Value): void;
 }
 
-/** A program that a node runs: it registers handlers, and may start to do things by itself. */
+/** The program of a node. It registers handlers and may start background work. */
 export type NodeProgram = (node: Node) => unknown;
 
-/** What differs between a simulated node and a process. */
+/** The operations that differ between a simulated node and a real process. */
 export interface Wire extends Pick<Node, 'nowMs' | 'wallMs' | 'draw' | 'save' | 'stored' | 'expose'> {
   send(src: string, dest: string, body: Body): void;
   /** Calls `expired` after this time. Returns a function that cancels the timer. */
   setTimer(afterMs: number, expired: () => void): () => void;
-  /** Called with an error of a handler that is no `RpcError`. */
+  /** Called when a handler throws something other than an `RpcError`. */
   failed(type: string, error: unknown): void;
 }
 
 const TIMEOUT_MS = 1_000;
 
-/** Matches answers to requests, and requests to handlers. */
+/** Matches replies to requests, and dispatches requests to handlers. */
 export class MessageNode implements Node {
   id = '';
   ids: readonly string[] = [];
@@ -151,5 +151,5 @@ function askOf(error: unknown): { readonly ask?: unknown } {
 }
 
 function notSupported(body: Body): never {
-  throw new RpcError(ErrorCode.notSupported, `this node knows no ${body.type}`);
+  throw new RpcError(ErrorCode.notSupported, `this node has no handler for ${body.type}`);
 }

@@ -4,9 +4,9 @@ import { createInterface } from 'node:readline';
 import { MessageNode, type NodeProgram } from './node.ts';
 
 /**
- * Runs the program as a Maelstrom node if its file was started as a process: messages in on stdin, messages out on
- * stdout, one JSON object a line; errors go to stderr. If the file was imported, it does nothing. Such a process is
- * never restarted, so it keeps saved values in memory.
+ * Runs the program as a Maelstrom node if its file is the main module, and does nothing if the file was imported.
+ * Messages arrive on stdin and leave on stdout, one JSON object per line. Errors go to stderr. Maelstrom never restarts
+ * the process, so saved values stay in memory.
  */
 export function serve(program: NodeProgram, { main, filename }: ImportMeta): void {
   if (!(main ?? realpathSync(process.argv[1] ?? '') === filename)) return;

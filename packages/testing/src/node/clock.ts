@@ -5,10 +5,10 @@ import { abortError, wrongType } from './errors.ts';
 
 type Callback = (...args: never[]) => void;
 
-/** How long a turn of the event loop takes. Without it, time would stand still while a program yields again and again. */
+/** The duration of an event-loop iteration. Without it, time would stand still in a program that keeps yielding. */
 const TURN_US = 50;
 
-/** Node's timers and clocks, by the virtual time of a member. */
+/** Node's timers and clocks, on a member's virtual time. */
 export class Clock {
   /** Milliseconds since 1970 at which this process began. */
   readonly timeOrigin: number;
@@ -23,7 +23,7 @@ export class Clock {
     this.timeOrigin = this.wallMs();
   }
 
-  /** Milliseconds since this life began. */
+  /** Milliseconds since this process started. */
   now(): number {
     return (this.#host.nowUs() - this.#startUs) / 1_000;
   }
@@ -64,14 +64,14 @@ export class Clock {
     return new Immediate(this.#host, { callback, args, afterUs: TURN_US });
   }
 
-  /** Takes a timer, or its number. */
+  /** Accepts a timer or its numeric ID. */
   clearTimeout(timer: unknown): void {
     const isNumber = typeof timer === 'number' || typeof timer === 'string';
     const found = isNumber ? this.#numbered.timers.get(Number(timer)) : timer;
     if (found instanceof Timeout) found.close();
   }
 
-  /** What the timers are called in Node's globals and in `node:timers`. */
+  /** The timer functions of the global scope and of `node:timers`. */
   globals(): Record<string, unknown> {
     const { setTimeout: wait, setImmediate: yieldNow } = this.promises();
     const named = (act: Callback, promise: unknown) => Object.assign(act, { [promisify.custom]: promise });
@@ -166,17 +166,17 @@ interface Setting {
   readonly args: never[];
   readonly afterUs: number;
   readonly repeats?: boolean;
-  /** Whether the timer limits the time of something else. */
+  /** Whether the timer is a timeout for another operation. */
   readonly isLimit?: boolean;
 }
 
-/** The timers whose number a program has asked for, until it clears them. */
+/** Timers whose numeric ID the program has requested, until it clears them. */
 interface Numbered {
   last: number;
   readonly timers: Map<number, Timeout>;
 }
 
-/** What Node's two kinds of timers share. The callback runs in the asynchronous context in which it was set. */
+/** The base class of `Timeout` and `Immediate`. The callback runs in the async context that set the timer. */
 class Timer {
   /** Node's own name for "has expired or was cleared". Packages read it. */
   _destroyed = false;
@@ -196,7 +196,7 @@ class Timer {
     this.refresh();
   }
 
-  /** Starts the time again, unless the timer was cleared. */
+  /** Restarts the timer, unless it was cleared. */
   refresh(): this {
     if (this.#isClosed) return this;
     this.#stop();

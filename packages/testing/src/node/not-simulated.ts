@@ -1,7 +1,7 @@
 import { currentRealm } from './realm/realm.ts';
 import { watch } from './realm/snapshots.ts';
 
-/** Thrown by everything that only a real process can do. */
+/** Thrown by APIs that only work in a real process. */
 export class NotSimulated extends Error {
   override readonly name = 'NotSimulated';
   readonly code = 'NotSimulated';
@@ -18,7 +18,7 @@ export class NotSimulated extends Error {
 
 export type Exports = Readonly<Record<string, unknown>>;
 
-/** Loading `domain`, which `repl` does too, would patch all emitters of the real process. These are their functions. */
+/** Exports of modules that are never loaded: `domain`, which `repl` also loads, would patch all real emitters. */
 const NEVER_LOADED: Readonly<Record<string, readonly string[]>> = {
   'node:domain': ['Domain', 'create', 'createDomain'],
   'node:repl': ['REPLServer', 'Recoverable', 'start'],
@@ -30,10 +30,10 @@ export function realModuleOf(name: string): object {
   return functions === undefined ? (process.getBuiltinModule(name) ?? {}) : Object.fromEntries(functions);
 }
 
-/** Modules whose functions all refuse. Each process gets a shallow copy. */
+/** Modules whose functions all throw `NotSimulated`. Each process gets a shallow copy. */
 const refusing = new Map<string, Exports>();
 
-/** Returns a module of Node with the simulated exports. Its other functions refuse, and its constants stay. */
+/** Returns a Node module with the simulated exports. Its other functions throw `NotSimulated`; its constants stay. */
 export function withRefusals(name: string, simulated: Exports): Record<string, unknown> {
   let others = refusing.get(name);
   if (others === undefined) {
@@ -59,7 +59,7 @@ function refusalsOf(name: string, real: object, seen: Set<unknown>): Exports {
   return exports;
 }
 
-/** Returns functions that refuse, under the names of all methods of this object. */
+/** Returns a stub that throws `NotSimulated` for each method of this object. */
 export function refusalsOfMethods(what: string, real: object): Exports {
   const methods: Record<string, unknown> = {};
   for (let owner = real; owner !== Object.prototype && owner !== null; owner = Object.getPrototypeOf(owner)) {
@@ -70,7 +70,7 @@ export function refusalsOfMethods(what: string, real: object): Exports {
   return methods;
 }
 
-/** Returns a function, which is also a class, that always throws. */
+/** Returns a stub that throws `NotSimulated` when it is called or constructed. */
 export function refuse(what: string): () => never {
   return function refused(): never {
     throw new NotSimulated(what);

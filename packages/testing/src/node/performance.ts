@@ -1,4 +1,6 @@
-/** `node:perf_hooks` by the member's clock. Code takes no virtual time, so the event loop is always idle and on time. */
+/**
+ * `node:perf_hooks` on the member's clock. Code takes no virtual time, so the event loop is always idle and on time.
+ */
 import real from 'node:perf_hooks';
 import type { Clock } from './clock.ts';
 import { nodeError, wrongType } from './errors.ts';

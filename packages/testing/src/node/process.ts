@@ -19,7 +19,7 @@ export interface Start {
   readonly env: Readonly<Record<string, string>>;
   /** What the program finds in `globalThis.polder`. */
   readonly polder: Simulator;
-  /** Gets each line that the program prints. */
+  /** Called with each line that the program prints. */
   readonly print: (line: string) => void;
 }
 
@@ -27,10 +27,10 @@ type Process = EventEmitter & { readonly stdout: Writable; readonly argv: readon
 
 const EXECUTABLE = '/usr/bin/node';
 
-/** Only a process with a parent has these. */
+/** Methods that only child processes have. */
 const OF_CHILDREN = ['send', 'disconnect', '_send', '_disconnect'];
 
-/** What `process` can do in Node. Here each function refuses, unless `processOf` has one of its own. */
+/** The base of a simulated `process`. Each method throws `NotSimulated` unless `createProcess` overrides it. */
 class Refusing extends EventEmitter {
   readonly [Symbol.toStringTag] = 'process';
 }
@@ -81,7 +81,7 @@ export function processOf(clock: Clock, files: Files, { file, args, env, print }
   return Object.assign(own, { report: reportOf(clock, own) });
 }
 
-/** What is the same for all processes, apart from the time. */
+/** Returns the properties that all processes share, and their time functions. */
 function factsOf(clock: Clock) {
   const { allowedNodeEnvironmentFlags, arch, config, features, platform, release, version, versions } = process;
   const none = (): number => 0;
@@ -99,7 +99,7 @@ function factsOf(clock: Clock) {
   };
 }
 
-/** Node turns each value of the environment into a text. */
+/** Node converts every environment value to a string. */
 function environmentOf(given: Start['env']): Record<string, string> {
   const set = (values: Record<string, string>, name: string, value: string): boolean => {
     if (name === 'TZ' && zoneOf(value) !== zoneOf()) {
@@ -113,7 +113,7 @@ function environmentOf(given: Start['env']): Record<string, string> {
   return new Proxy({ ...given }, { set });
 }
 
-/** Returns the usual name of a time zone; by default of the present one. */
+/** Returns the canonical name of a time zone, by default the current one. */
 function zoneOf(timeZone?: string): string | undefined {
   try {
     return new Intl.DateTimeFormat('en', { timeZone }).resolvedOptions().timeZone;

@@ -19,14 +19,14 @@ import { NotSimulated } from './not-simulated.ts';
 import { type Code, Machine } from './processes/machine.ts';
 import { simulatorOf } from './simulator-global.ts';
 
-/** What a simulated client may use. */
+/** The API of a simulated client. */
 export interface Client {
-  /** The member that the client works with. Its own address is `http://localhost`, and that of others `http://member-2`. */
+  /** The member that the client talks to, at `http://localhost`. Others have addresses such as `http://member-2`. */
   readonly member: number;
   readonly fetch: typeof fetch;
   /** Returns the TCP ports on which the member listens now. */
   ports(): number[];
-  /** Ends the operation with the result that it certainly did not happen. */
+  /** Ends the operation as a definite failure: it did not take effect. */
   fail(reason: Json): never;
 }
 
@@ -47,7 +47,7 @@ export interface HostFile extends HostOptions, LoadOptions {
  * it must take time, random numbers, sockets and files from `host` and `load`.
  */
 export interface HostService extends HostOptions {
-  /** Sentences on what no search with this host can find, for its summary. */
+  /** Sentences for the search summary about bugs that no search with this host can find. */
   readonly blindSpots?: readonly string[];
   /** Called once by `program`, before any run, with the host's number. It may wait for real things. */
   readonly prepare?: (member: number) => Promise<void>;
@@ -56,18 +56,18 @@ export interface HostService extends HostOptions {
     readonly host: Host;
     /** `load('node:net')` returns the simulated module. */
     readonly load: (name: string) => unknown;
-    /** Sets the function that gets the commands of the fault `control`. */
+    /** Registers the listener for commands of the fault `control`. */
     readonly onControl: (listener: (command: Control) => void) => void;
   }) => void | Promise<void>;
 }
 
-/** Options of `program`. `State` is what the program shows with `globalThis.polder?.expose`. */
+/** Options of `program`. `State` is what the program exposes with `globalThis.polder?.expose`. */
 export interface ProgramOptions<State = unknown> extends LoadOptions {
-  /** How many members run the program. Only they get the operations of clients. */
+  /** The number of members that run the program. Only they receive client operations. */
   readonly members: number;
   /**
-   * Does one operation of a client, and returns its value. After an error nobody knows whether the operation happened,
-   * unless the connection was refused.
+   * Performs one client operation and returns its value. If it throws, the outcome is unknown, unless the connection
+   * was refused.
    */
   readonly operation: (operation: Intent, client: Client) => Promise<Json> | Json;
   /** The name of the protocol in traces. Default: the name of the file. */
@@ -76,17 +76,17 @@ export interface ProgramOptions<State = unknown> extends LoadOptions {
   readonly args?: (member: number) => readonly string[];
   /** The environment of a member's process, in addition to `MEMBER` and `MEMBERS`. */
   readonly env?: (member: number) => Readonly<Record<string, string>>;
-  /** The host name of a member, beside `member-1`, `member-2` and so on. Several members may share a name. */
+  /** A host name for a member, in addition to `member-1`, `member-2` and so on. Several members may share a name. */
   readonly hostname?: (member: number) => string;
-  /** Further members by their host names, each with a program of its own. Their numbers follow those of `members`. */
+  /** Additional hosts by name, each with its own program. Their member numbers follow those of `members`. */
   readonly hosts?: Readonly<Record<string, string | URL | HostFile | HostService>>;
-  /** What must hold of the exposed states after every event: true, or a sentence that says how it is broken. */
+  /** Invariants over the exposed states, checked after every event. Each returns true or describes the violation. */
   readonly always?: NonNullable<ProgramsOptions<Intent, State>['always']>;
   /** For `eventually`: returns null if the exposed states are idle and agree, else what is missing. */
   readonly settled?: (states: States<State>) => string | null;
-  /** Whether a member in this state leads. Faults that aim at leaders need it. */
+  /** Whether a member in this state is the leader. Required by faults that target leaders. */
   readonly leads?: (state: State) => boolean;
-  /** Gets what the members print, with the virtual time. */
+  /** Called with each line that a member prints, along with the virtual time. */
   readonly print?: (line: string) => void;
 }
 

@@ -2,14 +2,14 @@
 import type { Json } from '@polder/core/simulator';
 import type { Host } from '../runtime/host.ts';
 
-/** What a program may tell the simulator. Write `globalThis.polder?.expose(…)`, which does nothing in real Node. */
+/** The simulator's API for programs. Write `globalThis.polder?.expose(…)`, which does nothing in real Node. */
 export interface Simulator {
   /**
-   * Shows the member's state to checks and to the options `always`, `settled` and `leads`. The function is called after
-   * every event, and must return plain JSON and change nothing.
+   * Exposes the member's state to checks and to the options `always`, `settled` and `leads`. The function is called
+   * after every event. It must return plain JSON and have no side effects.
    */
   expose(state: () => unknown): void;
-  /** Marks a situation. `sometimes(name, counted(name))` in the scenario makes a search fail that never reaches it. */
+  /** Marks a situation as reached. With `sometimes(name, counted(name))`, a search fails if no seed reaches it. */
   reached(name: string): void;
 }
 

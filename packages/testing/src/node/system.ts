@@ -30,7 +30,7 @@ import { navigatorOf, osOf, v8Of } from './statistics.ts';
 import { ThreadPool } from './thread-pool.ts';
 import { compressionStreamsOf, webAssemblyOf, zlibOf } from './zlib-and-wasm.ts';
 
-/** Modules that only compute. All processes get the real ones, and their realms keep changes to them apart. */
+/** Modules without I/O. All processes get the real ones, and realms isolate each process's changes to them. */
 const PURE = new Set([
   'assert',
   'assert/strict',
@@ -76,7 +76,7 @@ export interface System {
   readonly onGlobalsChange: (listener: (globals: readonly unknown[]) => void) => void;
   /** Returns the text of a file that the member has written or changed, or null. */
   readonly written: (path: string) => string | null;
-  /** What the stand-ins for native addons work with. */
+  /** The host, for the stubs of native addons. */
   readonly host: Host;
   readonly pool: ThreadPool;
   readonly sqlite: Opener;
@@ -85,7 +85,7 @@ export interface System {
   readonly realm: Realm;
 }
 
-/** What concerns other processes and threads. */
+/** The parts of Node that deal with other processes and threads. */
 interface OfMachine {
   readonly globals: Exports;
   readonly modules: Readonly<Record<string, () => unknown>>;

@@ -9,10 +9,10 @@ const CHUNK_BYTES = 16_384;
 
 type Act = (...args: unknown[]) => unknown;
 
-/** The inside of Node's streams for compression. Packages such as minizlib rely on it, too. */
+/** The internals of Node's zlib streams. Packages such as minizlib rely on them, too. */
 interface Engine extends Transform {
   bytesWritten: number;
-  /** How much room and how much input the last write has left. */
+  /** The output space and the input that remained after the last write. */
   readonly _writeState: Uint32Array;
   readonly _handle: { cb: () => void; write: Act; writeSync: Act } | null;
 }

@@ -1,4 +1,4 @@
-/** Turns the trace of a violation into something that people can read: a small trace and its story. */
+/** Turns the trace of a violation into a minimal trace and a readable story. */
 import type { ProtocolTypes, RunReport, Scenario, ShrinkProgress, Trace } from '@polder/core/simulator';
 import { record, shrink } from './run.ts';
 import { type Told, tellRun } from './story.ts';
@@ -6,30 +6,30 @@ import { type Told, tellRun } from './story.ts';
 /** A violation with its story. */
 export interface Finding extends Told {
   readonly trace: Trace;
-  /** The report of a run of the trace. */
+  /** The report from replaying the trace. */
   readonly report: RunReport;
   /** The number of runs that shrinking took. */
   readonly runs: number;
-  /** `whole` means that a run of the trace does not repeat the violation, so nothing could be removed. */
+  /** How far the trace was shrunk. `whole`: its replay does not reproduce the violation, so nothing was removed. */
   readonly size: 'minimal' | 'smaller' | 'whole';
 }
 
 /** Options of `investigate`. */
 export interface InvestigateOptions {
-  /** Real time after which no smaller trace is tried. Default: no limit. */
+  /** Real-time limit for shrinking, in milliseconds. Default: no limit. */
   readonly forMs?: number;
-  /** Ends the shrinking, as the time does. */
+  /** Stops shrinking when aborted. */
   readonly signal?: AbortSignal;
-  /** Gets each smaller trace. */
+  /** Called with each smaller trace. */
   readonly onProgress?: (progress: ShrinkProgress) => void;
 }
 
-/** Real time in milliseconds. Tests may replace `Date` and `performance`. */
+/** Real time in milliseconds. Avoids `Date` and `performance`, which tests may mock. */
 export function realMs(): number {
   return process.uptime() * 1_000;
 }
 
-/** Shrinks the trace of a violation, and tells its story. Smaller traces with which the scenario throws are left out. */
+/** Shrinks the trace of a violation and returns its story. Candidates that make the scenario throw are skipped. */
 export async function investigate<Types extends ProtocolTypes>(
   typed: Scenario<Types>,
   trace: Trace,

@@ -1,4 +1,4 @@
-/** Runs scenarios of every kind, also those whose members run asynchronous code. */
+/** Runs any scenario, including those whose members run asynchronous code. */
 import {
   type CampaignOptions,
   type CampaignReport,
@@ -19,7 +19,7 @@ import {
 import { drive } from '../runtime/drive.ts';
 import type { AsyncProtocol } from '../runtime/protocol.ts';
 
-/** Runs many seeds, one after the other. */
+/** Runs many seeds sequentially. */
 export async function run<Types extends ProtocolTypes>(
   scenario: Scenario<Types>,
   options: CampaignOptions,
@@ -42,8 +42,8 @@ export function record<Types extends ProtocolTypes>(scenario: Scenario<Types>, s
 }
 
 /**
- * Replays a trace. Throws `TraceDoesNotFit` if the trace needs members or clients that this scenario does not have.
- * Asynchronous members replay no variations.
+ * Replays a trace. Throws `TraceDoesNotFit` if the trace needs members or clients that this scenario does not have. The
+ * option `variations` is ignored for asynchronous members.
  */
 export async function replay<Types extends ProtocolTypes>(
   scenario: Scenario<Types>,
@@ -108,7 +108,7 @@ function driven<Types extends ProtocolTypes>(spec: Spec<Types>, trace?: Trace): 
   return { ...spec, options: { ...spec.options, replicas } };
 }
 
-/** Whether the members run asynchronous code. It does not use `instanceof`, because there may be several copies. */
+/** Whether the members run asynchronous code. Avoids `instanceof`, because this package may be loaded twice. */
 function isAsynchronous<Types extends ProtocolTypes>({ spec }: Scenario<Types>): boolean {
   return 'asynchronous' in protocolOf(spec.options.replicas, 1);
 }

@@ -36,11 +36,11 @@ test('is the function of a test, which passes if no seed breaks a rule', simulat
 
 test('fails with the seed, the story and the command of the runner, and says what broke before it shrinks', async () => {
   const message = await messageOf(simulate({ scenario: hasty, out })(IN_VITEST));
-  const [, seed] = /^RuleBroken: Once is broken, by seed (\d+): /.exec(message) ?? [];
-  expect(message).toContain('This breaks Once.');
+  const [, seed] = /^RuleBroken: Seed (\d+) violates the invariant "Once": /.exec(message) ?? [];
+  expect(message).toContain('This violates the invariant "Once".');
   expect(message).toContain(`POLDER_SEED=${seed} npx vitest run seats.test.ts -t 'one'\\''s seat \\(1\\)$'`);
   expect(readdirSync(out)).toEqual([`seats-one-s-seat-1-${seed}.trace.json`]);
-  expect(said).toHaveBeenCalledWith(expect.stringContaining(`Once is broken, by seed ${seed}`));
+  expect(said).toHaveBeenCalledWith(expect.stringContaining(`Seed ${seed} violates the invariant "Once"`));
   const inNode = simulate({ scenario: hasty, out, shrinkForMs: 0 })({ name: 'once', filePath: resolve('a b.mjs') });
   expect(await messageOf(inNode)).toMatch(/POLDER_SEED=\d+ node .*--test-name-pattern='\^once\$' 'a b.mjs'/);
 });
@@ -48,7 +48,7 @@ test('fails with the seed, the story and the command of the runner, and says wha
 test('POLDER_SEED repeats the failure with and without its trace, and passes once the code is right', async () => {
   const failing = simulate({ scenario: hasty, out, shrinkForMs: Number.POSITIVE_INFINITY });
   const first = await messageOf(failing(IN_VITEST));
-  vi.stubEnv('POLDER_SEED', /by seed (\d+)/.exec(first)?.[1]);
+  vi.stubEnv('POLDER_SEED', /Seed (\d+)/.exec(first)?.[1]);
   expect(await messageOf(failing(IN_VITEST))).toBe(first);
   rmSync(out, { recursive: true });
   expect(await messageOf(failing(IN_VITEST))).toBe(first);
@@ -67,7 +67,7 @@ test('a repeated run stops in the debugger before the last step of the story, or
   const failing = simulate({ scenario: watched, out });
   const message = await messageOf(failing(IN_VITEST));
   const times = [...message.matchAll(/^ *([\d.]+) ms {2}(?:Member|Client)/gm)].map(([, ms]) => Number(ms));
-  vi.stubEnv('POLDER_SEED', /by seed (\d+)/.exec(message)?.[1]);
+  vi.stubEnv('POLDER_SEED', /Seed (\d+)/.exec(message)?.[1]);
   const stops: { stepMs: number; isBefore: boolean }[] = [];
   const session = new Session();
   session.connect();
@@ -117,7 +117,9 @@ test('`run` names an earlier violation if a later seed cannot run', async () => 
       return true;
     },
   });
-  await expect(run(failing, { seeds: 5 })).rejects.toThrow(/scenario\nBefore that, seed \d broke Once: /);
+  await expect(run(failing, { seeds: 5 })).rejects.toThrow(
+    /scenario\nBefore that: Seed \d violates the invariant "Once": /,
+  );
 });
 
 test("reports a violation first, although Vitest's limit ended the test before its story was ready", async () => {

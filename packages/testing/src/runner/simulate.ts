@@ -1,4 +1,4 @@
-/** Makes a test for Vitest or `node:test` of a scenario or a test body. */
+/** Turns a scenario or a test body into a test for Vitest or `node:test`. */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
 import { PolderError } from '@polder/core/base';
@@ -6,6 +6,7 @@ import {
   type AccountStep,
   accountText,
   type CampaignReport,
+  describeViolation,
   doubts,
   type FoundViolation,
   formatTrace,
@@ -27,7 +28,7 @@ interface SearchOptions {
   readonly seeds?: number;
   /** The first seed. Default: 1. */
   readonly from?: number;
-  /** Real time for making a trace smaller. Default: 30 s, or half of the time that Vitest's limit leaves. */
+  /** Real-time limit for shrinking a trace. Default: 30 s, or half of what remains of Vitest's timeout. */
   readonly shrinkForMs?: number;
   /** The directory for the traces of violations. Default: `polder-traces`. */
   readonly out?: string;
@@ -41,13 +42,13 @@ export interface SimulateOptions<Types extends ProtocolTypes> extends SearchOpti
 /** Options of `simulate` with a test body. */
 export interface SimulateBodyOptions extends SearchOptions, BodyOptions {}
 
-/** What test runners tell a test about itself. */
+/** The context that test runners pass to a test. */
 interface TestContext {
   readonly signal?: AbortSignal;
-  /** Only from Vitest. */
+  /** Set only by Vitest. */
   readonly task?: VitestTask & { readonly timeout?: number; readonly file: { readonly filepath: string } };
   readonly onTestFailed?: (hook: (context: FailedTest) => Promise<void>, timeoutMs: number) => void;
-  /** Only from `node:test`. */
+  /** Set only by `node:test`. */
   readonly name?: string;
   readonly fullName?: string;
   readonly filePath?: string | undefined;
@@ -65,16 +66,16 @@ interface FailedTest {
   readonly task: { readonly result?: { errors?: { readonly message: string }[] } };
 }
 
-/** The running test, in the same terms for each runner. */
+/** The running test, independent of the test runner. */
 interface Test {
   readonly name: string;
   readonly file: string;
   /** The command that runs only this test, or null if the runner is unknown. */
   readonly command: string | null;
-  /** What to add to that command for a debugger. */
+  /** The flags that attach a debugger to that command. */
   readonly debugging: string;
   readonly signal: AbortSignal;
-  /** Returns the real time until the runner gives up. */
+  /** Returns the real time until the runner's timeout. */
   readonly leftMs: () => number;
 }
 
@@ -82,29 +83,31 @@ type Settings = Required<SimulateOptions<ProtocolTypes>>;
 
 const DEFAULTS = { seeds: 10, from: 1, shrinkForMs: 30_000, out: 'polder-traces' } as const;
 const BODY_SEEDS = 100;
-/** As in `polder hunt`: fewer seeds may miss a situation by chance. */
+/** With fewer seeds, a situation that was never seen is only a warning. `polder hunt` uses the same threshold. */
 const SEEDS_TO_SEE_ALL = 100;
 const WIDTH_COLUMNS = 120;
-/** Real time for finishing the current run and its story after Vitest's limit. */
+/** Real time for finishing the current run and its story after Vitest's timeout. */
 const OVERTIME_MS = 120_000;
 
 /**
- * Returns the function of a test that runs `body` under many seeds: `test('…', simulate(async () => { … }))`. Each seed
- * loads the test's file again in the simulator, with new copies of all that it imports. An error of the body, such as a
+ * Returns a test function that runs `body` under many seeds: `test('…', simulate(async () => { … }))`. Each seed
+ * reloads the test file inside the simulator, with fresh copies of its imports. An error thrown by the body, such as a
  * failed assertion, is the violation.
  */
 export function simulate(body: () => unknown, options?: SimulateBodyOptions): TestFunction;
 /**
- * Returns the function of a test: `test('no seat is sold twice', simulate({ scenario }))`. It fails with a `PolderError`
- * whose code is `RuleBroken` (with story, seed and the command that repeats it), `NothingShown` or `OutOfTime`.
+ * Returns a test function that runs a scenario: `test('no seat is sold twice', simulate({ scenario }))`. It fails with
+ * a `PolderError` whose code is `RuleBroken` (with the story, the seed and a command that reproduces it),
+ * `NothingShown` or `OutOfTime`.
  *
- * With the environment variable `POLDER_SEED` it runs only that seed, and a debugger stops before the last step of the
- * story, or before the step at the millisecond in `POLDER_STOP`.
+ * If the environment variable `POLDER_SEED` is set, only that seed runs. An attached debugger then stops before the
+ * last step of the story, or before the step at the millisecond in `POLDER_STOP`.
  */
 export function simulate<Types extends ProtocolTypes>(options: SimulateOptions<Types>): TestFunction;
 export function simulate(first: object, second: SimulateBodyOptions = {}): TestFunction {
   const start = typeof first === 'function' ? bodyStarter(second) : scenarioStarter(first);
-  // Vitest reads the names of fixtures from this pattern, and runners take a parameter without a default for a callback.
+  // Vitest reads fixture names from this destructuring pattern. The default value keeps runners from treating the
+  // parameter as a `done` callback.
   return ({ signal, task, name, fullName, filePath, onTestFailed } = {}) => {
     const outcome = start({ signal, task, name, fullName, filePath } as TestContext);
     onTestFailed?.((failed) => reportLateError(failed, outcome), OVERTIME_MS);
@@ -126,7 +129,8 @@ function scenarioStarter(options: object): (context: TestContext) => Promise<voi
 function bodyStarter(options: SimulateBodyOptions): (context: TestContext) => Promise<void> {
   const settings = settingsOf({ ...options, seeds: options.seeds ?? BODY_SEEDS }, BODY_OPTIONS);
   const { timeoutUs = 1 } = options;
-  if (!Number.isSafeInteger(timeoutUs) || timeoutUs < 1) refuse(`\`timeoutUs\` is ${timeoutUs}. Use seconds(60), say`);
+  if (!Number.isSafeInteger(timeoutUs) || timeoutUs < 1)
+    refuse(`\`timeoutUs\` is ${timeoutUs}. Use a positive integer, such as seconds(60)`);
   return async (context) => {
     const test = testOf(context, '');
     await perform({ ...settings, scenario: await bodyScenario(locationOf(context), options) }, test);
@@ -137,10 +141,12 @@ function locationOf({ task, name, fullName = name, filePath }: TestContext): Tes
   const titlesOf = (each?: VitestTask): string[] => (each === undefined ? [] : [...titlesOf(each.suite), each.name]);
   if (task !== undefined) return { path: task.file.filepath, fullName: titlesOf(task).join(' > '), isVitest: true };
   if (filePath !== undefined && fullName !== undefined) return { path: filePath, fullName, isVitest: false };
-  return refuse('`simulate(body)` does not know its test. Pass it to Vitest or node:test: test(title, simulate(body))');
+  return refuse(
+    '`simulate(body)` cannot identify its test. Pass it to Vitest or node:test: test(title, simulate(body))',
+  );
 }
 
-/** If Vitest's limit has ended the test, makes it report the test's own error first. */
+/** If Vitest's timeout ended the test, makes Vitest report the test's own error first. */
 async function reportLateError({ task: { result } }: FailedTest, outcome: Promise<void>): Promise<void> {
   await outcome.catch((error: unknown) => {
     if (!(error instanceof PolderError) || result?.errors?.some(({ message }) => message === error.message) !== false)
@@ -157,9 +163,9 @@ function settingsOf(options: object, otherNames: readonly string[]): Required<Se
   const names = [...otherNames, ...Object.keys(DEFAULTS)];
   const [unknown] = given.find(([name]) => !names.includes(name)) ?? [];
   if (unknown !== undefined) refuse(`\`simulate\` has no option "${unknown}". It has ${names.join(', ')}`);
-  if (!Number.isSafeInteger(seeds) || seeds < 1) refuse(`\`seeds\` is ${seeds}. Use a whole number from 1 on`);
-  if (!Number.isSafeInteger(from) || from < 0) refuse(`\`from\` is ${from}. Use a whole number from 0 on`);
-  if (typeof shrinkForMs !== 'number' || !(shrinkForMs >= 0)) refuse('`shrinkForMs` must be a number from 0 on');
+  if (!Number.isSafeInteger(seeds) || seeds < 1) refuse(`\`seeds\` is ${seeds}. Use a positive integer`);
+  if (!Number.isSafeInteger(from) || from < 0) refuse(`\`from\` is ${from}. Use a non-negative integer`);
+  if (typeof shrinkForMs !== 'number' || !(shrinkForMs >= 0)) refuse('`shrinkForMs` must be a non-negative number');
   if (typeof out !== 'string') refuse('`out` must be the path of a directory');
   return settings;
 }
@@ -169,7 +175,7 @@ function testOf({ signal = new AbortController().signal, task, name, filePath }:
   const path = task?.file.filepath ?? filePath;
   const file = path === undefined ? '' : relative('', path);
   const pattern = title.replace(/[\\^$.*+?()[\]{}|/]/g, '\\$&');
-  // Vitest matches the name together with those of its suites. Its limit 0 means none.
+  // Vitest matches the name prefixed with those of its suites. A timeout of 0 means no timeout.
   const endMs = realMs() + (task?.timeout || Number.POSITIVE_INFINITY);
   const [command, debugging] =
     task === undefined
@@ -188,7 +194,7 @@ function testOf({ signal = new AbortController().signal, task, name, filePath }:
   };
 }
 
-/** Returns the flags by which this process loads its modules, such as `--import tsx`, with a space after each. */
+/** Returns this process's module-loading flags, such as `--import tsx`, each followed by a space. */
 function nodeFlags(): string {
   const loads = /^(?:--import|--require|-r|--loader|--env-file|--experimental-(?:strip|transform)-types)(?:=.|$)/;
   const takesNext = /^(?:--import|--require|-r|--loader|--env-file)$/;
@@ -218,7 +224,7 @@ async function search(settings: Settings, test: Test): Promise<void> {
   });
   const [violation] = traceable(report);
   if (violation !== undefined) {
-    // The runner may end the test at any time, and its error then takes the place of this one.
+    // Printed now, because the runner may time out during shrinking and report only that.
     console.error(`${test.name}: ${headline(violation)}`);
     const { trace } = await record(scenario, violation.seed);
     throw failureOf(await keep(settings, test, trace as Trace), settings, test);
@@ -227,7 +233,7 @@ async function search(settings: Settings, test: Test): Promise<void> {
   if (report.seeds < seeds) {
     const neededMs = Math.ceil(((realMs() - startedMs) * seeds) / report.seeds / 1_000) * 3_000;
     const advice = `Run fewer seeds, or give the test more time: test(name, { timeout: ${neededMs} }, simulate(…))`;
-    const message = `The test's time was up after ${report.seeds} of ${seeds} seeds, without a violation. ${advice}`;
+    const message = `The test timed out after ${report.seeds} of ${seeds} seeds, without a violation. ${advice}`;
     // The runner may already have reported its own error instead of this one.
     console.error(message);
     throw new PolderError('OutOfTime', message);
@@ -235,7 +241,7 @@ async function search(settings: Settings, test: Test): Promise<void> {
   demandEvidence(report, test);
 }
 
-/** Throws if the seeds prove nothing, and warns of what they leave open. */
+/** Throws if the seeds prove nothing, and warns about gaps in coverage. */
 function demandEvidence(report: CampaignReport, { name }: Test): void {
   const { seeds, undecided, firstUndecided } = report;
   const [missed, idle] = [unseen(report), idleFaults(report)];
@@ -246,15 +252,14 @@ function demandEvidence(report: CampaignReport, { name }: Test): void {
     ...doubts(report),
   ];
   if (undecided === seeds || (missed.length > 0 && seeds >= SEEDS_TO_SEE_ALL)) {
-    throw new PolderError(
-      'NothingShown',
-      `No rule is broken, but the seeds do not show what they should. ${gaps.join(' ')}`,
-    );
+    throw new PolderError('NothingShown', `No invariant was violated, but coverage is insufficient. ${gaps.join(' ')}`);
   }
   for (const gap of [...gaps, ...(report.evidence?.blindSpots ?? [])]) console.warn(`${name}: ${gap}`);
 }
 
-/** Repeats the saved trace of a seed, or else the seed, whose trace may be on another machine. null: neither fails. */
+/**
+ * Replays the saved trace of a seed, or runs the seed if there is no such trace here. Returns null if neither fails.
+ */
 async function findAgain(settings: Settings, test: Test, seed: number): Promise<Finding | null> {
   const { scenario } = settings;
   const saved = await stillFailing(scenario, pathOf(settings, test, seed));
@@ -347,7 +352,7 @@ function stopBefore(_step: AccountStep, _story: string): void {
 }
 
 function headline({ rule, seed, sentence }: FoundViolation): string {
-  return `${rule} is broken, by seed ${seed}: ${sentence}`;
+  return `${describeViolation(rule, seed)}: ${sentence}`;
 }
 
 function pathOf({ out }: Settings, { file, name }: Test, seed: number): string {

@@ -10,20 +10,20 @@ import {
 } from '@polder/core/simulator';
 import { play } from './run.ts';
 
-/** The story of a run that was not shrunk can be as long as the run. Only its end is kept. */
+/** The story of an unshrunk run can be as long as the run, so only its last steps are kept. */
 const MAX_STEPS = 2_000;
-/** Of longer runs, pages contain only the story. */
+/** For runs with more steps, the HTML report contains only the story. */
 const MAX_STEPS_ON_PAGE = 20_000;
 
 /** What happened in a run. */
 export interface Told {
-  /** What the violation depends on. Empty if there is none. */
+  /** The steps that the violation depends on. Empty if there is no violation. */
   readonly story: readonly AccountStep[];
-  /** Everything that happened, or the story if that is too much. */
+  /** All steps of the run, or only the story if there are too many. */
   readonly steps: readonly AccountStep[];
 }
 
-/** Runs a seed or a trace again, and tells what happened. */
+/** Reruns a seed or a trace and returns its story. */
 export async function tellRun<T extends ProtocolTypes>(
   scenario: Scenario<T>,
   seed: number,
@@ -38,7 +38,8 @@ export async function tellRun<T extends ProtocolTypes>(
   if (violation === null || told === null) return { story: [], steps: [] };
   told.observe();
   const { steps } = told;
-  // What a program repeats is only counted, and the beginning of an endless repetition has its cause.
+  // Programs get a higher limit: their repeated steps are collapsed in print, and an endless loop has its cause at the
+  // start.
   const story = essenceOf(steps).slice(hasDeeds(steps) ? -MAX_STEPS_ON_PAGE : -MAX_STEPS);
   return { story, steps: steps.length > MAX_STEPS_ON_PAGE ? story : steps };
 }

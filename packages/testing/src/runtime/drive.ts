@@ -1,6 +1,6 @@
 /**
  * Drives runs whose members run asynchronous code. After each event it waits until all promises have settled, and then
- * lets their effects happen at the same virtual moment.
+ * applies their effects at the same virtual instant.
  */
 import { createHook } from 'node:async_hooks';
 import { PolderError } from '@polder/core/base';
@@ -9,9 +9,9 @@ import type { UncaughtEvent } from './host.ts';
 import type { Shared } from './incarnation.ts';
 import type { AsyncRun } from './protocol.ts';
 
-const ADVICE = 'Replace it in the simulator, for example by `node.sleep` or `node.save`, or compute it at once.';
+const ADVICE = 'Replace it in the simulator, for example by `node.sleep` or `node.save`, or compute it synchronously.';
 
-/** Where `polder hunt` finds the simulation whose members never let go of the thread. */
+/** The global under which `polder hunt` finds the current simulation if a member blocks the thread. */
 export const PRESENT = Symbol.for('polder.simulation');
 
 /** What `polder hunt` reads from that global with the debugger. Not for scenarios. */
@@ -24,19 +24,19 @@ type Settle = () => Promise<void>;
 // Tests may replace the timers of Node.
 const { setImmediate: nextTurn } = globalThis;
 
-/** Waits until everything has settled that needs no time. Errors that nobody handles come to light, too. */
+/** Waits for one event-loop iteration, which also surfaces unhandled errors. */
 const patiently: Settle = () => new Promise((settled) => void nextTurn(settled));
 
 /**
- * Waits until promises have settled. It takes a fifth of the time. Errors that nobody handles appear only after a turn of
- * the event loop, so a run with such an error is repeated `patiently`.
+ * Waits only for promises to settle, which is five times faster. Unhandled errors surface only after an event-loop
+ * iteration, so a run that has one is repeated with `settleEventLoop`.
  */
 const quickly: Settle = () => new Promise((settled) => process.nextTick(settled));
 
-/** Runs wait for each other, because an unhandled rejection does not tell to which run it belongs. */
+/** Runs are serialized, because an unhandled rejection cannot be attributed to one of several concurrent runs. */
 let latest: Promise<unknown> = Promise.resolve();
 
-/** What to play; see `Trial` of core. `begin` is called again if the run turns out to need more patience. */
+/** The run to play; see core's `Trial`. `begin` is called again if the fast path is not enough. */
 interface Plan<Types extends ProtocolTypes> {
   readonly begin: () => Run<Types>;
   readonly events?: number;
@@ -53,7 +53,7 @@ export function drive<Types extends ProtocolTypes>({ begin, events }: Plan<Types
   return played;
 }
 
-/** Returns false if something happened that only a patient run can place or name. */
+/** The fast path. Returns false if something happened that only the slow path can locate or diagnose. */
 async function isDoneQuickly<Types extends ProtocolTypes>(run: Run<Types>, events?: number): Promise<boolean> {
   let unhandled = false;
   const release = catchErrors(() => {
@@ -69,7 +69,7 @@ async function isDoneQuickly<Types extends ProtocolTypes>(run: Run<Types>, event
   }
 }
 
-/** Repeats a run that went wrong, and looks whether its members wait for something real. */
+/** Repeats a failed run on the slow path, and detects members that wait for real I/O. */
 async function explain<Types extends ProtocolTypes>(run: Run<Types>, events?: number): Promise<Run<Types>> {
   let awaited: string | null = null;
   const init = (_id: number, type: string): void => {
@@ -131,7 +131,7 @@ function sharedOf<Types extends ProtocolTypes>({ simulation }: Run<Types>): Shar
   return (simulation.protocolRun as AsyncRun<Types>).shared;
 }
 
-/** Sends errors that nobody handles to this function, instead of to the program's own listeners. */
+/** Routes unhandled errors to `caught` instead of the process's listeners. Returns a function that restores them. */
 function catchErrors(caught: (error: unknown, event: UncaughtEvent) => void): () => void {
   const events = ['unhandledRejection', 'uncaughtException'] as const;
   const others = events.map((event) => ({ event, listeners: process.rawListeners(event as 'exit') }));

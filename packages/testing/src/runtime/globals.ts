@@ -1,7 +1,7 @@
 /**
- * Gives members virtual timers, clocks and random numbers under the names that Node has for them. So code that waits
- * with `setTimeout` or asks for `Date.now()` runs unchanged, and its runs can be repeated. Files, sockets and processes
- * refuse. All other code of the process keeps the real functions.
+ * Replaces Node's timers, clocks and random numbers with virtual ones inside members, so code that uses `setTimeout` or
+ * `Date.now()` runs unchanged and deterministically. File, socket and process APIs throw `NotSimulated`. All other code
+ * in the process keeps the real functions.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { syncBuiltinESMExports } from 'node:module';
@@ -19,8 +19,8 @@ const current = new AsyncLocalStorage<Simulated | undefined>();
 let installed = false;
 
 /**
- * Returns a function that runs code of this member with the member's own timers, clocks and random numbers. Without a
- * `fetch` of its own, the code has none.
+ * Returns a function that runs code with this member's timers, clocks and random numbers. Unless `fetch` is given,
+ * calls to it throw.
  */
 export function globalsOf(host: Host, fetch: unknown = refuse('fetch')): (code: () => void) => void {
   routeGlobals();
@@ -31,7 +31,7 @@ export function globalsOf(host: Host, fetch: unknown = refuse('fetch')): (code: 
   return run;
 }
 
-/** Runs code of the simulator that a member's code calls, and that needs the real functions. */
+/** Runs simulator code that needs the real globals although a member called it. */
 export function withRealGlobals<T>(code: () => T): T {
   return current.run(undefined, code);
 }
@@ -49,7 +49,7 @@ function simulatedFor(host: Host) {
     uptime: () => clock.now() / 1_000,
     abortAfter: (ms: number) => clock.abortAfter(ms),
     random: () => host.draw(2 ** 32) / 2 ** 32,
-    // Few members need it, and it takes a while to create.
+    // Created lazily, because it is slow and few members need it.
     crypto: () => (crypto ??= cryptoOf(host, new ThreadPool(host))),
   };
 }
@@ -57,7 +57,7 @@ function simulatedFor(host: Host) {
 const RANDOM = ['randomBytes', 'randomFill', 'randomFillSync', 'randomInt', 'randomUUID'];
 const REAL = ['child_process', 'dns', 'dns/promises', 'fs', 'fs/promises', 'http', 'https', 'net', 'tls'];
 
-/** Replaces functions of Node by ones that look who calls them. It happens once, and stays. */
+/** Permanently replaces Node's globals with wrappers that dispatch on the caller. Idempotent. */
 export function routeGlobals(): void {
   if (installed) return;
   installed = true;
@@ -100,8 +100,9 @@ export function routeGlobals(): void {
 }
 
 /**
- * Node's stream of a blob waits for a real turn of the event loop after each part, and bodies of `fetch` use it. This
- * one gives the same bytes in one part. It serves all blobs during a run, as Node creates them in many places.
+ * Node's `Blob.stream()` waits for a real event-loop iteration after each part, and `fetch` bodies use it. The
+ * replacement yields the same bytes as one part. It serves all blobs during a run, because Node creates them in many
+ * places.
  */
 function streamBlobsAtOnce(): void {
   const { stream: real } = Object.getOwnPropertyDescriptors(Blob.prototype);
@@ -117,7 +118,7 @@ function streamBlobsAtOnce(): void {
   Object.defineProperty(Blob.prototype, 'stream', { ...real, value: stream });
 }
 
-/** Refuses what would wait for the real system. Functions that answer at once may still read files. */
+/** Makes a module's asynchronous functions throw inside members. Synchronous functions may still read files. */
 function refuseAll(module: string): void {
   const exports = process.getBuiltinModule(`node:${module}`) as object;
   for (const [name, value] of Object.entries(exports)) {
@@ -128,7 +129,7 @@ function refuseAll(module: string): void {
   }
 }
 
-/** Lets members call their own function under this name. Everybody else calls the real one. */
+/** Dispatches `target[name]` to the simulated function inside members, and to the real one elsewhere. */
 function route(target: object, name: string, own: (simulated: Simulated) => unknown): void {
   const real = Reflect.get(target, name) as (...args: unknown[]) => unknown;
   function routed(this: unknown, ...args: unknown[]): unknown {

@@ -22,7 +22,7 @@ export interface ProgramStatus {
   readonly leads: boolean;
   /** False while the member is being replaced after SIGTERM. */
   readonly ready?: boolean;
-  /** What the program shows of itself, or null. */
+  /** The state that the program exposes, or null. */
   readonly state: Json;
 }
 
@@ -32,30 +32,30 @@ interface Timer {
   readonly expired: () => void;
 }
 
-/** What the lives of one run share. */
+/** State shared by all incarnations in one run. */
 export interface Shared {
   readonly kinds: Kinds;
   /** Whether the members schedule nothing but promises. */
   readonly onlyPromises: boolean;
-  /** How many turns of the event loop must pass without an act before an event is over. */
+  /** The number of idle event-loop iterations after which an event is over. */
   readonly turns: number;
   /** Returns the file and line of the program from which an error came, or null. */
   readonly whereOf: (error: Error) => string | null;
-  /** How often the code has used its host. */
+  /** How many calls the code has made to its host. An iteration that adds none is idle. */
   acts: number;
-  /** The latest life of each member, by its number. */
+  /** The latest incarnation of each member, by member number. */
   readonly lives: Life<never, never>[];
-  /** The lives that have tasks waiting, in the order in which the events came. */
+  /** Incarnations with pending tasks, in the order of their events. */
   readonly waiting: Life<never, never>[];
-  /** The life whose code may act now. */
+  /** The incarnation whose code is running. */
   active: Life<never, never> | null;
-  /** What a member did outside of any event, as a sentence. It ends the run. */
+  /** Describes what a member did outside of any event. Once set, the run ends. */
   stray: string | null;
   /** How often the members have reached each situation that they mark. */
   readonly marks: Map<string, number>;
   /** The HTTP responses that clients got. Missing until there is one. */
   responses?: ResponseCounts;
-  /** Watches the programs if the story of the run is told. The driver must end it. */
+  /** Traces the programs while a story is being recorded. The driver must end it. */
   witness?: Witness;
 }
 
@@ -66,8 +66,8 @@ const SMALL_BYTES = 64;
 const MAX_MARKS = 200;
 
 /**
- * One life of a member that runs asynchronous code. The simulation only hands over events. The code itself runs between
- * two steps of the simulation, one event after the other, so that its promises can settle.
+ * One incarnation of a member that runs asynchronous code. The simulation only queues events. The code itself runs
+ * between two simulation steps, one event at a time, so that its promises can settle.
  */
 export class Life<Request, State> implements Process<ProgramStatus> {
   readonly #environment: Environment<Answer>;
@@ -86,7 +86,7 @@ export class Life<Request, State> implements Process<ProgramStatus> {
   #answers: { readonly id: number; readonly answer: Answer }[] = [];
   #failure: { readonly error: unknown; readonly rule: string } | null = null;
   #stopped: Error | null = null;
-  /** Set with `#stopped` if a fault, and not the code, has ended this life. */
+  /** Set together with `#stopped` if a fault, not the code, ended this incarnation. */
   #interruption: { readonly power: boolean } | null = null;
 
   constructor(environment: Environment<Answer>, options: ProgramsOptions<Request, State>, shared: Shared) {
@@ -192,7 +192,7 @@ export class Life<Request, State> implements Process<ProgramStatus> {
 
   // ── Called by the driver, between two steps ─────────────────────────────────────────────────────────────────────
 
-  /** Hands the next event to the code. Returns false if there is none. */
+  /** Runs the next queued event. Returns false if there is none. */
   next(): boolean {
     const task = this.#ended ? undefined : this.#tasks.shift();
     if (task === undefined) return false;
@@ -208,7 +208,7 @@ export class Life<Request, State> implements Process<ProgramStatus> {
     return true;
   }
 
-  /** Notes an error that the code did not handle. After `stop` nothing counts. */
+  /** Records an unhandled error. Errors after `stop` are ignored. */
   fail(error: unknown, event: UncaughtEvent = 'uncaughtException'): void {
     if (this.#stopped !== null || this.#program?.onError?.(error, event) === true) return;
     this.#violate(error, 'No crash');
@@ -219,7 +219,7 @@ export class Life<Request, State> implements Process<ProgramStatus> {
     this.#failure ??= { error, rule };
   }
 
-  /** Lets what the code has done take effect. Throws `Violation`. */
+  /** Applies the effects of the last event. Throws `Violation`. */
   flush(run: Run<never>): void {
     const { simulation } = run;
     const { member, answer, stop } = this.#environment;
@@ -247,7 +247,7 @@ export class Life<Request, State> implements Process<ProgramStatus> {
     simulation.crash(member, this.#program?.abandon === undefined);
   }
 
-  /** Lets the machine run on without the process. Returns what then gets the member's frames, or null. */
+  /** Keeps the machine running without the process. Returns the kernel's frame handler, or null. */
   abandon(): ((from: number, frame: Uint8Array) => void) | null {
     const program = this.#program;
     if (program?.abandon === undefined) return null;
@@ -255,7 +255,7 @@ export class Life<Request, State> implements Process<ProgramStatus> {
     return (from, frame) => program.onFrame(from, untagged(frame));
   }
 
-  /** Ends this life. Its promises stay pending, and nothing that it does has an effect. */
+  /** Ends this incarnation. Its promises stay pending, and its calls have no effect. */
   end(): void {
     this.#ended = true;
     this.#tasks = [];
@@ -294,7 +294,9 @@ export class Life<Request, State> implements Process<ProgramStatus> {
     this.#environment.world.clock.wakeAt(nextUs);
   }
 
-  /** Whether this life may act now. Reports code that something other than the simulator has woken. */
+  /**
+   * Whether this incarnation may use its host now. Records code that was woken by something other than the simulator.
+   */
   #mayAct(what: string): boolean {
     if (this.#ended || this.#stopped !== null) return false;
     this.#shared.acts++;
@@ -359,7 +361,7 @@ export class Life<Request, State> implements Process<ProgramStatus> {
       },
       countRejection: (what) => {
         const [{ marks }, name] = [this.#shared, REJECTED_CALL + what];
-        // Half of the marks stay for the program.
+        // Half of the marks are reserved for the program.
         if (marks.has(name) || marks.size < MAX_MARKS / 2) marks.set(name, (marks.get(name) ?? 0) + 1);
       },
       countResponse: (route, status) => {
@@ -373,7 +375,7 @@ export class Life<Request, State> implements Process<ProgramStatus> {
   }
 }
 
-/** Returns a frame without its kind. */
+/** Strips the byte with the frame's kind. */
 function untagged(frame: Uint8Array): Uint8Array {
   return frame.length <= SMALL_BYTES ? frame.slice(1) : frame.subarray(1);
 }

@@ -1,8 +1,8 @@
 const KINDS_MAX = 63;
 
 /**
- * Numbers the kinds of frames. A name always has the same number, in every run and version of a program, because a
- * frame's latency depends on it. Two kinds may share a number; traces then call both by the first name.
+ * Maps frame kinds to numbers. A name has the same number in every run and every version of a program, because a
+ * frame's latency depends on it. If two kinds collide, traces use the first name for both.
  */
 export class Kinds {
   readonly names: string[];

@@ -14,7 +14,7 @@ export interface NodesOptions<State>
   readonly program: NodeProgram;
 }
 
-/** A client's operation. It arrives as a request whose type is `f`, with the fields `key` and `value`. Or any request. */
+/** A raw message, or a client operation, which arrives as a request of type `f` with the fields `key` and `value`. */
 type Request = Intent | Body;
 
 /** Creates a protocol whose members run this program, for `scenario`. */
@@ -70,7 +70,7 @@ async function start(host: Host, program: NodeProgram): Promise<Program<Request>
 
 const CLIENT = 'c1';
 
-/** Errors that no program throws on purpose. A handler that throws another one has an answer: the outcome is unknown. */
+/** Errors that indicate a bug in the program. Any other error from a handler gives the client an unknown outcome. */
 const MISTAKES: ReadonlySet<string> = new Set([
   'AssertionError',
   'NotSimulated',

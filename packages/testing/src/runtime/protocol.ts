@@ -18,7 +18,7 @@ export interface ProgramTypes<Request = Intent> {
   readonly status: ProgramStatus;
 }
 
-/** A protocol whose members run asynchronous code. Core's own functions refuse it. */
+/** A protocol whose members run asynchronous code. Core's synchronous functions reject it. */
 export interface AsyncProtocol<Types extends ProtocolTypes> extends Protocol<Types> {
   /** Returns the protocol for one run, which `drive` must drive. `kinds` are the kinds of frames known before. */
   readonly asynchronous: (kinds: readonly string[]) => Protocol<Types>;
@@ -102,7 +102,7 @@ function newRun<Request, State>(
   options: ProgramsOptions<Request, State>,
   shared: Shared,
 ): AsyncRun<ProgramTypes<Request>> {
-  /** What answers for each member whose process is dead while its machine runs. */
+  /** The kernel's frame handler for each member whose process is dead while its machine runs. */
   const kernels: ReturnType<Life<never, never>['abandon']>[] = [];
   return {
     shared,

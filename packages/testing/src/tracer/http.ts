@@ -1,11 +1,11 @@
-/** Tells HTTP/1 messages as a whole. Programs use Node's own HTTP, which announces them on its diagnostics channels. */
+/** Reports whole HTTP/1 messages. Programs use Node's own HTTP, which publishes them on diagnostics channels. */
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import type { EventEmitter } from 'node:events';
 import type { ClientRequest, IncomingMessage, OutgoingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Spot, Strand, Witness } from './tracer.ts';
 
-/** A request that a member has begun, and its answer as far as it is written. */
+/** A request that a member has started, and its response so far. */
 interface Exchange {
   /** The client's end of the connection, once it is open. A socket forgets that when the client gives up. */
   from: { readonly address: string | undefined; readonly port: number | undefined } | null;
@@ -15,10 +15,10 @@ interface Exchange {
   answer: Message | null;
 }
 
-/** A request or an answer that is being written. */
+/** A request or response that is being written. */
 interface Message {
   readonly body: () => Uint8Array;
-  /** Tells the message unless it was told before, and returns the number of that deed. */
+  /** Reports the message unless it was reported before, and returns the number of that action. */
   readonly tell: () => number;
 }
 
@@ -100,7 +100,7 @@ function onReceived(
   witness.strands.enterWith(strand);
   around(request, (_event, _value, emit) => witness.strands.run(strand, emit));
   const answer = written(response, (body) => {
-    // The program may answer while it works for somebody else.
+    // The program may respond from another task's context.
     const { lines = [] } = witness.spot() ?? {};
     const status = response.statusCode;
     return witness.tell(
@@ -122,7 +122,7 @@ function take(underway: Exchange[], { method, url, socket }: IncomingMessage, { 
   return at < 0 ? undefined : underway.splice(at, 1)[0];
 }
 
-/** Calls `tell` once: when the whole message has arrived, or before the strand does anything else. */
+/** Calls `report` once: when the whole message has arrived, or before the task does anything else. */
 function onArrival(message: IncomingMessage, strand: Strand, tell: (body: Uint8Array) => void): void {
   const chunks: Uint8Array[] = [];
   let isTold = false;
@@ -141,7 +141,7 @@ function onArrival(message: IncomingMessage, strand: Strand, tell: (body: Uint8A
   });
 }
 
-/** Collects the body of a message, and tells the message when it ends. */
+/** Collects the body of a message, and reports the message when it ends. */
 function written(message: OutgoingMessage, tell: (body: Uint8Array) => number): Message {
   const chunks: Uint8Array[] = [];
   let number: number | null = null;
@@ -159,7 +159,10 @@ function written(message: OutgoingMessage, tell: (body: Uint8Array) => number): 
   return told;
 }
 
-/** Shows `look` the arguments of each call of a method. Express replaces prototypes, so the method is looked up late. */
+/**
+ * Passes the arguments of each call of a method to `look`. The method is looked up late, because Express replaces
+ * prototypes.
+ */
 function before(target: object, name: string, look: (...args: unknown[]) => unknown): void {
   const value = (...args: unknown[]): unknown => {
     look(...args);

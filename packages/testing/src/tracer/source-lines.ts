@@ -1,4 +1,4 @@
-/** Finds the lines of the user's own files in stacks. */
+/** Finds the user's own source lines in stack traces. */
 import { readFileSync } from 'node:fs';
 import type { SourceLine } from '@polder/core/simulator';
 
@@ -8,7 +8,7 @@ const STACK_FRAMES = 80;
 const MAX_LINES = 3;
 const LONGEST_CODE_CHARACTERS = 160;
 const MAX_CODE_LINES = 8;
-/** By so many words the text of a statement is recognised in the program. */
+/** The number of leading words by which an SQL statement is found in the source. */
 const STATEMENT_WORDS = 8;
 const PACKAGE = /(?:^|[\\/])node_modules[\\/]/;
 
@@ -17,7 +17,7 @@ export interface Found {
   readonly lines: readonly SourceLine[];
   /** Whether the program called the simulator itself, and not through a package or Node. */
   readonly isDirect: boolean;
-  /** Whether the program runs now. Otherwise it only awaits the code that runs. */
+  /** Whether the program is on the synchronous stack. Otherwise it only awaits the running code. */
   readonly isRunning: boolean;
 }
 
@@ -34,7 +34,7 @@ export class Lines {
     this.#whereOf = whereOf;
   }
 
-  /** Looks at the present stack, with the functions that await it. `callers` lie beneath both. */
+  /** Inspects the current stack, including async frames. `callers` are appended below it. */
   here(callers: readonly SourceLine[]): Found {
     const { stackTraceLimit } = Error;
     const prepare = Object.getOwnPropertyDescriptor(Error, 'prepareStackTrace');
@@ -45,21 +45,21 @@ export class Lines {
     Error.stackTraceLimit = stackTraceLimit;
     if (prepare === undefined) Reflect.deleteProperty(Error, 'prepareStackTrace');
     else Object.defineProperty(Error, 'prepareStackTrace', prepare);
-    // V8 gives text instead while it prepares the stack of another error.
+    // V8 returns a string instead while it is preparing another error's stack.
     const all: readonly NodeJS.CallSite[] = Array.isArray(sites) ? sites : [];
     const positions = all.map((site) => `${site.getFileName()}:${site.getLineNumber()}:${site.getColumnNumber()}`);
     return this.#among(positions, all.filter((site) => !site.isAsync()).length, callers);
   }
 
-  /** Looks at the place where an error was created. */
+  /** Inspects the stack of an error. */
   of({ stack }: Error): Found {
     const frames = String(stack).matchAll(/^ +at (?:async )?(?:.*? \()?(.+:\d+:\d+)\)?$/gm);
     return this.#among([...frames].map(([, position = '']) => position));
   }
 
   /**
-   * Returns the lines of a statement that was sent at `sent`. A pool sends a statement when another call gives back a
-   * connection, so the one call that has the statement's text counts more.
+   * Returns the source lines of an SQL statement that was sent from `sent`. A pool sends a queued statement when
+   * another call releases a connection, so a unique call that contains the statement's text takes precedence.
    */
   ofStatement(statement: string, sent: readonly SourceLine[]): readonly SourceLine[] {
     const words = statement

@@ -1,6 +1,6 @@
 /**
- * Watches the programs of a run whose story is told: what they do, at which line, and for which client. It exists only in
- * such runs. It schedules nothing and draws no random number, so the run stays the same.
+ * Traces programs while a story is being recorded: what they do, at which source line, and for which client. It
+ * schedules nothing and draws no random numbers, so it does not change the run.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { promiseHooks } from 'node:v8';
@@ -12,32 +12,34 @@ import { type Found, Lines } from './source-lines.ts';
 
 type AnyDeed = Deed<string | Uint8Array>;
 
-/** Work that belongs together, across `await` and timers: a client's operation, a request, a start. */
+/** A logical task that spans `await`s and timers, such as a client operation, a request or startup. */
 export interface Strand {
   /** The ID of the operation for which the work is done, or -1. */
   readonly operation: number;
   /** Whether it is the code of a client, and not that of the program. */
   readonly byClient: boolean;
-  /** The number of its last deed, or -1. */
+  /** The number of the task's last action, or -1. */
   last: number;
-  /** Where it was last seen in the program. */
+  /** The task's last known source lines. */
   lines: readonly SourceLine[];
-  /** Functions that tell messages which have begun to arrive. They are called before the next deed. */
+  /** Callbacks that report partly received messages. They run before the task's next action. */
   readonly arriving: (() => void)[];
-  /** Whether it began with an answer of PostgreSQL. What it sends may be the statement of another that waited in a pool. */
+  /**
+   * Whether the task began with a PostgreSQL response. It may then send another task's statement that waited in a pool.
+   */
   isBorrowed?: boolean;
-  /** Set while PostgreSQL runs statements that a borrowed strand has sent. It collects them. */
+  /** Collects the statements that PostgreSQL runs for a borrowed task, whose real sender is not known yet. */
   orphans?: Orphan[];
 }
 
-/** A life of a member, as far as the witness needs it. */
+/** The tracer's view of an incarnation. */
 export interface Witnessed {
-  /** What stories call the member. */
+  /** The member's name in stories. */
   readonly name: string;
   readonly tell: (activity: Activity) => void;
 }
 
-/** A place in a program at which something began. */
+/** The incarnation, task and source lines at which something began. */
 export interface Spot {
   readonly life: Witnessed;
   readonly strand: Strand;
@@ -48,16 +50,16 @@ export interface Spot {
 interface Promised {
   readonly strand: Strand;
   readonly lines: readonly SourceLine[];
-  /** The callers of the function that made this promise follow another. They are on no stack when it goes on. */
+  /** The callers of the function that chained this promise. They are no longer on the stack when it continues. */
   readonly callers: readonly SourceLine[];
-  /** The promise that this one follows, unless the program itself made it follow. */
+  /** The promise that this one is chained to, unless the program itself chained it. */
   readonly parent: Promised | undefined;
   settledAt?: readonly SourceLine[];
 }
 
-/** What was written to a socket. */
+/** A write to a socket. */
 interface Written {
-  /** Where its bytes begin and end on the route. */
+  /** The byte range of the write within its direction of the connection. */
   readonly from: number;
   readonly to: number;
   readonly number: number;
@@ -75,29 +77,32 @@ export class Witness {
   readonly strands = new AsyncLocalStorage<Strand>();
   readonly #lines: Lines;
   readonly #stops: (() => void)[];
-  /** The life that handles an event now. */
+  /** The incarnation that is handling an event. */
   #life: Witnessed | null = null;
-  /** The strand of code that runs without one, during the present event. */
+  /** The fallback task for code that has none during the current event. */
   #loose = this.newStrand();
   #deeds = 0;
-  /** Tells the timer of a package that began the present event. It matters only if the program then does something. */
+  /** Reports the package's timer that started the current event. Called only if the program then acts. */
   #tellTimer: (() => void) | null = null;
-  /** What was written to each route, oldest first. Datagrams stand under their content. */
+  /** The writes on each route, oldest first. Datagrams are keyed by their content. */
   readonly #written = new Map<string, Written[]>();
-  /** Both routes of each connection to PostgreSQL. Its server tells the statements, so their bytes are not told. */
+  /** Both routes of each PostgreSQL connection. The server reports statements, so the raw bytes are not reported. */
   readonly #silent = new Map<string, 'to server' | 'from server'>();
-  /** For each life, the deed behind the last bytes that it has received silently. Its next deed follows that one. */
+  /**
+   * For each incarnation, the action that caused the last unreported bytes it received. Its next action follows that
+   * one.
+   */
   readonly #heard = new Map<Witnessed, number>();
   /** The last deed of each life. */
   readonly #latest = new Map<Witnessed, number>();
   readonly #redis = new RedisTalk();
   readonly #promises = new WeakMap<object, Promised>();
-  /** Where the program was before the reaction to a promise that runs now; null outside of reactions. */
+  /** The source lines from before the running promise reaction; null outside of reactions. */
   #continued: readonly SourceLine[] | null = null;
   #callers: readonly SourceLine[] = [];
-  /** Statements of unknown senders, by the route on which their answers arrive. */
+  /** Statements with unknown senders, by the route on which their responses arrive. */
   readonly #orphans = new Map<string, Orphan[]>();
-  /** The answer that is being read, with those statements, and the last promise that it has settled. */
+  /** The response being read, its unattributed statements, and the last promise that it settled. */
   #answer: { readonly strand: Strand; readonly orphans: Orphan[]; waiter?: Promised } | null = null;
 
   constructor(whereOf: (error: Error) => string | null) {
@@ -106,8 +111,8 @@ export class Witness {
   }
 
   /**
-   * Carries lines along promises, because the program is often not on the stack: `fetch` awaits before it sends, and
-   * Fastify answers after the program's function has returned.
+   * Propagates source lines along promise chains, because the program is often not on the stack: `fetch` awaits before
+   * it sends, and Fastify responds after the handler has returned.
    */
   #watchPromises(): () => void {
     return promiseHooks.createHook({
@@ -153,7 +158,7 @@ export class Witness {
     return { operation, byClient, last: -1, lines: [], arriving: [] };
   }
 
-  /** Call it when the run is over. */
+  /** Removes all hooks. Call it when the run is over. */
   end(): void {
     for (const stop of this.#stops.splice(0)) stop();
     this.strands.disable();
@@ -174,7 +179,10 @@ export class Witness {
     this.#tellTimer = null;
   }
 
-  /** A statement belongs to whoever waits for its answer. A pool first serves the next in its queue, so the last one counts. */
+  /**
+   * Attributes a statement to the task that awaits its response. A pool serves its queue first, so the last waiter
+   * counts.
+   */
   #attributeAnswer(): void {
     const { orphans = [], waiter } = this.#answer ?? {};
     this.#answer = null;
@@ -186,7 +194,7 @@ export class Witness {
     }
   }
 
-  /** Returns where the program is now, or null outside of an event. */
+  /** Returns the program's current call site, or null outside of an event. */
   spot(): (Spot & Found) | null {
     if (this.#life === null) return null;
     const strand = this.strands.getStore() ?? this.#loose;
@@ -215,7 +223,7 @@ export class Witness {
     spot.strand.orphans?.push({ number, statement });
   }
 
-  /** Tells an error that nobody has caught. */
+  /** Reports an uncaught error. */
   onThrown(error: unknown): void {
     const spot = this.spot();
     const lines = error instanceof Error ? this.#lines.of(error).lines : [];
@@ -223,7 +231,7 @@ export class Witness {
     if (spot !== null) this.tell(lines.length > 0 ? { ...spot, lines } : spot, { type: 'throw', data });
   }
 
-  /** Adds a deed to the story, and returns its number. `Report` of core explains the options. */
+  /** Adds an action to the story and returns its number. Core's `ActionReport` explains the options. */
   tell({ life, strand, lines }: Spot, deed: AnyDeed, { sent = -1, isFollowed = false } = {}): number {
     const tellTimer = this.#tellTimer;
     this.#tellTimer = null;

@@ -1,7 +1,14 @@
 /** Saves the trace of a violation at once, and then each smaller one, so that nothing that happens later can lose it. */
 import { rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { type FoundViolation, formatTrace, type RunReport, type ShrinkSize, type Trace } from '@polder/core/simulation';
+import {
+  describeViolation,
+  type FoundViolation,
+  formatTrace,
+  type RunReport,
+  type ShrinkSize,
+  type Trace,
+} from '@polder/core/simulation';
 import type { Finding } from '@polder/testing';
 import { CommandError, ExitCode, messageOf } from '../../exit-code.ts';
 import { makeDirectory } from '../../files/make-directory.ts';
@@ -54,7 +61,7 @@ export class Findings {
     const name = this.#nameOf(violation);
     if ((this.#lowest.get(name) ?? Number.POSITIVE_INFINITY) <= seed) return;
     this.#lowest.set(name, seed);
-    say(`${rule} is broken by seed ${seed}: ${sentence}`);
+    say(`${describeViolation(rule, seed)}: ${sentence}`);
     const { source } = this.#options;
     const trace = await this.#on(thread, (free) => free.run<'record'>({ type: 'record', source, seed }));
     const before = this.#saved.get(name);

@@ -44,7 +44,7 @@ test('the summary has the result, the speed and the counts', () => {
   const text = huntSummary(result({}));
   expect(text).toContain('raft: 200 seeds, no violation\n');
   expect(text).toContain('300,000 a second on 2 threads');
-  expect(text).toContain('80 times as fast as real');
+  expect(text).toContain('80× real time');
   expect(text).toContain('5,000 done, 40 failed, 3 unknown');
   expect(text).toMatch(/the leader changes +in 180 of 200 seeds/);
   expect(huntSummary(result({}, { interrupted: true }))).toContain('no violation (interrupted)');
@@ -110,7 +110,7 @@ test('describes a violation with its rule, history, faults and the command that 
       lab: 'polder lab out/linearizability-6.trace.json',
     },
   );
-  expect(text).toMatch(/^Linearizability is broken, by seed 6:\n {2}how Linearizability broke\n/);
+  expect(text).toMatch(/^Seed 6 violates the invariant "Linearizability":\n {2}how Linearizability broke\n/);
   expect(text).toContain(
     'the smallest that still breaks the rule, after 17 runs: 3 members, 0 operations, 1 fault, 1 frame',
   );

@@ -1,5 +1,11 @@
 /** Formats the results of a campaign, as text and as JSON. */
-import { type CampaignReport, type FoundViolation, idleFaults, unseen } from '@polder/core/simulation';
+import {
+  type CampaignReport,
+  describeViolation,
+  type FoundViolation,
+  idleFaults,
+  unseen,
+} from '@polder/core/simulation';
 import { grouped, plural } from '../duration.ts';
 import { frameLines, picture } from '../picture.ts';
 import { evidenceJson, evidenceLines } from './evidence-text.ts';
@@ -50,7 +56,6 @@ export function huntSummary(result: HuntResult): string {
   const { report, realSeconds, threads, interrupted } = result;
   const { events, simulatedUs, operations, frames, faults, counts } = report;
   const simulatedSeconds = simulatedUs / 1_000_000;
-  const times = realSeconds > 0 ? grouped(simulatedSeconds / realSeconds) : '0';
   const damage = `${grouped(frames.lost)} lost, ${grouped(frames.duplicated)} duplicated, ${grouped(frames.damaged)} damaged`;
   const { ok, fail, info } = operations;
   const rows: readonly (readonly [string, string])[] = [
@@ -58,10 +63,13 @@ export function huntSummary(result: HuntResult): string {
       'events',
       `${grouped(events)}, ${grouped(perSecond(events, realSeconds))} a second ${threads === null ? 'in each part' : `on ${plural(threads, 'thread')}`}`,
     ],
-    ['simulated', `${grouped(simulatedSeconds)} s in ${realSeconds.toFixed(1)} s, ${times} times as fast as real`],
+    [
+      'simulated',
+      `${grouped(simulatedSeconds)} s in ${realSeconds.toFixed(1)} s${speedText(simulatedSeconds, realSeconds)}`,
+    ],
     ['operations', `${grouped(ok)} done, ${grouped(fail)} failed, ${grouped(info)} unknown`],
     ['frames', `${grouped(frames.sent)} sent, ${damage}`],
-    ['faults', countList(faults)],
+    ['faults', countList(faults, FAULT_LABELS)],
     ['reached', countList(counts)],
     ['stopped', `${plural(report.stopped, 'member')} could not continue at the end`],
   ];
@@ -102,7 +110,7 @@ export function storyText(
     plural(trace.members, 'member'),
     plural(of('operation'), 'operation'),
     plural(of('fault'), 'fault'),
-    `${plural(trace.frames.length, 'frame')} beyond calm weather`,
+    `${plural(trace.frames.length, 'frame')} lost, delayed or duplicated`,
   ].join(', ');
   const drawn =
     report === null
@@ -112,7 +120,7 @@ export function storyText(
 }
 
 export function violationHeading({ rule, sentence }: Pick<FoundViolation, 'rule' | 'sentence'>, seed: number): string {
-  return `${rule} is broken, by seed ${seed}:\n  ${sentence}`;
+  return `${describeViolation(rule, seed)}:\n  ${sentence}`;
 }
 
 function sizeText(size: WrittenFinding['size'], runs: number): string {
@@ -208,8 +216,20 @@ function sometimesLines(report: CampaignReport): string[] {
   return ['seen:', ...lines, `Never seen: ${missing.join('; ')}. ${held}.`];
 }
 
-function countList(counts: Readonly<Record<string, number | undefined>>): string {
-  const parts = Object.entries(counts).map(([name, count]) => `${name} ${grouped(count ?? 0)}`);
+function speedText(simulatedSeconds: number, realSeconds: number): string {
+  if (realSeconds <= 0) return '';
+  const factor = simulatedSeconds / realSeconds;
+  return `, ${factor >= 10 ? grouped(factor) : factor.toPrecision(2)}× real time`;
+}
+
+/** Printed names for the fault types whose names in traces and `--json` do not explain themselves. */
+const FAULT_LABELS = new Map([
+  ['weather', 'network change'],
+  ['control', 'operator command'],
+]);
+
+function countList(counts: Readonly<Record<string, number | undefined>>, labels?: ReadonlyMap<string, string>): string {
+  const parts = Object.entries(counts).map(([name, count]) => `${labels?.get(name) ?? name} ${grouped(count ?? 0)}`);
   return parts.length === 0 ? 'none' : parts.join(', ');
 }
 

@@ -68,7 +68,7 @@ function saved(): Trace {
 
 test('says what broke and saves the trace before it shrinks, so that even a killed hunt leaves both', async () => {
   const { progress } = await hunt('spinsWhenShort', '', 'SIGKILL');
-  expect(progress).toContain('Never is broken by seed 1: it is wrong\n');
+  expect(progress).toContain('Seed 1 violates the invariant "Never": it is wrong\n');
   expect(saved().violation?.rule).toBe('Never');
 });
 
@@ -77,7 +77,7 @@ test.each([
   ['while it goes on with other seeds', 'spinsLater', '--keep-going'],
 ])('Ctrl-C %s prints the violation and keeps its trace', async (_, name, more) => {
   const { code, out } = await hunt(name, more, 'SIGINT');
-  expect(out).toContain('Never is broken, by seed 1:');
+  expect(out).toContain('Seed 1 violates the invariant "Never":');
   expect(out).toContain('(interrupted)');
   expect([code, saved().seed]).toEqual([1, 1]);
 });
@@ -85,21 +85,21 @@ test.each([
 test('tells the story on a new thread if a smaller trace ends the first', async () => {
   const { code, out, progress } = await hunt('exitsWhenShort');
   expect(progress).toContain('Shrinking has ended early');
-  expect(out).toContain('This breaks Never.');
+  expect(out).toContain('This violates the invariant "Never".');
   expect([code, saved().seed]).toEqual([1, 1]);
 });
 
 test('prints the violation if a check never returns, neither while it shrinks nor while it tells the story', async () => {
   const { code, out, progress } = await hunt('spinsWhenShort');
   expect(progress).toMatch(/Shrinking has ended early: Seed 1 does not end.*The story cannot be told: .* at own\.mjs/s);
-  expect(out).toContain('Never is broken, by seed 1:');
+  expect(out).toContain('Seed 1 violates the invariant "Never":');
   expect([code, saved().seed]).toEqual([1, 1]);
 });
 
 test('leaves out smaller traces with which the scenario throws', async () => {
   const { code, out } = await hunt('throwsWhenShort');
   expect(out).toMatch(/the smallest that still breaks the rule.* 6 operations/);
-  expect(out).toContain('This breaks Never.');
+  expect(out).toContain('This violates the invariant "Never".');
   expect(code).toBe(1);
 });
 

@@ -21,7 +21,7 @@ test('the story of r1-commits-by-counting has the phases of Figure 8 in order', 
     /^Member 1 receives appended .*commit index from 1 to 2/,
     /^Member 1 loses power/,
     /^Member 5 receives voteReply .*becomes the leader of term 4/,
-    /^This breaks Leader Completeness/,
+    /^This violates the invariant "Leader Completeness"/,
   ];
   for (const moment of moments) if (phases[0]?.test(moment)) phases.shift();
   expect(phases).toEqual([]);
@@ -38,7 +38,7 @@ test.each([
   ],
 ])('tells the story of a bug that %s catches', async (_, bug, told) => {
   const out = await zoo(bug, '--shrink-for', '1s');
-  expect(out).toMatch(/is broken, by seed \d+:.*What happened.*This breaks/);
+  expect(out).toMatch(/Seed \d+ violates the invariant ".+":.*What happened.*This violates/);
   expect(out).toMatch(told);
 });
 

@@ -1,4 +1,7 @@
-/** Validators for what users pass to the simulator. They test shapes, because a scenario may use another copy of this package. */
+/**
+ * Validators for the simulator's arguments. They use duck typing, because a scenario may load another copy of this
+ * package.
+ */
 import { checkArgument, kind, OBJECT, objectWith } from '../../base/argument-checks.ts';
 
 export const MEMBERS_MAX = 31;

@@ -1,8 +1,8 @@
-/** Finds where two runs part that should be the same. */
+/** Finds the point at which two runs that should be identical diverge. */
 import { checkArgument, listOf, objectWith } from '../../base/argument-checks.ts';
 import type { Step } from './step-log.ts';
 
-/** A run that can be asked about any of its events, such as a `Timeline`, or a run in another JavaScript engine. */
+/** A run with random access to its events, such as a `Timeline` or a run in another JavaScript engine. */
 export interface Strand {
   /** Returns the rolling hash after this event, or the last hash if the run is shorter. 0 at event 0. */
   hashAt(event: number): number;
@@ -27,8 +27,8 @@ export interface Divergence {
 const STRIDE_EVENTS = 1_024;
 
 /**
- * Returns the first event that two runs do not share, or null if the runs are the same. It can search by halving,
- * because rolling hashes stay different once they differ.
+ * Returns the first event at which two runs differ, or null if they are identical. It uses binary search, because
+ * rolling hashes stay different once they differ.
  */
 export function firstDivergence(a: Strand, b: Strand): Divergence | null {
   checkArgument(
@@ -54,7 +54,7 @@ export function firstDivergence(a: Strand, b: Strand): Divergence | null {
 }
 
 /**
- * Compares two lists of hashes, one hash after every `every` events. Returns the events between which they part, or
+ * Compares two lists of hashes, taken every `every` events. Returns the range of events in which the runs diverge, or
  * null if they are equal.
  */
 export function divergentStretch(

@@ -1,12 +1,12 @@
-/** What ends a run early: a broken promise, a mistake of the scenario, or a member that fails. */
+/** The errors that end a run early: an invariant violation, a bug in the scenario, or a crash of a member. */
 import { PolderError } from '../../base/error.ts';
 import type { Activity, ViolationDetails } from './protocol.ts';
 
-/** A broken promise: which rule was broken, how, and when. */
+/** An invariant violation: which invariant was violated, how, and when. */
 export class Violation extends Error {
   override readonly name = 'Violation';
   readonly rule: string;
-  /** What happened, as a sentence without the rule's name. */
+  /** Describes what happened, without the invariant's name. */
   readonly sentence: string;
   readonly atUs: number;
   readonly details: ViolationDetails | undefined;
@@ -20,18 +20,25 @@ export class Violation extends Error {
   }
 }
 
-/** Refuses what the functions of a scenario do and the simulator cannot work with. */
+/** The name under which `simulate(body)` reports an error of the test body. Traces store it. */
+export const TEST_BODY_RULE = 'The test';
 
-/** Not a violation, because it says nothing about the protocol. So it ends the campaign instead of one run. */
+/** Returns a headline such as `Seed 4 violates the invariant "No crash"`. Without a seed, its subject is "This". */
+export function describeViolation(rule: string, seed?: number): string {
+  if (rule === TEST_BODY_RULE) return seed === undefined ? 'The test fails' : `The test fails with seed ${seed}`;
+  return `${seed === undefined ? 'This' : `Seed ${seed}`} violates the invariant "${rule}"`;
+}
+
+/** A function of the scenario misbehaved. That says nothing about the protocol, so it ends the whole campaign. */
 export class Refusal extends PolderError {}
 
-/** Refuses what a function of the scenario has returned. `wanted` says what it should return. */
+/** Throws because a function of the scenario returned an invalid value. `wanted` describes a valid one. */
 export function refuseReturned(name: string, returned: unknown, wanted: string): never {
   const must = isPromise(returned) ? 'it cannot be asynchronous, and must return' : 'it must return';
   throw new Refusal('NotAnAnswer', `${name} returned ${described(returned)}: ${must} ${wanted}`);
 }
 
-/** Returns what a predicate of the scenario has returned, if it is a boolean. Refuses everything else. */
+/** Returns the result of a scenario's predicate. Throws unless it is a boolean. */
 export function booleanOf(name: string, returned: unknown): boolean {
   return typeof returned === 'boolean' ? returned : refuseReturned(name, returned, 'true or false');
 }
@@ -40,12 +47,14 @@ export function isPromise(value: unknown): boolean {
   return typeof value === 'object' && value !== null && 'then' in value && typeof value.then === 'function';
 }
 
-/** Refuses a value that JSON would change. `name` begins the path to the field; `who` says who does what with it. */
+/**
+ * Throws if a value would not survive a JSON round trip. `name` is the root of the path, and `who` describes the use.
+ */
 export function requirePlain(value: unknown, name: string, who: string): void {
   const found = findOdd(value);
   if (found === null) return;
   const path = name + found.path.slice(0, PATH_MAX).join('') + (found.path.length > PATH_MAX ? ' …' : '');
-  const why = `${who} it, but it becomes JSON, which would change it`;
+  const why = `${who} it, but it would not survive JSON serialization`;
   throw new Refusal('NotPlainJson', `${path}: ${found.what}. ${why}: use ${found.instead}`);
 }
 
@@ -67,7 +76,7 @@ interface Odd {
 const PATH_MAX = 8;
 const DEPTH_MAX = 1_000;
 
-/** Finds what would not be the same after it was written as JSON and read again. Paths cost nothing until then. */
+/** Finds the first part of a value that would not survive a JSON round trip. Paths are built only on failure. */
 function findOdd(value: unknown, depth = 0): Odd | null {
   switch (typeof value) {
     case 'string':
@@ -81,7 +90,7 @@ function findOdd(value: unknown, depth = 0): Odd | null {
     case 'undefined':
       return odd('undefined', 'null, or leave the field out');
     default:
-      return odd(`a ${typeof value}`, 'a number or a string that stands for it');
+      return odd(`a ${typeof value}`, 'a number or a string that represents it');
   }
 }
 
@@ -125,7 +134,9 @@ function within(name: string, found: Odd): Odd {
 /** The longest argument of a callback that a report shows in full. */
 const MAX_ARGUMENT_LENGTH = 200;
 
-/** Says what was thrown, where, and which callback was running: `TypeError: … at mine.ts:26:12, in onMessage(3, {…})`. */
+/**
+ * Describes the error, its location and the running callback: `TypeError: … at mine.ts:26:12, in onMessage(3, {…})`.
+ */
 export function describeCrash(error: unknown, callback: string): string {
   const what = error instanceof Error ? `${error.name}: ${error.message}` : String(error);
   const place = error instanceof Error ? placeOf(error.stack ?? '', new Error('here').stack ?? '') : null;
@@ -143,9 +154,9 @@ export function describeCallback({ name, args }: Extract<Activity, { type: 'call
 }
 
 /**
- * Finds the first line of a stack that is not in this package, because users call functions of this package that throw.
- * Mistakes in Polder's own protocols have no such line, so there it is the first one. The path has no folders, because
- * traces keep the sentence, and other machines have other folders.
+ * Returns the first stack frame outside this package, because users call functions of this package that throw. Bugs in
+ * Polder's own protocols have no such frame, so it falls back to the top one. Directories are left out, because traces
+ * store the sentence and must not depend on the machine.
  */
 function placeOf(stack: string, ownStack: string): string | null {
   const places = placesIn(stack);
@@ -164,7 +175,7 @@ function placesIn(stack: string): { readonly file: string; readonly position: st
   });
 }
 
-/** Also drops the query that test runners add to a module's URL, which differs from run to run. */
+/** Normalizes a file URL. Also drops the query that test runners append, which differs from run to run. */
 function plainPath(file: string): string {
   return file.replace(/^file:\/\/|\?[^/]*$/g, '').replaceAll('\\', '/');
 }

@@ -5,7 +5,7 @@
 
 export type { ExplorationBounds, ExplorationReport } from '../explore/exploration.ts';
 export { type Divergence, divergentStretch, firstDivergence, type Strand } from './divergence.ts';
-export { Violation } from './errors.ts';
+export { describeViolation, TEST_BODY_RULE, Violation } from './errors.ts';
 export * from './faults/index.ts';
 export { SimulatedMember } from './member.ts';
 export * from './participants/index.ts';

@@ -1,11 +1,11 @@
-/** Codecs, copies and short forms of plain JSON, such as the notes of simulations. */
+/** Codecs, copies and summaries of plain JSON values. */
 import { json } from '../../consensus/codecs.ts';
 import type { Codec } from '../../consensus/replica.ts';
 import type { Json } from './protocol.ts';
 
 export { json };
 
-/** Returns a copy, which later changes of the original do not reach. */
+/** Returns a deep copy. */
 export function copyOf<Value>(value: Value): Value {
   return typeof value === 'object' && value !== null ? JSON.parse(JSON.stringify(value)) : value;
 }
@@ -27,8 +27,8 @@ export function jsonSet<T>(): Codec<Set<T>> {
 }
 
 /**
- * Returns the named fields of a message as people read them. Lists become their length, empty lists, unset flags and
- * zeros are left out.
+ * Summarizes the named fields of a message. Arrays become their length. Empty arrays, false flags and zeros are
+ * omitted.
  */
 export function shortMessage(message: object, fields: readonly string[]): Json {
   const values = message as { readonly [name: string]: unknown };

@@ -18,7 +18,7 @@ export interface MemberOptions<Types extends ProtocolTypes> {
   readonly onAnswered: (id: number, outcome: Types['outcome']) => void;
   readonly onStopped: (error: Error) => void;
   readonly onActivity: (activity: Activity | null) => void;
-  /** Whether somebody tells the story of this run. Default: nobody. */
+  /** Whether a story of this run is being recorded. Default: no. */
   readonly isTold?: () => boolean;
 }
 
@@ -115,9 +115,9 @@ export class SimulatedMember<Types extends ProtocolTypes> extends Archived {
     this.#turn(this.#process);
   }
 
-  /** Returns false if the event meant nothing to the member's present life. */
+  /** Returns false if the event was stale for the member's current incarnation. */
   handle(event: Exclude<WorldEvent, { type: 'timer' }>): boolean {
-    // A frame is addressed to the member, and everything else to the life that asked for it.
+    // A frame is addressed to the member; all other events belong to the incarnation that requested them.
     if (event.type !== 'frame' && event.epoch !== this.world.epoch) return false;
     if (this.#process === null) {
       if (event.type === 'frame') this.#options.run.onUnreceived?.(this.id, event.from, event.frame);

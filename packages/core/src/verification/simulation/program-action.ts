@@ -1,25 +1,25 @@
-/** What a program does, in its own terms. Stories tell deeds instead of frames and operations of the disk. */
+/** What a program does, in its own terms. Stories show these actions instead of frames and disk operations. */
 
 /** A line of the user's own program. */
 export interface SourceLine {
-  /** The path from the working directory. */
+  /** The path relative to the working directory. */
   readonly file: string;
   readonly line: number;
-  /** Its text. A short call over several lines is whole. */
+  /** The source text. A short multi-line call is included whole. */
   readonly code: string;
 }
 
-/** A deed as a process reports it. The deeds of a run have numbers; -1 stands for none. */
+/** An action as a process reports it. The actions of a run are numbered; -1 means none. */
 export interface Report {
   /** What stories call the member, such as `member 4 (redis)`. */
   readonly name: string;
   readonly deed: Deed<string | Uint8Array>;
-  /** The line that caused it, and the lines that called that one. Empty if only packages were at work. */
+  /** The line that caused the action, and its callers. Empty if only packages were on the stack. */
   readonly lines: readonly SourceLine[];
   readonly number: number;
-  /** The deed before it in the same piece of work. */
+  /** The previous action of the same task. */
   readonly after: number;
-  /** The deed that sent what this one receives. */
+  /** The action that sent what this one receives. */
   readonly sent: number;
   /** Whether it sends a message whose arrival will be reported. */
   readonly isFollowed: boolean;
@@ -29,7 +29,10 @@ export interface Report {
   readonly byClient: boolean;
 }
 
-/** `Data` is what the program reads or writes. A module gives bytes or text; an account keeps text. */
+/**
+ * Something that a program does. `Data` is what it reads or writes: modules report bytes or strings, stories keep
+ * strings.
+ */
 export type Deed<Data = string> =
   /** A call on a file has taken effect, or has failed with the code `error`. The path of a directory ends in `/`. */
   | {
@@ -41,7 +44,7 @@ export type Deed<Data = string> =
       readonly offset?: number;
       /** The new path after `rename`. */
       readonly to?: string;
-      /** Whether a database does it to a file of its own. Stories tell only what a crash does to such a file. */
+      /** Whether a database accesses one of its own files. Stories show only what a crash does to such a file. */
       readonly isInternal?: boolean;
       readonly error?: string;
     }
@@ -54,7 +57,7 @@ export type Deed<Data = string> =
       readonly line: string;
       readonly data: Data;
     }
-  /** The answer to the HTTP request `line`. With `error` there is none, and `status` is 0. */
+  /** The response to the HTTP request `line`. With `error` there is none, and `status` is 0. */
   | {
       readonly type: 'response';
       readonly action: 'send' | 'receive';
@@ -71,12 +74,12 @@ export type Deed<Data = string> =
       readonly peer: string;
       /** A name for one direction of a connection, the same on both sides. Datagrams have none. */
       readonly route?: string;
-      /** How many bytes of the route came before the data, including those that were told as HTTP. */
+      /** The byte offset of the data within the route, including bytes that were reported as HTTP. */
       readonly offset?: number;
       readonly data?: Data;
       readonly error?: string;
     }
-  /** A timer that `isLimit` only ends a wait, as that of `AbortSignal.timeout` does. It is told only if it has an effect. */
+  /** A timer. With `isLimit` it is a timeout, as with `AbortSignal.timeout`, and is shown only if it has an effect. */
   | {
       readonly type: 'timer';
       readonly action: 'set' | 'expire' | 'clear';
@@ -91,9 +94,9 @@ export type Deed<Data = string> =
       readonly code: number | null;
       readonly signal: string | null;
     }
-  /** An error that nobody catches. */
+  /** An uncaught error. */
   | { readonly type: 'throw'; readonly data: Data }
-  /** A statement or command for `target`, such as a database, and what came of it. */
+  /** A statement or command for `target`, such as a database, and its outcome. */
   | {
       readonly type: 'command';
       readonly target: string;

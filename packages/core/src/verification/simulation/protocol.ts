@@ -11,8 +11,8 @@ import type { ResponseCounts } from './search/responses.ts';
 import type { SimulatedDisk } from './world/disk.ts';
 
 /**
- * One life of one member. The world creates a process at each start and drops it at a crash; the disk of its `World`
- * remains.
+ * One incarnation of one member. The simulator creates a process at each start and drops it at a crash. The disk of its
+ * `World` survives.
  */
 export interface Process<Status> {
   start(): void;
@@ -25,7 +25,7 @@ export interface Process<Status> {
   /** Called with an operator's command. The process ignores commands that its protocol does not know. */
   onControl(command: Control): void;
   /**
-   * Ends a batch of events: the process finishes handling them, and its effects leave. It can be saved between turns.
+   * Ends a batch of events: the process finishes handling them and emits its effects. It can be saved between turns.
    */
   turn(): void;
   status(): Status;
@@ -39,15 +39,15 @@ export interface Control {
   readonly [argument: string]: string | number | boolean;
 }
 
-/** What a process says about its own work. Reports of a failure repeat it. */
+/** What a process reports about its own work, for failure reports. */
 export type Activity =
-  /** It calls a function that the user has written. */
+  /** The process calls a user-written function. */
   | { readonly type: 'callback'; readonly name: string; readonly args: readonly Json[] }
-  /** It starts to write a value, which is not durable yet. */
+  /** The process starts to write a value, which is not durable yet. */
   | { readonly type: 'storing'; readonly name: string; readonly value: Json }
-  /** Its program has done something. */
+  /** The process's program has performed an action. */
   | ({ readonly type: 'did' } & Report)
-  /** An earlier deed turns out to be for this operation and from these lines, as a statement that waited in a pool. */
+  /** Reattributes an earlier action to this operation and these lines, such as a statement that waited in a pool. */
   | ({ readonly type: 'attributed' } & Pick<Report, 'number' | 'operation' | 'lines'>);
 
 /** What the world gives to a process. */
@@ -57,14 +57,14 @@ export interface Environment<Outcome> {
   /** Identifies the member's data directory. A member whose disk was wiped gets a new one. */
   readonly directory: number;
   readonly world: World;
-  /** The contents of the world's disk, for calls that cannot wait for an event. */
+  /** The contents of the disk, for synchronous calls. */
   readonly files?: SimulatedDisk;
   readonly answer: (id: number, outcome: Outcome) => void;
   /** Stops the process for good, with the reason. An error with the name `Finished` says that its work is done. */
   readonly stop: (error: Error) => void;
   /** Called before each activity, and with null when a callback has returned. */
   readonly onActivity?: (activity: Activity | null) => void;
-  /** Whether somebody tells the story of this run. Only then are deeds worth their cost. */
+  /** Whether a story of this run is being recorded. Only then is it worth reporting actions. */
   readonly isTold?: () => boolean;
 }
 
@@ -72,12 +72,12 @@ export interface Environment<Outcome> {
 export type Json = null | boolean | number | string | readonly Json[] | { readonly [name: string]: Json };
 
 /**
- * How a client's operation ended: `ok` means that it happened, `fail` that it certainly did not, `info` that nobody
- * knows.
+ * How a client's operation ended, as in Jepsen: `ok` if it happened, `fail` if it definitely did not, `info` if the
+ * outcome is unknown.
  */
 export type Completion = 'ok' | 'fail' | 'info';
 
-/** An outcome in the form in which a client's program sees it. */
+/** The response to a client's operation. */
 export interface Answer {
   readonly completion: Completion;
   readonly value: Json;
@@ -99,12 +99,12 @@ export interface MemberStatus {
   readonly leads?: boolean;
   /**
    * Whether the member already takes part in the protocol; default: yes. Faults spare the disk of a member that does
-   * not, because some protocols cannot bear its loss that early.
+   * not, because some protocols cannot tolerate its loss that early.
    */
   readonly ready?: boolean;
 }
 
-/** Short forms of what only the protocol can read, for people. */
+/** Formats the protocol's frames and states for reports. */
 export interface Readable<Status> {
   /** Returns the content of a frame, without its kind. */
   readonly message: (frame: Uint8Array) => Json;
@@ -116,11 +116,11 @@ export interface Readable<Status> {
 export interface Protocol<Types extends ProtocolTypes> {
   readonly name: string;
   readonly members: number;
-  /** How many members, from the first, get the operations of clients. The others only serve members. Default: all. */
+  /** Only the first so many members receive client operations. The others only serve members. Default: all. */
   readonly askedMembers?: number;
   /** Members that the drawn faults never stop, pause or damage. Their links still break. Default: none. */
   readonly reliable?: readonly number[];
-  /** Sentences on what no search with this protocol can find, for its summary. Default: none. */
+  /** Sentences for the search summary about bugs that no search with this protocol can find. Default: none. */
   readonly blindSpots?: readonly string[];
   /** How many members may have their disks damaged in one run; default: a minority. */
   readonly damagedMembers?: number;
@@ -135,14 +135,13 @@ export interface Protocol<Types extends ProtocolTypes> {
    */
   readonly damage?: (frame: Uint8Array, word: number) => Uint8Array | null;
   /**
-   * The version of the rules by which things break; default: 1, with which seeds of earlier releases give the same runs.
-   * With 2, `crash` and `blackout` also aim at critical moments, and nothing that a fault has delayed outlasts the
-   * fault.
+   * The version of the fault model; default: 1, under which seeds of earlier releases give the same runs. With 2,
+   * `crash` and `blackout` also aim at critical moments, and no delay outlasts the fault that caused it.
    */
   readonly faultRules?: 1 | 2;
   /** Lets reports show messages and states. Without it they only name the kinds of messages, and who leads. */
   readonly readable?: Readable<Types['status']>;
-  /** What must hold of all members after every event, in addition to what the run itself watches. */
+  /** Invariants over all members, checked after every event in addition to those of the `ProtocolRun`. */
   readonly always?: readonly {
     readonly name: string;
     readonly holds: (members: readonly (Types['status'] | null)[]) => true | string;
@@ -152,7 +151,8 @@ export interface Protocol<Types extends ProtocolTypes> {
   /** Returns what a check sees of a member at the end of a run. Default: its status. */
   readonly finalState?: (status: Types['status']) => unknown;
   /**
-   * Whether every member answers every request in the end, if nothing is broken. A run then demands it. Default: no.
+   * Whether every member eventually responds to every request in the absence of faults. Runs then check that. Default:
+   * no.
    */
   readonly answersAll?: boolean;
   /**
@@ -171,7 +171,7 @@ export interface Protocol<Types extends ProtocolTypes> {
 /** What a protocol may use during a run. */
 export interface RunContext {
   readonly nowUs: () => number;
-  /** Reports a broken promise. It throws, unless the scenario does not ask for that rule. */
+  /** Reports an invariant violation. It throws, unless the scenario does not check that invariant. */
   readonly violated: (rule: string, sentence: string, details?: ViolationDetails) => void;
 }
 
@@ -185,7 +185,7 @@ export interface ViolationDetails {
   readonly index?: number;
 }
 
-/** The state of a protocol in one run, with the checks of its promises. */
+/** The state of a protocol in one run, with its invariant checks. */
 export interface ProtocolRun<Types extends ProtocolTypes> {
   createProcess(environment: Environment<Types['outcome']>): Process<Types['status']>;
   /** Returns the outcome for a client whose member died while the client waited. */
@@ -203,7 +203,7 @@ export interface ProtocolRun<Types extends ProtocolTypes> {
    * more than half of all members must run.
    */
   suffices?(running: readonly Types['status'][]): string | null;
-  /** Whether the promises survive if this member's log loses its durable end; default: yes. */
+  /** Whether the invariants still hold if this member's log loses its durable tail; default: yes. */
   mayLoseEnd?(member: number): boolean;
   /** `power` says whether the machine is lost. Otherwise only the process has died. */
   onCrashed(member: number, power?: boolean): void;
@@ -227,7 +227,7 @@ export interface ProtocolRun<Types extends ProtocolTypes> {
   settled(members: readonly Types['status'][], stateOf: (id: number) => Uint8Array | null): string | null;
   /** Returns a member's replicated state as bytes, or null if there is nothing to compare. */
   stateOf(process: Process<Types['status']>): Uint8Array | null;
-  /** Checks everything that the run has kept once more, at its end. */
+  /** Rechecks all retained state at the end of the run. */
   sweep(): void;
   save(writer: ByteWriter): void;
   load(reader: ByteReader): void;

@@ -54,7 +54,7 @@ import { RollingHash } from './world/rolling-hash.ts';
 export interface SimulationOptions<Types extends ProtocolTypes> {
   readonly protocol: Protocol<Types>;
   readonly seed: number;
-  /** How long frames take while the network is calm. */
+  /** The network latency in the absence of faults. */
   readonly latency?: Latency;
   readonly diskSpeed?: DiskSpeed;
   /** Whether members may stop by themselves. Otherwise, a member that stops is a violation. */
@@ -93,8 +93,8 @@ const WEATHER = openFields(Object.fromEntries(Object.keys(CALM).map((name) => [n
 const QUEUED_MAX = 200_000;
 
 /**
- * Shared memory in which this thread counts its steps, if another thread watches whether it goes on. It has a global name
- * because the scenario may use another copy of this package.
+ * A shared-memory step counter, by which a watchdog thread detects hangs. It has a global name, because the scenario
+ * may use another copy of this package.
  */
 const PULSE = Symbol.for('polder.pulse');
 
@@ -215,8 +215,8 @@ export class Simulation<Types extends ProtocolTypes> {
   }
 
   /**
-   * What happens at this moment, for reports of a run that was interrupted. `callback` is the function of the user that
-   * has not returned yet, as a call with its arguments.
+   * The current position, for reports about an interrupted run. `callback` is the user's function that has not returned
+   * yet, with its arguments.
    */
   get present(): { readonly seed: number; readonly step: number; readonly member: number; readonly callback: string } {
     const callback = this.#callback === null ? '' : describeCallback(this.#callback.call);
@@ -238,7 +238,7 @@ export class Simulation<Types extends ProtocolTypes> {
     return this.#asked.has(id);
   }
 
-  /** Sets who watches from now on. Not part of the saved state. */
+  /** Sets the observer. Not part of the saved state. */
   observe(observer: Observer): void {
     this.#observer = observer;
     this.network.observer = observer;
@@ -254,8 +254,8 @@ export class Simulation<Types extends ProtocolTypes> {
   }
 
   /**
-   * Lets the next event happen. Returns false if there will never be one. Throws `Violation` if a promise breaks, and
-   * `EndlessRun` if the members send more and more messages.
+   * Processes the next event. Returns false if there will never be one. Throws `Violation` if an invariant is violated,
+   * and `EndlessRun` if the number of messages keeps growing.
    */
   step(): boolean {
     const queued = this.#queue.pop();
@@ -314,7 +314,7 @@ export class Simulation<Types extends ProtocolTypes> {
     throw new PolderError('EndlessRun', `${what}; do members answer each message with several others?`);
   }
 
-  /** Lets the next event happen if it comes by `endUs`. Otherwise moves the time to `endUs` and returns false. */
+  /** Processes the next event if it is due by `endUs`. Otherwise advances the time to `endUs` and returns false. */
   stepBy(endUs: number): boolean {
     if (this.#queue.nextTimeUs() <= endUs) return this.step();
     this.#nowUs = endUs;
@@ -387,7 +387,7 @@ export class Simulation<Types extends ProtocolTypes> {
     this.network.block(from, to);
   }
 
-  /** Repairs every link. The weather stays. */
+  /** Repairs every link. Network conditions such as loss stay as they are. */
   heal(): void {
     this.network.unblockAll();
   }
@@ -435,7 +435,7 @@ export class Simulation<Types extends ProtocolTypes> {
     this.restart(id);
   }
 
-  /** Ends all processes at this moment, and starts them again. */
+  /** Ends all processes simultaneously and restarts them. */
   restartAll(how: Ending): void {
     for (const id of this.ids) {
       if (this.protocol.reliable?.includes(id)) continue;
@@ -473,8 +473,8 @@ export class Simulation<Types extends ProtocolTypes> {
   }
 
   /**
-   * Notes that the member's disk is damaged. From now on, the member may stop or refuse to start without breaking a
-   * promise.
+   * Marks the member's disk as damaged. From now on, the member may stop or fail to start without violating an
+   * invariant.
    */
   excuse(id: number): void {
     this.#excused.add(id);

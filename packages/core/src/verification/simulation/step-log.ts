@@ -1,6 +1,6 @@
 /**
- * Stores every hashed step of a run in 48 bytes, so that any moment of a long run can be described and compared at
- * once.
+ * Stores every hashed step of a run in 48 bytes, so that any moment of a long run can be described and compared without
+ * rerunning it.
  */
 import { assert, defined } from '../../base/assert.ts';
 import { EVENT_KINDS, type QueuedEvent, type WorldEvent } from './world/event-queue.ts';

@@ -39,7 +39,7 @@ const CHECKPOINT_EVENTS = 1_000;
 const NEAR_EVENTS = 256;
 const MEMORY_BYTES_MAX = 64 * 1024 * 1024;
 
-/** A run in which one can go back and forth, and which can be forked and changed. */
+/** A run that supports seeking in both directions, forking and changes. */
 export class Timeline<Types extends ProtocolTypes> implements Strand {
   readonly #begin: () => Run<Types>;
   readonly #memoryBytesMax: number;
@@ -210,8 +210,8 @@ export class Timeline<Types extends ProtocolTypes> implements Strand {
       this.#log.push(queued, frameKind, random.draws, events, fingerprint);
     } else if (this.#log.fingerprint(index) !== fingerprint) {
       const where = `at event ${events}, ${queued.timeUs} µs`;
-      const advice = 'something that decides is not saved with the processes, or is drawn outside of the world';
-      throw new PolderError('RunDiffers', `the run is another one when it is loaded and goes on, ${where}: ${advice}`);
+      const advice = 'some state is not saved with the processes, or some randomness comes from outside the simulator';
+      throw new PolderError('RunDiffers', `the run diverges after it is loaded, ${where}: ${advice}`);
     }
   }
 

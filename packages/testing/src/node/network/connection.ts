@@ -2,36 +2,36 @@ import { systemError } from './error.ts';
 import type { Endpoint } from './host-names.ts';
 import type { Segment } from './segment.ts';
 
-/** As on Linux: the first repetition, and how long an acknowledgement waits for data that can carry it. */
+/** The initial retransmission timeout (RTO) and the delayed-ACK timeout, as on Linux. */
 const REPEAT_US = 200_000;
 const ACKNOWLEDGE_US = 40_000;
-/** Each wait is twice as long as the one before. */
+/** Linux's `tcp_syn_retries` and `tcp_retries2`. The RTO doubles with each retransmission (RFC 6298 §5.5). */
 const REPEATS_MAX = { opening: 6, open: 15 };
-/** As Node sets keep-alive: a probe each second, and ten of them. A writer that waits for room is more patient. */
+/** Node's keep-alive sends ten probes, one per second. Zero-window probes go on for much longer. */
 const PROBE_US = 1_000_000;
 const PROBES_MAX = { idle: 10, blocked: 900 };
-/** How much a side may send that the peer's program has not read. It stands for the buffers of both kernels. */
+/** The receive window: the most bytes that may be sent but unread. It models the buffers of both kernels. */
 const WINDOW_BYTES = 256 * 1_024;
-/** Node reads no more at a time. */
+/** The maximum size of one read in Node. */
 const CHUNK_BYTES = 64 * 1_024;
 
 const NOTHING = new Uint8Array();
 
-/** What a connection needs of its member. */
+/** The services that a connection needs from its member's network stack. */
 export interface Wire {
   send(peer: number, segment: Segment): void;
   nowUs(): number;
   setTimer(afterUs: number, expired: () => void): () => void;
-  /** Called when nothing more will be sent or received. */
+  /** Called when the connection is closed for good. */
   forget(connection: Connection): void;
 }
 
-/** What a connection tells its socket. */
+/** The callbacks from a connection to its socket. */
 export interface ConnectionEvents {
   onOpen(): void;
-  /** Returns whether the socket takes more. If not, it must call `resume` when it does. */
+  /** Returns false to apply backpressure. The socket must then call `resume` when it wants more. */
   onData(bytes: Buffer): boolean;
-  /** The peer will send nothing more. */
+  /** Called when the peer's FIN has been read. */
   onEnd(): void;
   onError(error: Error): void;
 }
@@ -39,7 +39,7 @@ export interface ConnectionEvents {
 export interface Ends {
   readonly id: number;
   readonly peer: number;
-  /** 0 on the side that opens the connection. */
+  /** 0 on the side that does the active open. */
   readonly peerId: number;
   readonly local: Endpoint;
   readonly remote: Endpoint;
@@ -48,9 +48,9 @@ export interface Ends {
 type Unacknowledged = Pick<Segment, 'kind' | 'sequence' | 'payload'>;
 
 /**
- * One side of a byte stream between two members. The network loses, repeats and reorders frames, so the side numbers
- * its segments, repeats those that are not acknowledged, and hands over what it receives in order. It sends only what
- * the peer has room for.
+ * One end of a simulated TCP connection (RFC 9293). The network loses, duplicates and reorders frames, so it numbers
+ * its segments, retransmits them until they are ACKed, and reassembles received ones in order. Flow control by the
+ * receive window gives writers backpressure. Unlike in TCP, sequence numbers count segments, not bytes.
  */
 export class Connection {
   readonly id: number;
@@ -59,7 +59,7 @@ export class Connection {
   readonly remote: Endpoint;
   events: ConnectionEvents | null = null;
   isOpen = false;
-  /** Whether the socket takes data now. */
+  /** False while the socket applies backpressure. */
   isReading = true;
   readonly #wire: Wire;
   #peerId: number;
@@ -67,17 +67,17 @@ export class Connection {
   #unacknowledged: Unacknowledged[] = [];
   #repeats = 0;
   #cancelRepeat: (() => void) | null = null;
-  /** Writes for which the peer has no room yet. */
+  /** Writes that do not fit into the peer's receive window yet. */
   #unsent: { bytes: Uint8Array; readonly done: () => void }[] = [];
   #sentBytes = 0;
-  /** The peer has room up to this value of `#sentBytes`. */
+  /** The right edge of the peer's receive window, in terms of `#sentBytes`. */
   #limit = WINDOW_BYTES;
   #received = 0;
-  /** Segments that arrived before an earlier one, by sequence. */
+  /** The reassembly queue: out-of-order segments by sequence number. */
   readonly #early = new Map<number, Segment>();
   #unread: Uint8Array[] = [];
   #readBytes = 0;
-  /** The value of `#readBytes` that the peer was told last. */
+  /** The value of `#readBytes` when the receive window was last advertised. */
   #toldBytes = 0;
   #cancelAcknowledgement: (() => void) | null = null;
   #heardUs = 0;
@@ -90,7 +90,7 @@ export class Connection {
   #isHandingOver = false;
   #isForgotten = false;
 
-  /** `opening` is the payload of the segment that opens the connection. The side that accepts has none. */
+  /** `opening` is the payload of the SYN. The side that does the passive open has none, and sends a SYN-ACK. */
   constructor(wire: Wire, { id, peer, peerId, local, remote }: Ends, opening?: Uint8Array) {
     this.id = id;
     this.peer = peer;
@@ -102,12 +102,12 @@ export class Connection {
     this.#send(opening === undefined ? 'accept' : 'open', opening);
   }
 
-  /** The peer's number of the connection; 0 until it has accepted. */
+  /** The peer's ID of the connection; 0 until its SYN-ACK arrives. */
   get peerId(): number {
     return this.#peerId;
   }
 
-  /** Calls `done` when the peer has room for all of the bytes, which may be at once or never. */
+  /** Calls `done` once all bytes fit into the peer's receive window, which may be immediately or never. */
   write(bytes: Uint8Array, done: () => void): void {
     if (this.#isForgotten) return this.events?.onError(systemError('write', 'EPIPE'));
     // A process that has exited may still run.
@@ -121,21 +121,21 @@ export class Connection {
     this.#handOver();
   }
 
-  /** Probes the peer after this much silence; 0: never. */
+  /** Sends keep-alive probes after this much idle time. 0 disables them. */
   keepAlive(afterUs: number): void {
     if (afterUs === this.#keepAliveUs) return;
     this.#keepAliveUs = afterUs;
     this.#probeLater(afterUs);
   }
 
-  /** Sends nothing more. Call it when all writes are done; they still arrive. */
+  /** Half-closes the connection with a FIN. Call it when all writes are done; they are still delivered. */
   end(): void {
     if (this.#hasEnded || this.#isForgotten) return;
     this.#hasEnded = true;
     this.#send('end');
   }
 
-  /** Sends nothing more and stops reading. A peer whose data stays unread gets `ECONNRESET`. */
+  /** Closes both directions. If received data is still unread, sends an RST, and the peer gets `ECONNRESET`. */
   close(): void {
     this.events = null;
     this.#unsent = [];
@@ -206,7 +206,7 @@ export class Connection {
     this.events?.onEnd();
   }
 
-  /** Joins the writes that are waiting, as a kernel does. Programs that take a chunk for a message fail on this. */
+  /** Coalesces buffered writes, as a kernel does. This exposes programs that treat each chunk as one message. */
   #takeChunk(): Buffer {
     let length = 0;
     const count = this.#unread.findIndex((part) => (length += part.length) > CHUNK_BYTES);
@@ -240,7 +240,7 @@ export class Connection {
     if (!this.isOpen) return this.#fail(systemError('connect', 'ECONNREFUSED', this.remote));
     if (!this.#peerHasEnded) return this.#fail(systemError('read', 'ECONNRESET'));
     if (this.#unsent.length > 0) return this.#fail(systemError('write', 'EPIPE'));
-    // Node reads nothing after the peer's end, so only the next write notices the reset.
+    // Node stops reading after a FIN, so only the next write notices the RST.
     this.#forget();
   }
 
@@ -251,7 +251,7 @@ export class Connection {
     if (this.#cancelRepeat === null) this.#repeatLater();
   }
 
-  /** Sends a segment that needs no acknowledgement. */
+  /** Sends a segment that is never retransmitted: an ACK, RST, probe or window update. */
   #signal(kind: Segment['kind']): void {
     if (!this.#isForgotten) this.#transmit({ kind, sequence: 0, payload: NOTHING });
   }
@@ -277,7 +277,7 @@ export class Connection {
     });
   }
 
-  /** Sends again what the peer has not acknowledged. */
+  /** Retransmits all unacknowledged segments. */
   repeat(): void {
     for (const segment of this.#unacknowledged) this.#transmit(segment);
   }
@@ -290,7 +290,7 @@ export class Connection {
   #probe(): void {
     const isBlocked = this.#unsent.length > 0;
     const silenceUs = isBlocked ? PROBE_US : this.#keepAliveUs;
-    // Repetitions already find out whether the peer is there.
+    // Pending retransmissions already detect a dead peer.
     if (silenceUs === 0 || this.#unacknowledged.length > 0) return this.#probeLater(silenceUs);
     const leftUs = this.#heardUs + silenceUs - this.#wire.nowUs();
     if (leftUs > 0) return this.#probeLater(leftUs);

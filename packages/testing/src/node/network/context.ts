@@ -6,13 +6,13 @@ import { NotSimulated } from '../not-simulated.ts';
 import type { Endpoint } from './host-names.ts';
 import type { Network } from './network.ts';
 
-/** Something that a process has open. It adds itself to `handles` when it opens, and removes itself when it closes. */
+/** An open resource of a process. It adds itself to `handles` when it opens, and removes itself when it closes. */
 export interface Handle {
-  /** Whether the process waits for it before it ends by itself. */
+  /** Whether the handle keeps the process alive. */
   keepsAlive(): boolean;
   /** Called when the process has ended. It closes as the kernel would, and runs no code of the program. */
   release(): void;
-  /** Frees what the garbage collector does not. It comes after the member's last event, as `release` may come within one. */
+  /** Frees native resources. Called after the member's last event, whereas `release` may be called during one. */
   free?(): void;
 }
 
@@ -31,7 +31,7 @@ export interface Context {
 
 export type Wake = <T>(event: () => T) => T;
 
-/** Returns a function that hands an event to the program, with the `AsyncLocalStorage` of the present call. */
+/** Returns a function that delivers an event to the program in the async context of the current call. */
 export function wakeOf(context: Context): Wake {
   const resource = new AsyncResource('SIMULATED', { requireManualDestroy: true });
   return (event) => {

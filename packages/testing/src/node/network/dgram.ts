@@ -1,4 +1,4 @@
-/** `node:dgram`. Each datagram is one frame, which the network may lose, repeat and reorder. */
+/** `node:dgram`. Each datagram is one frame, which the network may lose, duplicate or reorder. */
 import { EventEmitter } from 'node:events';
 import { nodeError } from '../errors.ts';
 import { NotSimulated } from '../not-simulated.ts';

@@ -7,7 +7,7 @@ import { type Context, callbackIn, wakeOf } from './context.ts';
 import { lookupError } from './error.ts';
 
 const ANSWER_US = 100;
-/** Members have only addresses of IPv4, so the other questions get no data. */
+/** Members have only IPv4 addresses, so queries for other records return no data. */
 const RECORDS = { 4: 'A', 6: 'Aaaa', Cname: 'Cname', Mx: 'Mx', Ns: 'Ns', Srv: 'Srv', Txt: 'Txt' };
 
 type Callback = (error: unknown, ...results: unknown[]) => void;
@@ -83,7 +83,7 @@ export function dnsOf(context: Context): Exports {
   });
 }
 
-/** Calls back after the time that the system needs for an answer. */
+/** Calls back after the latency of a lookup. */
 export function soon(context: Context, callback: () => void): void {
   const wake = wakeOf(context);
   context.host.setTimer(ANSWER_US, () => wake(callback));

@@ -1,4 +1,4 @@
-/** `fetch` on simulated connections, with the headers, redirects, time limits and errors of Node's. */
+/** `fetch` on simulated connections, with the same headers, redirects, timeouts and errors as in Node. */
 import * as http from 'node:http';
 import { Readable } from 'node:stream';
 import * as zlib from 'node:zlib';
@@ -14,7 +14,7 @@ const REDIRECTS_MAX = 20;
 const WITH_BODY = ['POST', 'PUT', 'PATCH'];
 const WITHOUT_BODY = [101, 204, 205, 304];
 const CONNECT_US = 10_000_000;
-/** How long a server may be silent before the head of its answer, and within the body. */
+/** undici's `headersTimeout` and `bodyTimeout`. */
 const SILENCE_MS = 300_000;
 const AGENT = { keepAlive: true, keepAliveMsecs: 60_000, scheduling: 'lifo', timeout: 4_000 } as const;
 
@@ -49,7 +49,7 @@ export function fetchOf(context: Context): typeof fetch {
     refuseOptions('`fetch`', init ?? {}, REFUSED);
     // `Request` checks the arguments. The signal is left out, as only the connection needs it.
     const { signal = input instanceof Request ? input.signal : null, ...rest } = init ?? {};
-    // `Request` would make a stream of a text.
+    // `Request` would turn a string into a stream.
     const text = typeof rest.body === 'string' && WITH_BODY.includes(rest.method ?? '') ? rest.body : null;
     const asked = new Request(input, text === null || input instanceof Request ? rest : { ...rest, body: null });
     if (text !== null && !asked.headers.has('content-type'))
@@ -138,7 +138,7 @@ function headersOf({ url, method, headers, body }: Call): Record<string, string>
   return Object.fromEntries([['host', url.host], ['connection', 'keep-alive'], ...given, ...missing]);
 }
 
-/** Sends one request. Returns the answer as soon as its head has arrived; later errors go to its body. */
+/** Sends one request. Returns the response as soon as its headers have arrived; later errors go to its body. */
 function exchange(call: Call, agent: http.Agent, { host }: Context): Promise<http.IncomingMessage> {
   const { url, method, body, signal } = call;
   signal?.throwIfAborted();
@@ -188,7 +188,7 @@ function undiciError(stage: 'Connect' | 'Headers' | 'Body'): Error {
   return Object.assign(error, { name: `${stage}TimeoutError` });
 }
 
-/** `node:http` says `ECONNRESET` also if the peer has closed in order. `fetch` has a code of its own for that. */
+/** Maps an orderly close by the peer to undici's code. `node:http` distinguishes it from an RST only by its message. */
 function causeOf(error: unknown): unknown {
   const { code, message } = (error ?? {}) as NodeJS.ErrnoException;
   if (code !== 'ECONNRESET' || !/^(?:socket hang up|aborted)$/.test(message)) return error;
@@ -242,8 +242,8 @@ const DECODERS: Readonly<Record<string, (bytes: Buffer) => Buffer>> = {
 };
 
 /**
- * Returns a function that turns the next chunk of a body into what it adds to the content. The streams of zlib work on
- * real threads, so it unpacks everything so far again.
+ * Returns a function that decompresses the next chunk of a body. zlib's streams use real threads, so it decompresses
+ * everything so far again.
  */
 function decoderOf(encoding = ''): (chunk: Buffer) => Buffer {
   const names = encoding

@@ -133,7 +133,7 @@ export function checkTimeLimits(netServer: NetServer, { host }: Context): void {
     for (const { socket, incoming } of hiddenIn<{ active(): Parser[] }>(server, '.connections')?.active() ?? []) {
       const earlier = before.get(socket);
       const hasHead = incoming?.complete === false;
-      // A socket that has answered in between may have begun another request.
+      // A socket that has responded in the meantime may have begun another request.
       const isSame = earlier !== undefined && earlier.written === socket.bytesWritten;
       const sinceUs = isSame ? earlier.sinceUs : host.nowUs();
       seen.set(socket, { sinceUs, written: socket.bytesWritten });

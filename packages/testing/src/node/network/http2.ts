@@ -88,7 +88,7 @@ function adapted<Session extends http2.Http2Session>(session: Session): Session 
   return session;
 }
 
-/** Lets `setTimeout` of a stream use the member's clock. What the stream reads or writes starts the time again. */
+/** Makes a stream's `setTimeout` use the member's clock. Reads and writes restart the timer. */
 function withIdleTime<Stream extends http2.Http2Stream>(stream: Stream, context: Context): Stream {
   let idleMs: number | null = null;
   let cancel = (): void => {};
@@ -119,7 +119,7 @@ function withIdleTime<Stream extends http2.Http2Stream>(stream: Stream, context:
   return stream;
 }
 
-/** Dates the answer of a stream by the member's clock; Node would write the real time. */
+/** Sets a response's `Date` header from the member's clock; Node would use the real time. */
 function date(stream: http2.ServerHttp2Stream, context: Context): void {
   const respond = stream.respond.bind(stream);
   stream.respond = (headers = {}, options: http2.ServerStreamResponseOptions & { sendDate?: boolean } = {}) => {

@@ -6,7 +6,7 @@ import { addressOf, type Endpoint, isLoopback, type Names, NO_PORT } from './hos
 import { decodeSegment, encodeSegment, type Segment } from './segment.ts';
 
 export const LOOPBACK_US = 10;
-/** Servers that ask for any port get the first free one from here. The ports of clients lie below. */
+/** The first port for servers that listen on port 0. Ephemeral client ports are below it. */
 const FIRST_FREE_PORT = 49_152;
 const FIRST_CLIENT_PORT = 32_768;
 
@@ -14,7 +14,7 @@ const EMPTY = { sequence: 0, acknowledged: 0, limit: 0, payload: new Uint8Array(
 
 /** What a program has bound to a port. */
 export interface Binding extends Endpoint {
-  /** Whether other bindings that say the same may use the port, too. */
+  /** Whether other shared bindings may use the same port, as with `SO_REUSEPORT`. */
   readonly isShared?: boolean;
   /** Bindings that ask for any port with the same group get the same one, as the workers of a cluster do. */
   readonly group?: string | undefined;
@@ -30,7 +30,7 @@ export interface Receiver extends Binding {
   readonly receive: (bytes: Uint8Array, from: Endpoint) => void;
 }
 
-/** What the kernel of a member knows of the network: connections and ports. All processes of the member share it. */
+/** The network stack of a member's kernel: connections and ports. All processes of the member share it. */
 export class Network {
   readonly names: Names;
   /** The address under which other members reach this one. */
@@ -40,7 +40,7 @@ export class Network {
   #host: Pick<Host, 'member' | 'members' | 'draw' | 'nowUs' | 'send' | 'setTimer'>;
   readonly #wire: Wire;
   readonly #connections = new Map<number, Connection>();
-  /** Connections that peers have opened, by the peer and its number. Frames that open a connection may come twice. */
+  /** Passively opened connections, by peer and the peer's connection ID. Used to detect duplicate SYNs. */
   readonly #incoming = new Map<string, { readonly connection: Connection; readonly target: Endpoint }>();
   readonly #listeners = new Set<Listener>();
   readonly #receivers = new Set<Receiver>();
@@ -128,8 +128,8 @@ export class Network {
   }
 
   /**
-   * Does what a kernel does when all programs are killed: closes their ports and connections. From now on `onFrame`
-   * answers through `send`. The member has no timers any more, so what is lost on the way is not repeated.
+   * Closes all ports and connections, as a kernel does when its processes are killed. From now on `onFrame` responds
+   * through `send`. The member has no timers any more, so lost segments are not retransmitted.
    */
   abandon(send: Host['send']): void {
     this.#host = { ...this.#host, send, setTimer: () => () => {} };
@@ -152,7 +152,7 @@ export class Network {
     if (incoming?.connection === connection && segment.kind !== 'reset') {
       const listener = [...this.#listeners].find((each) => reaches(incoming.target, each));
       if (listener === undefined) return connection.reset();
-      // Listeners that share a port take turns.
+      // Listeners that share a port are served round-robin.
       this.#listeners.delete(listener);
       this.#listeners.add(listener);
       connection.isOpen = true;
@@ -168,7 +168,8 @@ export class Network {
     const listener = [...this.#listeners].find((each) => reaches(target, each));
     if (listener === undefined) return this.#refuse(from, segment);
     const key = keyOf(from, segment.from);
-    // An old frame may open a connection that its member has forgotten. The member refuses the answer, so it is never used.
+    // An old duplicate SYN may open a connection that its sender has closed. The sender answers the SYN-ACK with an
+    // RST.
     if (this.#incoming.has(key)) return;
     const local = { address: seenBy(listener, target.address), port: target.port };
     const remote = { address: seenBy(listener, sourceOf(from, target.address)), port: peerPort };
@@ -252,7 +253,7 @@ function isWildcard(address: string): boolean {
   return address === '::' || address === '0.0.0.0';
 }
 
-/** Returns the address that is meant as a destination. */
+/** Normalizes a destination address: wildcards become loopback, and IPv4-mapped addresses become IPv4. */
 function plain(address: string): string {
   if (isWildcard(address)) return address === '::' ? '::1' : '127.0.0.1';
   return address.replace(/^::ffff:(?=\d+\.)/, '');
@@ -270,7 +271,7 @@ function sourceOf(member: number, destination: string): string {
   return destination === '::1' ? '::1' : '127.0.0.1';
 }
 
-/** A socket for IPv6 sees addresses of IPv4 in its own form. */
+/** An IPv6 socket sees IPv4 addresses as IPv4-mapped ones. */
 function seenBy(binding: Endpoint, address: string): string {
   return binding.address === '::' && !address.includes(':') ? `::ffff:${address}` : address;
 }

@@ -1,29 +1,30 @@
 /** The frames between two members: the segments of connections, and datagrams. */
 
 /**
- * What a segment does. Traces and pictures call its frame by this name. A `probe` asks whether the peer is there, and
- * `window` tells it how much it may send. For the fields of a `datagram`, see `Network.sendDatagram`.
+ * The kinds of segments. Traces store these names. In TCP's terms, `open` is a SYN, `accept` a SYN-ACK, `end` a FIN,
+ * `reset` an RST, `probe` a keep-alive or zero-window probe, and `window` a window update. For the fields of a
+ * `datagram`, see `Network.sendDatagram`.
  */
 const KINDS = ['open', 'accept', 'data', 'end', 'ack', 'reset', 'probe', 'window', 'datagram'] as const;
 
 export interface Segment {
   readonly kind: (typeof KINDS)[number];
-  /** The sender's number of the connection. */
+  /** The sender's ID of the connection. */
   readonly from: number;
-  /** The receiver's number of the connection; 0 if the sender does not know it yet. */
+  /** The receiver's ID of the connection; 0 if the sender does not know it yet. */
   readonly to: number;
-  /** The position of this segment among those that need an acknowledgement. */
+  /** The sequence number. It counts the segments that need an ACK. */
   readonly sequence: number;
-  /** The number of segments that the sender has received in order. */
+  /** The cumulative ACK: the number of segments that the sender has received in order. */
   readonly acknowledged: number;
-  /** The number of bytes, since the connection began, for which the sender has room. */
+  /** The right edge of the sender's receive window, in bytes since the connection began. */
   readonly limit: number;
   readonly payload: Uint8Array;
 }
 
 const HEADER = 25;
 const NOTHING = new Uint8Array();
-/** Headers pass through these bytes. A view of a small frame itself would move the frame out of V8's heap, which is slow. */
+/** A scratch buffer for headers. A `DataView` of a small frame would move the frame off V8's heap, which is slow. */
 const header = new Uint8Array(HEADER);
 const view = new DataView(header.buffer);
 

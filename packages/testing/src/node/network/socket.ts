@@ -8,7 +8,7 @@ import { checkedPort, lookupError, refuseOptions, systemError } from './error.ts
 import { described, type Endpoint, NO_PORT } from './host-names.ts';
 import { LOOPBACK_US } from './network.ts';
 
-/** Linux's silence before the first probe, if the program names none. */
+/** Linux's default idle time before the first keep-alive probe. */
 const KEEP_ALIVE_US = 7_200_000_000;
 /** How long Node tries one address of a name before it tries the next. */
 const ATTEMPT_MS = 250;
@@ -64,7 +64,7 @@ export class Socket extends Duplex {
   readonly #context: Context;
   #wake: Wake = (event) => event();
   #connection: Connection | null = null;
-  /** What was written while the socket was not ready for it. */
+  /** A write that is deferred until the socket is ready. */
   #held: (() => void) | null = null;
   /** The callback of the write in progress. */
   #writing: Done | null = null;
@@ -72,7 +72,7 @@ export class Socket extends Duplex {
   #keepAliveUs = 0;
   #isReferenced = true;
   #hasReceivedEnd = false;
-  /** Whether a story has spoken of this socket. */
+  /** Whether this socket has appeared in a story. */
   #isTold = false;
   #activeUs = 0;
   #cancelIdle: (() => void) | null = null;
@@ -190,7 +190,7 @@ export class Socket extends Duplex {
     this.#listenTo(connection, (error) => this.destroy(error));
   }
 
-  /** Gives up the open connection for another socket, with what was received and not read. */
+  /** Hands the open connection over to another socket, along with its unread data. */
   detach(): { readonly connection: Connection | null; readonly unread: Buffer | null } {
     const connection = this.#connection;
     this.#connection = null;
@@ -244,7 +244,7 @@ export class Socket extends Duplex {
     this.read(0);
   }
 
-  /** Whether writes may leave. Who changes this to true calls `release`. */
+  /** Whether writes may be sent. A subclass must call `release` when this becomes true. */
   protected isReady(): boolean {
     return !this.connecting && this.#connection !== null;
   }
@@ -255,7 +255,7 @@ export class Socket extends Duplex {
     held?.();
   }
 
-  /** Sends bytes that are not the program's. */
+  /** Sends protocol bytes, such as a handshake, that are not the program's data. */
   protected sendOwn(bytes: Buffer): void {
     this.#connection?.write(bytes, () => {});
   }
@@ -352,7 +352,7 @@ export class Socket extends Duplex {
     );
   }
 
-  /** Tells what the program does with the socket, unless Node's HTTP uses it: stories have its messages as a whole. */
+  /** Reports socket actions to the tracer, unless Node's HTTP uses the socket: those messages are reported whole. */
   #tell(
     action: 'send' | 'receive' | 'close',
     details: { readonly data?: Buffer; readonly offset?: number; readonly error?: string },
@@ -397,7 +397,7 @@ export class Socket extends Duplex {
     return this;
   }
 
-  /** Notes traffic, which starts the time until `timeout` again. */
+  /** Restarts the idle timer. */
   #touch(): void {
     this.#activeUs = this.#context.host.nowUs();
     if (this.#cancelIdle === null && this.timeout && !this.destroyed) this.#waitForSilence();
@@ -425,11 +425,11 @@ export class Socket extends Duplex {
   }
 
   #applyKeepAlive(): void {
-    // The kernel of the own machine always answers.
+    // The local kernel always responds, so loopback needs no keep-alive.
     if (this.#connection?.peer !== this.#context.host.member) this.#connection?.keepAlive(this.#keepAliveUs);
   }
 
-  /** Simulated connections never delay small writes. */
+  /** Does nothing, because simulated connections have no Nagle algorithm. */
   setNoDelay(): this {
     return this;
   }

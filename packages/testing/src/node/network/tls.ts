@@ -1,7 +1,7 @@
 /**
- * TLS without cryptography. Both sides exchange one line, which costs a round trip as the real handshake does, agrees
- * on a protocol, and fails if only one side speaks TLS. After it the bytes travel as they are. No certificate is read,
- * and every one counts as valid.
+ * TLS without cryptography. The two sides exchange one line, which costs a round trip like a real handshake, negotiates
+ * ALPN, and fails if only one side speaks TLS. After that, bytes travel in plaintext. Certificates are never read and
+ * always count as valid.
  */
 import type { EventEmitter } from 'node:events';
 import * as net from 'node:net';
@@ -44,7 +44,7 @@ interface Hello {
   readonly servername?: string | undefined;
   readonly protocols: readonly string[];
   readonly hasCertificate?: boolean;
-  /** The server's reason to refuse. */
+  /** The server's reason for rejecting the handshake. */
   readonly alert?: string;
 }
 
@@ -134,7 +134,7 @@ export class TLSSocket extends Socket {
       return this.#fail(code, why);
     };
     if (chosen === undefined && own.length > 0 && protocols.length > 0) {
-      return refuse('TLSV1_ALERT_NO_APPLICATION_PROTOCOL', 'NO_APPLICATION_PROTOCOL', 'no protocol is common');
+      return refuse('TLSV1_ALERT_NO_APPLICATION_PROTOCOL', 'NO_APPLICATION_PROTOCOL', 'no common ALPN protocol');
     }
     if (requestCert && rejectUnauthorized && !hasCertificate) {
       return refuse(
@@ -151,7 +151,7 @@ export class TLSSocket extends Socket {
   }
 
   #onAnswer({ protocols, alert }: Hello): boolean {
-    if (alert !== undefined) return this.#fail(alert, 'the server refuses');
+    if (alert !== undefined) return this.#fail(alert, 'the server rejected it');
     this.authorized = true;
     this.alpnProtocol = protocols[0] ?? false;
     this.servername = this.#options.servername || false;
@@ -215,8 +215,8 @@ export function connectSecurely(context: Context, ...args: readonly unknown[]): 
 }
 
 /**
- * Lets a server shake hands with each connection, and then emit `secureConnection`. What listened to `connection` so
- * far must not get the raw sockets; it is returned.
+ * Makes a server perform the handshake on each connection and then emit `secureConnection`. Removes and returns the
+ * existing `connection` listeners, which must not see raw sockets.
  */
 export function secure(server: EventEmitter, context: Context, options: TlsOptions): ((socket: Socket) => void)[] {
   checkOptions(options);

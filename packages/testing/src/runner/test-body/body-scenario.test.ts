@@ -58,7 +58,7 @@ test('a failed assertion is the violation, with its line, the story and the seed
     assert.equal(await readFile('count', 'utf8'), '2');
   }));`);
   expect(outcome).toMatch(
-    /^RuleBroken: The test is broken, by seed \d: .*AssertionError.*'1' !== '2' \(.*own\.test\.mjs:6\)/s,
+    /^RuleBroken: The test fails with seed \d: .*AssertionError.*'1' !== '2' \(.*own\.test\.mjs:6\)/s,
   );
   expect(outcome).toMatch(/writes `1` to count.*POLDER_SEED=\d node /s);
 });
@@ -122,7 +122,7 @@ test.each([
   `vitest.test('it', simulate(() => vitest.onTestFinished(() => { throw new Error('teardown'); })));`,
 ])('an error of the teardown in `%s` is a violation', async (source) => {
   const outcome = await outcomeOf(`import * as vitest from 'vitest'; ${source}`);
-  expect(outcome).toMatch(/^RuleBroken: The test is broken, by seed 1: member 1: Error: teardown/);
+  expect(outcome).toMatch(/^RuleBroken: The test fails with seed 1: member 1: Error: teardown/);
 });
 
 test("Vitest's global functions are those of the simulator in a body's file, and the real ones afterwards", async () => {

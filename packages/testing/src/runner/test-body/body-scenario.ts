@@ -1,10 +1,10 @@
 /**
- * Makes a scenario of a test body. A closure cannot move into the simulator, so each run loads the test's own file as
- * a program, and calls the body that this copy declares under the same title.
+ * Turns a test body into a scenario. A closure cannot be moved into the simulator, so each run loads the test file as a
+ * program and calls the body that this copy declares under the same title.
  */
 import { pathToFileURL } from 'node:url';
 import { PolderError } from '@polder/core/base';
-import { counted, type ProtocolTypes, type Scenario, scenario, seconds } from '@polder/core/simulator';
+import { counted, type ProtocolTypes, type Scenario, scenario, seconds, TEST_BODY_RULE } from '@polder/core/simulator';
 import type { Harness, LoadOptions } from '../../node/modules/application.ts';
 import type { Loader } from '../../node/modules/loader.ts';
 import { loadToolchain } from '../../node/modules/toolchain.ts';
@@ -13,7 +13,7 @@ import { type ProgramOptions, programWith } from '../../node/program.ts';
 import { play } from '../run.ts';
 import { type TestBody, TestCollector } from './runner-stand-ins.ts';
 
-/** What a test body runs with. */
+/** Options for running a test body. */
 export interface BodyOptions extends Omit<LoadOptions, 'starts'>, Pick<ProgramOptions, 'hosts' | 'print'> {
   /** The body's `process.env`. */
   readonly env?: Readonly<Record<string, string>>;
@@ -30,11 +30,10 @@ export interface TestLocation {
   readonly isVitest: boolean;
 }
 
-const RULE = 'The test';
 const ENDED = 'the end of the test';
-/** The time that hosts with programs of their own have to start before the body does. */
+/** How long the other hosts may start up before the body begins. */
 const HEAD_START_US = seconds(1);
-/** How long work that a body has not awaited may go on, so that its errors count. */
+/** How long unawaited work may continue after the body, so that its errors are reported. */
 const GRACE_US = seconds(1);
 
 /** Rejects with `InvalidOptions` if the simulator cannot find the body. */
@@ -72,7 +71,7 @@ class BodyHarness implements Harness {
   readonly #delayUs: number;
   readonly #timeoutUs: number;
   readonly #collectors = new WeakMap<object, TestCollector>();
-  /** Set during `verify`, which runs no body. It gets the number of tests with the wanted name. */
+  /** Set during `verify`, which runs no body. Called with the number of tests that have the wanted name. */
   #onCollected: ((count: number) => void) | null = null;
 
   constructor(fullName: string, vitest: Exports | null, delayUs: number, timeoutUs: number) {
@@ -82,7 +81,7 @@ class BodyHarness implements Harness {
     this.#timeoutUs = timeoutUs;
   }
 
-  /** Plays a run that only loads the file. If that throws, the search will say so with a story. */
+  /** Plays a run that only loads the file. If loading throws, the search reports that with a story. */
   async verify(playOnce: () => Promise<unknown>): Promise<void> {
     let count = 1;
     this.#onCollected = (found) => void (count = found);
@@ -97,7 +96,7 @@ class BodyHarness implements Harness {
   readonly around: Harness['around'] = async (load, loader, host) => {
     const sleep = (us: number): Promise<void> => new Promise((done) => void host.setTimer(us, done));
     const timedOut = `The test has not ended after ${this.#timeoutUs / 1_000} ms of virtual time. If it is only slow, raise timeoutUs.`;
-    const fail = (error: unknown): void => host.fail(error, RULE);
+    const fail = (error: unknown): void => host.fail(error, TEST_BODY_RULE);
     const cancelTimeout = host.setTimer(this.#delayUs + this.#timeoutUs, () =>
       fail(new PolderError('OutOfTime', timedOut)),
     );

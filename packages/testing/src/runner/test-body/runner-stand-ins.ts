@@ -1,6 +1,6 @@
 /**
- * What a test file gets in the simulator instead of its test runner and `@polder/testing`. Loading the file only
- * collects its tests and hooks.
+ * Stubs that replace the test runner and `@polder/testing` when a test file is loaded inside the simulator. Loading the
+ * file only collects its tests and hooks.
  */
 import { milliseconds, seconds } from '@polder/core/simulator';
 import { NotSimulated } from '../../node/not-simulated.ts';
@@ -13,7 +13,7 @@ interface Suite {
   readonly title: string;
   readonly before: Hook[];
   readonly after: Hook[];
-  /** The suites in it whose functions have not run yet. */
+  /** Nested suites whose callbacks have not run yet. */
   readonly pending: (readonly [title: string, declare: TestBody])[];
 }
 
@@ -122,13 +122,13 @@ export class TestCollector {
   }
 }
 
-/** A hook of `node:test` with a second parameter ends when it calls that. */
+/** A `node:test` hook with a second parameter finishes when it calls that `done` callback. */
 function callHook(hook: Hook, context: object): unknown {
   if (hook.length < 2) return hook(context, () => {});
   return new Promise<void>((done, fail) => void hook(context, (error) => (error ? fail(error) : done())));
 }
 
-/** Can be called and has every property, and each gives itself again. It is no promise. */
+/** A no-op proxy: every call and every property returns the proxy itself. It is not thenable. */
 const INERT: object = new Proxy(() => {}, {
   apply: () => INERT,
   get: (_, name) => (name === 'then' || typeof name === 'symbol' ? undefined : INERT),

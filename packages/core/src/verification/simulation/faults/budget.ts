@@ -1,7 +1,6 @@
 /**
- * Limits how much may break. A quorum's copies of each entry must survive, so lasting damage is limited to the disks of
- * a minority of the members in each run. Within the budget, every violation is a bug. Beyond it, a violation or a
- * stopped member is expected.
+ * The fault budget. A quorum's copies of each entry must survive, so each run damages the disks of at most a minority
+ * of the members. Within the budget, every violation is a bug. Beyond it, violations and stopped members are expected.
  */
 import { FAULTS, type Fault } from './fault.ts';
 
@@ -21,7 +20,7 @@ export function budgetFor(members: number, damagedMembers = Math.floor((members 
 /** The damage that a run has done so far. */
 export interface Toll {
   readonly damaged: ReadonlySet<number>;
-  /** Whether every member has taken part once. Before that, no disk may be damaged (see `MemberStatus.ready`). */
+  /** Whether every member has been ready once. Until then, no disk may be damaged (see `MemberStatus.ready`). */
   readonly complete: boolean;
 }
 

@@ -1,6 +1,6 @@
 /**
- * Finds the moments at which a crash reveals most. They are short, so faults at random times hardly ever meet them: a
- * value is on its way to the disk for less than a millisecond.
+ * Detects crash points: the moments at which a crash is most likely to expose a bug. Randomly timed faults rarely hit
+ * them, because a write is in flight for less than a millisecond.
  */
 import { type Archive, Archived } from '../../../consensus/codecs.ts';
 import { json } from '../json-codecs.ts';
@@ -18,7 +18,7 @@ interface Awaited {
   readonly steps: readonly PlannedStep[];
 }
 
-/** What a member looked like after its last turn. */
+/** A snapshot of a member after its last turn. */
 interface Look {
   /** Number of the member's crashes, or -1 while it is down. */
   readonly life: number;
@@ -26,7 +26,7 @@ interface Look {
   readonly leads: boolean;
 }
 
-/** Steps that wait for their moment. */
+/** Planned steps that wait for a crash point. */
 export class Moments<Types extends ProtocolTypes> extends Archived {
   readonly #simulation: Simulation<Types>;
   readonly #begin: (steps: readonly PlannedStep[]) => void;
@@ -36,7 +36,7 @@ export class Moments<Types extends ProtocolTypes> extends Archived {
   readonly #sent = new Map<number, number>();
   #answered = false;
 
-  /** `begin` is called with the steps whose moment has come. */
+  /** `begin` is called with the steps whose crash point has been reached. */
   constructor(simulation: Simulation<Types>, begin: (steps: readonly PlannedStep[]) => void) {
     super();
     this.#simulation = simulation;
@@ -45,8 +45,8 @@ export class Moments<Types extends ProtocolTypes> extends Archived {
   }
 
   /**
-   * Lets the steps begin at the next such moment, or with `any` at one that nothing else waits for. So rare moments are
-   * met as often as frequent ones. Half of them are messages, which may promise something.
+   * Starts the steps at the next crash point of this kind. With `any`, it picks a kind that nothing else waits for, so
+   * rare kinds are hit as often as frequent ones. Half of the picks are sent messages, which may acknowledge something.
    */
   await(wanted: Moment | 'any', steps: readonly PlannedStep[], draw: (bound: number) => number): void {
     const kinds = this.#simulation.protocol.frameKinds.map((_, kind) => ({ moment: 'sent' as const, kind }));

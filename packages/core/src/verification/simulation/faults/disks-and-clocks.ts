@@ -39,7 +39,7 @@ export const disk = {
     });
   },
 
-  /** One disk, or every disk, is up to 200 times slower for a while, so that writes stay in doubt for long. */
+  /** One disk, or every disk, is up to 200 times slower for a while, so that writes stay in flight for a long time. */
   slow(): FaultSource {
     return source('disk slow', 1, (scene, draw) => {
       const slow = draw(2) === 0 ? [anyOf(scene.ids, draw)] : scene.ids;
@@ -58,7 +58,7 @@ export const disk = {
    */
   stall(): FaultSource {
     return source('disk stall', 1, (scene, draw) => {
-      // Stalls last long. If they usually overlapped, no majority would be left that owes anything.
+      // Stalls are long. If they usually overlapped, no majority would be left from which progress could be required.
       if (scene.ids.some((id) => scene.isStalled?.(id) === true) && draw(OVERLAP_ONE_IN) > 0) return [];
       const leader = scene.leader();
       const member = leader !== 0 && draw(2) === 0 ? leader : anyOf(scene.ids, draw);
@@ -70,7 +70,7 @@ export const disk = {
     });
   },
 
-  /** A bit flips in a record of Polder's store, where only the record's own checksum can tell. */
+  /** A bit flips in a record of Polder's store, where only the record's own checksum can detect it. */
   storeRot(): FaultSource {
     return source('store rot', 1, (scene, draw) => {
       const member = anyOf(scene.ids, draw);
@@ -93,7 +93,7 @@ export const disk = {
     });
   },
 
-  /** A bit flips that was durable. */
+  /** Bit rot: a durable bit flips. */
   rot(): FaultSource {
     return source('bit rot', 1, (scene, draw) => {
       const place = placeOf(scene, draw);
@@ -102,9 +102,9 @@ export const disk = {
   },
 
   /**
-   * A member loses power, and its newest log segment loses its last bytes, although they were synced. The member may
-   * have confirmed them, and majorities may count on that. So use this only with `Scenario.afterwards`, when the other
-   * members have everything.
+   * A member loses power, and its newest log segment loses its last bytes although they were synced. The member may
+   * have acknowledged them, and quorums may depend on that. Use this only with `Scenario.afterwards`, when the other
+   * members have all data.
    */
   truncated(): FaultSource {
     return source('lost end', 1, (scene, draw) => {
@@ -122,7 +122,7 @@ export const disk = {
     });
   },
 
-  /** The next write lands at another place of its file. */
+  /** A misdirected write: the next write lands at the wrong offset of its file. */
   misdirect(): FaultSource {
     return source('misdirected write', 1, (scene, draw) => {
       const place = placeOf(scene, draw);
@@ -144,7 +144,7 @@ function placeOf(scene: Scene, draw: Draw): { member: number; file: string; offs
 
 /** Fault sources that disturb the members' clocks. */
 export const clock = {
-  /** A member's clocks run at another speed, up to `ppm` parts per million faster or slower. */
+  /** A member's clocks drift by up to `ppm` parts per million, in either direction. */
   drift(ppm: number): FaultSource {
     checkArgument(COUNT, ppm, 'ppm', 'clock.drift(500)');
     return source('clock drift', 1, (scene, draw) => {

@@ -1,7 +1,7 @@
 /**
- * Everything that can break, as plain records, which traces contain. Each kind of fault is one row of `FAULTS`, and the type, the
- * reader of scripts and the drawings follow from it. A fault that makes no sense at its moment, such as the crash of a member that
- * is down, does nothing. So a trace stays playable when other faults are removed from it.
+ * All faults, as the plain records that traces store. Each kind is one row of `FAULTS`, from which its type, its script
+ * parser and its drawing are derived. A fault that does not apply, such as crashing a member that is down, is a no-op,
+ * so a trace stays playable when shrinking removes other faults.
  */
 import { checkArgument, objectWith, oneOf } from '../../../base/argument-checks.ts';
 import type { DiskOperation } from '../../../world/world.ts';
@@ -17,13 +17,13 @@ export type Shape = 'split' | 'isolate' | 'one-way' | 'bridge' | 'ring';
 
 /** A field of a fault. */
 export interface FaultField<Value = unknown> {
-  /** Completes the value that a script gives. Returns undefined if it is wrong. */
+  /** Parses the value from a script. Returns undefined if it is invalid. */
   readonly read: (given: unknown) => Value | undefined;
-  /** What a script has to give, for people. */
+  /** Describes the expected value, for error messages and docs. */
   readonly text: string;
   /** Scripts may leave out a field that has a default. */
   readonly default?: Value;
-  /** Whether faults need not have it. Default: false. */
+  /** Whether the field may be missing. Default: false. */
   readonly isOptional?: boolean;
 }
 
@@ -34,23 +34,23 @@ type Values<F extends Fields> = {
   readonly [Name in keyof F as F[Name] extends Optional ? never : Name]: Value<F[Name]>;
 } & { readonly [Name in keyof F as F[Name] extends Optional ? Name : never]?: Value<F[Name]> };
 
-/** What is known about a kind of fault, besides its fields. */
+/** The definition of a kind of fault, apart from its fields. */
 interface Row<Own> {
-  /** What it puts to the test. */
+  /** The assumption that the fault tests. */
   readonly strains: string;
   /** Whether it uses up the budget for damage (see budget.ts). */
   readonly costs: 'nothing' | 'damage';
   /** What drawings show. */
   readonly kind: FaultKind;
-  /** The kind of fault that ends it. Default: it is over at once. */
+  /** The kind of fault that ends it. Default: none, it is instantaneous. */
   readonly until?: string;
-  /** Other kinds of faults for whose end it stands, at all members. */
+  /** Other kinds of faults that it ends, on all members. */
   readonly ends?: readonly string[];
   /** Whether it repairs something and breaks nothing. Default: never. */
   readonly repairs?: (fault: Own) => boolean;
-  /** Lets it happen now. */
+  /** Applies the fault now. */
   readonly happens: <Types extends ProtocolTypes>(simulation: Simulation<Types>, fault: Own) => void;
-  /** Describes it to people, in a few words. */
+  /** Returns a short description. */
   readonly sentence: (fault: Own) => string;
 }
 
@@ -91,7 +91,7 @@ const how: FaultField<Ending> = {
   text: 'stop, kill or power',
   default: 'stop',
 };
-/** Each is cut in one direction. */
+/** Each link is cut in one direction. */
 const links: FaultField<readonly (readonly [number, number])[]> = {
   read: (given) => (isLinks(given) ? given : undefined),
   text: 'the links to cut, each as [from, to], such as [[1, 2], [2, 1]]',
@@ -114,7 +114,7 @@ function isLinks(given: unknown): given is readonly (readonly [number, number])[
   return Array.isArray(given) && given.length > 0 && given.every(isLink);
 }
 
-/** Everything that is known about each kind of fault. */
+/** The definition of each kind of fault. */
 export const FAULTS = {
   /** Links that were cut before stay cut. `shape` only informs readers. */
   partition: row(
@@ -128,7 +128,9 @@ export const FAULTS = {
       sentence: (fault) => `${fault.shape} partition: ${describeLinks(fault.links)}`,
     },
   ),
-  /** Repairs every link. With `all`, as at the end of the faults, also the weather, disks and clocks. */
+  /**
+   * Repairs every link. With `all`, as at the end of the fault phase, also resets network conditions, disks and clocks.
+   */
   heal: row(
     { all: { ...flag, isOptional: true } },
     {
@@ -168,9 +170,9 @@ export const FAULTS = {
     },
   ),
   /**
-   * Plans a `crash` inside of a synchronous call of SQLite. Each write, sync and removal is a step, and so is the return
-   * after them. The crash comes just before the step with this number, in the next event that has so many. So it stays
-   * at its statement when other operations are removed from a trace.
+   * Arms a `crash` inside a synchronous SQLite call. Each write, sync and delete is a step, and so is the return after
+   * them. The crash strikes just before the step with this number, in the next event that has that many steps. It
+   * therefore stays at its statement when shrinking removes other operations.
    */
   crashInCall: row(
     { member, step: whole(1, 1_000_000), power: { ...flag, default: false } },
@@ -195,8 +197,8 @@ export const FAULTS = {
     },
   ),
   /**
-   * The member gets SIGTERM, and SIGKILL if it still runs after `graceMs`. Then it starts again by itself. A protocol
-   * without `stopsGracefully` ends at once, with everything that it has written.
+   * The member gets SIGTERM, and SIGKILL if it still runs after `graceMs`. Then it restarts by itself. A protocol
+   * without `stopsGracefully` exits immediately and keeps everything that it has written.
    */
   terminate: row(
     { member, graceMs: whole(0, LONGEST_MS, 10_000) },
@@ -209,7 +211,7 @@ export const FAULTS = {
         `member ${fault.member} gets SIGTERM, and has ${fault.graceMs} ms to stop before its next start`,
     },
   ),
-  /** All members end at once and start again: asked to, killed, or without power. */
+  /** All members exit simultaneously and restart: gracefully, killed, or by power loss. */
   restartAll: row(
     { how },
     {
@@ -222,8 +224,8 @@ export const FAULTS = {
     },
   ),
   /**
-   * A member joins, with an empty disk. In a simulation, this is one step of three: its place is reserved, it gets the place,
-   * and it votes.
+   * A member joins with an empty disk. In a simulation, each such fault advances it by one of three steps: its slot is
+   * reserved, it claims the slot, and it becomes a voter.
    */
   join: row(
     {},
@@ -290,7 +292,7 @@ export const FAULTS = {
         `member ${id}'s clock drifts by ${driftPpm} ppm and jumps by ${stepMs} ms`,
     },
   ),
-  // A member whose disk is damaged may stop, which keeps its promises (zoo rule R24). So the next three excuse it.
+  // A member with a damaged disk may fail-stop, which is safe (zoo rule R24). So the next three faults excuse it.
   diskError: row(
     {
       member,
@@ -401,7 +403,7 @@ export const FAULTS = {
         `member ${fault.member}'s ${fault.file} loses its last ${fault.bytes} bytes, which were synced`,
     },
   ),
-  /** Not a fault, but an operator's command in the middle of them. */
+  /** An operator's command. It is not a failure, but is scheduled like one. */
   control: row(
     { member, command },
     {
@@ -417,7 +419,7 @@ export const FAULTS = {
 /** The name of a kind of fault. */
 export type FaultType = keyof typeof FAULTS;
 
-/** Something that breaks, is repaired, or is done by an operator, at one moment. */
+/** A failure, a repair or an operator's command. */
 export type Fault = {
   readonly [Type in FaultType]: { readonly type: Type } & Values<(typeof FAULTS)[Type]['fields']>;
 }[FaultType];
@@ -431,7 +433,7 @@ function rowOf(fault: Fault): Row<Fault> {
   return FAULTS[fault.type] as Row<never> as Row<Fault>;
 }
 
-/** Lets a fault happen now. */
+/** Applies a fault now. */
 export function applyFault<Types extends ProtocolTypes>(simulation: Simulation<Types>, fault: Fault): void {
   checkArgument(
     objectWith('a Simulation', 'network', 'crash'),
@@ -442,12 +444,12 @@ export function applyFault<Types extends ProtocolTypes>(simulation: Simulation<T
   rowOf(fault).happens(simulation, fault);
 }
 
-/** Describes a fault to people, in a few words. */
+/** Returns a short description of a fault. */
 export function describeFault(fault: Fault): string {
   return rowOf(fault).sentence(fault);
 }
 
-/** Returns the members that it names. None: it concerns the whole cluster. */
+/** Returns the members that a fault names. Empty if it concerns the whole cluster. */
 export function membersOf(fault: Fault): readonly number[] {
   if ('member' in fault) return [fault.member];
   return 'links' in fault ? [...new Set(fault.links.flat())] : [];
@@ -482,5 +484,5 @@ function describeWeather(weather: Weather): string {
   percent(weather.spikePerMillion, `come ${Math.round(weather.spikeUs / 1_000)} ms late`);
   if (JSON.stringify(weather.latency) !== JSON.stringify(CALM.latency)) parts.push('frames are slow');
   if (weather.bytesPerSecond > 0) parts.push(`links carry ${weather.bytesPerSecond} bytes a second`);
-  return parts.length === 0 ? 'the network is calm' : parts.join(', ');
+  return parts.length === 0 ? 'the network is back to normal' : parts.join(', ');
 }

@@ -22,14 +22,14 @@ export interface NemesisOptions {
   readonly swarm: boolean;
   readonly budget: FaultBudget;
   readonly paceUs: number;
-  /** No new trouble begins after this time, in virtual microseconds. */
+  /** The end of the fault phase, in virtual microseconds. No fault is injected after it. */
   readonly untilUs: number;
   readonly onFault: (fault: Fault) => void;
 }
 
 const ROUND = 0;
 
-/** Draws faults from the scenario's sources and applies them, within the budget. */
+/** Injects random faults from the scenario's sources, within the budget. The name is Jepsen's. */
 export class Nemesis<Types extends ProtocolTypes> extends Archived implements Actor<Types['outcome']> {
   readonly #simulation: Simulation<Types>;
   readonly #options: NemesisOptions;
@@ -38,8 +38,8 @@ export class Nemesis<Types extends ProtocolTypes> extends Archived implements Ac
   readonly #scene: Scene;
   readonly #draw: Draw;
   /**
-   * How quickly incidents follow each other. Some seeds are calm enough for long histories. In others, the next fault
-   * comes before the last one has had its effect.
+   * How quickly incidents follow each other. Some seeds are quiet enough for long histories. In others, the next fault
+   * comes before the last one has taken effect.
    */
   readonly #tempo: number;
   /** Planned faults that have not happened yet, by the token of their timer. */
@@ -75,12 +75,12 @@ export class Nemesis<Types extends ProtocolTypes> extends Archived implements Ac
     return this.#sources.map((source) => source.name);
   }
 
-  /** Names of the fault sources that have broken something. */
+  /** Names of the fault sources that have injected a fault. */
   get struck(): readonly string[] {
     return [...this.#struck];
   }
 
-  /** Ends the trouble: nothing more breaks. */
+  /** Ends the fault phase. */
   stop(): void {
     this.#active = false;
     this.#pending.clear();
@@ -180,15 +180,15 @@ export class Nemesis<Types extends ProtocolTypes> extends Archived implements Ac
     }
   }
 
-  /** Where nothing breaks, a program that has done its work is not run again and again. */
+  /** Without faults, a program that has finished its work is not restarted over and over. */
   #staysDown(fault: Fault): boolean {
     if (this.#sources.length > 0 || fault.type !== 'restart') return false;
     return this.#simulation.stopped.get(fault.member)?.name === 'Finished';
   }
 
   /**
-   * Returns a member that says it leads, or 0. There may be two, because a leader that was cut off may not know of its
-   * successor.
+   * Returns a member that considers itself the leader, or 0. There may be two, because a partitioned leader may not
+   * know of its successor.
    */
   #pickLeader(): number {
     const leaders = this.#simulation.ids.filter((id) => this.#simulation.member(id).status()?.leads === true);
@@ -217,7 +217,7 @@ export function recoverAll<Types extends ProtocolTypes>(simulation: Simulation<T
   return faults;
 }
 
-/** Returns what sources of faults may read about this simulation. */
+/** Returns the fault sources' read-only view of this simulation. */
 export function sceneOf<Types extends ProtocolTypes>(simulation: Simulation<Types>, paceUs: number): Scene {
   return {
     ids: simulation.ids,

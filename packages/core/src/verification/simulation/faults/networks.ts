@@ -2,7 +2,7 @@ import type { Latency } from '../world/latency.ts';
 import { CALM, type Weather } from '../world/network.ts';
 import { type Draw, type FaultSource, type Scene, source } from './source.ts';
 
-/** Fault sources that disturb the whole network for a while: loss, duplication, delay, damage and narrow links. */
+/** Fault sources that degrade the whole network for a while: loss, duplication, delay, corruption and low bandwidth. */
 export const network = {
   /** A random mixture of everything below. */
   any: (): FaultSource => weather('bad weather', 3, mixture),
@@ -10,12 +10,12 @@ export const network = {
   lossy: (): FaultSource => weather('loss', 1, (_, draw) => ({ lossPerMillion: draw(300_000) })),
   /** Up to 30 % of the frames arrive twice. */
   duplicating: (): FaultSource => weather('duplication', 1, (_, draw) => ({ duplicatePerMillion: draw(300_000) })),
-  /** Up to 10 % of the frames are damaged. */
+  /** Up to 10 % of the frames are corrupted. */
   corrupting: (): FaultSource => weather('damage', 1, (_, draw) => ({ corruptPerMillion: draw(100_000) })),
   /** Some frames arrive long after frames that were sent later. */
   reordering: (): FaultSource =>
     weather('reordering', 1, (scene, draw) => ({ spikePerMillion: draw(200_000), spikeUs: draw(scene.paceUs * 2) })),
-  /** Frames take up to about half as long as members wait for each other, on average. */
+  /** The mean latency rises to at most about half of `paceUs`. */
   slow: (): FaultSource =>
     weather('slow network', 1, (scene, draw) => ({
       latency: { type: 'exponential', minUs: 100, meanUs: 1 + draw(scene.paceUs / 2) },
@@ -44,7 +44,7 @@ function mixture(scene: Scene, draw: Draw): Partial<Weather> {
   };
 }
 
-/** Draws latencies up to about the time that members wait for each other, so that their elections collide. */
+/** Draws latencies up to about `paceUs`, so that elections collide. */
 function anyLatency(scene: Scene, draw: Draw): Latency | null {
   switch (draw(4)) {
     case 0:

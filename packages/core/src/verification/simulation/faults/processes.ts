@@ -13,10 +13,10 @@ function anyDelay(longestUs: number, draw: Draw): number {
 }
 
 /**
- * A member dies. With `loseUnsynced`, its power fails, too, and unsynced writes may be lost or torn. Default: two of
- * three crashes. With `aimed`, two of three wait for a critical moment, such as a message that is sent before a value
- * is durable, and the member comes back soon; default: for participants. Half of the crashes of a program that uses
- * SQLite come inside of its calls, unless `aimed` is false.
+ * A member crashes. With `loseUnsynced`, it also loses power, so unsynced writes may be lost or torn; by default, two
+ * of three crashes do. With `aimed`, two of three crashes wait for a critical moment, such as a message that is sent
+ * before a value is durable, and the member restarts soon; this is the default for participants. Unless `aimed` is
+ * false, half of the crashes of a program that uses SQLite strike inside an SQLite call.
  */
 export function crash(options: { readonly loseUnsynced?: boolean; readonly aimed?: boolean } = {}): FaultSource {
   checkArgument(
@@ -35,7 +35,7 @@ export function crash(options: { readonly loseUnsynced?: boolean; readonly aimed
       const steps: PlannedStep[] = [
         { afterUs, act: { type: 'crash', member: 0, power: options.loseUnsynced ?? true } },
       ];
-      // A forgotten promise does harm if the member can break it while the one who relies on it is absent.
+      // A forgotten vote or acknowledgement does harm only if the peer that relies on it is absent afterwards.
       if (draw(2) === 0) steps.push({ afterUs, act: { type: 'isolatePeer' } });
       const backUs = afterUs + 1 + anyDelay(scene.paceUs, draw);
       if (draw(4) > 0) steps.push({ afterUs: backUs, act: { type: 'restart', member: 0 } });
@@ -46,7 +46,7 @@ export function crash(options: { readonly loseUnsynced?: boolean; readonly aimed
   });
 }
 
-/** One time in four, a second crash follows soon after the next start, while SQLite repairs what the first has left. */
+/** One time in four, a second crash follows soon after the restart, while SQLite recovers from the first. */
 function crashInCall(member: number, power: boolean, scene: Scene, draw: Draw): PlannedStep[] {
   const { latest = 1, most = 1 } = scene.steps?.(member) ?? {};
   // Long events, such as those with a checkpoint, are rare. A crash that waits for one may never come.
@@ -72,7 +72,7 @@ export function blackout(): FaultSource {
   });
 }
 
-/** All members stop, are killed or lose power at the same moment, and start again at once. */
+/** All members stop, are killed or lose power simultaneously, and restart immediately. */
 export function restartAll(): FaultSource {
   const endings: readonly Ending[] = ['stop', 'kill', 'power'];
   return source('restart of all', 1, (_, draw) =>
@@ -81,8 +81,8 @@ export function restartAll(): FaultSource {
 }
 
 /**
- * Members are replaced one at a time, as by a deployment: SIGTERM, time to finish, and a new process. A member that
- * still runs after `graceMs` is killed. Default: ten paces.
+ * Members are replaced one at a time, as in a deployment: SIGTERM, a grace period, and a new process. A member that
+ * still runs after `graceMs` is killed. Default: ten times `paceUs`.
  */
 export function rollingRestart(options: { readonly graceMs?: number } = {}): FaultSource {
   checkArgument(fields({ graceMs: ANYTHING }), options, 'options', 'rollingRestart({ graceMs: 1000 })');
@@ -106,10 +106,7 @@ export function newcomer(): FaultSource {
   );
 }
 
-/**
- * A process stands still, as with SIGSTOP, a long garbage collection or a migrating machine. Then it continues as if
- * nothing had happened.
- */
+/** A process pauses, as with SIGSTOP, a long garbage collection or a VM migration, and then resumes. */
 export function pause(): FaultSource {
   return source('pause', 1, (scene, draw) => {
     const leader = scene.leader();
@@ -121,10 +118,7 @@ export function pause(): FaultSource {
   });
 }
 
-/**
- * All processes stand still, as when a host is suspended. They come back within moments of each other, with overdue
- * time-outs.
- */
+/** All processes pause, as when a host is suspended. They resume almost simultaneously, with overdue timers. */
 export function freeze(): FaultSource {
   return source('freeze', 1, (scene, draw) => {
     const untilUs = scene.paceUs + draw(scene.paceUs * 4);
@@ -152,7 +146,7 @@ export function leaderChurn(): FaultSource {
   });
 }
 
-/** A leader that was cut off, with entries that no one else has, comes back while its successor dies. */
+/** A partitioned leader, with entries that no one else has, rejoins while its successor crashes. */
 export function leaderReturns(): FaultSource {
   return source('leader returns', 1, (scene, draw) => {
     const backUs = scene.paceUs + draw(scene.paceUs * 3);
@@ -165,7 +159,7 @@ export function leaderReturns(): FaultSource {
   });
 }
 
-/** A member is told that its leader's process has died, although it usually has not. */
+/** A false failure notification: a member is told that its leader's process has died, although it usually has not. */
 export function rumour(): FaultSource {
   return source('rumour', 1, (scene, draw) => {
     const peer = scene.leader();
@@ -177,8 +171,8 @@ export function rumour(): FaultSource {
 }
 
 /**
- * An operator sends a command to the leader. The command is made from a random other member, which may lag, be cut off
- * or be down.
+ * An operator sends a command to the leader. `command` gets a random other member, which may lag, be partitioned or be
+ * down.
  */
 export function operator(name: string, command: (to: number) => Control): FaultSource {
   const usage = "operator('transfer', (to) => ({ type: 'transferLeadership', to }))";

@@ -1,17 +1,20 @@
 import type { Fault } from './fault.ts';
 
-/** What a source of faults may read about the cluster. */
+/** A fault source's read-only view of the cluster. */
 export interface Scene {
   readonly ids: readonly number[];
-  /** Roughly how long members wait for each other before they act, in microseconds. Faults last a few times as long. */
+  /** The protocol's typical timeout, in microseconds. Faults last a few times as long. */
   readonly paceUs: number;
-  /** Returns a running member that says it leads, or 0. */
+  /** Returns a running member that considers itself the leader, or 0. */
   leader(): number;
   /** Whether `crash` and `blackout` should aim at critical moments; default: no. */
   readonly aims?: boolean;
   /** Whether the member runs and takes part in the protocol. */
   isReady(id: number): boolean;
-  /** Returns at how many points `crashInCall` could have interrupted the member's latest event with any, and its longest. */
+  /**
+   * Returns the number of `crashInCall` points in the member's latest event that had any, and the maximum over its
+   * events.
+   */
   steps?(id: number): { readonly latest: number; readonly most: number };
   /** Whether some of the member's disk operations hang. Default: no. */
   isStalled?(id: number): boolean;
@@ -22,7 +25,7 @@ export interface Scene {
 /** Returns a random integer from 0 to `bound` - 1. */
 export type Draw = (bound: number) => number;
 
-/** A fault to come. It is plain JSON, so that a plan can be saved half-way. */
+/** A future fault. It is plain JSON, so that a partly executed plan can be saved. */
 export interface PlannedStep {
   readonly afterUs: number;
   readonly act: Act;
@@ -30,7 +33,7 @@ export interface PlannedStep {
   readonly source?: string;
 }
 
-/** A fault, or an instruction that becomes one when its time comes, because it depends on the cluster's state. */
+/** A fault, or an instruction that resolves to one when it is due, because it depends on the cluster's state. */
 export type Act =
   | Fault
   | { readonly type: 'crashLeader' }
@@ -38,28 +41,28 @@ export type Act =
   | { readonly type: 'recoverAll' }
   /** Only after `await`: cuts off the member to which the message was sent, or the leader if there was no message. */
   | { readonly type: 'isolatePeer' }
-  /** Begins the steps at the next such moment, or at any that nothing else waits for. In them, member 0 stands for the member whose moment it is. */
+  /** Starts the steps at the next crash point of this kind. In them, member 0 means the member that reached it. */
   | { readonly type: 'await'; readonly moment: Moment | 'any'; readonly steps: readonly PlannedStep[] };
 
-/** A moment at which a crash of the member reveals mistakes that are hidden otherwise. */
+/** A crash point: a moment at which a crash exposes bugs that otherwise stay hidden. */
 export type Moment =
-  /** It has sent a message while data was not durable. Each kind of message gets its turn. */
+  /** The member has sent a message while data was not durable. All message kinds are covered in turn. */
   | 'sent'
-  /** One of its writes is durable, and the next is not. */
+  /** One of the member's writes is durable, and the next is not. */
   | 'stored'
-  /** It has just answered a client. */
+  /** The member has just responded to a client. */
   | 'answered'
-  /** It has just begun to lead. */
+  /** The member has just become the leader. */
   | 'elected'
-  /** It has just started again. */
+  /** The member has just restarted. */
   | 'restarted';
 
-/** Whether it is already known what will break. */
+/** Whether the action is a concrete fault, not an instruction. */
 export function isFault(act: Act): act is Fault {
   return !['crashLeader', 'isolateLeader', 'recoverAll', 'isolatePeer', 'await'].includes(act.type);
 }
 
-/** A kind of trouble that a scenario may ask for. */
+/** A generator of faults that a scenario can use, such as `crash()`. */
 export interface FaultSource {
   readonly name: string;
   /** How often the source is chosen, relative to the others. */
@@ -87,7 +90,7 @@ export function shuffled(ids: readonly number[], draw: Draw): number[] {
   return mixed;
 }
 
-/** Plans these faults for this moment. */
+/** Plans these faults without delay. */
 export function now(...acts: readonly Act[]): PlannedStep[] {
   return acts.map((act) => ({ afterUs: 0, act }));
 }

@@ -1,9 +1,9 @@
 /** Converts between JSON values and bytes. */
 import { text, utf8 } from '../../../base/bytes.ts';
 
-/** Decoding shorter bytes takes less time than to remember their text. */
+/** Shorter byte arrays are faster to decode than to cache. */
 const LONG = 1_024;
-/** The texts of long byte arrays, because who reads them is in the same program as who wrote them. */
+/** Caches the strings behind long byte arrays. This works because sender and receiver share one process. */
 const texts = new WeakMap<Uint8Array, string>();
 
 /** Returns a value as JSON in bytes, after `kind`, a byte below 128, if there is one. */

@@ -1,4 +1,4 @@
-/** Checks that members remember after a crash what they have told others; see `remembers`. */
+/** Checks that, after a crash, members still remember what they have told others; see `remembers`. */
 import { type Archive, Archived } from '../../../consensus/codecs.ts';
 import { booleanOf } from '../errors.ts';
 import { json, jsonMap } from '../json-codecs.ts';
@@ -26,7 +26,7 @@ export class Memory<M extends Message, State> extends Archived {
     this.#context = context;
   }
 
-  /** Creates a participant and watches what it tells. */
+  /** Creates a participant and records its messages and responses. */
   create(self: Self<M>): Participant<M> {
     const { member, members } = self;
     const tell = (told: Told<M>): void => this.#onTold(member, told, blank);
@@ -71,7 +71,9 @@ export class Memory<M extends Message, State> extends Archived {
     return participant;
   }
 
-  /** Later events may have overtaken a promise. What the member no longer knows when it crashes is not owed. */
+  /**
+   * Drops obligations that later events have superseded: a member need not recover what it no longer knew at the crash.
+   */
   onCrashed(member: number): void {
     if (!this.#started.includes(member)) return;
     this.#started = this.#started.filter((each) => each !== member);
@@ -95,7 +97,7 @@ export class Memory<M extends Message, State> extends Archived {
   }
 
   #onTold(member: number, told: Told<M>, blank: State): void {
-    // What even a new member knows needs no memory.
+    // What even a fresh member knows need not be persisted.
     if (this.#knows(blank, told)) return;
     const promises = this.#promises.get(member) ?? [];
     promises.push(copied(told));

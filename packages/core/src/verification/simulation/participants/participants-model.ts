@@ -1,5 +1,5 @@
 /**
- * Turns participants into a model. A state consists of what each member remembers, has stored and waits for, and of the
+ * Turns participants into a model for the explorer. A state consists of each member's memory, disk and timers, and the
  * messages in flight.
  */
 import { assert, defined, unreachable } from '../../../base/assert.ts';
@@ -45,9 +45,9 @@ type Action = { readonly draws: readonly number[] } & (
   | { readonly type: 'crash' | 'start'; readonly member: number }
 );
 
-/** Of a draw with more values than this, a few are tried first, to see whether it only sets a timer. */
+/** For a larger bound, this many values are sampled first, to see whether the random value only sets a timer. */
 const SAMPLES = 16;
-/** Of a draw with more values than this, not all are tried. */
+/** For a larger bound, not all values are tried. */
 const VALUES_MAX = 1_000;
 const TOO_MANY_DRAWS = 'some combinations of random numbers, because a step draws too many';
 /** Without a limit, a large scope would end only when the memory is full. */

@@ -1,6 +1,6 @@
 import { assert } from '../../../base/assert.ts';
 
-/** Longer steps, such as a loop until a certain number is drawn, would never end. */
+/** The maximum number of random values per step. Without a limit, a loop until a certain value would never end. */
 export const DRAWS_MAX = 32;
 
 /** The random numbers of one step of an exploration. */

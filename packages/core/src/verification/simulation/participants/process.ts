@@ -22,8 +22,8 @@ const DRAW = 1;
 const COMPLETIONS: readonly unknown[] = ['ok', 'fail', 'info'] satisfies Completion[];
 
 /**
- * One life of a participant. It translates bytes into messages, one wake-up into many timers, and a file into stored
- * values.
+ * One incarnation of a participant. It translates bytes into messages, one wake-up into many timers, and a file into
+ * stored values.
  */
 export class ParticipantProcess<M extends Message, State> extends Archived implements Process<ParticipantStatus> {
   readonly #environment: Environment<Answer>;
@@ -100,11 +100,11 @@ export class ParticipantProcess<M extends Message, State> extends Archived imple
     const next = Math.min(Number.POSITIVE_INFINITY, ...this.#timers.values());
     this.#environment.world.clock.wakeAt(next);
     this.#turns++;
-    // Ever more rarely, because looking at a whole state takes long when it is large. `sweep` looks at the last one.
+    // Checked at exponentially growing intervals, because a large state is slow to scan. `sweep` checks the final one.
     if ((this.#turns & (this.#turns - 1)) === 0) this.requirePlainState();
   }
 
-  /** Refuses a state that JSON would change, because a saved run would then continue differently. */
+  /** Throws if the state would not survive a JSON round trip, because a saved run would then continue differently. */
   requirePlainState(): void {
     const { state } = this.#participant;
     if (state !== undefined) requirePlain(state, 'state', `Member ${this.#environment.member} keeps`);
@@ -127,17 +127,14 @@ export class ParticipantProcess<M extends Message, State> extends Archived imple
     this.#storage.archive(field);
   }
 
-  /**
-   * Calls a function of the participant. Refuses one that is asynchronous: it would go on after the run, and the run
-   * would not wait for it.
-   */
+  /** Invokes a callback of the participant. Throws if it is asynchronous, because the run would not wait for it. */
   #call(name: string, args: readonly Json[], callback: () => unknown): void {
     const { member, onActivity } = this.#environment;
     onActivity?.({ type: 'callback', name, args });
     const returned = callback();
     onActivity?.(null);
     if (!isPromise(returned)) return;
-    const why = 'a participant must have done its work when a callback returns';
+    const why = 'the callbacks of a participant must be synchronous';
     const advice = 'Simulate asynchronous code with the package @polder/testing';
     throw new Refusal('AsyncCallback', `${name} of member ${member} returned a promise: ${why}. ${advice}`);
   }
@@ -170,7 +167,7 @@ export class ParticipantProcess<M extends Message, State> extends Archived imple
       },
       ok: (id, value) => answer(id, { completion: 'ok', value }),
       fail: (id, value, ask = 0) => {
-        assert(ask === 0 || members.includes(ask), 'a refusal names a member of the cluster, or 0');
+        assert(ask === 0 || members.includes(ask), 'a redirect names a member of the cluster, or 0');
         answer(id, { completion: 'fail', value, ...(ask === 0 ? {} : { ask }) });
       },
       store: (name, value) => {

@@ -86,7 +86,7 @@ export class Storage extends Archived {
       this.#found = values;
       if (end === result.bytes.length) return this.#opened();
       this.#phase = 'cutting';
-      // The end of the file is torn. Nobody was told that this record is stored.
+      // The tail of the file is torn. This record was never acknowledged as stored.
       this.#submit({ type: 'truncate', file: FILE, length: end }, null);
       return this.#submit({ type: 'sync', file: FILE }, null);
     }

@@ -1,4 +1,4 @@
-/** Checks that judge the history of a run. */
+/** Consistency checks of a run's client history. */
 import { checkArgument, FUNCTION, fields, kind, NON_NEGATIVE, STRING } from '../../../base/argument-checks.ts';
 import {
   checkLinearizable,
@@ -16,11 +16,11 @@ export interface Judgement {
   readonly result: 'valid' | 'invalid' | 'unknown';
   /** Says what is wrong, or why the result is unknown. Empty if the history is valid. */
   readonly sentence: string;
-  /** An event of each operation that the sentence is about. The story of a program then leaves out all other operations. */
+  /** One event of each offending operation. A program's story then leaves out all other operations. */
   readonly operations?: readonly Pick<HistoryEvent, 'index'>[];
 }
 
-/** Checks one history while it grows. */
+/** An incremental checker for one history. */
 export interface Judge {
   /** The name of the rule that it checks, for reports. */
   readonly name: string;
@@ -39,7 +39,7 @@ export interface Check {
   begin(model: string): Judge;
 }
 
-/** Lets a history that cannot be decided take about a second for each key. */
+/** Limits an undecidable history to about a second per key. */
 const MAX_STATES = 100_000;
 
 const VALID: Judgement = { result: 'valid', sentence: '' };
@@ -47,9 +47,9 @@ const VALID: Judgement = { result: 'valid', sentence: '' };
 export const NOTHING = '';
 
 /**
- * Checks linearizability: some order of the operations, each placed between its invocation and its answer, must explain
- * every answer. The run ends at the first answer that cannot be explained. A history that needs more work than
- * `maxStates` allows (see `LinearizabilityChecker`) is undecided.
+ * Checks linearizability: some order of the operations, each placed between its invocation and its response, must
+ * explain every response. The run ends at the first response that cannot be explained. A history that needs more work
+ * than `maxStates` allows (see `LinearizabilityChecker`) is undecided.
  */
 export function linearizable(options: { readonly maxStates?: number } = {}): Check {
   checkArgument(
@@ -131,9 +131,9 @@ export function consistent(): Check {
 }
 
 /**
- * Creates a check of your own, which judges the whole history at its end. `states` are the members' final states, as
+ * Creates a custom check of the whole history at the end of a run. `states` are the members' final states, as
  * invariants see them: states[0] is member 1's state, or null if it is down. With an `eventually`, the members have
- * settled before.
+ * settled first.
  */
 export function check<State = unknown>(
   name: string,

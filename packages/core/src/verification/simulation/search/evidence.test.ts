@@ -44,7 +44,7 @@ describe('a campaign whose seeds give another run each time', () => {
     const report = scenario({ replicas: dicing }).workload(tells).check(anything).run({ seeds: 2 });
     const [found] = report.violations;
     expect(found).toMatchObject({ rule: 'Determinism', seed: 1, ofScenario: true });
-    expect(found?.sentence).toMatch(/the same seed gave another run: at event \d+ they differ in timeUs/);
+    expect(found?.sentence).toMatch(/the same seed gave a different run: at event \d+ they differ in timeUs/);
     expect(found?.sentence).toMatch(/The run calls Math\.random at .*throwsDice .*\(evidence\.test\.ts:\d+:\d+\)/);
     expect(traceable(report)).toEqual([]);
   });
@@ -69,12 +69,12 @@ describe('a campaign whose seeds give another run each time', () => {
   });
 });
 
-describe('a campaign that judges nothing', () => {
+describe('a campaign that checks nothing', () => {
   it('fails, with the reason', () => {
     const { violations, evidence } = starting().run({ seeds: 3 });
     expect(evidence?.judged).toEqual([]);
     expect(violations).toMatchObject([{ rule: 'Checks', seed: 1, ofScenario: true }]);
-    expect(violations[0]?.sentence).toContain('judges nothing');
+    expect(violations[0]?.sentence).toContain('checks nothing');
   });
 
   it('is one whose checks know no rule for the workload, or have no workload', () => {
@@ -124,7 +124,7 @@ describe('checks that are tested with altered answers', () => {
 
   it('are doubted if they accept all alterations', () => {
     expect(doubts(store(linearizable()))).toEqual([]);
-    expect(doubts(store(anything))[0]).toMatch(/^The checks accept everything: 4 answers were altered/);
+    expect(doubts(store(anything))[0]).toMatch(/^The checks accept everything: 4 responses were mutated/);
   });
 });
 

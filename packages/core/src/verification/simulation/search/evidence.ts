@@ -1,4 +1,7 @@
-/** What the result of a campaign rests on. A campaign that judged nothing, or in which anything passes, proves nothing. */
+/**
+ * Measures how much a passing campaign proves. It proves nothing if nothing was checked, or if the checks accept
+ * anything.
+ */
 
 import { checkArgument, OBJECT } from '../../../base/argument-checks.ts';
 import { mix } from '../../../base/random.ts';
@@ -10,13 +13,15 @@ import { responseDoubts } from './responses.ts';
 import type { CampaignReport } from './search.ts';
 import type { Spec } from './spec.ts';
 
-/** What was judged, whether the checks notice wrong answers, and how much the last seeds still showed. */
+/**
+ * What was checked, whether the checks detect wrong responses, and how much new behaviour the last seeds still found.
+ */
 export interface Evidence {
-  /** Names of the invariants, checks and promises that judged the runs. */
+  /** Names of the invariants, history checks and liveness properties that were checked. */
   readonly judged: readonly string[];
   /** What the simulation cannot find, as sentences. Missing if nothing is known. */
   readonly blindSpots?: readonly string[];
-  /** Alterations of valid histories, by which the checks were tested. */
+  /** Mutations of valid histories, with which the checks themselves were tested. */
   readonly alterations: Alterations;
   /** The lowest and the highest seed. */
   readonly seeds: readonly [first: number, last: number];
@@ -52,9 +57,9 @@ export function mergeEvidence(a: Evidence, b: Evidence): Evidence {
   };
 }
 
-/** How much of what a campaign saw was still new in its last seeds. */
+/** How much of a campaign's coverage came from its last seeds. */
 export interface Novelty {
-  /** Number of different orders of four events in a row at one member, by their kinds. An estimate if it is large. */
+  /** The number of distinct sequences of four event kinds at one member. An estimate if it is large. */
   readonly orders: number;
   /** The share of these orders, from 0 to 1, that no seed of the first half had shown. */
   readonly newInLastHalf: number;
@@ -68,7 +73,7 @@ export function noveltyOf({ evidence }: CampaignReport): Novelty | null {
   return { orders: countOrders(orders), newInLastHalf: late.length / orders.length };
 }
 
-/** What the name of a count begins with if it counts a call that the simulator has rejected. */
+/** The prefix of the counters for calls that the simulator rejected. */
 export const REJECTED_CALL = 'not simulated: ';
 
 function rejectionDoubts(counts: CampaignReport['counts']): string[] {
@@ -78,14 +83,14 @@ function rejectionDoubts(counts: CampaignReport['counts']): string[] {
   return calls.length === 0
     ? []
     : [
-        `The program has caught NotSimulated, so it may behave otherwise than in Node. It used: ${calls.sort().join('; ')}.`,
+        `The program has caught NotSimulated, so it may behave differently than in Node. It used: ${calls.sort().join('; ')}.`,
       ];
 }
 
-/** Fewer altered answers than that may go unnoticed by chance. */
+/** With fewer mutated responses, all may go undetected by chance. */
 const ALTERATIONS_MIN = 4;
 
-/** Returns reasons to doubt a campaign without violations, as sentences. */
+/** Returns warnings about a campaign that found no violations. */
 export function doubts(report: CampaignReport): readonly string[] {
   checkArgument(OBJECT, report, 'report', 'doubts(scenario.run({ seeds: 100 }))');
   const { tried, noticed } = report.evidence?.alterations ?? { tried: 0, noticed: 0 };
@@ -93,14 +98,14 @@ export function doubts(report: CampaignReport): readonly string[] {
   if (tried < ALTERATIONS_MIN || noticed > 0) return ofResponses;
   return [
     ...ofResponses,
-    `The checks accept everything: ${tried} answers were altered in recorded histories, and no check objected to any. Make sure that they look at the answers.`,
+    `The checks accept everything: ${tried} responses were mutated in recorded histories, and no check detected any. Make sure that they inspect the responses.`,
   ];
 }
 
 /**
- * Estimates how much a campaign still sees that is new. It looks at orders of events: the kinds of the last few events at
- * one member. A campaign keeps a small random sample of them, those with the lowest hashes, with the first seed that
- * showed each. So reports can be added, and the sample says which share of all orders only the last seeds have shown.
+ * Estimates coverage by event orders: the kinds of the last few events at one member. A campaign keeps a bottom-k
+ * sketch of them, with the first seed that showed each. Sketches can be merged, and they give the share of orders that
+ * only the last seeds found.
  */
 
 const SAMPLE = 256;

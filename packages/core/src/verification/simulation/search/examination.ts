@@ -1,4 +1,4 @@
-/** Runs a seed of a campaign, and tests the scenario itself: whether it judges anything and always behaves the same. */
+/** Runs one seed of a campaign, and tests the scenario itself: whether it checks anything and is deterministic. */
 import { firstDivergence } from '../divergence.ts';
 import type { ProtocolTypes } from '../protocol.ts';
 import { Timeline } from '../timeline.ts';
@@ -9,10 +9,10 @@ import type { RunReport } from './run-state.ts';
 import type { FoundViolation } from './search.ts';
 import type { Spec } from './spec.ts';
 
-/** The rule that a scenario breaks if a seed does not give the same run again. */
+/** The invariant that a scenario violates if the same seed gives a different run. */
 export const DETERMINISM = 'Determinism';
 const NOTHING_IS_JUDGED =
-  'the scenario judges nothing, so only a crash can fail a seed. Give it a `check` and a `workload`, an `always` or an `eventually`';
+  'the scenario checks nothing, so only a crash can fail a seed. Give it a `check` and a `workload`, an `always` or an `eventually`';
 
 export interface ExaminedRun {
   readonly report: RunReport;
@@ -22,8 +22,8 @@ export interface ExaminedRun {
 }
 
 /**
- * Runs that somebody else plays, because asynchronous members need to be waited for. The generator yields what to play,
- * and continues with the run that was played.
+ * A generator that yields runs for the caller to play, because asynchronous members must be awaited. It resumes with
+ * the finished run.
  */
 export type Trials<Types extends ProtocolTypes, Result> = Generator<Trial<Types>, Result, Run<Types>>;
 
@@ -54,7 +54,7 @@ export function* runExamined<Types extends ProtocolTypes>(
   const { violation, unknown, history } = report;
   const examined = isExamined(seed);
   const judged = judgedBy(spec, protocol);
-  // A violation that does not come back could not be explained, so its seed is always repeated.
+  // A violation must be reproducible to be explained, so its seed is always rerun.
   const difference = examined || violation !== null ? yield* differenceOf(spec, report) : null;
   const isValid = violation === null && unknown === null;
   return {
@@ -74,8 +74,8 @@ export function* runExamined<Types extends ProtocolTypes>(
 }
 
 /**
- * Whether the campaign also tests the scenario itself with this seed. It does so with a few of the first seeds and few of
- * the others, however the seeds are spread over threads.
+ * Whether the campaign also tests the scenario itself with this seed. It depends only on the seed, not on how seeds are
+ * spread over threads.
  */
 function isExamined(seed: number): boolean {
   return seed === 1 || seed === 8 || seed % 64 === 0;
@@ -85,14 +85,12 @@ function flaw(seed: number, rule: string, sentence: string): FoundViolation {
   return { seed, rule, sentence, atUs: 0, ofScenario: true };
 }
 
-/** Runs a seed again, and says how the second run differs from the first if the scenario is not deterministic. */
-
 /** Repeating the beginning of a long run is enough, because differences soon change what happens. */
 const REPEATED_EVENTS = 2 * HASH_EVERY;
 
-const OTHER_COURSE = 'it took another course';
+const OTHER_COURSE = 'it diverged';
 /** For asynchronous members, whose clocks and random numbers are simulated. */
-const CAUSES = 'Usual causes are variables that members or seeds share, and promises that something real fulfils';
+const CAUSES = 'Usual causes are variables that members or seeds share, and promises that real I/O resolves';
 
 /** Returns how the seed's next run differs from this one, or null if it does not. */
 export function* differenceOf<Types extends ProtocolTypes>(
@@ -106,17 +104,17 @@ export function* differenceOf<Types extends ProtocolTypes>(
   if (same && change === null) return null;
   const { canBeSaved = true } = run.simulation.protocol;
   const explanation = canBeSaved ? explanationOf(spec, first.seed, change) : `${change ?? OTHER_COURSE}\n  ${CAUSES}`;
-  return `the same seed gave another run: ${explanation}`;
+  return `the same seed gave a different run: ${explanation}`;
 }
 
-/** Compares what clients asked and got, which hashes of a run do not contain. */
+/** Compares the client histories, which the hashes of a run do not cover. */
 function changedEvent({ history }: RunReport, second: RunReport): string | null {
   const index = second.history.findIndex((event, i) => JSON.stringify(event) !== JSON.stringify(history[i]));
   const [one, other] = [history[index], second.history[index]];
   if (other === undefined) return null;
   const operation = other.key === '' ? other.f : `${other.f} ${other.key}`;
   const [before, after] = [one?.value, other.value].map((value) => JSON.stringify(value));
-  if (before === after || one?.type !== 'ok') return `a client's operation "${operation}" took another course`;
+  if (before === after || one?.type !== 'ok') return `a client's operation "${operation}" diverged`;
   return `the operation "${operation}" was answered ${before}, and then ${after}`;
 }
 
@@ -134,12 +132,10 @@ function explanationOf<Types extends ProtocolTypes>(spec: Spec<Types>, seed: num
   return `${difference}\n  ${causes}`;
 }
 
-/** Finds code that reads a clock, draws random numbers or waits outside the simulation. */
-
 type Callable = (...args: never[]) => unknown;
 type Scope = Record<string, unknown>;
 
-/** Functions whose results differ from run to run, by the object that has them. `''` is the global scope. */
+/** Nondeterministic functions, by the object that has them. `''` is the global scope. */
 const OUTSIDE: readonly (readonly [object: string, names: readonly string[]])[] = [
   ['Math', ['random']],
   ['Date', ['now']],
@@ -149,8 +145,8 @@ const OUTSIDE: readonly (readonly [object: string, names: readonly string[]])[] 
 ];
 
 /**
- * Runs `body` and returns the calls of such functions that it makes, each with its first place in the code. Replaces the
- * functions meanwhile, which nobody else notices, because `body` does not wait.
+ * Runs `body` and returns the nondeterministic functions that it calls, each with its first call site. It patches them
+ * temporarily, which is safe because `body` is synchronous.
  */
 export function outsideCallsOf(body: () => void): readonly string[] {
   const places = new Map<string, string>();
@@ -199,7 +195,7 @@ function noting(original: Callable, note: () => void): Callable {
   });
 }
 
-/** Returns the innermost place in a stack that is not in this file, as ` at Store.onStart (store.ts:7:3)`. */
+/** Returns the innermost stack frame outside this file, as ` at Store.onStart (store.ts:7:3)`. */
 function placeOf(stack: string): string {
   const frames = stack.split('\n').filter((line) => /:\d+:\d+\)?$/.test(line));
   const fileOf = (frame = ''): string => frame.replace(/^.*?\(?([^\s(]+):\d+:\d+\)?$/, '$1');

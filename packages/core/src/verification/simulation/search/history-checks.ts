@@ -1,4 +1,7 @@
-/** How a run uses its checks. It imports none of them, so a run without checks, as in the lab, loads no checker. */
+/**
+ * Feeds a run's history to its checks. It imports none of them, so a run without checks, as in the lab, loads no
+ * checker.
+ */
 import { draw, scaled } from '../../../base/random.ts';
 import type { HistoryEvent } from '../../checkers/index.ts';
 import { Violation } from '../errors.ts';
@@ -12,7 +15,7 @@ import { judgementOf, missingOf } from './user-functions.ts';
 export class HistoryChecks {
   /** Why a check could not decide, or null. */
   unknown: string | null = null;
-  /** The indexes of the events at which a failed check has pointed. */
+  /** The indexes of the events that a failed check blamed. */
   culprits: readonly number[] = [];
   readonly #checks: readonly Check[];
   readonly #model: string;
@@ -44,8 +47,8 @@ export class HistoryChecks {
   }
 
   /**
-   * Passes new events to the checks. Throws `Violation` if something can no longer be explained, and again each time:
-   * members that answer a client at once may catch it like an error of their own.
+   * Passes new events to the checks. Throws `Violation` once the history is invalid, and again on every later call,
+   * because a member that responds synchronously may catch it.
    */
   update(history: readonly HistoryEvent[]): void {
     if (this.#violation !== null) throw this.#violation;
@@ -74,11 +77,9 @@ export class HistoryChecks {
 }
 
 /**
- * Alters answers in the history of a valid run, to see whether the scenario's checks object. Checks that accept
- * everything find no bug.
+ * Mutation testing of the checks: how many responses of a valid history were altered, and how many of those were
+ * detected.
  */
-
-/** How many alterations were tried, and how many of them a check has noticed. */
 export interface Alterations {
   readonly tried: number;
   readonly noticed: number;
@@ -88,9 +89,9 @@ export const NO_ALTERATIONS: Alterations = { tried: 0, noticed: 0 };
 /** Only the beginning of a history is judged again, because some checks take long. */
 const EVENTS = 300;
 const TRIES = 4;
-/** Numbers the random draws, which are no part of the run. */
+/** The random stream for mutations, which is separate from the run's. */
 const CONCERN = 0xa17e;
-/** No workload writes it. */
+/** A value that no workload writes. */
 const STRANGE = 987_654_321;
 
 /** Tries alterations until a check notices one. */
@@ -115,7 +116,7 @@ export function tryAlterations<Types extends ProtocolTypes>(
   return { tried, noticed };
 }
 
-/** Returns the history with another answer: one that another client got, or one that nobody can have got. */
+/** Returns the history with one response replaced, by another client's or by an impossible one. */
 function altered(
   history: readonly HistoryEvent[],
   answer: HistoryEvent,

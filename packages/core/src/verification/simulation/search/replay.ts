@@ -1,4 +1,4 @@
-/** Replays a trace, and says what of it did not happen. */
+/** Replays a trace, and reports the parts of it that did not happen. */
 import type { ByteReader, ByteWriter } from '../../../base/bytes.ts';
 import { PolderError } from '../../../base/error.ts';
 import type { Fault } from '../faults/index.ts';
@@ -82,15 +82,10 @@ export function checkFit(
   }
 }
 
-/**
- * Finds what a trace names and its replay did not have, for example because a message was renamed. Such a replay does
- * not show what the trace was kept for.
- */
-
-/** Operations to draw from a workload before a name counts as unknown. */
+/** How many operations are sampled from a workload before a name counts as unknown. */
 const DRAWS_MAX = 10_000;
 
-/** Says why a fault has no effect now, or returns null. A fault that a script itself makes pointless is no concern. */
+/** Returns why a fault has no effect now, or null. Faults that the script itself makes redundant are not reported. */
 export function missOf<Types extends ProtocolTypes>(simulation: Simulation<Types>, fault: Fault): string | null {
   if (fault.type !== 'rot' && fault.type !== 'truncate') return null;
   const { member, file } = fault;
@@ -129,8 +124,8 @@ export function unknownOperations<Request>({ script }: Trace, workload: Workload
 }
 
 /**
- * Draws operations of one client that always succeeds, until all these names have occurred. Returns the names that
- * occurred, or null if the workload cannot be asked in this way.
+ * Samples the operations of one client that always succeeds, until all wanted names have occurred. Returns the names
+ * that occurred, or null if the workload cannot be sampled like this.
  */
 function namesOf<Request>(workload: Workload<Request>, wanted: ReadonlySet<string>): Set<string> | null {
   const random = new RandomStreams(1);
@@ -147,7 +142,7 @@ function namesOf<Request>(workload: Workload<Request>, wanted: ReadonlySet<strin
         last: () => last,
       });
     } catch {
-      // It expects answers of the protocol.
+      // The workload needs real responses from the protocol.
       return null;
     }
     known.set(last.key, last);

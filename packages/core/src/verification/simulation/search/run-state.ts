@@ -1,8 +1,8 @@
 /**
- * What a run notes beside the simulated world: its stage, what happened, and who still waits. It is plain JSON, so that it can be saved
+ * A run's bookkeeping: its stage, its counters, and the pending operations. It is plain JSON, so that it can be saved
  * with the run.
  *
- *   trouble ─ faults end ─► probing ─ writes succeed ─► answering ─ no client waits ─► settling, per promise ─► over
+ *   trouble ─ faults end ─► probing ─ writes succeed ─► answering ─ no client waits ─► settling, per property ► over
  *                             ▲                                                           │
  *                             └──────────── in some seeds, once: one more fault ──────────┘
  */
@@ -26,13 +26,13 @@ export interface Course {
   limitUs: number;
   /** In `probing`: how many operations had succeeded before. */
   okBefore: number;
-  /** In `settling`: the index of the promise that must come true now. */
+  /** In `settling`: the index of the `eventually` property that must hold next. */
   owed: number;
   /** Whether the fault after settling has already happened. */
   again: boolean;
 }
 
-/** Returns the stage after this one, in a scenario with this number of `eventually` promises. */
+/** Returns the next stage, in a scenario with this number of `eventually` properties. */
 export function next({ stage, owed }: Course, promises: number): { readonly stage: Stage; readonly owed: number } {
   switch (stage) {
     case 'trouble':
@@ -52,7 +52,7 @@ export function next({ stage, owed }: Course, promises: number): { readonly stag
 
 export type Notes = ReturnType<typeof newNotes>;
 
-/** What a run notes in addition to the state of the simulation. It is saved as JSON. */
+/** Creates a run's bookkeeping, which is saved as JSON along with the simulation. */
 export function newNotes(troubleUs: number) {
   return {
     course: { stage: 'trouble', owed: 0, okBefore: 0, limitUs: troubleUs, endUs: troubleUs, again: false } as Course,
@@ -67,15 +67,15 @@ export function newNotes(troubleUs: number) {
     frames: [] as FrameOverride[],
     violation: null as TracedViolation | null,
     healedAtUs: null as number | null,
-    /** Since when nothing is broken, or null during the faults. */
+    /** When the fault phase ended, or null during it. */
     calmSinceUs: null as number | null,
     /** The last operation of each client. */
     begun: [] as Begun[],
-    /** Operations whose clients gave up, since the start or since members were last asked again. */
+    /** Operations that timed out, since the start or since the members were last probed. */
     givenUp: [] as GivenUp[],
     /** See `RunReport.unanswered`. */
     unanswered: [] as string[],
-    /** Members that left an operation without an answer and have not been asked again. */
+    /** Members that left an operation unanswered and have not been probed again. */
     silent: [] as number[],
   };
 }
@@ -107,8 +107,6 @@ export class LiveView<Types extends ProtocolTypes> implements View<Types> {
   }
 }
 
-/** Finds operations that a protocol never answers, although nothing is broken. */
-
 /** An operation that a client has begun. */
 export interface Begun {
   /** The same in each replay that has the operation. */
@@ -119,14 +117,14 @@ export interface Begun {
   readonly key: string;
 }
 
-/** An operation whose client no longer waits, with the request that had no answer by then. */
+/** An operation whose client timed out, with the request that had no response by then. */
 export interface GivenUp extends Begun {
   readonly request: number;
 }
 
 /**
- * Returns an operation that was begun at `sinceUs` or later and still has no answer, or null. Nobody owes an answer while
- * a member is down or has lost a part of its disk, or if the protocol does not promise answers.
+ * Returns an operation that began at `sinceUs` or later and still has no response, or null. No response is required
+ * while a member is down or has lost data, or if the protocol does not set `answersAll`.
  */
 export function unansweredOf<Types extends ProtocolTypes>(
   simulation: Simulation<Types>,
@@ -150,7 +148,7 @@ export function silentMembers<Types extends ProtocolTypes>(
 /** Says who did not answer, and what to do. */
 export function silenceOf({ member, f, key }: Begun): string {
   const operation = key === '' ? f : `${f} ${key}`;
-  const advice = 'Answer every operation, also if another member does the work';
+  const advice = 'Answer every operation, even if another member does the work';
   return `member ${member} never answered the operation "${operation}". ${advice}`;
 }
 
@@ -167,7 +165,7 @@ export interface RunReport {
   readonly members: number;
   /** Names of the fault sources that the seed had. */
   readonly sources: readonly string[];
-  /** Names of those that have broken something. */
+  /** Names of the sources that injected a fault. */
   readonly struck?: readonly string[];
   readonly hash: string;
   readonly hashes: readonly number[];
@@ -185,7 +183,7 @@ export interface RunReport {
   };
   /** Number of members that stopped by themselves, as they should have. */
   readonly stopped: number;
-  /** Names of the things that the scenario wants to see and this run showed. */
+  /** Names of the `sometimes` conditions that this run reached. */
   readonly seen: readonly string[];
   readonly violation: TracedViolation | null;
   /** Why a check could not decide, or null. */
@@ -196,8 +194,8 @@ export interface RunReport {
   /** When the faults ended, or null if a violation came first. */
   readonly healedAtUs: number | null;
   /**
-   * The run as a trace, if it was recorded or replayed. That of a replay is complete: it also has what happened after
-   * the faults' end.
+   * The run as a trace, if it was recorded or replayed. A replay's trace is complete: it also covers the time after the
+   * fault phase.
    */
   readonly trace: Trace | null;
   /**

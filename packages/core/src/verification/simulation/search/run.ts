@@ -1,8 +1,8 @@
 /**
- * One run of a scenario. First things break for a while. Then the faults end and the members owe progress. At the end,
- * the history is judged.
+ * One run of a scenario. After the fault phase, everything is healed and the members must make progress. Finally,
+ * the history is checked.
  *
- *   members start ─ clients ask, things break (by seed or trace) ─► heal ─► writes succeed ─► idle ─► judged
+ *   members start ─ fault phase (by seed or trace) ─► heal ─► writes succeed ─► idle ─► history checked
  */
 
 import { checkArgument, INTEGER } from '../../../base/argument-checks.ts';
@@ -67,8 +67,8 @@ const AFTERWARDS_SEEDS = 4;
  */
 const PROGRESS_PACES = 60;
 /**
- * How long after the faults' end members may still leave an operation without an answer, because they start, elect a
- * leader or have lost a message; in multiples of `paceUs`.
+ * The grace period after the fault phase in which members may still leave an operation unanswered, because they are
+ * starting, electing a leader or have lost a message; in multiples of `paceUs`.
  */
 const RECOVERY_PACES = 10;
 
@@ -91,7 +91,7 @@ export class Run<Types extends ProtocolTypes> {
   readonly #nemesis: Nemesis<Types> | null;
   readonly #checks: HistoryChecks;
   /**
-   * Whether checks hear of events at once. A timeline sets this to false while it repeats a part that is known to be
+   * Whether events go to the checks immediately. A timeline clears this while it reruns a part that is known to be
    * valid. Not part of the saved state.
    */
   judging = true;
@@ -99,7 +99,7 @@ export class Run<Types extends ProtocolTypes> {
   #view: LiveView<Types>;
   #trace: Trace | null;
   #script: Script<Types> | null = null;
-  /** The number of turns after which the members were not at rest; -1: nobody has looked. */
+  /** The turn count at which the members were last found not to be settled; -1 if never checked. */
   #restlessAt = -1;
 
   constructor(spec: Spec<Types>, seed: number, options: RunOptions = {}) {
@@ -137,7 +137,7 @@ export class Run<Types extends ProtocolTypes> {
     return this.report();
   }
 
-  /** Whether the run has ended, either judged or with a violation. */
+  /** Whether the run has ended, with or without a violation. */
   get over(): boolean {
     return this.#notes.course.stage === 'over';
   }
@@ -156,7 +156,7 @@ export class Run<Types extends ProtocolTypes> {
     return this.#notes.healedAtUs !== null;
   }
 
-  /** The indexes of the events of the history at which a failed check has pointed. */
+  /** The indexes of the history events that a failed check blamed. */
   get culprits(): readonly number[] {
     return this.#checks.culprits;
   }
@@ -166,8 +166,7 @@ export class Run<Types extends ProtocolTypes> {
   }
 
   /**
-   * Lets the next thing happen. Returns false if the run is over. It never throws a `Violation`; the report contains
-   * it.
+   * Processes the next event. Returns false if the run is over. It never throws a `Violation`; the report contains it.
    */
   step(): boolean {
     return this.#attempt(() => this.#advance());
@@ -199,14 +198,14 @@ export class Run<Types extends ProtocolTypes> {
     }
   }
 
-  /** Breaks something now, in addition to what the seed or the trace breaks. */
+  /** Injects a fault now, in addition to those of the seed or the trace. */
   inject(fault: Fault): void {
     this.#onFault(fault);
     this.#restlessAt = -1;
     applyFault(this.simulation, fault);
   }
 
-  /** Brings about the crash that an earlier `crashInCall` has planned. The trace has only the plan. */
+  /** Performs the crash that an earlier `crashInCall` armed. The trace contains only the `crashInCall`. */
   interrupt(member: number, power: boolean): void {
     const fault = { type: 'crash', member, power } as const;
     this.#notes.faultTimes.push({ atUs: this.simulation.nowUs, fault });
@@ -247,7 +246,7 @@ export class Run<Types extends ProtocolTypes> {
     return this.#options.record === true || this.#trace !== null;
   }
 
-  /** Whether the run is that of a complete trace. Then nobody is owed progress, because clients ask nothing more. */
+  /** Whether the run replays a complete trace. Progress is not required then, because clients send nothing more. */
   get #isComplete(): boolean {
     return this.#trace?.complete === true;
   }
@@ -283,15 +282,15 @@ export class Run<Types extends ProtocolTypes> {
   #next(): Pick<Course, 'stage' | 'owed'> {
     const following = next(this.#notes.course, this.#spec.eventually.length);
     if (this.#isComplete) return following;
-    // Members that have just recovered may have dropped what they were asked. So they are asked once more.
+    // Members that have just recovered may have dropped requests, so they are probed once more.
     if (this.#notes.course.stage === 'answering' && this.#unanswered(0) !== null) return { stage: 'probing', owed: 0 };
     const isLast = this.#notes.course.stage === 'settling' && following.stage === 'over';
     return isLast && this.#breakOnceMore() ? { stage: 'probing', owed: 0 } : following;
   }
 
   /**
-   * May break something once more. The decision has its own random draws, so it changes nothing else of the seed. It
-   * only hits a member that the others can replace: they have all data and are a majority.
+   * May inject the `afterwards` fault. The decision has its own random stream, so it does not affect the rest of the
+   * seed. It only hits a member that the others can replace: they have all data and form a majority.
    */
   #breakOnceMore(): boolean {
     const { simulation } = this;
@@ -332,7 +331,7 @@ export class Run<Types extends ProtocolTypes> {
     }
   }
 
-  /** Whether nothing is missing. Members change only in their turns, so there is no need to look more often. */
+  /** Whether the members have settled. They change only in their turns, so the result is cached per turn. */
   #isAtRest(): boolean {
     const { turns } = this.simulation;
     if (turns === this.#restlessAt) return false;
@@ -340,7 +339,7 @@ export class Run<Types extends ProtocolTypes> {
     return this.#missing() === null;
   }
 
-  /** Enters a stage. After the faults, progress is owed by the running members while a majority runs (zoo rule D7). */
+  /** Enters a stage. After the fault phase, running members must make progress while a majority runs (zoo rule D7). */
   #enter({ stage, owed }: Pick<Course, 'stage' | 'owed'>): void {
     const course = this.#notes.course;
     const asksAgain = course.stage === 'answering' && stage === 'probing';
@@ -439,7 +438,7 @@ export class Run<Types extends ProtocolTypes> {
     if (broken !== null) throw new Violation(name, broken, this.simulation.nowUs);
   }
 
-  /** Notes which of the wanted things are visible now. */
+  /** Records which `sometimes` conditions hold now. */
   #noteSightings(): void {
     for (const { name, seen } of this.#spec.sometimes) {
       if (this.#notes.seen.includes(name)) continue;
@@ -516,7 +515,7 @@ export class Run<Types extends ProtocolTypes> {
     this.#script = new Script(simulation, trace, (step) => {
       if (step.do === 'operation') return clients?.perform(step.operation);
       this.#onFault(step.fault);
-      // The trace contains the effects of weather on each frame, so weather itself is not applied.
+      // The trace already records the fate of each frame, so network conditions are not applied again.
       if (step.fault.type !== 'weather') applyFault(simulation, step.fault);
     });
   }

@@ -1,6 +1,6 @@
 /**
- * A scenario says what a test tries: which protocol runs, what its clients do, what may break, and what must hold.
- * Scenarios are immutable: each method returns a new one. The same scenario can run here, in worker threads or in a web
+ * A scenario describes a test: the protocol, the workload, the faults, and the properties that must hold. Scenarios are
+ * immutable: each method returns a new one. The same scenario can run in this thread, in worker threads or in a web
  * page.
  */
 
@@ -97,13 +97,15 @@ export interface Swarm {
   readonly swarm: readonly FaultSource[];
 }
 
-/** Gives each seed a random selection of these faults, because some bugs hide where everything breaks at once. */
+/**
+ * Swarm testing: gives each seed a random subset of these faults, because some bugs hide when all faults are enabled.
+ */
 export function swarm(...sources: readonly FaultSource[]): Swarm {
   checkArgument(listOf(FAULT_SOURCE), sources, 'faults', 'swarm(partition(), crash())');
   return { swarm: sources };
 }
 
-/** What a test tries; see `scenario`. Each method returns a new scenario. */
+/** An immutable description of a test; see `scenario`. Each method returns a new scenario. */
 export class Scenario<Types extends ProtocolTypes> {
   readonly spec: Spec<Types>;
 
@@ -122,7 +124,7 @@ export class Scenario<Types extends ProtocolTypes> {
     return this.#with({ workload });
   }
 
-  /** Sets what may break. Each seed has all of these faults, or with `swarm(...)` a random selection. */
+  /** Sets the faults to inject. Each seed uses all of them, or with `swarm(...)` a random subset. */
   faults(...faults: readonly (FaultSource | Swarm)[]): Scenario<Types> {
     checkArgument(listOf(FAULT_OR_SWARM), faults, 'faults', '.faults(partition(), crash())');
     const sources = faults.flatMap((fault) => ('swarm' in fault ? fault.swarm : [fault]));
@@ -130,9 +132,9 @@ export class Scenario<Types extends ProtocolTypes> {
   }
 
   /**
-   * Adds a fault that happens once more in about one of four seeds, after all members have become idle and agree. Use
-   * it for faults that destroy what a member had confirmed, which a cluster can survive only while the others still
-   * have it. After the fault, the members owe progress again. Needs an `eventually`.
+   * Adds a fault that is injected in about one of four seeds after all members have become idle and agree. Use it for
+   * faults that destroy acknowledged data, which a cluster survives only while the other members still have it.
+   * Afterwards, the members must make progress again. Requires an `eventually`.
    */
   afterwards(source: FaultSource): Scenario<Types> {
     checkArgument(FAULT_SOURCE, source, 'fault', '.afterwards(crash())');
@@ -160,8 +162,8 @@ export class Scenario<Types extends ProtocolTypes> {
   }
 
   /**
-   * Names something that some seed must show. A campaign that never sees it fails, because it did not test what it was
-   * meant to test (zoo rule D5).
+   * Adds a coverage condition that at least one seed must reach. A campaign that never reaches it fails, because it did
+   * not test what it was meant to test (zoo rule D5).
    */
   sometimes(name: string, seen: Sometimes<Types>['seen']): Scenario<Types> {
     const usage = ".sometimes('the leader changes', raft.leaderChanged)";
@@ -171,7 +173,7 @@ export class Scenario<Types extends ProtocolTypes> {
   }
 
   /**
-   * Adds something that must come true within `withinUs` microseconds once the faults have ended (zoo rule D7). Without
+   * Adds a liveness property that must hold within `withinUs` microseconds after the fault phase (zoo rule D7). Without
    * a predicate, the members must become idle and agree.
    */
   eventually(
@@ -202,7 +204,7 @@ export class Scenario<Types extends ProtocolTypes> {
     return runOnce(this.spec, seed, { record: true });
   }
 
-  /** Returns a run of a seed, or of a trace, in which you can go back and forth, and which you can fork and change. */
+  /** Returns a run of a seed or a trace that you can seek in, fork and change. */
   timeline(seed: number, options: TimelineOptions & RunOptions = {}): Timeline<Types> {
     const usage = 'scenario.timeline(7)';
     checkArgument(INTEGER, seed, 'seed', usage);
@@ -212,8 +214,8 @@ export class Scenario<Types extends ProtocolTypes> {
 
   /**
    * Replays a trace. Throws `TraceDoesNotFit` if the trace needs members or clients that this scenario does not have.
-   * With `variations`, a trace that no longer breaks its rule is replayed up to that number of times more, with its
-   * steps at slightly other times. The report is that of the first replay that breaks the rule, or else that of the trace.
+   * With `variations`, a trace that no longer fails is retried up to that many times with jittered timing. The result
+   * is the report of the first replay with the same violation, or else that of the unchanged trace.
    */
   replay(trace: Trace, options: ReplayOptions = {}): RunReport {
     const usage = 'scenario.replay(parseTrace(text))';
@@ -249,7 +251,7 @@ export class Scenario<Types extends ProtocolTypes> {
     const protocol = typeof replicas === 'function' ? replicas(seed) : replicas;
     if (protocol.explore === undefined) {
       const advice = 'write it with `participants`, or give the protocol an `explore` of its own';
-      throw new PolderError('NotExplorable', `${protocol.name} does not say how it is explored: ${advice}`);
+      throw new PolderError('NotExplorable', `${protocol.name} does not support exploration: ${advice}`);
     }
     return protocol.explore(bounds);
   }

@@ -69,7 +69,7 @@ test('the error of a seed that cannot run has the violations of the seeds before
   expect(() => failing.run({ seeds: 5 })).toThrow(
     expect.objectContaining({
       name: 'RangeError',
-      message: 'a mistake of the scenario\nBefore that, seed 1 broke Never: it is wrong',
+      message: 'a mistake of the scenario\nBefore that: Seed 1 violates the invariant "Never": it is wrong',
       violations: [expect.objectContaining({ seed: 1 }), expect.objectContaining({ seed: 2 })],
     }),
   );

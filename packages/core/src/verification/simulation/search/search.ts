@@ -1,10 +1,8 @@
-/**
- * Runs many seeds of one scenario, one after the other. Seeds are independent, so reports on separate ranges can be
- * added.
- */
+/** Runs many seeds of one scenario sequentially. Seeds are independent, so reports on separate ranges can be merged. */
 
 import { checkArgument, FUNCTION, INTEGER, listOf, NON_NEGATIVE, openFields } from '../../../base/argument-checks.ts';
 import { REPORT } from '../argument-kinds.ts';
+import { describeViolation } from '../errors.ts';
 import type { FaultType } from '../faults/index.ts';
 import { definedOf } from '../optional-fields.ts';
 import type { ProtocolTypes } from '../protocol.ts';
@@ -55,28 +53,27 @@ export interface CampaignReport {
   readonly frames: Readonly<Record<'sent' | 'lost' | 'duplicated' | 'damaged', number>>;
   /** Number of members that stopped by themselves, as they should have. */
   readonly stopped: number;
-  /** For each thing that the scenario wants to see: the number of seeds that showed it. */
+  /** For each `sometimes` condition, the number of seeds that reached it. */
   readonly sometimes: Readonly<Record<string, number>>;
-  /** For each source of faults: the number of seeds in which it broke something. Missing in reports of earlier versions. */
+  /**
+   * For each fault source, the number of seeds in which it injected a fault. Missing in reports of earlier versions.
+   */
   readonly struck?: Readonly<Record<string, number>>;
   /** The HTTP responses that clients got. Only for Node programs. */
   readonly responses?: ResponseCounts;
-  /** What the result rests on. Missing if no seed was run, and in reports of earlier versions. */
+  /** How much the result proves. Missing if no seed was run, and in reports of earlier versions. */
   readonly evidence?: Evidence;
 }
 
-/**
- * Returns what the scenario wants to see and no seed showed. If there is any, the campaign has failed, whatever else it
- * found.
- */
+/** Returns the `sometimes` conditions that no seed reached. If there are any, the campaign has failed. */
 export function unseen(report: CampaignReport): string[] {
   checkArgument(REPORT, report, 'report', 'unseen(scenario.run({ seeds: 100 }))');
   return Object.keys(report.sometimes).filter((name) => report.sometimes[name] === 0);
 }
 
 /**
- * Returns the sources of faults that broke nothing in any seed, such as `leaderChurn` where no member says that it leads.
- * The search says nothing about these faults.
+ * Returns the fault sources that never injected a fault, such as `leaderChurn` in a protocol without leaders. The
+ * search proves nothing about these faults.
  */
 export function idleFaults(report: CampaignReport): string[] {
   checkArgument(REPORT, report, 'report', 'idleFaults(scenario.run({ seeds: 100 }))');
@@ -84,9 +81,7 @@ export function idleFaults(report: CampaignReport): string[] {
   return Object.keys(struck).filter((name) => struck[name] === 0);
 }
 
-/**
- * Returns the violations that a trace can show. There are none if a seed does not give the same run again.
- */
+/** Returns the violations that a trace can reproduce. There are none if the scenario is nondeterministic. */
 export function traceable(report: CampaignReport): readonly FoundViolation[] {
   checkArgument(REPORT, report, 'report', 'traceable(scenario.run({ seeds: 100 }))');
   const { violations } = report;
@@ -112,7 +107,7 @@ export function emptyReport<Types extends ProtocolTypes>(spec: Spec<Types>): Cam
   };
 }
 
-/** Runs a campaign in which nothing has to be waited for. */
+/** Runs a campaign of a synchronous protocol. */
 export function runCampaign<Types extends ProtocolTypes>(spec: Spec<Types>, options: CampaignOptions): CampaignReport {
   const trials = campaign(spec, options);
   let next = trials.next();
@@ -160,7 +155,7 @@ function withViolations(error: unknown, violations: readonly FoundViolation[]): 
   if (first === undefined) return error;
   const known =
     error instanceof Error && Object.isExtensible(error) ? error : new Error(String(error), { cause: error });
-  const message = `${known.message}\nBefore that, seed ${first.seed} broke ${first.rule}: ${first.sentence}`;
+  const message = `${known.message}\nBefore that: ${describeViolation(first.rule, first.seed)}: ${first.sentence}`;
   // Some errors inherit a message that cannot be assigned.
   return Object.assign(Object.defineProperty(known, 'message', { value: message, configurable: true }), { violations });
 }
@@ -186,7 +181,7 @@ export function reportOf<Types extends ProtocolTypes>(spec: Spec<Types>, run: Ru
   };
 }
 
-/** Adds the reports on two ranges of seeds. */
+/** Merges the reports on two ranges of seeds. */
 export function addReports(a: CampaignReport, b: CampaignReport): CampaignReport {
   checkArgument(listOf(REPORT), [a, b], 'reports', 'addReports(first, second)');
   const evidence = a.evidence === undefined || b.evidence === undefined ? null : mergeEvidence(a.evidence, b.evidence);

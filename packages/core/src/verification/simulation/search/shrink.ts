@@ -1,7 +1,6 @@
 /**
- * Makes a failing trace small: it removes whatever the violation does not need, until nothing more can go. Each
- * candidate is replayed and kept if it breaks the same rule. The method is delta debugging (Zeller and Hildebrandt,
- * 2002), first over frames, faults and operations, then over members and time.
+ * Shrinks a failing trace by delta debugging (Zeller and Hildebrandt, 2002): first frames, faults and operations, then
+ * members and time. Each candidate is replayed, and kept if it violates the same invariant.
  */
 import { PolderError } from '../../../base/error.ts';
 import { budgetFor, FAULTS } from '../faults/index.ts';
@@ -21,7 +20,7 @@ export interface ShrinkOptions {
   readonly onProgress?: (progress: ShrinkProgress) => boolean | undefined;
   /** Called before each candidate. Return `true` to stop, for example when time is up. */
   readonly isOver?: () => boolean;
-  /** Gets the error of a candidate that cannot be run, which is then left out. Default: the error is thrown. */
+  /** Called with the error of a candidate that cannot be run, which is then skipped. Default: the error is thrown. */
   readonly onError?: (error: unknown) => void;
 }
 
@@ -58,11 +57,14 @@ export interface Shrunk {
  */
 type Search<Result> = Generator<Trace, Result, RunReport>;
 
-/** Searches for a smaller trace. Throws `NothingToShrink` if the trace breaks no rule with the present code. */
+/** Searches for a smaller trace. Throws `NothingToShrink` if the trace no longer fails with the current code. */
 export function* shrinking(trace: Trace, options: ShrinkOptions = {}): Search<Shrunk> {
   const report = yield trace;
   if (report.violation === null) {
-    throw new PolderError('NothingToShrink', 'the trace breaks no rule: the code has changed since it was made');
+    throw new PolderError(
+      'NothingToShrink',
+      'the trace no longer violates an invariant: the code has changed since it was recorded',
+    );
   }
   return yield* new Shrinker(trace, report, options).shrink();
 }
@@ -129,7 +131,7 @@ class Shrinker {
     return unanswered.some((name) => !this.#unanswered.has(name));
   }
 
-  /** Runs a candidate. If it breaks the same rule, it becomes the best trace so far. */
+  /** Runs a candidate. If it violates the same invariant, it becomes the best trace so far. */
   *#try(candidate: Trace): Search<boolean> {
     this.#stopped ||= this.#options.isOver?.() === true;
     if (this.#exhausted) return false;
@@ -160,8 +162,8 @@ class Shrinker {
   }
 
   /**
-   * Also tries a candidate with fewer operations at slightly other times. Each operation shifts the random numbers of all
-   * that follow, so a violation that needs an exact moment would otherwise keep many that have nothing to do with it.
+   * Also tries a candidate with jittered timing. Removing an operation shifts the random numbers of all later ones, so
+   * a timing-sensitive violation would otherwise keep many unrelated operations.
    */
   *#tryVaried(candidate: Trace, variationsMax: number): Search<boolean> {
     if (yield* this.#try(candidate)) return true;
@@ -173,8 +175,8 @@ class Shrinker {
   }
 
   /**
-   * Adds what clients did after the faults' end, so that the trace no longer depends on the workload. A cluster that
-   * makes no progress breaks its rule only while clients ask, so its trace stays as it is.
+   * Adds the operations after the fault phase, so that the trace no longer depends on the workload. A liveness
+   * violation shows only while clients keep sending, so its trace stays as it is.
    */
   *#complete(): Search<void> {
     const { trace } = this.#report;
@@ -231,7 +233,7 @@ class Shrinker {
     }
   }
 
-  /** Removes everything after the violation, and shortens the time of faults to what the script needs. */
+  /** Removes everything after the violation, and shortens the fault phase to what the script needs. */
   *#cutTime(): Search<void> {
     const { violation, script, troubleUs } = this.#best;
     const atUs = violation?.atUs ?? troubleUs;
@@ -262,7 +264,7 @@ class Shrinker {
   }
 }
 
-/** Returns the trace with what its run needed and has shown: without frames that were not sent, for example. */
+/** Returns the trace as it was actually played, for example without frames that were never sent. */
 function asPlayed(trace: Trace, { trace: played, violation, hashes }: RunReport): Trace {
   if (played === null) return { ...trace, violation, hashes };
   return trace.complete === true ? played : { ...trace, frames: played.frames, violation, hashes };

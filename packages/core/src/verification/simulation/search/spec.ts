@@ -16,22 +16,22 @@ export interface ScenarioOptions<Types extends ProtocolTypes> {
    * edition in which it was recorded.
    */
   readonly replicas: Protocol<Types> | ((seed: number, members?: number, edition?: number) => Protocol<Types>);
-  /** Raise it when `replicas` gives a seed another cluster than before, so that saved traces keep theirs. Default: 1. */
+  /** Increment it when `replicas` maps a seed to a different cluster, so that saved traces keep theirs. Default: 1. */
   readonly edition?: number;
   /** Number of clients. Default: 3. */
   readonly clients?: number;
-  /** The longest pause between a client's answer and its next request, in microseconds. Default: 20 ms. */
+  /** The maximum think time between a response and a client's next request, in microseconds. Default: 20 ms. */
   readonly thinkUs?: number;
-  /** How long a client waits for an answer before it gives up, in microseconds. Default: 600 ms. */
+  /** How long a client waits for a response, in microseconds. Default: 600 ms. */
   readonly timeoutUs?: number;
   /** How long faults happen, in microseconds, or a function that returns it for a seed. Default: 4 s. */
   readonly troubleUs?: number | ((seed: number) => number);
   /**
-   * Roughly how long members wait for each other before they act, such as an election time-out, in microseconds.
-   * Default: 100 ms.
+   * The protocol's typical timeout, such as its election timeout, in microseconds. It scales fault durations and
+   * liveness deadlines. Default: 100 ms.
    */
   readonly paceUs?: number;
-  /** How long frames take while the network is calm. */
+  /** The network latency in the absence of faults. */
   readonly latency?: Latency;
   /** How long disk operations take. */
   readonly diskSpeed?: DiskSpeed;
@@ -47,7 +47,7 @@ export interface View<Types extends ProtocolTypes> {
   /** What the protocol counts, such as elections and applied entries. */
   readonly counts: Readonly<Record<string, number>>;
   readonly faults: Readonly<Partial<Record<FaultType, number>>>;
-  /** Number of operations that clients have begun and not finished. */
+  /** The number of client operations in flight. */
   readonly underway: number;
   readonly operations: Readonly<Record<'ok' | 'fail' | 'info', number>>;
 }
@@ -63,23 +63,23 @@ export interface Rule {
   readonly rule: string;
 }
 
-/** An invariant, checked after every event. It returns true, or a sentence that says how it is broken. */
+/** An invariant, checked after every event. `holds` returns true, or a sentence that describes the violation. */
 export interface Always<Types extends ProtocolTypes> {
   readonly name: string;
   readonly holds: (view: View<Types>) => true | string;
 }
 
-/** Something that at least one seed of a campaign must show. */
+/** A coverage condition that at least one seed of a campaign must reach. */
 export interface Sometimes<Types extends ProtocolTypes> {
   readonly name: string;
   readonly seen: (view: View<Types>) => boolean;
 }
 
-/** Something that must come true after the faults have ended. */
+/** A liveness property that must hold after the fault phase. */
 export interface Eventually<Types extends ProtocolTypes> {
   readonly name: string;
   readonly withinUs: number;
-  /** When it has come true, or null for the protocol's own rule: the members are idle and agree. */
+  /** The predicate, or null for the protocol's default: the members are idle and agree. */
   readonly holds: ((view: View<Types>) => boolean) | null;
 }
 

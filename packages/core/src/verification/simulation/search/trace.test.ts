@@ -92,9 +92,12 @@ describe('a trace', () => {
     [JSON.stringify({ ...TRACE, script: {} }), 'has no list of script'],
     [JSON.stringify({ ...TRACE, frames: null }), 'has no list of frames'],
     [JSON.stringify({ ...TRACE, hashes: undefined }), 'has no list of hashes'],
-    [JSON.stringify({ ...TRACE, script: [...TRACE.script, { atUs: 1, do: 'nothing' }] }), 'in step 1 of its script'],
-    [JSON.stringify({ ...TRACE, script: [{ atUs: 1, do: 'fault' }] }), 'in step 0 of its script'],
-    [JSON.stringify({ ...TRACE, script: [{ ...TRACE.script[0], atUs: 'soon' }] }), 'in step 0 of its script'],
+    [
+      JSON.stringify({ ...TRACE, script: [...TRACE.script, { atUs: 1, do: 'nothing' }] }),
+      'invalid step 1 in its script',
+    ],
+    [JSON.stringify({ ...TRACE, script: [{ atUs: 1, do: 'fault' }] }), 'invalid step 0 in its script'],
+    [JSON.stringify({ ...TRACE, script: [{ ...TRACE.script[0], atUs: 'soon' }] }), 'invalid step 0 in its script'],
   ])('that is %s is refused with what is wrong', (text, said) => {
     const message = expect.stringMatching(new RegExp(`${said}.*: give a file that`));
     expect(() => parseTrace(text)).toThrow(expect.objectContaining({ code: 'MalformedTrace', message }));

@@ -1,8 +1,8 @@
 /**
- * A trace is a run written down as explicit decisions, in JSON: what clients requested and what broke, at which virtual
- * times, and what happened to frames outside calm weather. A frame is named by its sender, receiver, kind and number
- * within that kind since a moment, so a trace stays playable when unrelated code changes. Frames that the trace does not
- * name travel normally.
+ * A trace records a run as explicit decisions in JSON: client operations and faults with their virtual times, and the
+ * frames that network faults affected. A frame is identified by sender, receiver, kind and its index within that kind
+ * since a point in time, so a trace stays playable when unrelated code changes. Frames that the trace does not name are
+ * delivered normally.
  */
 
 import { checkArgument, STRING } from '../../../base/argument-checks.ts';
@@ -16,8 +16,8 @@ import type { FrameOverride } from '../world/frame-names.ts';
 import { CONCERN, RandomStreams } from '../world/random-streams.ts';
 
 /**
- * The versions that can be read. The second one added `complete` and `sinceUs`, which programs that know only the first
- * would pass over, and the third one `edition`. Without these fields all mean the same.
+ * The readable versions. Version 2 added `complete` and `sinceUs`, which a reader of version 1 would ignore. Version 3
+ * added `edition`. Without these fields, all versions mean the same.
  */
 const TRACE_VERSIONS = [1, 2, 3] as const;
 
@@ -39,15 +39,14 @@ export interface Trace {
   readonly scenario: string;
   /** The scenario's edition at that time. Default: 1. */
   readonly edition?: number;
-  /** The seed for everything that is drawn and not in the trace, such as time-outs and latencies in calm weather. */
+  /** The seed for all randomness that is not in the trace, such as timeouts and normal latencies. */
   readonly seed: number;
   readonly members: number;
-  /** How long faults happen, in microseconds. Then they end. */
+  /** The length of the fault phase, in microseconds. */
   readonly troubleUs: number;
   /**
-   * Whether the script has every operation of the run. Then the clients ask nothing else, and the run does not depend on
-   * the workload. Otherwise, clients continue after `troubleUs` with operations of the workload, and the members owe
-   * them progress. Default: false.
+   * Whether the script has every operation of the run, so that the run does not depend on the workload. Otherwise,
+   * clients continue with the workload after `troubleUs`, and the members must make progress. Default: false.
    */
   readonly complete?: boolean;
   readonly script: readonly ScriptStep[];
@@ -58,7 +57,7 @@ export interface Trace {
   readonly hashes: readonly number[];
 }
 
-/** A broken rule, with the virtual time at which it was found. */
+/** A violated invariant, with the virtual time at which it was detected. */
 export interface TracedViolation {
   readonly rule: string;
   readonly sentence: string;
@@ -94,13 +93,13 @@ export function parseTrace(text: string): Trace {
   for (const field of ['seed', 'members', 'troubleUs'] as const) {
     if (!Number.isSafeInteger(trace[field])) throw malformed(`has no ${field}`);
   }
-  if (!Number.isSafeInteger(trace.edition ?? 1)) throw malformed('has an edition that is no integer');
+  if (!Number.isSafeInteger(trace.edition ?? 1)) throw malformed('has an edition that is not an integer');
   for (const field of ['script', 'frames', 'hashes'] as const) {
     if (!Array.isArray(trace[field])) throw malformed(`has no list of ${field}`);
   }
   for (const [i, step] of (trace.script as Partial<ScriptStep>[]).entries()) {
     const problem = problemOf(step);
-    if (problem !== null) throw malformed(`has no sense in step ${i} of its script: ${problem}`);
+    if (problem !== null) throw malformed(`has an invalid step ${i} in its script: ${problem}`);
   }
   return trace as Trace;
 }
@@ -129,7 +128,7 @@ interface Recording extends Pick<Trace, 'script' | 'violation' | 'hashes'> {
   readonly frames: readonly FrameOverride[];
 }
 
-/** Writes a run down as a trace. `plan` is what the scenario, or the replayed trace, says about the run. */
+/** Builds the trace of a run. `plan` holds the run's parameters from the scenario or the replayed trace. */
 export function traceOf<Types extends ProtocolTypes>(
   simulation: Simulation<Types>,
   { scripting, frames, script, violation, hashes }: Recording,
@@ -153,19 +152,14 @@ export function traceOf<Types extends ProtocolTypes>(
   };
 }
 
-/**
- * Variations of a trace: the same steps and frames at slightly other times. A trace often needs an exact moment, such as
- * a crash while a value is on its way to the disk. After a change of the code that moment comes a little earlier or
- * later, and the trace alone would say that the bug is gone.
- */
-
 /** Each pause becomes between half and twice as long, and a little longer, as some steps follow immediately. */
 const PER_THOUSAND = { least: 500, most: 2_000 } as const;
 const MORE_US = 100;
 
 /**
- * Returns `count` variations of a trace, or none if it damages disks, because a cluster survives that only at certain
- * moments.
+ * Returns `count` variations of a trace: the same steps and frames with jittered timing. A violation often needs exact
+ * timing, which a code change shifts, and the unchanged trace would then wrongly suggest that the bug is gone. Traces
+ * that damage disks get no variations, because a cluster survives that only at certain moments.
  */
 export function* variationsOf(trace: Trace, count: number): Generator<Trace, void> {
   if (trace.script.some((step) => step.do === 'fault' && FAULTS[step.fault.type].costs === 'damage')) return;

@@ -1,4 +1,4 @@
-/** Checks what the functions of a scenario return, so that a mistake in one of them does not pass as a success. */
+/** Validates the return values of a scenario's functions, so that a bug in one of them does not pass as a success. */
 import { PolderError } from '../../../base/error.ts';
 import { refuseReturned, requirePlain } from '../errors.ts';
 import type { FaultSource } from '../faults/index.ts';
@@ -23,11 +23,11 @@ export function judgementOf(judge: Judge, returned: unknown): Judgement {
   return refuseReturned(`The check "${judge.name}"`, returned, wanted);
 }
 
-/** Returns what is broken, or null if the invariant holds. */
+/** Returns the description of the violation, or null if the invariant holds. */
 export function brokenBy(name: string, returned: unknown): string | null {
   if (returned === true) return null;
   if (typeof returned === 'string') return returned;
-  return refuseReturned(`\`holds\` of "${name}"`, returned, 'true, or a sentence that says how the rule is broken');
+  return refuseReturned(`\`holds\` of "${name}"`, returned, 'true, or a sentence that describes the violation');
 }
 
 /** Returns what is missing, or null if nothing is. */

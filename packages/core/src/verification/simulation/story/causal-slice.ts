@@ -1,4 +1,4 @@
-/** Finds the part of an account that its violation depends on. */
+/** Computes the causal slice of a story: the steps that its violation depends on. */
 import { plural } from '../../checkers/drawing/describe.ts';
 import type { HistoryEvent } from '../../checkers/index.ts';
 import type { Check } from '../search/check.ts';
@@ -71,7 +71,7 @@ function pastOf(steps: readonly AccountStep[], end: AccountStep): Set<number> {
   return past;
 }
 
-/** Returns the first starts of members, except those that led to something at once. */
+/** Returns the initial starts of members, except those that immediately caused something. */
 function idleStarts(steps: readonly AccountStep[], past: ReadonlySet<number>): ReadonlySet<number> {
   const members = new Set<number>();
   const first = new Set<number>();
@@ -88,8 +88,8 @@ function idleStarts(steps: readonly AccountStep[], past: ReadonlySet<number>): R
 }
 
 /**
- * Returns the operations that clients began and finished after the faults had ended. When progress is missing, it is
- * not because of them.
+ * Returns the operations that clients began and finished after the fault phase. They do not explain a liveness
+ * violation.
  */
 function successfulProbes(steps: readonly AccountStep[]): ReadonlySet<number> {
   const last = steps.at(-1)?.event;
@@ -104,14 +104,12 @@ function isHandling(step: AccountStep | undefined): boolean {
   return step !== undefined && ['asked', 'received', 'timer', 'stored', 'started'].includes(step.event.type);
 }
 
-/** Finds the operations that a broken rule about the clients' history needs. */
-
-/** Checks take longer and longer, so only histories up to this length are searched. */
+/** Checks slow down with the history's length, so only histories up to this length are minimized. */
 const MAX_EVENTS = 400;
 
 /**
- * Returns the positions of the operations' first events. An operation is not needed if the check says the same without
- * it. Returns null if no check finds the history invalid.
+ * Minimizes an invalid history, and returns the positions of the remaining operations' invocations. An operation is
+ * dropped if the check reports the same without it. Returns null if no check finds the history invalid.
  */
 export function neededOperations(
   history: readonly HistoryEvent[],
@@ -124,7 +122,7 @@ export function neededOperations(
   if (history.length > MAX_EVENTS) return new Set(operations.map(([invoked]) => invoked));
   const wanted = complaint(history, check, model);
   let kept = operations;
-  // From many at once to single ones.
+  // Removes chunks of halving size.
   for (let size = kept.length >> 1; size >= 1; size >>= 1) {
     for (let end = kept.length; end > 0; end -= size) {
       const fewer = [...kept.slice(0, Math.max(0, end - size)), ...kept.slice(end)];
@@ -143,7 +141,7 @@ export function operationsWith(history: readonly HistoryEvent[], indexes: readon
   return new Set(found.map(([invoked]) => invoked));
 }
 
-/** Returns what a check has against a history, without positions of events, or null. */
+/** Returns a check's verdict on a history as an opaque string for comparison, or null. Event numbers are masked. */
 function complaint(history: readonly HistoryEvent[], check: Check, model: string): string | null {
   const judge = check.begin(model);
   let sentence: string | null = null;
@@ -174,12 +172,12 @@ function pair(history: readonly HistoryEvent[]): (readonly [number, ...number[]]
   return operations;
 }
 
-/** How often the same happens before it is only counted. */
+/** How often a moment may recur before it is only counted. */
 const MAX_REPEATS = 3;
-/** The last moments are always told. */
+/** The last moments are always shown. */
 const LAST_MOMENTS = 6;
 
-/** Counts moments that repeat earlier ones, except for their numbers, instead of telling them. */
+/** Collapses moments that differ from earlier ones only in their numbers. */
 export function abridge(moments: readonly ToldMoment[]): ToldMoment[] {
   const seen = new Map<string, number>();
   const abridged: ToldMoment[] = [];

@@ -1,4 +1,4 @@
-/** Turns an account into a space-time diagram, which `drawSpaceTimeText` and `drawSpaceTimeSvg` draw. */
+/** Turns a story into a space-time diagram for `drawSpaceTimeText` and `drawSpaceTimeSvg`. */
 
 import { millisecondsOf, printable, wrap } from '../../checkers/drawing/describe.ts';
 import {
@@ -112,8 +112,8 @@ export interface AccountTextOptions {
 }
 
 /**
- * Writes steps of an account as text: a sentence or two for each moment, and a diagram of the messages. For a
- * program, the lines that the sentences name take the place of the diagram.
+ * Formats the steps of a story as text: a sentence or two for each moment, and a diagram of the messages. For a
+ * program, a listing of the source lines replaces the diagram.
  */
 export function accountText(steps: readonly AccountStep[], options: AccountTextOptions): string {
   const isProgram = hasDeeds(steps);

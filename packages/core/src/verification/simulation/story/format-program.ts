@@ -1,4 +1,4 @@
-/** Writes the account of a program in the program's terms: requests, files, timers, and the lines that caused them. */
+/** Formats the story of a program in the program's terms: requests, files, timers, and the lines that caused them. */
 import { durationWords, millisecondsOf, plural, printable } from '../../checkers/drawing/describe.ts';
 import type { Deed, SourceLine } from '../program-action.ts';
 import type { Json } from '../protocol.ts';
@@ -14,22 +14,22 @@ const LATE_US = 20_000;
 const LONGEST_JSON_CHARACTERS = 400;
 
 interface Moment extends ToldMoment {
-  /** The text without durations, which differ between repetitions. null if the moment is always told. */
+  /** The text without durations, which differ between occurrences. null if the moment is never collapsed. */
   readonly pattern: string | null;
   readonly isFault: boolean;
   readonly lines: readonly SourceLine[];
 }
 
 /**
- * Tells the steps in order. What a member did in one go becomes one moment. If there are more than `maxMoments`, it
- * counts repetitions instead of telling each. If that is not enough, it leaves moments out, but not the last ones.
+ * Formats the steps as sentences, in order. Consecutive steps of one member become one moment. Beyond `maxMoments`,
+ * recurring moments are collapsed. If that is not enough, moments are omitted, but never the last ones.
  */
 export function tell(steps: readonly AccountStep[], maxMoments: number = Number.POSITIVE_INFINITY): ToldMoment[] {
   if (!hasDeeds(steps)) return tellPlainly(steps, maxMoments);
   return tellProgram(steps, maxMoments).map(({ atUs, text }) => ({ atUs, text }));
 }
 
-/** Programs repeat much that says nothing new, so their repetitions are counted whenever there is a limit. */
+/** Programs are repetitive, so their recurring moments are collapsed whenever there is a limit. */
 function tellProgram(steps: readonly AccountStep[], maxMoments: number): Moment[] {
   const all = momentsOf(steps);
   const same = (pattern: string): string => pattern;
@@ -68,13 +68,15 @@ function momentsOf(steps: readonly AccountStep[]): Moment[] {
   return groups.map((group) => {
     const [first] = group;
     const text = isOwn(first) ? ownText(group) : (otherText(first) ?? tellPlainly(group)[0]?.text ?? '');
-    const pattern = isOwn(first) ? text.replace(/[\d.]+ [µm]?s (?:earlier|later)/g, '') : null;
+    const pattern = isOwn(first) ? ownText(group, () => '') : null;
     const lines = group.flatMap(({ event }) => ('lines' in event ? event.lines : []));
     return { atUs: first.atUs, text, pattern, lines, isFault: ['fault', 'healed'].includes(first.event.type) };
   });
 }
 
-/** What a client sends is told when it arrives, and what it receives is its result. Statements stand for their writes. */
+/**
+ * A client's request is shown on arrival, and its response as the result. SQL statements stand for their file writes.
+ */
 function isSaidElsewhere({ deed, byClient, tookUs }: Did): boolean {
   if (deed.type === 'file') return deed.isInternal === true;
   if (!byClient) return false;
@@ -109,7 +111,8 @@ function subjectOf({ member, event }: AccountStep): string {
   return event.byClient ? `Client p${event.forClient}` : `For p${event.forClient}, ${name}`;
 }
 
-function ownText(steps: readonly AccountStep[]): string {
+/** `formatDelay` formats the latency of a late message. */
+function ownText(steps: readonly AccountStep[], formatDelay: (us: number) => string = durationWords): string {
   let [received, lastLines]: string[] = [];
   const parts = steps.flatMap(({ event }) => {
     if (event.type === 'leads') return event.leads ? 'becomes the leader' : 'stops leading';
@@ -123,13 +126,13 @@ function ownText(steps: readonly AccountStep[]): string {
     const lines = linesText(event.lines);
     const isNew = lines !== lastLines;
     lastLines = lines;
-    return deedText(event, received) + (isNew ? lines : '');
+    return deedText(event, received, formatDelay) + (isNew ? lines : '');
   });
   const subject = steps.find(({ event }) => event.type === 'did') ?? (steps[0] as AccountStep);
   return `${subjectOf(subject)} ${listed(parts)}.`;
 }
 
-/** Returns null for steps that are told as for every protocol. */
+/** Returns null for steps that are formatted as for every protocol. */
 function otherText({ member, event }: AccountStep): string | null {
   switch (event.type) {
     case 'asked':
@@ -194,7 +197,7 @@ function withoutValues(pattern: string): string {
 // ── Deeds ─────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /** Returns what the member or client does, to follow its name. */
-function deedText(did: Did, received: string | undefined): string {
+function deedText(did: Did, received: string | undefined, formatDelay: (us: number) => string): string {
   const { deed } = did;
   switch (deed.type) {
     case 'file':
@@ -202,7 +205,7 @@ function deedText(did: Did, received: string | undefined): string {
     case 'request':
     case 'response':
     case 'socket':
-      return messageText(deed, did, received);
+      return messageText(deed, did, received, formatDelay);
     case 'timer': {
       const timer = `timer of ${durationWords(Math.round(deed.afterMs * 1_000))}`;
       return { set: `sets a ${timer}`, clear: `clears a ${timer}`, expire: `is woken by its ${timer}` }[deed.action];
@@ -253,6 +256,7 @@ function messageText(
   deed: Of<'request' | 'response' | 'socket'>,
   { tookUs }: Did,
   received: string | undefined,
+  formatDelay: (us: number) => string,
 ): string {
   const peer = printable(deed.peer);
   const data = deed.data === undefined || deed.data === '' ? '' : ` ${dataText(deed.data)}`;
@@ -260,7 +264,7 @@ function messageText(
   const error = 'error' in deed && deed.error !== undefined ? printable(deed.error) : null;
   if (deed.action === 'close') return `${error === null ? 'closes' : `loses (${error})`} its connection to ${peer}`;
   if (error !== null) return `gets no answer to ${line} from ${peer}: ${error}`;
-  const late = tookUs === null || tookUs < LATE_US ? null : durationWords(tookUs);
+  const late = tookUs === null || tookUs < LATE_US ? null : formatDelay(tookUs);
   const what = deed.type === 'response' ? `${deed.status}${data}` : `${line}${data}`.trim();
   if (deed.action === 'receive') {
     const got = deed.type === 'response' ? `gets ${what} for ${line}` : `receives ${what}`;

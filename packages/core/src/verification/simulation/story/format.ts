@@ -1,5 +1,6 @@
-/** Writes an account in plain sentences. */
-import { cut, durationWords, printable, sentenceOf } from '../../checkers/drawing/describe.ts';
+/** Formats a story as plain sentences. */
+import { cut, durationWords, printable, wordsOf } from '../../checkers/drawing/describe.ts';
+import { describeViolation } from '../errors.ts';
 import { describeFault, type Fault } from '../faults/index.ts';
 import type { Json } from '../protocol.ts';
 import type { Intent } from '../workloads/index.ts';
@@ -17,7 +18,7 @@ const EFFECTS = ['changed', 'leads', 'storing', 'sent', 'answered'] as const;
 /** The longest time in which a member handles a request. After a longer wait, its reaction gets a line of its own. */
 const SOON_US = 100;
 
-/** Does what `tell` does, for steps that are no deeds of a program. */
+/** Like `tell`, for steps that are not program actions. */
 export function tellPlainly(
   steps: readonly AccountStep[],
   maxMoments: number = Number.POSITIVE_INFINITY,
@@ -43,7 +44,7 @@ function tellAll(steps: readonly AccountStep[]): ToldMoment[] {
   return moments;
 }
 
-/** Returns how long a message takes that is worth mentioning: several times as long as most. */
+/** Returns the latency above which a message is called late: several times the median. */
 function lateFrom(steps: readonly AccountStep[]): number {
   const took = steps.flatMap(({ atUs, event }) => (event.type === 'received' ? atUs - event.sentUs : []));
   const usual = took.sort((a, b) => a - b)[took.length >> 1] ?? 0;
@@ -101,8 +102,9 @@ function openingOf({ atUs, member, event }: AccountStep, lateUs: number): string
       const lost = listed(
         Object.entries(event.lost).map(([name, value]) => `${printable(name)} = ${valueText(value)}`),
       );
-      const stored = valueText(event.stored);
-      const found = stored === 'nothing' ? 'finds nothing on its disk' : `reads ${stored} from its disk`;
+      const found = isEmpty(event.stored)
+        ? 'finds nothing on its disk'
+        : `reads ${valueText(event.stored)} from its disk`;
       return `Member ${member} ${found}${lost === '' ? '' : `. It had not finished storing ${lost}`}`;
     }
     case 'stopped':
@@ -110,7 +112,7 @@ function openingOf({ atUs, member, event }: AccountStep, lateUs: number): string
     case 'fault':
       return capital(faultText(event.fault));
     case 'violation':
-      return `This breaks ${printable(event.rule)}`;
+      return describeViolation(printable(event.rule));
     default:
       return '';
   }
@@ -156,50 +158,63 @@ export function capital(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1);
 }
 
-/** Short texts for the parts of an account. All of them are safe to print: control characters are escaped. */
-
 const LONGEST_VALUE_COLUMNS = 100;
-/** Longer ones are mostly for machines, such as tokens. */
+/** Longer words, such as tokens, are truncated. */
 const LONGEST_WORD_COLUMNS = 40;
 
 export function operationText({ f, key, value }: Intent, textOf: (value: Json) => string = valueText): string {
   const operation = { f, key, value, process: 0, outcome: 'info', invokedAt: 0, completedAt: 0 } as const;
   // Objects are easier to read without quotation marks.
   if (isObject(value)) return `${printable(f)} ${printable(key)} ${textOf(setFieldsOf(value))}`;
-  return sentenceOf(operation).replace(/ \? unknown$/, '');
+  return wordsOf(operation, false).deed;
 }
 
 export function messageText({ kind, content }: AccountMessage): string {
-  const text = valueText(content);
-  return text === 'nothing' ? printable(kind) : `${printable(kind)} ${text}`;
+  return isEmpty(content) ? printable(kind) : `${printable(kind)} ${valueText(content)}`;
 }
 
 /** Returns what a member does to its state, such as `changes role from backup to primary`. */
 export function changeTexts(changes: readonly StateChange[], textOf: (value: Json) => string = valueText): string[] {
-  const texts = changes.map((change) => changeText(change, textOf));
-  const verb = 'changes ';
-  const plain = texts.filter((text) => text.startsWith(verb)).map((text) => text.slice(verb.length));
-  return [...(plain.length === 0 ? [] : [verb + listed(plain)]), ...texts.filter((text) => !text.startsWith(verb))];
+  const phrases = changes.map((change) => changePhrase(change, textOf));
+  const updates = phrases.filter(({ verb }) => verb === 'changes').map(({ object }) => object);
+  const others = phrases.filter(({ verb }) => verb !== 'changes').map(({ verb, object }) => `${verb} ${object}`);
+  return [...(updates.length === 0 ? [] : [`changes ${listed(updates)}`]), ...others];
 }
 
-function changeText({ field, before, after }: StateChange, textOf: (value: Json) => string): string {
+interface Phrase {
+  readonly verb: 'adds' | 'removes' | 'changes';
+  readonly object: string;
+}
+
+function changePhrase({ field, before, after }: StateChange, textOf: (value: Json) => string): Phrase {
   const name = field === '' ? 'its state' : printable(field);
   if (Array.isArray(before) && Array.isArray(after)) {
     const [old, now] = [before, after].map((list: readonly Json[]) => list.map((item) => JSON.stringify(item)));
     const added = after.filter((_, i) => !old?.includes(now?.[i] ?? ''));
     const removed = before.filter((_, i) => !now?.includes(old?.[i] ?? ''));
-    if (removed.length === 0 && added.length > 0) return `adds ${added.map(textOf).join(', ')} to ${name}`;
-    if (added.length === 0 && removed.length > 0) return `removes ${removed.map(textOf).join(', ')} from ${name}`;
+    if (removed.length === 0 && added.length > 0) {
+      return { verb: 'adds', object: `${added.map(textOf).join(', ')} to ${name}` };
+    }
+    if (added.length === 0 && removed.length > 0) {
+      return { verb: 'removes', object: `${removed.map(textOf).join(', ')} from ${name}` };
+    }
   }
-  if (before === null && isObject(after)) return `adds ${name} ${textOf(setFieldsOf(after))}`.replace(/ nothing$/, '');
-  return `changes ${name} from ${textOf(before)} to ${textOf(after)}`;
+  if (before === null && isObject(after)) {
+    const fields = setFieldsOf(after);
+    return { verb: 'adds', object: isEmpty(fields) && textOf === valueText ? name : `${name} ${textOf(fields)}` };
+  }
+  return { verb: 'changes', object: `${name} from ${textOf(before)} to ${textOf(after)}` };
+}
+
+function isEmpty(value: Json): boolean {
+  return value === null || (typeof value === 'object' && Object.keys(value).length === 0);
 }
 
 function isObject(value: Json): value is { readonly [name: string]: Json } {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-/** A new object mostly has fields that say nothing yet. */
+/** Drops the empty fields, which make up most of a new object. */
 function setFieldsOf(value: { readonly [name: string]: Json }): Json {
   return Object.fromEntries(
     Object.entries(value).filter(([, field]) => (Array.isArray(field) ? field.length > 0 : field)),

@@ -1,4 +1,4 @@
-/** Turns what programs say about their deeds into events of an account, and finds out what a crash does to files. */
+/** Turns the actions that programs report into story events, and determines what a crash does to files. */
 import type { Deed, SourceLine } from '../program-action.ts';
 import type { Intent } from '../workloads/index.ts';
 import type { AccountEvent } from './step.ts';
@@ -19,7 +19,7 @@ const RECENT_OPERATIONS = 6;
 interface Changed {
   /** The lines of its last change. */
   lines: readonly SourceLine[];
-  /** Whether it belongs to a database, so that only its size means something to people. */
+  /** Whether the file belongs to a database, so that only its size is meaningful to readers. */
   readonly isInternal: boolean;
   sync: Extract<AccountEvent, { type: 'lost' }>['sync'];
 }
@@ -39,7 +39,7 @@ export class Deeds {
     this.#wanted = [words.filter((word) => word !== 'null'), ...this.#wanted].slice(0, RECENT_OPERATIONS);
   }
 
-  /** Returns the deed with its data as text that is short enough for a story. */
+  /** Returns the action with its data as a string that is short enough for a story. */
   add(member: number, deed: Deed<Data>, lines: readonly SourceLine[]): Deed {
     if (deed.type === 'file' && deed.error === undefined) this.#onFile(member, deed, lines);
     if (!('data' in deed) || deed.data === undefined) return deed as Deed;
@@ -87,7 +87,7 @@ export class Deeds {
     }
   }
 
-  /** Keeps both ends of a long text, the place where it departs from `other`, and the values of recent operations. */
+  /** Keeps both ends of a long string, the first difference from `other`, and the values of recent operations. */
   #shortened(text: string, other: string | undefined): string {
     if (text.length <= WHOLE_CHARACTERS) return text;
     let same = 0;
@@ -116,8 +116,8 @@ function textOf(data: Data): string {
 }
 
 /**
- * Returns only the size of data that is mostly no text. It also removes colours and indentation.
- * Files are shown as they are, because of what a crash does to them.
+ * Returns only the size of mostly binary data, and strips colours and indentation from text. Files bypass this, so that
+ * the effects of a crash stay visible.
  */
 function readable(data: Data): string {
   const text = textOf(data)

@@ -1,4 +1,4 @@
-/** Finds the part of a program's account that its violation depends on. It consists of deeds, not of frames. */
+/** Computes the causal slice of a program's story, which consists of actions instead of frames. */
 import { withoutStartUp } from './start-up.ts';
 import type { AccountEvent, AccountStep } from './step.ts';
 
@@ -6,7 +6,7 @@ type Did = Extract<AccountEvent, { type: 'did' }>;
 
 const FRAMES: readonly string[] = ['sent', 'received', 'missed'] satisfies AccountEvent['type'][];
 
-/** Whether these steps belong to a program that tells its deeds. */
+/** Whether these steps contain actions of a program. */
 export function hasDeeds(steps: readonly AccountStep[]): boolean {
   return steps.some(({ event }) => event.type === 'did');
 }
@@ -37,8 +37,8 @@ export function programEssence(
 }
 
 /**
- * Returns the operations that a failed check of the history is not about, and that the story can do without: all of
- * them if the check has named its own, and otherwise those that failed before they reached a program.
+ * Returns the operations that are irrelevant to a failed history check: all that it did not name if it named any, and
+ * otherwise those that failed before they reached a program.
  */
 function bystandersOf(steps: readonly AccountStep[], violation: AccountStep): ReadonlySet<number> {
   if (!isAboutAnswers(steps, violation)) return new Set();
@@ -73,7 +73,7 @@ function momentOf({ member, atUs }: AccountStep): string {
   return `${member} ${atUs}`;
 }
 
-/** A program may remember anything. So a deed depends on its causes, and on all that its member did before. */
+/** A program may remember anything, so an action depends on its causes and on everything that its member did before. */
 function pastOf(steps: readonly AccountStep[], violation: AccountStep): ReadonlySet<number> {
   const wanted = new Set(violation.causes);
   const members = new Set(isAboutAnswers(steps, violation) ? [] : steps.map(({ member }) => member));
@@ -93,8 +93,8 @@ function pastOf(steps: readonly AccountStep[], violation: AccountStep): Readonly
 }
 
 /**
- * Leaves out that timers are set and cleared: a wait is told when it is over. Two cases stay. A timer that has not expired
- * by a crash or by the end is work left undone. And several timers of one line that wait at once may get in each other's way.
+ * Omits the setting and clearing of timers, so that a wait is shown only when it ends. There are two exceptions: a
+ * timer that is still pending at a crash or at the end, and concurrent timers from one line, which may interfere.
  */
 function withoutIdleTimers(steps: readonly AccountStep[]): readonly AccountStep[] {
   const keyOf = (member: number, { lines: [line] }: Did): string => `${member} ${line?.file}:${line?.line}`;
@@ -118,7 +118,7 @@ function withoutIdleTimers(steps: readonly AccountStep[]): readonly AccountStep[
   });
 }
 
-/** The end of the faults matters only if it repairs something, or if progress is owed from then on. */
+/** The end of the fault phase matters only if it repairs something, or for a liveness violation. */
 function withoutIdleEnd(steps: readonly AccountStep[]): readonly AccountStep[] {
   const at = steps.findIndex(({ event }) => event.type === 'healed');
   const last = steps.at(-1)?.event;

@@ -1,11 +1,11 @@
 /**
- * Tells a run as data: who asked whom, which messages the members sent, how their states changed, what broke. It
+ * Records the story of a run as data: client operations, messages, state changes and faults. It
  * watches a run that somebody else drives:
  *
- *   const account = new Account(run);
+ *   const recorder = new StoryRecorder(run);
  *   while (run.step());
- *   account.observe();
- *   account.steps;
+ *   recorder.observe();
+ *   recorder.steps;
  */
 import { checkArgument, objectWith } from '../../../base/argument-checks.ts';
 import type { HistoryEvent } from '../../checkers/index.ts';
@@ -20,7 +20,7 @@ import { neededOperations, operationsWith } from './causal-slice.ts';
 import { Deeds } from './program-actions.ts';
 import { type AccountEvent, type AccountMessage, type AccountStep, stateChanges } from './step.ts';
 
-/** What an account reads of a run. A hand-written schedule has no `Run`, and provides these parts itself. */
+/** The parts of a run that the recorder reads. A hand-written schedule has no `Run`, and provides them itself. */
 interface ObservedRun<Types extends ProtocolTypes>
   extends Pick<Run<Types>, 'simulation' | 'violation' | 'faultTimes' | 'isHealed'> {
   readonly culprits?: Run<Types>['culprits'];
@@ -34,7 +34,7 @@ interface Arrival {
   readonly cause: number;
 }
 
-/** What the account knows of a member. */
+/** What the recorder knows about a member. */
 interface Lane {
   inbox: Arrival[];
   /** The steps that led to what the member does now. */
@@ -59,13 +59,13 @@ interface Flight {
   readonly atUs: number[];
 }
 
-/** An account of a run. Create it before the run's first step, and call `observe` before you read the steps. */
+/** Records the story of a run. Create it before the run's first step, and call `observe` before you read the steps. */
 export class Account<Types extends ProtocolTypes> implements Observer {
   readonly steps: AccountStep[] = [];
   readonly #run: ObservedRun<Types>;
   readonly #lanes: Lane[];
   #flights: Flight[] = [];
-  /** Of the message that was sent last. */
+  /** The arrival times of the message that was sent last. */
   #arrivesUs: number[] = [];
   /** Messages that a schedule's filter holds back, with the arrival times of their steps. */
   readonly #withheld = new Map<Uint8Array, { readonly flight: Flight; readonly arrivesUs: number[] }[]>();
@@ -387,7 +387,7 @@ export class Account<Types extends ProtocolTypes> implements Observer {
     this.#lanes[member - 1] = { ...newLane(), storing };
   }
 
-  /** A check of the clients' history depends on what they heard, an invariant on the states of the members. */
+  /** A failed history check depends on the clients' responses, and a violated invariant on the members' states. */
   #onViolation({ rule, sentence, atUs }: TracedViolation): void {
     const { timeUs, event } = this.#present ?? { timeUs: -1, event: { member: 0 } };
     const triggers = timeUs === atUs && event.member > 0 ? this.#lane(event.member).triggers : [];
@@ -436,7 +436,7 @@ export class Account<Types extends ProtocolTypes> implements Observer {
     try {
       return { kind, content: protocol.readable?.message(frame) ?? null };
     } catch {
-      // A damaged message, or one of a member that lies.
+      // The message is corrupted, or comes from a Byzantine member.
       return { kind, content: null };
     }
   }

@@ -1,4 +1,4 @@
-/** Leaves out of a story the statements with which drivers, ORMs and migration tools set up a database. */
+/** Removes from a story the statements with which drivers, ORMs and migration tools set up a database. */
 import type { AccountStep } from './step.ts';
 
 const SCHEMA_OR_SETTING = /^\s*(?:alter|comment|create|drop|grant|pragma|revoke|set|show)\b/i;
@@ -10,9 +10,9 @@ const WITHOUT_TABLE =
 const TRANSACTION = /^\s*(?:begin|start transaction|commit)\b/i;
 
 /**
- * Returns the steps without the set-up that came before the first ordinary statement of a client's request, or
- * without requests, of the program. All stays if there is no such statement, or if the set-up may be the cause: one
- * of its statements has failed, or the same row was inserted twice.
+ * Returns the steps without the setup that precedes the first ordinary statement (of a client's request, if there are
+ * any). Nothing is removed if there is no such statement, or if the setup may be the cause: one of its statements
+ * failed, or the same row was inserted twice.
  */
 export function withoutStartUp(steps: readonly AccountStep[]): readonly AccountStep[] {
   const isWork = (step: AccountStep): boolean => statementOf(step) !== null && !isSetUp(step);

@@ -1,4 +1,4 @@
-/** The data of an account: what happened in a run, in order. */
+/** The data of a story: what happened in a run, in order. */
 
 import type { Fault } from '../faults/index.ts';
 import type { Deed, SourceLine } from '../program-action.ts';
@@ -15,7 +15,7 @@ export interface AccountMessage {
 
 /** A part of a member's state that changed. */
 export interface StateChange {
-  /** Where it is, such as `role` or `transactions.5.decision`. Empty for a state that is no object. */
+  /** Its path, such as `role` or `transactions.5.decision`. Empty if the state is not an object. */
   readonly field: string;
   /** null also stands for a field that did not exist, or no longer does. */
   readonly before: Json;
@@ -95,16 +95,16 @@ export type AccountEvent =
     }
   /** The member stopped by itself. */
   | { readonly type: 'stopped'; readonly reason: string }
-  /** Something broke, was repaired, or was done by an operator. */
+  /** A failure, a repair or an operator's command. */
   | { readonly type: 'fault'; readonly fault: Fault }
-  /** All faults ended. The members owe progress from here on. */
+  /** The fault phase ended. From here on, the members must make progress. */
   | { readonly type: 'healed' }
   /** `isExact`: the check itself has named the operations whose ends are the causes. */
   | { readonly type: 'violation'; readonly rule: string; readonly sentence: string; readonly isExact?: true };
 
 /** Something that happened in a run. */
 export interface AccountStep {
-  /** Its position in the account, from 0. */
+  /** The step's position in the story, from 0. */
   readonly id: number;
   readonly atUs: number;
   /** The member that did it, or to which it happened. 0: the network, or all members. */

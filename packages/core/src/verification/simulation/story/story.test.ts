@@ -155,7 +155,7 @@ describe('an account', () => {
       'changes value from 2 to 1',
     ]);
     expect(text).toContain('Client p2 asks member 1: read x. Member 1 answers client p2: 1.');
-    expect(text).toContain('This breaks Linearizability.');
+    expect(text).toContain('This violates the invariant "Linearizability".');
   });
 
   it('fits into its width, and keeps control characters of users from the terminal', () => {

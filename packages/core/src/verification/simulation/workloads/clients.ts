@@ -11,11 +11,11 @@ import type { Intent, Workload } from './workload.ts';
 export interface ClientsOptions<Request> {
   readonly clients: number;
   readonly workload: Workload<Request>;
-  /** The longest pause between an answer and the next request, in microseconds. */
+  /** The maximum think time between a response and the next request, in microseconds. */
   readonly thinkUs: number;
   /**
-   * The longest time that a client waits for an answer, in microseconds. Each operation draws a shorter limit. When a
-   * client gives up, its operation may or may not have happened.
+   * The maximum time that a client waits for a response, in microseconds. Each operation gets a random shorter timeout.
+   * After a timeout, the operation may or may not have happened.
    */
   readonly timeoutUs: number;
   readonly onOperation: (operation: ScriptedOperation) => void;
@@ -39,7 +39,7 @@ interface Client {
   /** The operation in progress, or null between two operations. */
   intent: Intent | null;
   member: number;
-  /** How often members have referred the present operation to another member. */
+  /** How often the current operation has been redirected to another member. */
   referred: number;
   /** Whether the last operation failed. The next one then goes to the next member. */
   leaves: boolean;
@@ -58,9 +58,9 @@ interface Client {
 const PROBER_VALUES = 1_000_000_000;
 
 /**
- * Simulated clients. Each does one operation at a time, at any member, and records what it did and heard. After an
- * unknown outcome, a client continues under another process number, because in a history a process has only one
- * operation at a time.
+ * Simulated clients. Each performs one operation at a time, at any member, and records it in the history. After an
+ * unknown outcome, a client continues under a new process number, because a process in a history has only one operation
+ * in flight.
  */
 export class Clients<Types extends ProtocolTypes> extends Archived implements Actor<Types['outcome']> {
   readonly #simulation: Simulation<Types>;
@@ -72,7 +72,7 @@ export class Clients<Types extends ProtocolTypes> extends Archived implements Ac
   /** Whether clients choose operations themselves. Otherwise they only perform those that `perform` gives them. */
   #active = false;
   #concern: number = CONCERN.client;
-  /** What the last answer said that was no success. */
+  /** The value of the last unsuccessful response. */
   #lastReason: Json = null;
 
   constructor(simulation: Simulation<Types>, options: ClientsOptions<Types['request']>) {
@@ -168,7 +168,7 @@ export class Clients<Types extends ProtocolTypes> extends Archived implements Ac
       return this.#continue(i, client);
     }
     this.#lastReason = value;
-    // The request did not happen, so it can be sent again. Members that do not know who leads could refer it for ever.
+    // The request did not happen, so it can be retried. The limit ends redirect loops while no leader is known.
     if (completion === 'fail' && ask !== 0 && client.referred < this.#simulation.size) {
       client.referred++;
       client.member = ask;
@@ -224,7 +224,7 @@ export class Clients<Types extends ProtocolTypes> extends Archived implements Ac
 
   /** Sends the next request of the operation, or ends it. */
   #continue(i: number, client: Client): void {
-    const intent = defined(client.intent ?? undefined, 'a client that goes on has something in hand');
+    const intent = defined(client.intent ?? undefined, 'a client that continues has an operation');
     const step = this.#options.workload.next(intent, client.answers);
     if (step.type === 'done') return this.#finish(i, client, step.completion, step.value);
     client.waitsFor = this.#simulation.ask(client.member, step.request);
@@ -234,7 +234,7 @@ export class Clients<Types extends ProtocolTypes> extends Archived implements Ac
   }
 
   #finish(i: number, client: Client, type: Completion, value: Json): void {
-    assert(client.intent !== null, 'only what was begun ends');
+    assert(client.intent !== null, 'only a started operation can finish');
     this.#record(client, type, type === 'ok' ? value : client.intent.value);
     if (type === 'info') this.#options.onUnanswered?.(i);
     if (type === 'ok') this.#remember(client, client.intent, value);

@@ -1,7 +1,7 @@
 import { checkArgument, FUNCTION, STRING } from '../../../base/argument-checks.ts';
 import type { Completion, Json } from '../protocol.ts';
 
-/** What a client wants to do: one operation of a history. */
+/** An operation that a client wants to perform, as it appears in a history. */
 export interface Intent {
   readonly f: string;
   readonly key: string;

@@ -1,7 +1,7 @@
 /**
- * A disk that keeps only what it promised: the bytes of a file after `sync`, and names after `syncDirectory`. Before
- * that, a crash may keep, lose or tear them. A failed sync drops the bytes that it should have written and forgets that
- * they were unsynced, as real kernels do (zoo rule R24).
+ * A disk that guarantees only what POSIX does: a file's bytes after `sync`, and names after `syncDirectory`. Before
+ * that, a crash may keep, lose or tear them. A failed sync drops the dirty bytes and marks them clean, as real kernels
+ * do (zoo rule R24).
  */
 
 import { assert, defined, unreachable } from '../../../base/assert.ts';
@@ -30,7 +30,7 @@ type Change =
   /** Replaces bytes that the file already has. */
   | { readonly type: 'overwrite'; readonly offset: number; readonly bytes: Uint8Array };
 
-/** A write at any place of a file. Only programs do that; the faults of `append` apply to it. */
+/** A write at any offset of a file. Only programs use it; the faults of `append` apply to it. */
 interface Write {
   readonly type: 'write';
   readonly file: string;
@@ -38,7 +38,7 @@ interface Write {
   readonly bytes: Uint8Array;
 }
 
-/** A file as its opener holds it: it stays the same when it is renamed or removed. */
+/** An open file, like an inode: it stays the same when it is renamed or removed. */
 export type DiskFile = Content;
 
 /**
@@ -118,7 +118,7 @@ export class SimulatedDisk extends Archived {
     return this.#names.keys();
   }
 
-  /** Gives a name to a new file, or a further name to an existing one. */
+  /** Creates a new file, or a hard link to an existing one. */
   link(file: string, content: DiskFile = new Content()): DiskFile {
     this.#names.set(file, content);
     this.#nameChanges.push({ file, to: null, content });
@@ -135,24 +135,24 @@ export class SimulatedDisk extends Archived {
     return content;
   }
 
-  /** Lets the next operation of this type fail with `code`, such as EIO or ENOSPC. */
+  /** Makes the next operation of this type fail with `code`, such as EIO or ENOSPC. */
   failNext(type: DiskOperation['type'], code: string): void {
     this.#failures.push({ type, code });
   }
 
-  /** How many steps the latest event with steps had, and the event with the most. Both are 0 before the first. */
+  /** The number of crash points in the latest event that had any, and the maximum over all events. Both start at 0. */
   get steps(): { readonly latest: number; readonly most: number } {
     return this.#steps;
   }
 
-  /** Plans a crash for the step with this number, from 1, in the next event that has so many. */
+  /** Arms a crash at the step with this number, from 1, in the next event that has that many steps. */
   interruptAt(step: number, power: boolean): void {
     this.#interruption = { step, power };
   }
 
   /**
-   * Notes a point inside of a synchronous call. The caller numbers those of each event from 1. Returns the crash that the
-   * caller must bring about there, or null.
+   * Notes a crash point inside a synchronous call. The caller numbers those of each event from 1. Returns the crash
+   * that the caller must perform there, or null.
    */
   onStep(step: number): { readonly power: boolean } | null {
     const planned = this.#interruption;
@@ -162,7 +162,7 @@ export class SimulatedDisk extends Archived {
     return planned;
   }
 
-  /** Lets appends fail with ENOSPC until the disk has room again. */
+  /** Makes appends fail with ENOSPC while `full` is set. */
   setFull(full: boolean): void {
     this.#full = full;
   }
@@ -175,7 +175,7 @@ export class SimulatedDisk extends Archived {
     this.#full = false;
   }
 
-  /** Lets the next append to `file` land at `offset`, over the bytes there, and leave zeros where it belonged. */
+  /** Misdirects the next append to `file`: it overwrites the bytes at `offset` and leaves zeros where it belonged. */
   misdirectNext(file: string, offset: number): void {
     this.#misdirected.set(file, offset);
   }
@@ -342,7 +342,7 @@ function missing(file: string): DiskResult {
   return { type: 'error', code: 'ENOENT', message: `no file is named ${file}` };
 }
 
-/** The bytes of a file, whatever its names are. */
+/** The bytes of a file, independent of its names. */
 class Content extends Archived {
   readonly visible = new Growing();
   readonly #durable = new Growing();

@@ -148,7 +148,7 @@ export class EventQueue extends Archived {
     heap[i] = item;
   }
 
-  /** Moves the first event down to the end of the heap, where it came from, and up again if that was too far. */
+  /** Sifts the root down to a leaf, and back up if that was too far (bottom-up heapsort). */
   #sink(): void {
     const heap = this.#heap;
     const item = heap[0] as QueuedEvent;

@@ -1,6 +1,6 @@
 /**
- * How traces name frames: by link and kind, and by their number since a moment shortly before they are sent. Such a name
- * stays right when something earlier changes, so that other frames come or go before it.
+ * Traces identify a frame by link, kind, and its index since a point shortly before it was sent. That name stays valid
+ * when a change adds or removes earlier frames.
  */
 import { type Archive, Archived } from '../../../consensus/codecs.ts';
 import { json, jsonMap } from '../json-codecs.ts';
@@ -13,7 +13,7 @@ export interface FrameName {
   readonly nth: number;
 }
 
-/** What happened to one frame, if calm weather would not have done the same. */
+/** The fate of one frame that a network fault affected. */
 export interface FrameOverride extends FrameName {
   readonly from: number;
   readonly to: number;

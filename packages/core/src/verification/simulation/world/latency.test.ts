@@ -96,7 +96,7 @@ describe('latencies', () => {
     expect(sampleUs(links, 1, 2, 0)).toBe(1);
     expect(sampleUs(links, 2, 3, 0)).toBe(50);
     expect(sampleUs(links, 3, 1, 0)).toBe(70);
-    expect(() => sampleUs(links, 1, 4, 0)).toThrow('every member has a place');
+    expect(() => sampleUs(links, 1, 4, 0)).toThrow('every member has a site');
   });
 
   it('that are Pareto have the median, the mean and the heavy tail of the theory', () => {
@@ -154,8 +154,8 @@ describe('latencies', () => {
   it('are rejected if nothing can be drawn from them', () => {
     expect(() => checkLatency({ type: 'uniform', minUs: 2, maxUs: 1 })).toThrow('must not be empty');
     expect(() => checkLatency({ type: 'pareto', minUs: 2, alphaThousandths: 499 })).toThrow('at least 0.5');
-    expect(() => checkLatency({ type: 'measured', quantilesUs: [] })).toThrow('ascend, and are some');
-    expect(() => checkLatency({ type: 'measured', quantilesUs: [2, 1] })).toThrow('ascend, and are some');
+    expect(() => checkLatency({ type: 'measured', quantilesUs: [] })).toThrow('non-empty and ascending');
+    expect(() => checkLatency({ type: 'measured', quantilesUs: [2, 1] })).toThrow('non-empty and ascending');
     expect(() => checkLatency({ type: 'mixture', parts: [] })).toThrow('has a part');
     const empty: Latency = { type: 'uniform', minUs: 2, maxUs: 1 };
     expect(() => checkLatency({ type: 'links', placeOf: [0], between: [[empty]] })).toThrow('must not be empty');

@@ -26,7 +26,7 @@ export type Latency =
    * them are interpolated.
    */
   | { readonly type: 'measured'; readonly quantilesUs: readonly number[] }
-  /** Member i + 1 is at place `placeOf[i]`. `between[a][b]` is the latency from place a to place b. */
+  /** Member i + 1 is at site `placeOf[i]`. `between[a][b]` is the latency from site a to site b. */
   | {
       readonly type: 'links';
       readonly placeOf: readonly number[];
@@ -113,9 +113,9 @@ function sampleMeasuredUs(quantilesUs: readonly number[], word: number): number 
 }
 
 function linkOf({ placeOf, between }: Extract<Latency, { type: 'links' }>, from: number, to: number): Latency {
-  const row = between[defined(placeOf[from - 1], 'every member has a place')];
-  const column = defined(placeOf[to - 1], 'every member has a place');
-  return defined(row?.[column], 'every pair of places has a link');
+  const row = between[defined(placeOf[from - 1], 'every member has a site')];
+  const column = defined(placeOf[to - 1], 'every member has a site');
+  return defined(row?.[column], 'every pair of sites has a link');
 }
 
 /** Throws an AssertionError if a distribution is invalid. */
@@ -127,7 +127,8 @@ export function checkLatency(latency: Latency): void {
     assert(latency.parts.length > 0, 'a mixture has a part');
     for (const part of latency.parts) checkLatency(part.latency);
   }
-  if (latency.type === 'measured') assert(isAscending(latency.quantilesUs), 'measured quantiles ascend, and are some');
+  if (latency.type === 'measured')
+    assert(isAscending(latency.quantilesUs), 'measured quantiles must be non-empty and ascending');
   if (latency.type === 'links') for (const each of latency.between.flat()) checkLatency(each);
 }
 

@@ -28,7 +28,7 @@ export class MemberClock extends Archived {
     this.#driftPpm = driftPpm;
   }
 
-  /** Lets the wall clock jump by this many milliseconds. */
+  /** Steps the wall clock by this many milliseconds. */
   step(byMs: number): void {
     this.#skewMs += byMs;
   }

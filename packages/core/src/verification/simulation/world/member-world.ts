@@ -72,7 +72,7 @@ export class MemberWorld extends Archived implements World {
   #diskFreeAtUs = 0;
   /** How many times slower than usual the disk is. */
   #slowness = 1;
-  /** Operations on files whose names begin like this hang; null: none does. */
+  /** Operations on files with this prefix hang; null if the disk is not stalled. */
   #stalledPrefix: string | null = null;
   /** Operations that were due during a stall, in order. */
   #held: InFlight[] = [];
@@ -82,7 +82,7 @@ export class MemberWorld extends Archived implements World {
    * Time of the earliest wake-up in the queue. If the member wants to wake up later, a new one is queued at that time.
    */
   #queuedWakeUs = Number.POSITIVE_INFINITY;
-  /** Counts crashes. Events that an earlier life queued mean nothing to the present one. */
+  /** The incarnation number. Events that an earlier incarnation queued are ignored. */
   #epoch = 0;
 
   constructor(shared: SharedWorld, member: number, speed: DiskSpeed) {
@@ -129,8 +129,8 @@ export class MemberWorld extends Archived implements World {
   }
 
   /**
-   * Lets operations on the files with this prefix hang, also after a restart. The empty prefix includes the directory.
-   * With null, they complete.
+   * Stalls operations on the files with this prefix, even across restarts. The empty prefix includes the directory.
+   * null ends the stall.
    */
   setDiskStall(prefix: string | null): void {
     this.#stalledPrefix = prefix;
@@ -175,7 +175,7 @@ export class MemberWorld extends Archived implements World {
     this.#queueWake();
   }
 
-  /** Whether the member still wants the wake-up that the queue has for `atUs`. If so, it is used up. */
+  /** Whether the queued wake-up for `atUs` is still wanted. If so, it is consumed. */
   takeWake(atUs: number): boolean {
     if (this.#queuedWakeUs === atUs) this.#queuedWakeUs = Number.POSITIVE_INFINITY;
     if (this.clock.monotonicUs() < this.#wakeLocalUs) {
@@ -186,13 +186,13 @@ export class MemberWorld extends Archived implements World {
     return true;
   }
 
-  /** Lets the oldest disk operation take effect and complete. */
+  /** Completes the oldest disk operation. */
   completeDisk(): { token: number; result: DiskResult } {
     const { token, operation } = defined(this.#inFlight.shift(), 'a disk completion has an operation in flight');
     return { token, result: this.#files.execute(operation) };
   }
 
-  /** Lets all disk operations in progress take effect now, as a process does before it stops. */
+  /** Completes all disk operations in flight, as a process does before a graceful exit. */
   finishWrites(): void {
     this.#releaseHeld();
     while (this.#inFlight.length > 0) this.completeDisk();

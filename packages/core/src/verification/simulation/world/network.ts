@@ -14,9 +14,9 @@ import { FrameNames, type FrameOverride, PlannedFrames } from './frame-names.ts'
 import { checkLatency, type Latency, sampleUs } from './latency.ts';
 import { CONCERN, type RandomStreams } from './random-streams.ts';
 
-/** What the network does to frames. All values are integers; probabilities are per million frames. */
+/** Network conditions. All values are integers; probabilities are per million frames. */
 export interface Weather {
-  /** How long frames take, or null for the latency of calm weather. */
+  /** The latency of frames, or null for the normal latency. */
   readonly latency: Latency | null;
   readonly lossPerMillion: number;
   readonly duplicatePerMillion: number;
@@ -32,7 +32,7 @@ export interface Weather {
 /** The latency within one data centre. */
 export const LOCAL_LATENCY: Latency = { type: 'uniform', minUs: 100, maxUs: 600 };
 
-/** Weather in which nothing is lost, damaged or slow. */
+/** Normal network conditions: no frame is lost, corrupted or slow. */
 export const CALM: Weather = {
   latency: null,
   lossPerMillion: 0,
@@ -65,7 +65,7 @@ export interface NetworkOptions {
   readonly kindOf: (frame: Uint8Array) => number;
   /** Damages a frame. Returns what a member reads, or null if it notices the damage. */
   readonly damage: (frame: Uint8Array, word: number) => Uint8Array | null;
-  /** The latency of calm weather. */
+  /** The latency in the absence of faults. */
   readonly calm: Latency;
 }
 
@@ -100,7 +100,7 @@ export class SimulatedNetwork extends Archived {
   filter: FrameFilter | null = null;
   /** Not part of the saved state. */
   observer: NetworkObserver | null = null;
-  /** Collects what happens to frames outside calm weather. Not part of the saved state. */
+  /** Collects the fates of frames that network faults affected. Not part of the saved state. */
   record: FrameOverride[] | null = null;
   /** Names frames for `record`. */
   readonly names = new FrameNames();
@@ -131,7 +131,7 @@ export class SimulatedNetwork extends Archived {
     this.#weather = weather;
   }
 
-  /** Lets frames that the weather has delayed arrive as soon as in calm weather. */
+  /** Reschedules frames that a network fault has delayed, so that they arrive with normal latency. */
   hasten(nowUs: number): void {
     this.#freeAtUs.fill(0);
     this.#queue.reschedule(({ timeUs, sequence, event }) => {
@@ -142,7 +142,7 @@ export class SimulatedNetwork extends Archived {
     });
   }
 
-  /** Replays a run: from now on, the weather is calm except for these frames. Returns them, to ask for their fates. */
+  /** Starts a replay: from now on, only these frames are affected by faults. The result reports their fates. */
   playBack(overrides: readonly FrameOverride[]): Pick<PlannedFrames, 'fates'> {
     this.#planned = new PlannedFrames(overrides, ({ from, to, kind }) => this.#stream(this.#link(from, to), kind));
     return this.#planned;
@@ -193,7 +193,7 @@ export class SimulatedNetwork extends Archived {
     return this.#queue.frames();
   }
 
-  /** Lets a frame in flight arrive at these times instead. With no time it is lost, with several it is duplicated. */
+  /** Reschedules a frame in flight to these arrival times. With none it is lost, with several it is duplicated. */
   redirect(queued: QueuedFrame, atUs: readonly number[]): void {
     this.#queue.remove(queued);
     if (atUs.length === 0) this.#lost++;
@@ -252,7 +252,7 @@ export class SimulatedNetwork extends Archived {
     for (const delayUs of delaysUs) this.#arrive(nowUs + delayUs, from, to, frame);
   }
 
-  /** Applies the weather to a frame. Returns the delay of each copy that arrives. */
+  /** Applies the network conditions to a frame. Returns the delay of each copy that arrives. */
   #applyWeather(nowUs: number, from: number, to: number, frame: Uint8Array, stream: number, nth: number): number[] {
     const weather = this.#weather;
     if (this.#chance(CONCERN.networkLoss, stream, nth, weather.lossPerMillion)) {
@@ -317,7 +317,7 @@ export class SimulatedNetwork extends Archived {
   }
 }
 
-/** Most of these values are 0, which are left out. */
+/** Saves only the nonzero values, because most are 0. */
 function archiveSparse(field: Archive, values: Uint32Array | Float64Array): void {
   const used = field(map(varint, varint), new Map([...values.entries()].filter(([, value]) => value !== 0)));
   values.fill(0);
