@@ -1,4 +1,4 @@
-/** Compares protocols: one workload and the same troubles for all. */
+/** Compares protocols under the same workload and the same faults. */
 import type { Contestant, Theory } from './contestant.ts';
 import {
   type CommitCost,
@@ -12,16 +12,16 @@ import {
 
 export interface Compared {
   readonly name: string;
-  /** The usual size, for which everything but `growth` holds. */
+  /** The default cluster size, at which everything except `growth` is measured. */
   readonly members: number;
   readonly commit: CommitCost;
   readonly lan: Latencies;
   readonly regions: Latencies;
-  /** The longest time in which nobody had an answer, for each trouble. */
+  /** For each fault, the longest time without any response. */
   readonly outagesUs: Readonly<Record<Trouble, number>>;
   /** Messages per write, by size. */
   readonly growth: readonly { readonly members: number; readonly messages: number }[];
-  /** What the papers say, or null. */
+  /** The theoretical values from the papers, or null. */
   readonly theory:
     | (Pick<Theory, 'delays' | 'tolerates'> & { readonly formula: string; readonly messages: number })
     | null;

@@ -1,4 +1,4 @@
-/** The protocols that a comparison knows. Any other protocol of the simulator can take part (`Contestant`). */
+/** The built-in protocols of a comparison. Any other simulated protocol can take part as a `Contestant`. */
 import { utf8 } from '../../../base/bytes.ts';
 import { DEFAULT_TIMING } from '../../../consensus/timing.ts';
 import { pbftShape } from '../../../driver/pbft/driver.ts';
@@ -17,7 +17,7 @@ export interface Contestant<Types extends ProtocolTypes = ProtocolTypes> {
   readonly write: (n: number) => Types['request'];
   /** Sizes of the clusters to measure, the usual one first. */
   readonly sizes: readonly number[];
-  /** What the papers say about one write, without other traffic. */
+  /** The theoretical cost of one write, without other traffic. */
   readonly theory?: Theory;
 }
 
@@ -26,7 +26,7 @@ export interface Theory {
   readonly messages: { readonly formula: string; readonly of: (members: number) => number };
   /** Number of message delays between the caller's member and the answer. */
   readonly delays: number;
-  /** Members that may fail, as the papers count them. */
+  /** How many member failures the protocol tolerates, as a formula. */
   readonly tolerates: string;
 }
 
@@ -37,7 +37,7 @@ function put(n: number): StoreRequest {
   return { kind: 'propose', request: { type: 'put', key: utf8(`key ${n % 100}`), value: VALUE } };
 }
 
-/** An entry and its confirmation for each follower. The news that it is committed goes with the next entry. */
+/** One entry and one acknowledgement per follower. The commit index is piggybacked on the next entry. */
 const RAFT_THEORY: Theory = {
   messages: { formula: '2(n − 1)', of: (members) => 2 * (members - 1) },
   delays: 2,

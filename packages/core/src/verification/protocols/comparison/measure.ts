@@ -26,11 +26,11 @@ export type Trouble = (typeof TROUBLES)[number];
 const WRITES = 100;
 const SETTLE_US = 15_000_000;
 const DELAY_US = 1_000;
-/** How long clients go on writing after a trouble begins. */
+/** How long clients keep writing after a fault is injected. */
 export const OBSERVED_US = 10_000_000;
 const SLOW_US = 200_000;
 const SEEDS_MAX = 200;
-/** Clients that look for gaps in the service write this often. */
+/** The interval between the writes that probe for outages. */
 const PACE_US = 50_000;
 const AWAY: readonly Region[] = ['virginia', 'ireland', 'frankfurt', 'oregon', 'singapore'];
 
@@ -63,7 +63,7 @@ export function measureLatency(contestant: Contestant, members: number, where: '
   return { p50Us: quantile(took, 0.5), p99Us: quantile(took, 0.99) };
 }
 
-/** Returns the longest time in which no client had an answer, while clients at all running members write all the time. */
+/** Returns the longest time without any response, while clients at all running members write continuously. */
 export function measureOutage(contestant: Contestant, members: number, trouble: Trouble): number {
   const { simulation, writers, leader } = begin(contestant, members, { latency: LOCAL_LATENCY, paceUs: PACE_US });
   const others = simulation.ids.filter((id) => id !== leader);

@@ -1,9 +1,9 @@
-/** Clients of a comparison: one at each member, or a single one. Each writes again once it has its answer. */
+/** The closed-loop clients of a comparison: one at each member, or a single one. */
 import type { ProtocolTypes } from '../../simulation/protocol.ts';
 import type { Simulation } from '../../simulation/simulation.ts';
 import type { Contestant } from './contestant.ts';
 
-/** A client that has no answer asks again after this time, as programs do. */
+/** The timeout after which a client retries. */
 const PATIENCE_US = 1_000_000;
 const PAUSE_US = 10_000;
 

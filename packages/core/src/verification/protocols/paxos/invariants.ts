@@ -1,6 +1,6 @@
 /**
- * Checks the promises of Paxos after every event ("Paxos Made Simple" §2). The checks see what replicas write, send and
- * apply, but not their inner state.
+ * Checks the invariants of Paxos after every event ("Paxos Made Simple" §2). The checks see what replicas write, send
+ * and apply, but not their internal state.
  */
 
 import { defined } from '../../../base/assert.ts';
@@ -15,7 +15,7 @@ import { fingerprintOf, StoreInvariants } from '../store/invariants.ts';
 /** Ballots stay far below this number in any run. */
 const BALLOTS = 2 ** 30;
 
-/** Something that was sent or written, and counts once `after` is durable. */
+/** A message or write that takes effect once the write sequence number `after` is durable. */
 type Pending = { readonly after: number } & (
   | { readonly type: 'accepted'; readonly index: number; readonly ballot: number }
   | { readonly type: 'promise'; readonly ballot: number }
@@ -29,7 +29,7 @@ interface Seen {
   appliedIndex: number;
   appliedTerm: number;
   promised: number;
-  /** These fields concern all its lives with the present disk: what it told others, and what was durable. */
+  /** These fields span all incarnations on the current disk: what the member told others, and what was durable. */
   saidBallot: number;
   everApplied: number;
   /** What it accepted durably, except entries that a snapshot covered at its last start. */
@@ -50,7 +50,7 @@ interface Chosen {
   readonly fills: boolean;
 }
 
-/** A configuration that was chosen, and so rules the indexes after its own. */
+/** A chosen configuration, which governs the indexes after its own. */
 interface Ruling {
   readonly index: number;
   /** The ballot that chose it. Lower ballots choose nothing under it, because their leaders did not know it. */
@@ -68,12 +68,12 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
   /** Number of indexes at which the chosen entry came too late and was applied as a no-op. */
   late = 0;
   #rulings: Ruling[];
-  /** Indexes at which a configuration was proposed, and which nobody has learned yet. Who chooses what comes after them is open. */
+  /** Indexes with a proposed configuration that nobody has learned yet. The voters for later indexes are undecided. */
   #open = new Set<number>();
   /** What was durably accepted after an open index, by index * BALLOTS + ballot. */
   #waiting = new Set<number>();
 
-  /** `founders` of the members begin the cluster. The others may be added. */
+  /** The first `founders` members bootstrap the cluster. The others may be added later. */
   constructor(members: number, violated: RunContext['violated'], founders: number) {
     super(violated);
     this.#seen = Array.from({ length: members + 1 }, nothingSeen);
@@ -90,7 +90,7 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
     return commitIndex === index;
   }
 
-  // ── Lives of a member ─────────────────────────────────────────────────────────────────────────────────────
+  // ── Incarnations ──────────────────────────────────────────────────────────────────────────────────────────
 
   /**
    * Everything that a member told others was durable before, so the member still knows it after a restart (zoo rule

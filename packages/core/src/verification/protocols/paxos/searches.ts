@@ -1,4 +1,4 @@
-/** What `polder hunt` does with Paxos. */
+/** The Paxos scenarios of `polder hunt`. */
 import {
   crash,
   disk,

@@ -1,7 +1,6 @@
 /**
- * A Byzantine member, which may do anything (§2). It runs the real code but changes what that sends, so its messages
- * are almost correct. It can only sign with its own key. All lying members of a run follow one plot and change their
- * behaviour together.
+ * A Byzantine member (§2). It runs the real code but tampers with its output, so its messages are almost correct. It
+ * can sign only with its own key. All Byzantine members of a run collude and switch their behaviour together.
  */
 import { utf8 } from '../../../base/bytes.ts';
 import { draw, scaled } from '../../../base/random.ts';
@@ -53,7 +52,7 @@ interface Held {
 
 const HELD = record<Held>({ to: varint, frame: bytes, atUs: varint });
 const CHANGES_EVERY_US = 250_000;
-/** How many frames or batches a liar remembers. Older ones are decided. */
+/** How many frames or batches a Byzantine member remembers. Older ones are already decided. */
 const REMEMBERED = 24;
 const SUSPICION = PBFT_MESSAGE_TYPES.indexOf('suspicion');
 const CONCERN = { lie: 1, chance: 2 } as const;
@@ -63,7 +62,7 @@ export class Liar extends Archived {
   readonly #proofs: Proofs;
   #draws = 0;
   #lies = 0;
-  /** Frames of other members, which it may repeat when they are old. */
+  /** Frames of other members, for replay attacks. */
   #heard: Uint8Array[] = [];
   /** Digests of batches, each with the digest of the batch that other members received instead. */
   #twins: (readonly [string, string])[] = [];
@@ -86,7 +85,7 @@ export class Liar extends Archived {
     return this.#held.reduce((least, { atUs }) => Math.min(least, atUs), Number.POSITIVE_INFINITY);
   }
 
-  /** The present behaviour, which is the same for all lying members and changes from time to time. */
+  /** The current behaviour, which all Byzantine members share and which changes from time to time. */
   get lie(): Lie {
     const { plot, nowUs } = this.#options;
     const epoch = Math.floor(nowUs() / CHANGES_EVERY_US);
@@ -135,7 +134,7 @@ export class Liar extends Archived {
   }
 
   #say(lie: Lie, to: number, message: Said): readonly Said[] {
-    // View changes are rare, so it lies about them whatever else it does.
+    // View changes are rare, so it tampers with them regardless of its current behaviour.
     if (message.type === 'newView' && lie !== 'silent' && this.#chance(2)) return [this.#falseNewView(message)];
     if (message.type === 'viewChange' && lie !== 'silent' && this.#chance(2))
       return [this.#chance(2) ? this.#forgetful(message.view) : this.#forgedChange(message.view, message.stable)];
@@ -171,7 +170,7 @@ export class Liar extends Archived {
     }
   }
 
-  /** There are two versions of each batch, and the liars vote for both. A member's ID decides which one it receives. */
+  /** Equivocates: each batch has two versions, and Byzantine members vote for both. The receiver's ID selects one. */
   #otherwise(message: Said): Said {
     if (message.type === 'prepare' || message.type === 'commit') {
       const twin = this.#twins.find(([digest]) => digest === message.digest);
@@ -288,15 +287,14 @@ export class Liar extends Archived {
 }
 
 /**
- * A Byzantine member that tells each member something else. As the primary it gives each one only one request of a
- * batch, and agrees with all of them before anybody else has. It answers 0 to all clients, passes no request on, and
- * asks for no other primary.
+ * A Byzantine member that equivocates. As the primary, it sends each member a different single request of a batch, and
+ * votes for each version first. It replies 0 to all clients, forwards no requests, and never asks for a view change.
  */
 
 export interface EquivocatorOptions {
   readonly member: number;
   readonly members: readonly number[];
-  /** Lying members tell each other the truth, so that each can support what another one says. */
+  /** Byzantine members get the unchanged messages, so that they can back each other up. */
   readonly isCorrect: (member: number) => boolean;
 }
 
@@ -321,7 +319,7 @@ export class Equivocator extends Archived {
     if (message?.type === 'proposal') this.#remember(message.prePrepare.digest, message.batch);
   }
 
-  /** Returns what it says to a member or a client instead of this frame. */
+  /** Returns the frames to send to a member or client instead of this one. */
   retold(to: number, frame: Uint8Array): readonly Uint8Array[] {
     const { members, isCorrect } = this.#options;
     const message = decoded(frame);

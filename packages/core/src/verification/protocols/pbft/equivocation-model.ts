@@ -1,6 +1,6 @@
 /**
- * Everything that three correct members can do with one request, while the primary of the first view proposes two batches for one number
- * and then votes for both. `explore` visits each state (consensus/pbft/SPEC.md says within which bounds).
+ * A model of three correct members and one request, in which the first primary equivocates: it proposes two batches for
+ * one sequence number and votes for both. `explore` visits every state; consensus/pbft/SPEC.md gives the bounds.
  */
 import { defined } from '../../../base/assert.ts';
 import { ByteReader, encoded } from '../../../base/bytes.ts';
@@ -29,7 +29,7 @@ const CLIENT = 1_000;
 /** The only sequence number that is explored. */
 const SEQUENCE = 1;
 const WINDOW = 8;
-/** All time-outs have always passed, so no clock moves. */
+/** All timeouts are zero, so the clock never needs to move. */
 const TIMING = { viewTimeoutUs: 0, longestTimeoutUs: 0, statusUs: 0 };
 
 export interface EquivocationOptions {
@@ -45,7 +45,7 @@ interface Local {
   readonly view: number;
   /** The digest of the batch that was executed, if any. */
   readonly executed: string | null;
-  /** What this member has said, by number. */
+  /** The messages that this member has sent, by number. */
   readonly said: readonly number[];
   /** The view changes that it knows and may still need. */
   readonly changes: readonly number[];
@@ -54,7 +54,7 @@ interface Local {
 export interface EquivocationState {
   /** The state of each correct member, by number. */
   readonly locals: readonly number[];
-  /** What correct members have said, by number. Everybody may hear it at any time, or never. */
+  /** The messages that correct members have sent, by number. Each may reach anybody at any time, or never. */
   readonly said: readonly number[];
 }
 
@@ -77,7 +77,7 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
   readonly #liar: Proofs;
   readonly #locals = new Interned<Local>();
   readonly #messages = new Interned<PbftMessage>();
-  /** What the liar can always say. */
+  /** The messages that the Byzantine member can always send. */
   readonly #lies: readonly number[];
   readonly #steps = new Map<string, Step>();
   readonly #viewChanges = new Map<string, readonly number[]>();
@@ -193,7 +193,7 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
     return [{ type: 'proposal', prePrepare: vote('prePrepare', 0), batch }, vote('commit', 0), ...later];
   }
 
-  /** The liar says that it has prepared nothing, or either batch if it can prove that. */
+  /** The Byzantine member claims to have prepared nothing, or either batch if it has a certificate for it. */
   #viewChangesOfLiar(said: readonly number[]): readonly number[] {
     if (this.#options.viewChange === false) return [];
     const heard = said.map((message) => this.#messages.at(message));

@@ -1,4 +1,4 @@
-/** How simulated members encode and sign what they say. */
+/** How simulated members encode and sign their messages. */
 import { ByteReader, ByteWriter, encoded } from '../../../base/bytes.ts';
 import { PolderError } from '../../../base/error.ts';
 import {
@@ -11,7 +11,7 @@ import {
 } from '../../../consensus/pbft/index.ts';
 import { hashOf, RollingHash } from '../../simulation/world/rolling-hash.ts';
 
-/** The place of frames that are no message. A kind's place decides the fate of its frames, so this one never moves. */
+/** The kind index of malformed frames. A kind's index seeds the fate of its frames, so it must never change. */
 const NOISE = 13;
 
 /** The kinds of frames in traces and pictures. */
@@ -49,8 +49,8 @@ export function decoded(frame: Uint8Array): PbftMessage | Reply {
 }
 
 /**
- * Creates stand-ins for hashes and signatures, which are quick and the same in every run. They sign only for one
- * signer, so a lying member cannot sign for others.
+ * Fast, deterministic substitutes for hashes and signatures. They sign for one signer only, so a Byzantine member
+ * cannot forge the signatures of others.
  */
 
 const SIGNATURE_BYTES = 8;

@@ -1,4 +1,4 @@
-/** Checks what correct members say and do, whatever the others do. */
+/** Checks the messages and executions of correct members, whatever the faulty ones do. */
 
 import { text } from '../../../base/bytes.ts';
 import { type Archive, Archived } from '../../../consensus/codecs.ts';
@@ -29,7 +29,7 @@ export class PbftInvariants extends Archived {
   #requests = new Map<string, { readonly sequence: number; readonly result: string }>();
   /** The digest that each member has signed, by member, kind, view and sequence number. */
   #said = new Map<string, string>();
-  /** Members that lie or whose disk is damaged. */
+  /** Members that are Byzantine or whose disk is damaged. */
   #faulty: Set<number>;
   /** The frame that was checked last, because most frames go to all other members. */
   #checked: Uint8Array | null = null;

@@ -28,8 +28,8 @@ interface Seat {
 }
 
 /**
- * One life of a machine. It runs a member with the code that real members run, and clients with keys of their own. The
- * clients are honest even if the member lies.
+ * One incarnation of a machine. It runs a member with the production code, and clients with their own keys. The clients
+ * are correct even if the member is Byzantine.
  */
 export class PbftProcess extends Archived implements Process<PbftStatusOfMember> {
   readonly #environment: Environment<Answer>;
@@ -40,7 +40,7 @@ export class PbftProcess extends Archived implements Process<PbftStatusOfMember>
   readonly #host: PbftHost;
   readonly #disk: DiskPath;
   readonly #liar: Liar | null;
-  /** Speaks for the member once an operator has told it to lie. */
+  /** Rewrites the member's messages once an operator has told it to equivocate. */
   #equivocator: Equivocator | null = null;
   #seats: Seat[] = [];
 
@@ -106,7 +106,7 @@ export class PbftProcess extends Archived implements Process<PbftStatusOfMember>
   onRequest(id: number, bytes: Uint8Array): void {
     const { boot } = this.#host.status();
     const intent = intentOf(bytes);
-    assert(intent !== null, 'the clients of the simulation make sense');
+    assert(intent !== null, 'simulated clients send well-formed operations');
     if (boot === 0) return this.#environment.answer(id, { completion: 'fail', value: 'starting' });
     if (this.#options.readsUnordered === true && intent.f === 'read') return this.#readHere(id, intent);
     const seat = this.#seats.find(({ client }) => client.idle) ?? this.#newSeat(boot);
@@ -119,7 +119,7 @@ export class PbftProcess extends Archived implements Process<PbftStatusOfMember>
     return this.#host.state();
   }
 
-  /** From `equivocate` on, this life of the member tells each other member something else. */
+  /** After the command `equivocate`, this incarnation tells each other member something different. */
   onControl({ type, peer }: Control): void {
     if (type === 'unreachable') return this.#host.onUnreachable(Number(peer));
     if (type !== 'equivocate' || this.#liar !== null) return;
@@ -159,7 +159,7 @@ export class PbftProcess extends Archived implements Process<PbftStatusOfMember>
       this.#seats.map((seat) => seat.asked),
     ).entries()) {
       const seat = this.#seats[i] ?? this.#newSeat(1);
-      assert(seat !== null, 'as many seats as there were');
+      assert(seat !== null, 'a loaded process has as many clients as the saved one');
       seat.asked = asked;
       seat.client.archive(field);
     }
@@ -192,7 +192,7 @@ export class PbftProcess extends Archived implements Process<PbftStatusOfMember>
     this.#environment.answer(id, answerOf(this.#store.execute(operationOf(intent))));
   }
 
-  /** Sends what the member says, after the liar has changed it. */
+  /** Sends a message of the member, after any Byzantine tampering. */
   #onSaid(to: number, frame: Uint8Array): void {
     if (this.#liar !== null) return this.#liar.send(to, frame);
     if (this.#equivocator !== null) {

@@ -1,4 +1,4 @@
-/** Simulates PBFT with the code that real members run. By default, as many members lie as the protocol can tolerate. */
+/** Simulates PBFT with the production code. By default, the maximum tolerated number of members is Byzantine. */
 
 import { type ByteReader, type ByteWriter, equalBytes, text } from '../../../base/bytes.ts';
 import type { Archived } from '../../../consensus/codecs.ts';
@@ -29,7 +29,7 @@ export function pbft(members: number, options: PbftSimulationOptions = {}): Prot
   return {
     name: 'pbft',
     members,
-    // A member with a damaged disk may say anything, like a liar, so both count against the same limit.
+    // A member with a damaged disk may behave arbitrarily, so it counts against the same limit as a Byzantine one.
     damagedMembers: Math.max(0, faults - liars.length),
     ...PBFT_FRAMES,
     encodeRequest: operationOf,
@@ -89,7 +89,7 @@ export class PbftRun<Types extends ProtocolTypes & { readonly status: PbftStatus
 
   onAnswered(): void {}
 
-  /** A member with a failed disk has lost what it promised, so it counts as faulty. */
+  /** A member with a failed disk has lost its signed votes, so it counts as faulty. */
   mayStop(member: number): boolean {
     this.#invariants.onDamaged(member);
     return false;
@@ -120,7 +120,7 @@ export class PbftRun<Types extends ProtocolTypes & { readonly status: PbftStatus
     if (waits !== undefined) return `member ${waits.member} knows a request that is not executed`;
     const state = stateOf(first.member);
     for (const { member, executed } of others) {
-      if (executed !== first.executed) return `members ${first.member} and ${member} have not executed as much`;
+      if (executed !== first.executed) return `members ${first.member} and ${member} have executed different numbers of batches`;
       const other = stateOf(member);
       if (state === null || other === null || !equalBytes(state, other))
         return `members ${first.member} and ${member} differ`;

@@ -62,7 +62,7 @@ export function pbftStore(members: number, options: PbftSimulationOptions = {}):
 
 const TIMING = { electionTimeoutUs: 100_000, heartbeatUs: 15_000, proposalTimeoutUs: 2_000_000 };
 
-/** The checks of a run. */
+/** The invariant checkers of a run. */
 interface Judges {
   readonly invariants: PbftInvariants;
   readonly promises: LeasePromises;

@@ -1,7 +1,4 @@
-/**
- * The general campaign of PBFT, with everything that may break and with lying members. It is the same for every mistake
- * of the zoo.
- */
+/** The general campaign of PBFT, with all faults and with Byzantine members. It is the same for every injected bug. */
 import { PBFT_RULES } from '../../../consensus/pbft/index.ts';
 import { blackout, clock, crash, disk, freeze, network, partition, pause } from '../../simulation/faults/index.ts';
 import { anyOf, type FaultSource, type PlannedStep, source } from '../../simulation/faults/source.ts';
@@ -79,7 +76,7 @@ export function pbftFarApart(options: PbftSimulationOptions = {}): Scenario<Pbft
     .check(linearizable());
 }
 
-/** Returns everything that may break in PBFT, except members that lie. */
+/** Returns all faults for PBFT, except Byzantine ones. */
 function everythingBreaks(...more: readonly FaultSource[]): Swarm {
   return swarm(
     partition(),
@@ -124,8 +121,8 @@ function registers(): Workload<Intent> {
 }
 
 /**
- * Chooses the lying members for a seed. In one of four seeds nobody lies, and disks may be lost instead. Any member may
- * lie, even the first primary.
+ * Chooses the Byzantine members for a seed. One of four seeds has none, and may lose disks instead. Any member may be
+ * Byzantine, even the first primary.
  */
 function plotOf(seed: number, members: number): PbftSimulationOptions {
   const faults = seed % 8 < 2 ? 0 : PBFT_RULES.faults(members);

@@ -9,7 +9,7 @@ import type { RaftSabotage } from '../raft/protocol.ts';
 export interface PbftSimulationOptions {
   readonly timing?: PbftTiming;
   readonly shape?: PbftShape;
-  /** Times for members with the key-value store. Default: short ones. */
+  /** Timing for members with the key-value store. Default: short timeouts. */
   readonly storeTiming?: Timing;
   readonly rules?: Partial<PbftRules>;
   /** IDs of the members that lie. Default: as many as the cluster can tolerate. */

@@ -4,7 +4,7 @@ import type { PlanTypes } from './member.ts';
 
 type Outcome = PlanTypes['outcome'];
 
-/** Something that acts in a plan's world. It keeps a record of each future action, under the token of its timer. */
+/** Base class of a plan's actors. It keeps each scheduled action under the token of its timer. */
 export abstract class Agent<Due> implements Actor<Outcome> {
   protected readonly simulation: Simulation<PlanTypes>;
   readonly #owner: number;

@@ -1,4 +1,4 @@
-/** A member in a plan. It runs the host that real members run, without checks of its promises. */
+/** A member in a plan. It runs the production host, without invariant checks. */
 import { ByteReader, encoded } from '../../../base/bytes.ts';
 import {
   type RegisterOutcome,

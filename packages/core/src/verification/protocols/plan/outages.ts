@@ -12,7 +12,7 @@ type Due =
 
 const MILLION = 1_000_000;
 
-/** Lets members die and return, and cuts regions from each other, independently and at random times. */
+/** Crashes and restarts members, and partitions regions, independently and at random times. */
 export class Outages extends Agent<Due> {
   readonly #spec: PlanSpec;
   readonly #chance: Chance;

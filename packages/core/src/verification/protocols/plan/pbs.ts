@@ -1,7 +1,7 @@
 /**
- * Probabilistically Bounded Staleness (Bailis, Venkataraman, Franklin, Hellerstein and Stoica, VLDB 2012). It computes
- * what a store of N replicas promises if writes wait for W replicas and reads for R, as in Dynamo. It serves as a
- * second opinion beside a plan. Alone, it reproduces the paper's table (`npm run bench -- pbs`).
+ * Probabilistically Bounded Staleness (Bailis, Venkataraman, Franklin, Hellerstein and Stoica, VLDB 2012). It predicts
+ * the staleness of a Dynamo-style store with N replicas, write quorum W and read quorum R, as a cross-check of a plan.
+ * It reproduces the paper's table (`npm run bench -- pbs`).
  */
 import { assert, defined } from '../../../base/assert.ts';
 import { draw } from '../../../base/random.ts';

@@ -1,6 +1,6 @@
 /**
- * Polder's own Raft as a system to explore. It must keep the promises of Figure 3 of the paper and apply only durable
- * entries.
+ * Polder's Raft as a system for the explorer. It must satisfy the properties of Figure 3 of the paper, and apply only
+ * durable entries.
  */
 import { unreachable } from '../../../base/assert.ts';
 import { RAFT_RULES, Raft, type RaftMessage, type RaftRules, raftCodec } from '../../../consensus/raft/index.ts';

@@ -1,6 +1,6 @@
 /**
- * Checks Raft's promises after every event, under the names of Figure 3 in the Raft paper. The checks see what replicas
- * emit and apply, but not their inner state.
+ * Checks Raft's invariants after every event, under the names of Figure 3 in the Raft paper. The checks see what
+ * replicas emit and apply, but not their internal state.
  */
 
 import { defined } from '../../../base/assert.ts';
@@ -45,9 +45,9 @@ interface Seen {
   appliedIndex: number;
   role: ReplicaStatus['role'];
   term: number;
-  /** Votes that must not leave before their mark is durable. */
+  /** Votes that must not be sent before their write is durable. */
   votes: Vote[];
-  /** Acknowledgements that must not leave before their mark is durable, in the order of the marks. */
+  /** Acknowledgements that must not be sent before their write is durable, in the order of the writes. */
   acknowledgements: Acknowledgement[];
 }
 
@@ -59,7 +59,7 @@ interface Written {
 /** Terms stay far below this number in any run. */
 const TERMS = 0x100000;
 
-/** Checks Raft's promises in one run. */
+/** Checks Raft's invariants in one run. */
 export class Invariants extends StoreInvariants<RaftMessage> {
   #seen: Seen[];
   #promised: Promised[];
@@ -105,7 +105,7 @@ export class Invariants extends StoreInvariants<RaftMessage> {
     this.installed++;
   }
 
-  /** The process is gone. Messages whose mark was not durable never left. */
+  /** The process has crashed. Messages that still waited for a write were never sent. */
   onCrash(member: number): void {
     this.#seen[member] = nothingSeen();
   }
@@ -199,7 +199,7 @@ export class Invariants extends StoreInvariants<RaftMessage> {
     const voters = votingSets(configuration).join(' and ');
     const fits = committed === null ? !configuration.joint : voters === votingSets(committed).join(' and ');
     if (fits) return;
-    this.violated('Membership', `member ${member} holds [${voters}] for the voters at ${commitIndex}, who never were`);
+    this.violated('Membership', `member ${member} holds [${voters}] for the voters at ${commitIndex}, which was never a configuration`);
   }
 
   /** A snapshot, or the state found at the start, replaced the state machine's state. */
@@ -245,7 +245,7 @@ export class Invariants extends StoreInvariants<RaftMessage> {
       const applied = defined(this.applied[i], 'applied entries have no gap');
       const written = this.#written.get((i + 1) * TERMS + applied.term);
       if (written !== undefined && written.fingerprint !== applied.fingerprint) {
-        this.violated('State Machine Safety', `index ${i + 1} was applied as another entry than was written`);
+        this.violated('State Machine Safety', `index ${i + 1} was applied as a different entry than was written`);
       }
     }
     for (const [member, { base, terms, commitIndex }] of this.#seen.entries()) {

@@ -35,8 +35,8 @@ function explore(members: number, options: RaftSimulationOptions, bounds: Explor
 }
 
 /**
- * Raft with the key-value store, as a protocol for `scenario`: `raft(5)` has five members. Its fields are Raft's
- * promises (Raft paper, Figure 3), for `always`.
+ * Raft with the key-value store, as a protocol for `scenario`: `raft(5)` has five members. Its properties name Raft's
+ * invariants (Raft paper, Figure 3), for `always`.
  */
 export const raft = Object.assign(protocol, {
   electionSafety: { rule: 'Election Safety' },
@@ -45,7 +45,7 @@ export const raft = Object.assign(protocol, {
   logMatching: { rule: 'Log Matching' },
   leaderCompleteness: { rule: 'Leader Completeness' },
   stateMachineSafety: { rule: 'State Machine Safety' },
-  /** No lease of a client expires too early. This promise is etcd's, not the paper's. */
+  /** No client's lease expires too early. This guarantee is etcd's, not the paper's. */
   leases: { rule: 'Lease' },
   /** For `sometimes`: one leader followed another. */
   leaderChanged: (view: { readonly counts: Readonly<Record<string, number>> }): boolean =>

@@ -1,4 +1,4 @@
-/** What `polder hunt` does with Raft. The faults of the general search are the same for every known mistake. */
+/** The Raft scenarios of `polder hunt`. The general search uses the same faults for every injected bug. */
 import { clock, crash, leaderChurn, leaderReturns, partition, pause } from '../../simulation/faults/index.ts';
 import { type Scenario, scenario } from '../../simulation/search/scenario.ts';
 import { counted, type ScenarioOptions, seconds } from '../../simulation/search/spec.ts';

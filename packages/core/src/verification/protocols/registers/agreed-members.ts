@@ -1,5 +1,5 @@
 /**
- * Plays the cluster's log, which decides who the members are. Each member learns of a decision after a while. A removed
+ * Simulates the cluster's log, which decides the membership. Each member learns of a change after a delay. A removed
  * member may serve clients a little longer.
  */
 import { utf8 } from '../../../base/bytes.ts';
@@ -38,7 +38,9 @@ const [SOON_US, LATE_US] = [40_000, 700_000];
 export class AgreedMembers extends Archived {
   readonly #options: AgreedMembersOptions;
   #decisions: Decision[];
-  /** Times that were drawn, because members ask for them in every turn. They follow from the seed, so they are not saved. */
+  /**
+   * A cache of the random delays, which members query in every turn. They follow from the seed, so they are not saved.
+   */
   readonly #delaysUs: number[][] = [];
   readonly #pacesUs: number[] = [];
 

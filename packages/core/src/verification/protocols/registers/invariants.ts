@@ -1,4 +1,4 @@
-/** Checks that members keep what they told clients, and counts what happened. */
+/** Checks that acknowledged writes survive, and counts what happened. */
 import { readVectorClock, writeVectorClock } from '../../../clocks/index.ts';
 import { type Archive, Archived, bool, map, record, varint } from '../../../consensus/codecs.ts';
 import {

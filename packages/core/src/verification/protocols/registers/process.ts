@@ -32,7 +32,7 @@ interface Asked {
 const requestCodec: Codec<RegisterRequest> = { encode: writeRegisterRequest, decode: readRegisterRequest };
 const ASKED = record<Asked>({ id: varint, request: requestCodec, repeats: bool });
 
-/** How often a process looks whether it has become a member. */
+/** How often a process polls whether it has become a member. */
 const LOOK_US = 20_000;
 
 /** One life of a member, with the replica, host and log that real members run. */
@@ -117,7 +117,7 @@ export class RegistersProcess extends Hosted implements Process<RegistersStatusO
     this.#follow();
     if (!this.#isMember) return;
     this.host.turn();
-    // An answer may have led to a repeated request, which belongs to the same moment.
+    // A response may have triggered a retry, which belongs to the same instant.
     if (this.host.waiting) this.host.turn();
     this.#changeMembers();
     if (this.#started || !this.host.running) return;

@@ -1,6 +1,4 @@
-/**
- * The general campaign of the registers, with everything that may break. It is the same for every mistake of the zoo.
- */
+/** The general campaign of the registers, with all faults. It is the same for every injected bug. */
 import { utf8 } from '../../../base/bytes.ts';
 import { blackout, clock, crash, disk, freeze, network, partition, pause } from '../../simulation/faults/index.ts';
 import { type Scenario, scenario, swarm } from '../../simulation/search/scenario.ts';

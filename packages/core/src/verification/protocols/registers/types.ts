@@ -21,7 +21,7 @@ export interface RegistersSimulationOptions {
   readonly changes?: MemberChanges;
 }
 
-/** A client's request. With `repeats`, a strong write with unknown outcome is sent once more, under the same tag. */
+/** A client's request. With `repeats`, a strong write with unknown outcome is retried once, under the same tag. */
 export interface AskedOfRegisters {
   readonly request: RegisterRequest;
   readonly repeats: boolean;

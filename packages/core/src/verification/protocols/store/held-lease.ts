@@ -56,7 +56,7 @@ export class LeaseHolder extends Archived {
   }
 }
 
-/** Judges each expiry of the held lease by the faults before it. In doubt, a member counts as unhealthy. */
+/** Checks each expiry of the held lease against the faults before it. In doubt, a member counts as unhealthy. */
 export class LeaseLiveness extends Archived {
   readonly #context: RunContext;
   /** For each member, the kinds of repairs that its ongoing faults wait for. Damage waits for ever. */

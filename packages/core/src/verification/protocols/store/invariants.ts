@@ -1,4 +1,4 @@
-/** What must hold of every protocol that replicates the store. */
+/** The invariants of every protocol that replicates the store. */
 import { type Archive, Archived, orNull, varint } from '../../../consensus/codecs.ts';
 import { configurationCodec, wasRemoved } from '../../../consensus/configuration.ts';
 import type { Configuration, Effect, Entry, Recovered, ReplicaStatus } from '../../../consensus/replica.ts';
@@ -41,7 +41,7 @@ export abstract class StoreInvariants<Message> extends Archived implements Obser
   abstract onLoaded(member: number, appliedIndex: number): void;
   abstract onCrash(member: number): void;
   abstract onWiped(member: number): void;
-  /** Checks everything that was kept once more. What held at each step must also hold for the whole run. */
+  /** Rechecks all retained state. What held at each step must also hold for the whole run. */
   abstract sweep(): void;
 
   /** Whether a member that has applied everything up to `index` has nothing more in its log that could still count. */

@@ -1,6 +1,6 @@
 /**
- * Checks what the holders of leases were promised, by the simulation's true time, which no member knows: a lease lasts
- * at least its TTL, counted from when its holder sent the last grant or keep-alive request that was answered.
+ * Checks lease safety against the simulation's true time, which no member knows: a lease lasts at least its TTL,
+ * counted from when its holder sent the last grant or keep-alive that was answered.
  */
 import { type Archive, Archived, varint } from '../../../consensus/codecs.ts';
 import type { KvRequest, KvResult, Lease } from '../../../kv/index.ts';

@@ -93,7 +93,7 @@ function parsed(change: string, { directoryOf }: Spares): MembershipChange {
   }
 }
 
-/** Whether the member has its place. Nobody sends the log to a process whose place is still reserved. */
+/** Whether the member has claimed its slot. Nobody sends the log to a process whose slot is only reserved. */
 export function takesPart(configuration: Configuration, id: number): boolean {
   const member = memberOf(configuration, id);
   return member !== undefined && !isUnclaimed(member);
@@ -118,7 +118,7 @@ function added({ nextMember: id }: Configuration, { lastId, directoryOf }: Spare
   return [{ type: 'addLearner', id, directory: directoryOf(id), context: Uint8Array.of(id) }];
 }
 
-/** Makes the next step for a member that joins: reserves its place, gives it the place, or lets it vote. */
+/** Advances a joining member by one step: reserves its slot, gives it the slot, or makes it a voter. */
 function joined(configuration: Configuration, { lastId, directoryOf }: Spares): MembershipChange[] {
   const { members, nextMember } = configuration;
   const joiner = members.find(({ votes }) => !votes);

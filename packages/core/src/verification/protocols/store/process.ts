@@ -36,7 +36,7 @@ import { WatchReaders } from './watched.ts';
 const MAINTAIN_EVERY_US = 50_000;
 const MAINTAINED_BYTES = 4 * 1024;
 
-/** The checks of a run. */
+/** The invariant checkers of a run. */
 export interface Judges<Message> {
   readonly invariants: Observer<Message>;
   readonly promises: LeasePromises;
@@ -321,7 +321,7 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
       seen,
     );
     const wrapped = wrapReplica(observed(member, invariants, made), seen, { member, members });
-    // Outside the changes of the zoo, so that it also sees what these hide.
+    // This wraps the zoo's sabotage, so that it also sees what an injected bug hides.
     return intercept(wrapped, (event, pass) => {
       if (event.type === 'persisted') invariants.onPersisted(member, event.mark);
       pass(event);

@@ -1,6 +1,6 @@
 /**
- * Simulates the store with any protocol that replicates a log. The members run the code that real members run. The study of a protocol
- * adds what only the simulator needs.
+ * Simulates the store with any protocol that replicates a log. The members run the production code. A
+ * `StoreProtocolDefinition` adds what only the simulator needs.
  */
 
 import { assert, defined } from '../../../base/assert.ts';
@@ -36,13 +36,13 @@ import { MAX_MEMBER, ReplacingProcess, recoveryAfter } from './replacing-process
 import { answerOf, encodeStoreRequest, lost } from './requests.ts';
 import type { StoreOptions, StoreOutcome, StoreStatus, StoreTypes } from './types.ts';
 
-/** What the simulator knows about a protocol, beside the part that members run. */
+/** What the simulator needs to know about a log protocol. */
 export interface StoreStudy<Message extends object, Rules, Invariants extends StoreInvariants<Message>> {
   readonly name: string;
   readonly protocol: LogProtocol<Message, Rules>;
   /** The fields of messages that reports show, besides the entries. */
   readonly fields: readonly string[];
-  /** `founders` of the members begin the cluster. The others may be added. */
+  /** The first `founders` members bootstrap the cluster. The others may be added later. */
   readonly newInvariants: (members: number, violated: RunContext['violated'], founders: number) => Invariants;
 }
 
@@ -199,8 +199,9 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
   }
 
   /**
-   * Nobody can prevent two things. A member that was once the only voter, and forgets that others have joined, elects itself alone. And voters
-   * that were replaced, and have not heard of it, elect a leader together with a member that forgets it.
+   * Excludes two cases that no protocol can survive. A member that was once the only voter and forgets that others have
+   * joined elects itself. And replaced voters that have not heard of their removal elect a leader together with a
+   * member that forgets it.
    */
   mayLoseEnd(member: number): boolean {
     const { members, nextMember } = this.#configuration;

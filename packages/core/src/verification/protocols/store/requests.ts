@@ -1,4 +1,4 @@
-/** Requests of clients: how they travel to a member, what its answers mean, and what they promise about leases. */
+/** Encodes clients' requests, interprets the responses, and reports lease grants to the invariants. */
 import { ByteWriter, text } from '../../../base/bytes.ts';
 import { type Archive, Archived, map, record, varint } from '../../../consensus/codecs.ts';
 import { encodeKvRequest, type KvRequest, type KvResponse, type Lessor } from '../../../kv/index.ts';

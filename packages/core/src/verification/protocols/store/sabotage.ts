@@ -25,8 +25,8 @@ export interface SabotagedMember {
 }
 
 /**
- * Where the zoo can change a simulated member: it replaces a rule, or wraps one of the member's parts. Real members are
- * built without this file.
+ * The hooks by which the zoo injects a bug into a simulated member: each replaces a rule or wraps a component.
+ * Production members are built without this file.
  */
 export interface Sabotage<Message, Rules> {
   readonly rules: Partial<Rules>;

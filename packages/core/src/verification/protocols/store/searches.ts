@@ -1,4 +1,4 @@
-/** Searches with many seeds: what may break while a protocol replicates the store, and the clusters that seeds draw. */
+/** The scenarios that all log protocols share: their faults, and the cluster configuration of each seed. */
 
 import { KV_RULES } from '../../../kv/rules.ts';
 import {
@@ -50,7 +50,7 @@ const NEWEST: Drawn = { supportedRules: () => KV_RULES, largeValues: true, repai
 /** Creates members of one protocol. */
 export type Create = (members: number, drawn: Drawn) => Protocol<StoreTypes>;
 
-/** Returns the general search of a protocol, with everything that may break. */
+/** Returns the general search of a protocol, with all faults. */
 export function generalSearch(
   name: string,
   create: Create,
@@ -169,7 +169,9 @@ export function badDisks(name: string, create: Create): Scenario<StoreTypes> {
     .check(consistent());
 }
 
-/** Returns everything that may break while a protocol replicates the store. Each seed has a random selection, drawn in this order. */
+/**
+ * Returns all faults for a protocol that replicates the store. Each seed uses a random subset, chosen in this order.
+ */
 function everyFault(edition: number): Swarm {
   return swarm(
     partition(),

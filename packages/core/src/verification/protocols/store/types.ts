@@ -39,7 +39,7 @@ export interface StoreOptions<Message, Rules> {
   /** Whether leaders answer reads under a lease, without asking a majority. Default: no. */
   readonly leaseReads?: boolean;
   readonly rules?: Partial<Rules>;
-  /** Returns the list of members with which a member is started. It is asked at each start. Default: the members that found the cluster. */
+  /** Returns the member list with which a member starts. Called at each start. Default: the initial members. */
   readonly startedWith?: (member: number) => readonly number[];
   readonly timing?: Partial<Timing>;
   /** Number of entries after which a member creates a snapshot, and number of older entries that it then keeps. */
@@ -48,7 +48,7 @@ export interface StoreOptions<Message, Rules> {
   /** The same limits in bytes of commands; a snapshot is created when either limit is reached. */
   readonly snapshotBytes?: number;
   readonly trailingBytes?: number;
-  /** Size of a snapshot's pieces in bytes. Small pieces make several of a small state. */
+  /** Size of a snapshot's chunks in bytes. Small chunks split even a small state into several. */
   readonly snapshotChunkBytes?: number;
   /** Size of the write-ahead log's segments in bytes. Small ones are often replaced and removed. */
   readonly segmentBytes?: number;
@@ -59,8 +59,8 @@ export interface StoreOptions<Message, Rules> {
   readonly checkpoints?: CheckpointOptions;
   readonly maxOverlayBytes?: number;
   /**
-   * Returns the newest version of the store's rules that a member's program can execute. It is asked at each start of
-   * the member, and by the leader. Default: no member supports upgrades, and the cluster stays at version 0.
+   * Returns the newest version of the store's rules that a member's binary supports. Called at each start of the
+   * member, and by the leader. Default: no member supports upgrades, and the cluster stays at version 0.
    */
   readonly supportedRules?: (member: number) => number;
   /** Whether some of the numbers that clients write are padded to large values. Default: no. */
@@ -74,11 +74,11 @@ export interface StoreOptions<Message, Rules> {
   readonly autoReplace?: boolean;
   /** Creates an observer for each life of a member. It may read that member's clock. */
   readonly observer?: (member: number, nowUs: () => number) => DriverObserver<Message>;
-  /** For the zoo: switches on a mistake in every member. */
+  /** For the zoo: injects a bug into every member. */
   readonly sabotage?: Sabotage<Message, Rules>;
 }
 
-/** Times that are ten times shorter than the defaults, so that a few seconds hold many elections. */
+/** Timeouts that are ten times shorter than the defaults, so that a few seconds hold many elections. */
 export const QUICK: Partial<Timing> = {
   electionTimeoutUs: 100_000,
   heartbeatUs: 10_000,

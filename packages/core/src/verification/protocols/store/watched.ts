@@ -1,6 +1,6 @@
 /**
- * Clients that watch and read the store at each member, through crashes and restarts. What they are told is judged as that of
- * clients of real members.
+ * Clients that watch and read the store at each member, through crashes and restarts. Their results go through the same
+ * checker as those of real clients.
  */
 
 import { compareBytes, EMPTY_BYTES, equalBytes } from '../../../base/bytes.ts';
@@ -23,8 +23,8 @@ import { type ToldChange, ToldRevisions, type ToldState } from '../../checkers/i
 import { json, jsonMap, jsonSet } from '../../simulation/json-codecs.ts';
 
 /**
- * The keen client reads at once. The slow one waits until the store has moved on, so that the changes it missed must be
- * searched.
+ * The keen client reads immediately. The slow one waits until the store has moved on, so that its missed changes must
+ * be looked up in the history.
  */
 const READERS = ['keen', 'slow'] as const;
 /** The new client asks for what comes next, and the others for what follows the last revision that they have. */
@@ -44,12 +44,12 @@ const LIMITS: WatchLimits = {
 };
 const ALL_KEYS = { from: Uint8Array.of(0), to: null };
 
-/** The watch that is told what the log contains, before any member can tell anything. */
+/** The reference watch, which receives the log's changes before any member can report them. */
 const LOG = 'log';
 
 /**
- * Judges what clients are told. It finds the changes of each revision by comparing all keys after each entry, so the code for
- * watches has no part in them.
+ * Checks what clients receive. It derives each revision's changes by diffing all keys after each entry, so it is
+ * independent of the watch code.
  */
 export class WatchHistory extends Archived {
   readonly #violated: (rule: string, sentence: string) => void;

@@ -1,4 +1,4 @@
-/** Small wrappers around the parts of a member. Each lets one thing go wrong. */
+/** Small wrappers around the components of a member, each of which injects one bug. */
 
 import type { RaftMessage } from '../../../consensus/raft/message.ts';
 import type { Effect, Entry, Outbox, ReplicaEvent, ReplicaStatus } from '../../../consensus/replica.ts';
@@ -133,7 +133,7 @@ export class RewrittenStateMachine extends WrappedStateMachine<KvResult, KvReque
   }
 }
 
-/** Lets a replica take everything it writes for durable at once. The outbox notes what was written. */
+/** Makes a replica treat each write as durable immediately. The outbox records what was written. */
 export function impatient(): Pick<RaftSabotage, 'outbox' | 'replica'> {
   const written = new WeakMap<Outbox<RaftMessage>, { mark: number }>();
   return {

@@ -1,4 +1,4 @@
-/** A known mistake that tests can switch on, and the runs that catch it. Each protocol has a table of its own mistakes. */
+/** Injected bugs (mutants), and the runs that catch them. Each protocol has its own table of bugs. */
 
 import { Violation } from '../../simulation/errors.ts';
 import type { ProtocolTypes } from '../../simulation/protocol.ts';
@@ -9,11 +9,11 @@ import type { AccountStep } from '../../simulation/story/step.ts';
 import type { RaftSabotage } from '../raft/protocol.ts';
 import { Recording } from './recording.ts';
 
-/** A known mistake that tests can switch on. */
+/** A known bug that tests can inject. */
 export interface Bug {
   /** Stable ID: the number of the rule in the zoo's README and a few words, such as `r1-commits-by-counting`. */
   readonly id: string;
-  /** The rules of the zoo's README that the mistake breaks. Empty if none covers it; then `source` states the rule. */
+  /** The rules of the zoo's README that the bug violates. Empty if none covers it; then `source` states the rule. */
   readonly pitfalls: readonly string[];
   /** What the broken code does, in one sentence. */
   readonly breaks: string;
@@ -32,7 +32,7 @@ export interface Bug {
         readonly type: 'directed';
         readonly why: string;
         readonly seeds: SeedRunner;
-        /** As above. */
+        /** What the bug changes in Raft members, as for `general`. */
         readonly raft?: Partial<RaftSabotage>;
       }
     /**
@@ -47,21 +47,21 @@ export interface Bug {
 export type Reproduction =
   /** A search with the mistake switched on. Its runs can be recorded and shrunk like any other. */
   | { readonly type: 'search'; readonly scenario: Scenario<ProtocolTypes> }
-  /** A hand-written schedule. `tell` runs a seed and returns its story, which is empty if no rule is broken. */
+  /** A hand-written schedule. `tell` runs a seed and returns its story, which is empty if there is no violation. */
   | { readonly type: 'schedule'; readonly tell: (seed: number) => readonly AccountStep[] };
 
 /** Runs one seed with the mistake switched on. Returns the violation that it causes, or null. */
 export type SeedRunner = (seed: number) => TracedViolation | null;
 
-/** How the mistakes of a protocol are switched on and looked for. */
+/** How the bugs of a protocol are injected and searched for. */
 export interface Cage<Change, Broken, Types extends ProtocolTypes> {
-  /** Returns all that can be broken in a member, with this change. */
+  /** Returns the complete set of a member's hooks, with this change applied. */
   readonly breakWith: (change: Change) => Broken;
   /** The general search. Its faults are the same for all mistakes. */
   readonly search: (broken: Broken) => Scenario<Types>;
 }
 
-/** What is known about a mistake. Its ID begins with the rule that it breaks; `also` names further ones. */
+/** The definition of an injected bug. Its ID begins with the rule that it violates; `also` names further ones. */
 export interface Known<Change, Broken, Types extends ProtocolTypes> extends Pick<Bug, 'breaks' | 'source'> {
   readonly also?: readonly string[];
   /** What the mistake changes in every member. */
@@ -73,7 +73,7 @@ export interface Known<Change, Broken, Types extends ProtocolTypes> extends Pick
   );
 }
 
-/** Returns the mistakes of a table. */
+/** Turns a table of definitions into injected bugs. */
 export function mistakesOf<Change, Broken, Types extends ProtocolTypes>(
   { breakWith, search }: Cage<Change, Broken, Types>,
   table: Readonly<Record<string, Known<Change, Broken, Types>>>,
@@ -125,7 +125,7 @@ function bySchedule(play: (seed: number, recording?: Recording) => void): Runner
   return { seeds: (seed) => violationOf(seed), reproduction: { type: 'schedule', tell } };
 }
 
-/** Turns a schedule that returns a sentence about a broken promise, or null, into one that throws. */
+/** Turns a schedule that returns a description of a violation, or null, into one that throws. */
 export function showing<Broken>(
   rule: string,
   schedule: (broken: Broken, recording?: Recording) => string | null,

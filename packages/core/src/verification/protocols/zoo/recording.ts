@@ -1,4 +1,4 @@
-/** Records a hand-written schedule as the steps of an account, so that its story is told like that of a search. */
+/** Records a hand-written schedule as story steps, so that it is reported like a search. */
 
 import type { Json } from '../../simulation/protocol.ts';
 import type { TracedViolation } from '../../simulation/search/trace.ts';
@@ -36,7 +36,7 @@ export class Recording {
   }
 }
 
-/** A message that takes longer was held back or queued. Calm networks need less than a millisecond. */
+/** A message that takes longer was held back or queued. The normal latency is below a millisecond. */
 const LATE_US = 5_000;
 /** The last deliveries before a violation are kept, because a schedule may judge by messages alone. */
 const LAST_DELIVERIES = 2;

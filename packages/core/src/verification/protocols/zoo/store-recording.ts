@@ -1,4 +1,4 @@
-/** Lets an `Account` watch a cluster that a schedule drives by calling its methods, where a search would have a `Run`. */
+/** Lets a `StoryRecorder` observe a cluster that a schedule drives through its methods, without a `Run`. */
 import { text } from '../../../base/bytes.ts';
 import type { HistoryEvent } from '../../checkers/index.ts';
 import type { Fault } from '../../simulation/faults/index.ts';

@@ -1,4 +1,4 @@
-/** Mistakes in Multi-Paxos: those that break the zoo's rules M1 to M9, and others. */
+/** Injected bugs in Multi-Paxos: violations of the zoo's rules M1 to M9, and others. */
 import { PAXOS_RULES, type PaxosMessage } from '../../../../consensus/paxos/index.ts';
 import { noSabotage } from '../../store/sabotage.ts';
 import { ZOO_SEARCH } from '../../store/searches.ts';
@@ -52,7 +52,7 @@ export const PAXOS_BUGS = mistakesOf<Partial<PaxosSabotage>, PaxosSabotage, Stor
         }),
       },
       needs: {
-        why: 'an entry must be lost, the one behind it not, and the leader die before it tries again',
+        why: 'an entry must be lost while the next one arrives, and the leader must crash before it retransmits',
         schedule: lostBeforeTheLast,
       },
     },
@@ -72,7 +72,7 @@ export const PAXOS_BUGS = mistakesOf<Partial<PaxosSabotage>, PaxosSabotage, Stor
       change: {
         rules: { binds: () => true },
       },
-      needs: { why: 'an older proposal must be told after a newer one, and by one member alone', schedule: leftBehind },
+      needs: { why: 'an older proposal must be reported after a newer one, and by only one member', schedule: leftBehind },
     },
     'm5-accepted-for-promised': {
       breaks: 'an acceptor compares a ballot with the one that it accepted last, not with the one that it promised',
@@ -88,7 +88,7 @@ export const PAXOS_BUGS = mistakesOf<Partial<PaxosSabotage>, PaxosSabotage, Stor
       needs: { why: 'the disk that is lost must be one that a choice depended on', schedule: wipedAcceptor },
     },
     'm7-duel': {
-      breaks: 'a candidate that was pre-empted tries again within a millisecond',
+      breaks: 'a pre-empted candidate retries within a millisecond, without backoff',
       source: `${MADE_SIMPLE}, §2.4; van Renesse and Altinbuken, "Paxos Made Moderately Complex", §3`,
       change: {
         rules: { backOffUs: () => 1_000 },
@@ -101,7 +101,7 @@ export const PAXOS_BUGS = mistakesOf<Partial<PaxosSabotage>, PaxosSabotage, Stor
       change: {
         rules: { ...halfIsEnough(PAXOS_RULES, 'read'), checksQuorum: () => false },
       },
-      needs: { why: 'clients must ask a leader in the moment between two', schedule: askedBehindAPartition },
+      needs: { why: 'a client must read from a deposed leader before it steps down', schedule: askedBehindAPartition },
     },
     'm8-reads-before-the-opening': {
       breaks: 'a new leader answers reads before it knows every chosen entry',
@@ -121,7 +121,7 @@ export const PAXOS_BUGS = mistakesOf<Partial<PaxosSabotage>, PaxosSabotage, Stor
           return isChosen && message.ballot < term ? { ...message, ballot: term } : message;
         }),
       },
-      needs: { why: 'a proposal must be so late that another one is chosen in its place', schedule: lateAccepts },
+      needs: { why: 'a proposal must be so late that another one is chosen for its slot', schedule: lateAccepts },
     },
     'r10-paxos-lease-from-the-answer': {
       breaks: 'a read lease starts when answers arrive, not when the round leaves',

@@ -1,4 +1,4 @@
-/** Schedules for Paxos, written by hand. Each throws a `Violation` if its promise is broken. */
+/** Hand-written schedules for Paxos. Each throws a `Violation` if it exposes a bug. */
 
 import { text, utf8 } from '../../../../base/bytes.ts';
 import type { PaxosMessage } from '../../../../consensus/paxos/index.ts';
@@ -57,17 +57,14 @@ export const lostBeforeTheLast: PaxosSchedule = (sabotage, seed, recording) => {
   mustWrite(cluster, 3, 3_000_000, 'though two of three members are connected');
 };
 
-/** All members want to lead at once, on disks that are slower than the network (zoo rule M7). */
+/** Duelling proposers: all members campaign simultaneously, on disks that are slower than the network (zoo rule M7). */
 export const duel: PaxosSchedule = (sabotage, seed, recording) => {
   const diskSpeed = { minLatencyUs: 2_000, maxLatencyUs: 6_000 };
   const cluster = newCluster({ seed, members: 5, sabotage, diskSpeed }, recording);
   mustWrite(cluster, 1, 1_500_000, 'though nothing has failed');
 };
 
-/**
- * A leader's proposals reach nobody in time. They arrive when another leader's values have been chosen in their places
- * (zoo rule M9).
- */
+/** A leader's proposals are delayed until another leader's values have been chosen for their slots (zoo rule M9). */
 export const lateAccepts: PaxosSchedule = (sabotage, seed, recording) => {
   const cluster = newCluster({ seed, members: 3, sabotage }, recording);
   elect(cluster, 1, [2, 3]);
@@ -80,7 +77,7 @@ export const lateAccepts: PaxosSchedule = (sabotage, seed, recording) => {
   cluster.runUntil(() => [2, 3].includes(cluster.leader()), 3_000_000);
   mustWrite(cluster, cluster.leader(), 3_000_000, 'though two of three members are connected');
   cluster.run(100_000);
-  // A third ballot has been promised, and has proposed nothing for that place.
+  // A third ballot has been promised, and has proposed nothing for that slot.
   cluster.transferLeadership(cluster.leader(), 5 - cluster.leader());
   cluster.run(100_000);
   cluster.releaseHeld();
@@ -177,7 +174,7 @@ export function write(cluster: PaxosCluster, member: number, value: string): voi
   throw new Violation('Schedule', `"${value}" was not written`, cluster.nowUs);
 }
 
-/** Reads from the member. It may give no answer, but no older value than `newest`. */
+/** Reads from the member. It may stay silent, but must not return a value older than `newest`. */
 export function mustRead(cluster: PaxosCluster, member: number, newest: string): void {
   const id = cluster.read(member, { type: 'range', key: utf8('k') });
   cluster.runUntil(() => cluster.outcome(id).type !== 'pending', 1_000_000);

@@ -1,6 +1,6 @@
 /**
- * Mistakes in PBFT. Each breaks one rule in every correct member, while as many others lie as the protocol can
- * tolerate.
+ * Injected bugs in PBFT. Each disables one rule in every correct member, while the maximum tolerated number of other
+ * members is Byzantine.
  */
 
 import { skipping } from '../../zoo/broken-parts.ts';
@@ -55,12 +55,12 @@ export const PBFT_BUGS = mistakesOf<PbftSimulationOptions, PbftSimulationOptions
       change: { rules: { transfersState: () => false } },
     },
     'b7-executes-repeats': {
-      breaks: 'a repeated request is executed again',
+      breaks: 'a duplicate request is executed again',
       source: `${PBFT}, §4.1`,
       change: { rules: { isNew: () => true } },
     },
     'b7-replies-outside-the-checkpoint': {
-      breaks: 'the last replies are not part of the checkpoint, so a member that fetched its state executes repeats',
+      breaks: 'the last replies are not part of the checkpoint, so a member that fetched its state executes duplicates',
       source: `${PBFT}, §4.3`,
       change: { rules: { keepsReplies: () => false } },
     },
@@ -78,7 +78,7 @@ export const PBFT_BUGS = mistakesOf<PbftSimulationOptions, PbftSimulationOptions
       source: `${PBFT}, §4.4: liveness`,
       change: { rules: { joins: () => false } },
       needs: {
-        why: 'every member hears of a request in the end: to leave late costs time, not more',
+        why: 'every member eventually hears of a request, so leaving late only costs time',
         schedule: showing('Liveness', unawareMember),
       },
     },
@@ -91,7 +91,7 @@ export const PBFT_BUGS = mistakesOf<PbftSimulationOptions, PbftSimulationOptions
       breaks: 'any executed request resets the time-out, so a primary can ignore one client for ever',
       source: 'Clement and others, "Making Byzantine fault tolerant systems tolerate Byzantine faults" (NSDI 2009)',
       change: { rules: { waitsFromUs: (sinceUs, progressUs) => Math.max(sinceUs, progressUs) } },
-      needs: { why: 'the general liars do not choose among clients', schedule: showing('Liveness', starvedClient) },
+      needs: { why: 'the general campaign’s Byzantine members treat all clients alike', schedule: showing('Liveness', starvedClient) },
     },
     'b11-reads-without-order': {
       breaks: 'a member answers reads at once from its own state',

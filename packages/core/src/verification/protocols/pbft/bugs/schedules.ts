@@ -1,4 +1,4 @@
-/** Schedules for PBFT, written by hand. Each returns a sentence that says which promise is broken, or null. */
+/** Hand-written schedules for PBFT. Each returns a description of the violation, or null. */
 
 import type { Vote } from '../../../../consensus/pbft/index.ts';
 import type { Recording } from '../../zoo/recording.ts';

@@ -1,4 +1,4 @@
-/** Mistakes about disks, recovery, repeated proposals and outcomes. */
+/** Injected bugs in disk handling, recovery, deduplication and outcomes. */
 
 import { events, ignoringErrors, RewrittenStateMachine, skipping } from '../../zoo/broken-parts.ts';
 import { inRaft } from './in-raft.ts';
@@ -65,13 +65,13 @@ export const DURABILITY_BUGS = inRaft({
   },
   'r21-retries-under-a-new-number': {
     also: ['R27'],
-    breaks: 'a member repeats an unanswered proposal as a new one',
+    breaks: 'a member retries an unanswered proposal under a new ID',
     source: 'Raft paper §8',
     change: { proposesAgain: 'later' },
   },
   'r27-repeats-apply-again': {
     also: ['R21'],
-    breaks: 'the state machine applies a repeated proposal again',
+    breaks: 'the state machine does not deduplicate a retried proposal',
     source: 'Raft paper §8; dissertation §6.3',
     change: {
       stateMachine: (machine) =>

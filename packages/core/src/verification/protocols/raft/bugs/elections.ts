@@ -1,4 +1,4 @@
-/** Mistakes about who may lead (Raft paper §5.2, §5.4.1; dissertation §4.2.3, §6.4, §9.6). */
+/** Injected bugs in leader election (Raft paper §5.2, §5.4.1; dissertation §4.2.3, §6.4, §9.6). */
 import { RAFT_RULES } from '../../../../consensus/raft/index.ts';
 import { events, halfIsEnough, type Rewrite, received, withoutMark } from '../../zoo/broken-parts.ts';
 import { inRaft } from './in-raft.ts';
@@ -76,7 +76,7 @@ export const ELECTION_BUGS = inRaft({
     },
   },
   'r4-repeated-vote-counts-twice': {
-    breaks: 'a repeated vote message counts as another vote',
+    breaks: 'a duplicated vote message counts as another vote',
     source: 'Raft paper §5.2: a candidate needs the votes of a majority of the servers',
     change: { replica: events(countAgain) },
   },
@@ -98,7 +98,7 @@ export const ELECTION_BUGS = inRaft({
       ),
     },
     needs: {
-      why: 'a vote must be later than an election lasts, and two members stand for its term',
+      why: 'a vote must be delayed beyond its election, and two members must campaign in one term',
       schedule: lateVotes,
     },
   },
@@ -145,7 +145,7 @@ export const ELECTION_BUGS = inRaft({
   },
 });
 
-/** Takes a repeated vote for the vote of another member. */
+/** Counts a duplicated vote as the vote of another member. */
 export function countAgain(): Rewrite {
   const heard = new Set<string>();
   const directories = new Map<number, number>();

@@ -7,7 +7,7 @@ import { generalRaft } from '../searches.ts';
 
 type Change = Partial<RaftSabotage>;
 
-/** Returns the mistakes of a table that members running Raft can make. */
+/** Turns a table of bug definitions into injected bugs for Raft members. */
 export function inRaft(table: Readonly<Record<string, Known<Change, RaftSabotage, StoreTypes>>>): readonly Bug[] {
   const breakWith = (change: Change): RaftSabotage => ({ ...noSabotage(), ...change });
   const search = (sabotage: RaftSabotage) => generalRaft({ sabotage }, ZOO_SEARCH);

@@ -1,4 +1,4 @@
-/** Mistakes about when etcd's leases expire. */
+/** Injected bugs in the expiry of etcd's leases. */
 
 import { utf8 } from '../../../../base/bytes.ts';
 import { type QuorumPurpose, RAFT_RULES } from '../../../../consensus/raft/index.ts';

@@ -1,4 +1,4 @@
-/** Mistakes about who the members are (Raft paper §6; dissertation §4). */
+/** Injected bugs in membership changes (Raft paper §6; dissertation §4). */
 
 import { votingSets } from '../../../../consensus/configuration.ts';
 import type { KvRequest, KvResult } from '../../../../kv/index.ts';

@@ -1,4 +1,4 @@
-/** Mistakes about logs, commits and reads (Raft paper §5.3, §5.4.2, §8). */
+/** Injected bugs in log replication, commitment and reads (Raft paper §5.3, §5.4.2, §8). */
 
 import { map, varint } from '../../../../consensus/codecs.ts';
 import { RAFT_RULES, type RaftMessage, raftCodec } from '../../../../consensus/raft/index.ts';
@@ -14,7 +14,7 @@ export const REPLICATION_BUGS = inRaft({
     source: 'Raft paper §5.4.2, Figure 8',
     change: { rules: { mayCommit: () => true } },
     needs: {
-      why: 'a leader sends its own no-op behind older entries in one message, so only a message that is full parts them',
+      why: 'a leader sends its own no-op behind older entries in one message, so only a full message separates them',
       schedule: figure8,
     },
   },
@@ -130,7 +130,7 @@ export const REPLICATION_BUGS = inRaft({
     },
   },
   's7-lost-entries-are-not-sent-again': {
-    breaks: 'each entry is sent once; a lost message is never repeated',
+    breaks: 'each entry is sent once; a lost message is never retransmitted',
     source: 'Raft paper §5.3: "the leader retries AppendEntries RPCs indefinitely"',
     change: { outbox: sendOnce },
   },
@@ -152,7 +152,7 @@ export const REPLICATION_BUGS = inRaft({
     change: {
       rules: { checksQuorum: () => false },
     },
-    needs: { why: 'progress is owed only once links work again, and then the leader hears', schedule: deafLeader },
+    needs: { why: 'progress is required only after the links are healed, and then the leader has its majority back', schedule: deafLeader },
   },
   'r12-terms-of-the-isolated-count': {
     breaks: 'members skip the pre-vote and vote although they hear a leader, so an isolated member deposes leaders',
@@ -161,7 +161,7 @@ export const REPLICATION_BUGS = inRaft({
       rules: { asksFirst: () => false, sticksToLeader: () => false },
     },
     needs: {
-      why: 'it costs elections, never data: no promise of the general campaign is broken',
+      why: 'it costs elections, never data: it violates no invariant of the general campaign',
       schedule: longAbsence,
     },
   },

@@ -1,6 +1,5 @@
 /**
- * Schedules written by hand, for mistakes that random faults seldom reveal. Each throws a `Violation` if its promise is
- * broken.
+ * Hand-written schedules for bugs that random faults rarely expose. Each throws a `Violation` if it exposes its bug.
  */
 
 import { utf8 } from '../../../../base/bytes.ts';

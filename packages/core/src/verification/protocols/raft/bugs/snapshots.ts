@@ -1,4 +1,4 @@
-/** Mistakes about writing, sending and installing snapshots in pieces (Raft paper §7). */
+/** Injected bugs in writing, sending and installing chunked snapshots (Raft paper §7). */
 
 import { utf8 } from '../../../../base/bytes.ts';
 import { Violation } from '../../../simulation/errors.ts';
@@ -98,7 +98,7 @@ export const snapshotThroughWeather: Schedule = (sabotage, seed, recording) => {
   chunksMax = Number.POSITIVE_INFINITY;
   cluster.runUntil(() => refused > 0 || !isBehind(cluster), 10_000_000);
   if (refused === 0) return;
-  const sentence = `member 3 received the snapshot at index ${refused} whole, on a sound disk, and it did not hold`;
+  const sentence = `member 3 received the snapshot at index ${refused} completely, on a healthy disk, but it failed verification`;
   throw new Violation('Snapshot transfer', sentence, cluster.nowUs);
 };
 
@@ -122,7 +122,7 @@ export const snapshotsUnderLoad: Schedule = (sabotage, seed, recording) => {
 
 export const SNAPSHOT_BUGS = inRaft({
   'r17-chunk-at-any-offset': {
-    breaks: "a snapshot's chunk is appended wherever it belongs, so a repeated one is stored twice",
+    breaks: "a snapshot's chunk is appended regardless of its offset, so a duplicate is stored twice",
     source: 'Raft paper, Figure 13: "write data into snapshot file at given offset"',
     change: { snapshotRules: { fits: () => true } },
     needs: { why: REFUSED, schedule: snapshotThroughWeather },
@@ -163,7 +163,7 @@ export const SNAPSHOT_BUGS = inRaft({
       rules: { mayForget: (through) => through },
     },
     needs: {
-      why: 'it needs writes that go on, and a link slower than snapshots are made',
+      why: 'it needs continuous writes, and a link that is slower than snapshot creation',
       schedule: snapshotsUnderLoad,
     },
   },

@@ -1,4 +1,4 @@
-/** Mistakes in leaderless registers. Each breaks one rule in every member. */
+/** Injected bugs in the leaderless registers. Each disables one rule in every member. */
 
 import type { RegisterRules } from '../../../../registers/rules.ts';
 import { mistakesOf, showing } from '../../zoo/bug.ts';
@@ -52,7 +52,7 @@ export const REGISTER_BUGS = mistakesOf<Partial<RegisterRules>, Partial<Register
       source: 'Lynch and Shvartsman, "Robust emulation of shared memory" (1997)',
       change: { asksForTags: false },
       needs: {
-        why: 'in the general campaign clocks are kept together by what members tell one another',
+        why: 'in the general campaign the members’ messages keep their hybrid clocks close together',
         search: (rules) => registersRaces({ rules }),
       },
     },
@@ -74,13 +74,13 @@ export const REGISTER_BUGS = mistakesOf<Partial<RegisterRules>, Partial<Register
       change: { reportsUnknown: false },
     },
     'g5-repeats-under-a-new-tag': {
-      breaks: 'a repeated write gets a new tag, above the writes that followed it',
+      breaks: 'a retried write gets a new tag, above the writes that followed it',
       source: 'zoo rule G5',
       change: {
         keepsTag: false,
       },
       needs: {
-        why: 'an unknown write must be seen, overwritten and then repeated',
+        why: 'an unknown write must be seen, overwritten and then retried',
         schedule: showing('Registers', repeatAfterASuccessor),
       },
     },
@@ -151,7 +151,7 @@ export const REGISTER_BUGS = mistakesOf<Partial<RegisterRules>, Partial<Register
         boundsSiblings: false,
       },
       needs: {
-        why: 'too many siblings break no order, only what a key may cost',
+        why: 'too many siblings violate no ordering guarantee, only the size limit of a key',
         schedule: showing('Registers', blindWriter),
       },
     },
@@ -178,7 +178,7 @@ export const REGISTER_BUGS = mistakesOf<Partial<RegisterRules>, Partial<Register
         boundsDrift: false,
       },
       needs: {
-        why: 'a clock in the future breaks no order, only what clocks are worth',
+        why: 'a clock in the future violates no ordering guarantee, only the accuracy of timestamps',
         schedule: showing('Registers', clockAhead),
       },
     },

@@ -1,4 +1,4 @@
-/** Schedules for registers, written by hand. Each returns a sentence that says which promise is broken, or null. */
+/** Hand-written schedules for the registers. Each returns a description of the violation, or null. */
 
 import { utf8 } from '../../../../base/bytes.ts';
 import { VectorClock } from '../../../../clocks/index.ts';
@@ -40,7 +40,7 @@ export function weakerWriteUnderARead(rules: Partial<RegisterRules>, recording?:
 }
 
 /**
- * A write with unknown outcome reaches everyone in the end. Another write follows. Then the client repeats the first
+ * A write with unknown outcome eventually reaches everyone. Another write follows. Then the client retries the first
  * one.
  */
 export function repeatAfterASuccessor(rules: Partial<RegisterRules>, recording?: Recording): string | null {

@@ -1,6 +1,6 @@
 /**
- * Mistakes of first attempts: a simple store and a simple Raft, written as one might first write them. Each entry has
- * one mistake alone, and the last one of each system has them all.
+ * The bugs of a naive store and a naive Raft. Each entry injects one bug, and the last entry of each system injects
+ * them all.
  */
 import type { ParticipantTypes } from '../../../simulation/participants/index.ts';
 import type { Scenario } from '../../../simulation/search/scenario.ts';
@@ -62,8 +62,8 @@ const STORE_BUGS = inSystem(seedStore, {
   },
   's1-seed-store-as-written': {
     also: ['S2', 'S3', 'S4', 'S5', 'S6', 'S7'],
-    breaks: 'all mistakes of the store at once',
-    source: 'the sources of the single mistakes',
+    breaks: 'all bugs of the store together',
+    source: 'the sources of the individual bugs',
     change: EVERY_MISTAKE,
   },
 });
@@ -102,8 +102,8 @@ const RAFT_BUGS = inSystem(seedRaft, {
   },
   's8-seed-raft-as-written': {
     also: ['S9'],
-    breaks: 'all mistakes of the Raft at once',
-    source: 'the sources of the single mistakes',
+    breaks: 'all bugs of the Raft together',
+    source: 'the sources of the individual bugs',
     change: EVERY_MISTAKE,
   },
 });

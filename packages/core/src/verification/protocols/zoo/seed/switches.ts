@@ -1,6 +1,4 @@
-/**
- * The mistakes of a first attempt at a store (S1 to S7) and at Raft (S8 and S9), with one switch for each.
- */
+/** The bugs of a naive store (S1 to S7) and a naive Raft (S8 and S9), with one switch for each. */
 export interface SeedMistakes {
   /** S1: a majority is counted over the reachable members only. */
   readonly countsOnlyReachable: boolean;
