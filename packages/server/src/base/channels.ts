@@ -1,6 +1,6 @@
 /**
- * The channels that share the links between members. The numbers are part of the wire format. Members ignore frames on a
- * channel that they do not know. The transport itself uses 0xfd and above.
+ * All channels that are multiplexed over a peer connection. The numbers are part of the wire format. Members ignore
+ * frames on a channel that they do not know.
  */
 export const CHANNELS = {
   replica: 0,
@@ -22,4 +22,12 @@ export const CHANNELS = {
   authState: 8,
   /** Calls and the write lock of a replicated SQLite. Its members used 8 under version 0 of their rules. */
   sqlite: 9,
+
+  // The transport reserves the numbers from here on for itself.
+  /** Keep-alives on an idle connection. */
+  keepAlive: 0xfd,
+  /** The accepting side's rejection of a handshake. */
+  rejection: 0xfe,
+  /** The first frame of a handshake. */
+  hello: 0xff,
 } as const;

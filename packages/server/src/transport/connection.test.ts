@@ -3,9 +3,10 @@ import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import { wrapFrame } from '@polder/core';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { CHANNELS } from '../base/channels.ts';
 import { Connection, HANDSHAKE_TIMEOUT_MS } from './connection.ts';
 import type { TransportCounters } from './counters.ts';
-import { encodeHello, encodeRefusal, HELLO_CHANNEL, type RefusalCode } from './handshake.ts';
+import { encodeHello, encodeRefusal, type RefusalCode } from './handshake.ts';
 
 const ABOUT = { name: 'm', peerHost: 'h', peerPort: 1, clientHost: 'h', clientPort: 2 };
 const IDENTITY = { cluster: 'test', directory: 9, about: ABOUT, joins: false };
@@ -53,7 +54,7 @@ test('the handshake timeout cuts a connection with half a hello, and spares an o
 });
 
 test.each([
-  ['a second hello', 'accepted', HELLO_CHANNEL],
+  ['a second hello', 'accepted', CHANNELS.hello],
   ['a frame against the direction of the connection', 'dialled', 3],
 ] as const)('%s cuts the connection, and nothing more is delivered', (_, side, channel) => {
   const { socket, counters, frames, receive } = connectionOf(side);

@@ -15,12 +15,10 @@ import {
   type Expectation,
   encodeHelloAndGreeting,
   encodeRefusal,
-  HELLO_CHANNEL,
   type Hello,
   MAX_HANDSHAKE_FRAME_BYTES,
   PREAMBLE_BYTES,
   preambleVersion,
-  REFUSAL_CHANNEL,
   type Refusal,
   refuseHello,
   refuseVersion,
@@ -161,7 +159,7 @@ export class Connection {
     this.#answerGuest(null);
     if (this.#closed) return;
     if (this.#hello === null) return this.#onHandshake(result.channel, result.payload);
-    const control = result.channel === HELLO_CHANNEL || result.channel === REFUSAL_CHANNEL;
+    const control = result.channel === CHANNELS.hello || result.channel === CHANNELS.rejection;
     // A process that asked who is here gets a greeting. Otherwise frames go only one way.
     const isAnswered = !this.#options.dialled || this.#options.to === ANYONE;
     if (!isAnswered || control) return this.#cut('garbage', 'unexpected frame');
@@ -171,14 +169,14 @@ export class Connection {
   #onHandshake(channel: number, payload: Uint8Array): void {
     const { dialled, counters, logger, to } = this.#options;
     try {
-      if (dialled && channel === REFUSAL_CHANNEL) {
+      if (dialled && channel === CHANNELS.rejection) {
         const refusal = decodeRefusal(payload);
         counters.refusedByPeer++;
         logger.warn({ peer: to, code: refusal.code }, `refused by member ${to}: ${refusal.message}`);
         this.#options.onRefused?.(refusal);
         return this.#end();
       }
-      if (channel !== HELLO_CHANNEL) return this.#cut('garbage', 'the first frame is not a hello');
+      if (channel !== CHANNELS.hello) return this.#cut('garbage', 'the first frame is not a hello');
       const hello = decodeHello(payload);
       if (dialled) this.#judge(hello, null);
       else this.#guest = hello;

@@ -9,8 +9,6 @@ import { type MemberContext, readMemberContext, writeMemberContext } from './mem
 
 export const PROTOCOL_VERSION = 2;
 export const PREAMBLE_BYTES = 8;
-export const HELLO_CHANNEL = 0xff;
-export const REFUSAL_CHANNEL = 0xfe;
 /** Limit for data from a process that has not identified itself. */
 export const MAX_HANDSHAKE_FRAME_BYTES = 2048;
 export const MAX_CLUSTER_BYTES = 256;
@@ -52,7 +50,7 @@ export function encodeHello(hello: Hello, version = PROTOCOL_VERSION): Uint8Arra
   writer.varint(hello.to);
   writeMemberContext(writer, hello.about);
   writer.bool(hello.joins);
-  return withPreamble(wrapFrame(HELLO_CHANNEL, writer.finish()), version);
+  return withPreamble(wrapFrame(CHANNELS.hello, writer.finish()), version);
 }
 
 /** Throws `MalformedBytes`. */
@@ -83,7 +81,7 @@ export function encodeRefusal(refusal: Refusal): Uint8Array {
   const writer = new ByteWriter();
   writer.string(refusal.code);
   writer.string(refusal.message);
-  return withPreamble(wrapFrame(REFUSAL_CHANNEL, writer.finish()), PROTOCOL_VERSION);
+  return withPreamble(wrapFrame(CHANNELS.rejection, writer.finish()), PROTOCOL_VERSION);
 }
 
 /** Throws `MalformedBytes`. */

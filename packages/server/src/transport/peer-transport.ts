@@ -20,7 +20,7 @@ import { RareWarnings, type TransportLogger } from './logger.ts';
 import type { MemberContext } from './member-context.ts';
 import { type Address, type ConnectionHandlers, Peer } from './peer.ts';
 import { CLEAR, type PeerSockets } from './peer-sockets.ts';
-import { SIGN_CHANNEL } from './signs-of-life.ts';
+import {} from './signs-of-life.ts';
 
 const MAX_QUEUE_BYTES = 16 * 1024 * 1024;
 const MAX_STRANGERS = 64;
@@ -238,7 +238,7 @@ export class PeerTransport implements Network {
    * Sends a frame, or drops and counts it if the peer is disconnected or too slow. The protocols repeat what matters.
    */
   send(to: number, frame: Uint8Array, channel: number = CHANNELS.replica): void {
-    assert(channel >= 0 && channel < SIGN_CHANNEL, 'the channel is free to use');
+    assert(channel >= 0 && channel < CHANNELS.keepAlive, 'the channel is free to use');
     assert(frame.length < MAX_FRAME_BYTES, 'the frame is within the limit');
     const peer = this.#peers.get(to);
     if (peer === undefined) {
@@ -410,7 +410,7 @@ export class PeerTransport implements Network {
   #onFrame(hello: Hello, channel: number, payload: Uint8Array): void {
     const peer = this.#peers.get(hello.member);
     if (peer === undefined || hello.to === ANYONE) return;
-    if (channel === SIGN_CHANNEL) return peer.onSign();
+    if (channel === CHANNELS.keepAlive) return peer.onSign();
     const passed = peer.inbound.pass(payload.length, () => {
       if (this.#state === 'closed') return;
       this.#counters.framesReceived++;

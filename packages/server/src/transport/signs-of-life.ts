@@ -3,11 +3,11 @@
  * without power does not close its connections, and TCP may lose data on them for many minutes.
  */
 import { wrapFrame } from '@polder/core';
+import { CHANNELS } from '../base/channels.ts';
 import type { Connection } from './connection.ts';
 
 /** Earlier versions send no signs of life and ignore frames on unknown channels. */
-export const SIGN_CHANNEL = 0xfd;
-export const SIGN = wrapFrame(SIGN_CHANNEL, new Uint8Array(0));
+export const SIGN = wrapFrame(CHANNELS.keepAlive, new Uint8Array(0));
 export const SIGN_EVERY_MS = 1_000;
 /** Number of missed signs after which a peer counts as silent. etcd also waits 5 s. */
 const SILENT_SIGNS = 5;
