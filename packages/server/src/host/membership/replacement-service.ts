@@ -24,8 +24,8 @@ import type { ClusterMember } from './cluster-members.ts';
 import {
   isUnusableDirectory,
   mayReplaceItself,
-  optionsToRejoin,
   type ReplacedHost,
+  ReplacementStop,
   SelfReplacement,
 } from './self-replacement.ts';
 
@@ -85,17 +85,14 @@ export class ReplacementService {
     const error = this.#own?.onFailure(cause) ?? cause;
     const { options } = this.#host;
     this.#closed.abort();
-    if (optionsToRejoin(options, error) === null) options.logger.fatal({ err: cause }, 'stopped');
-    else this.#logRestart(error);
+    if (error instanceof ReplacementStop && error.continues) this.#logRestart(error);
+    else options.logger.fatal({ err: cause }, 'stopped');
     return error;
   }
 
-  /** Logs only the first sentence of the error. The rest tells an operator to do what this member does by itself. */
-  #logRestart(error: Error): void {
-    const code = error instanceof PolderError ? error.code : undefined;
-    const [what] = error.message.split(/\.(?: |$)/);
+  #logRestart({ code, summary }: ReplacementStop): void {
     const level = code === 'Admitted' ? 'info' : 'warn';
-    this.#host.options.logger[level]({ code }, `replacement: ${what}. The next start continues by itself.`);
+    this.#host.options.logger[level]({ code }, `replacement: ${summary}. The next start continues by itself.`);
   }
 
   /** `failure` returns the error that has stopped this member's registers. */

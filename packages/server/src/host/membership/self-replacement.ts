@@ -31,13 +31,16 @@ export type ReplacedHost = Pick<
 >;
 
 /** Why a member that may replace itself has stopped. */
-class ReplacementStop extends PolderError {
+export class ReplacementStop extends PolderError {
   /** Whether the next start continues the replacement. */
   continues: boolean;
+  /** What happened, for the log. Unlike `message`, it asks nothing of the operator. */
+  readonly summary: string;
 
-  constructor(cause: PolderError, continues: boolean) {
+  constructor(cause: PolderError, continues: boolean, summary = `This member stopped with ${cause.code}`) {
     super(cause.code, cause.message, { cause: cause.cause });
     this.continues = continues;
+    this.summary = summary;
   }
 }
 
@@ -172,8 +175,9 @@ export class SelfReplacement {
   #onAdmitted(number: number): void {
     if (this.#failure !== null) return;
     this.#disk.keepNumber(number);
-    const message = `The leader has admitted this member with the new number ${number}. Start it again to join.`;
-    this.#host.onStopped(new ReplacementStop(new PolderError('Admitted', message), true));
+    const summary = `The leader has admitted this member with the new number ${number}`;
+    const cause = new PolderError('Admitted', `${summary}. Start it again to join.`);
+    this.#host.onStopped(new ReplacementStop(cause, true, summary));
   }
 
   #onSuperseded(number: number): void {
