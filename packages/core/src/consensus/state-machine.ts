@@ -7,7 +7,7 @@ import type { Rules } from './rules-version.ts';
  * Executes the entries of the replicated log. It must be deterministic, so it has no clock. Sessions, data and the applied index form
  * one state, which is snapshotted, saved and (in a durable store) committed as a whole.
  */
-export interface StateMachine<Result, Query, Answer> {
+export interface BaseStateMachine<Result, Query, Answer> {
   appliedIndex(): number;
   /**
    * Does some of the work for the next entry, for a few milliseconds and without any visible effect. Returns whether `apply` is quick now;
@@ -32,6 +32,10 @@ export interface StateMachine<Result, Query, Answer> {
   configuration(): Uint8Array;
   /** Opens the present state as bytes, to be read in pieces while later entries are applied. Equal states give equal bytes. */
   openSnapshot(): SnapshotSource;
+}
+
+/** A state machine that loads snapshots in memory, and that the simulator can save. */
+export interface StateMachine<Result, Query, Answer> extends BaseStateMachine<Result, Query, Answer> {
   /** Starts loading a snapshot without changing the current state. */
   stageSnapshot(): SnapshotStage;
   /** Writes the whole state at once. The simulator uses it to save a world. */
@@ -76,7 +80,7 @@ export interface SnapshotStage {
  * Only one of `open`, `checkpoint`, `stage`, `flushStage`, `finishStage` may be in progress. Its outcome arrives later as a disk event with
  * the given token. The driver then passes it to `settle`.
  */
-export interface DurableStateMachine<Result, Query, Answer> extends StateMachine<Result, Query, Answer> {
+export interface DiskBackedStateMachine<Result, Query, Answer> extends BaseStateMachine<Result, Query, Answer> {
   /** Opens the store of that name, or creates an empty one, and deletes all others. The applied index is then that of the store. */
   open(token: number, store: string): void;
   /** Begins to write all applied changes to the store. `term` is the term of the last applied entry. */
@@ -104,9 +108,6 @@ export interface DurableStateMachine<Result, Query, Answer> extends StateMachine
   settle(outcome: 'done' | 'error'): void;
   /** Replaces this machine's state and store by the staged one, once the log names it. */
   adopt(): void;
-  /** Writes the state of this process, without the stores. The simulator uses it to continue a member on copies of the same stores. */
-  saveProcess(writer: ByteWriter): void;
-  loadProcess(reader: ByteReader): void;
   /** The last entry whose effect survives a power loss. */
   readonly durable: { readonly index: number; readonly term: number };
   /** Name of the open store. */
@@ -117,4 +118,14 @@ export interface DurableStateMachine<Result, Query, Answer> extends StateMachine
   readonly mayApply: boolean;
   /** Whether `prepare` has begun an entry. A checkpoint would undo that work, so it waits if it can. Default: false. */
   readonly isPreparing?: boolean;
+}
+
+/** A disk-backed state machine that also runs in the simulator, which saves and restores its members. */
+export interface DurableStateMachine<Result, Query, Answer>
+  extends DiskBackedStateMachine<Result, Query, Answer>,
+    StateMachine<Result, Query, Answer> {
+  readonly mayApply: boolean;
+  /** Writes the state of this process, without the stores. The simulator uses it to continue a member on copies of the same stores. */
+  saveProcess(writer: ByteWriter): void;
+  loadProcess(reader: ByteReader): void;
 }

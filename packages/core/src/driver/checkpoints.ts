@@ -8,7 +8,7 @@ import { assert } from '../base/assert.ts';
 import { PolderError } from '../base/error.ts';
 import { type Archive, Archived, bool, oneOf, varint, varintOr } from '../consensus/codecs.ts';
 import type { Recovered } from '../consensus/replica.ts';
-import type { DurableStateMachine } from '../consensus/state-machine.ts';
+import type { DiskBackedStateMachine } from '../consensus/state-machine.ts';
 import { REPLACE_MEMBER } from '../log/index.ts';
 import type { DiskResult } from '../world/world.ts';
 import { diskError, SNAPSHOT_NAME_OR_NULL, type SnapshotName, type SnapshotSink } from './snapshot-file.ts';
@@ -65,7 +65,7 @@ export function storeName(index: number, term: number): string {
  * calls `flush` whenever that pauses, then `finish`, and `adopt` once the log names the new store.
  */
 export class Checkpoints extends Archived {
-  readonly #machine: DurableStateMachine<unknown, unknown, unknown>;
+  readonly #machine: DiskBackedStateMachine<unknown, unknown, unknown>;
   readonly #token: () => number;
   readonly #intervalUs: number;
   readonly #bytes: number;
@@ -80,7 +80,7 @@ export class Checkpoints extends Archived {
   #full = false;
 
   constructor(
-    machine: DurableStateMachine<unknown, unknown, unknown>,
+    machine: DiskBackedStateMachine<unknown, unknown, unknown>,
     token: () => number,
     { checkpointUs = CHECKPOINT_US, checkpointBytes = CHECKPOINT_BYTES }: CheckpointOptions,
   ) {

@@ -11,7 +11,6 @@ import { assert, unreachable } from '../base/assert.ts';
 import { PolderError } from '../base/error.ts';
 import { type Archive, Archived, archivePart, oneOf, orNull, varint } from '../consensus/codecs.ts';
 import type { Effect, Mark, MembershipChange, Replica, ReplicaEvent } from '../consensus/replica.ts';
-import type { DurableStateMachine } from '../consensus/state-machine.ts';
 import { DEFAULT_TIMING } from '../consensus/timing.ts';
 import { HeldFrames, Log } from '../log/index.ts';
 import type { DiskOperation, DiskResult } from '../world/world.ts';
@@ -444,7 +443,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
   }
 
   archive(field: Archive): void {
-    const { queryCodec, stateMachine, durable, timekeeper } = this.#options;
+    const { queryCodec, timekeeper } = this.#options;
     assert(queryCodec !== undefined, 'a driver that is saved knows the bytes of its queries');
     assert(this.#inbox.length === 0 && this.#effects.length === 0, 'a driver is saved between turns');
     this.#phase = field(oneOf(PHASES), this.#phase);
@@ -460,7 +459,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
     this.#health.archive(field);
     for (const part of [this.#log, this.#state, this.#replica]) archivePart(field, part);
     if (timekeeper !== undefined) archivePart(field, timekeeper);
-    archivePart(field, durable === undefined ? stateMachine : processOf(durable));
+    archivePart(field, savedPartOf(this.#options));
   }
 
   #stop(error: Error): void {
@@ -470,7 +469,14 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
   }
 }
 
-/** The part of a durable state machine that is not on disk. */
-function processOf(machine: DurableStateMachine<unknown, unknown, unknown>): Pick<Archived, 'save' | 'load'> {
-  return { save: (writer) => machine.saveProcess(writer), load: (reader) => machine.loadProcess(reader) };
+type Machines = Pick<DriverOptions<never, unknown, never, unknown>, 'stateMachine' | 'durable'>;
+
+/** Returns what the simulator saves of a state machine: all of it, or only the part that is not on disk. */
+function savedPartOf({ stateMachine, durable }: Machines): Pick<Archived, 'save' | 'load'> {
+  if (durable === undefined) {
+    assert('save' in stateMachine, 'a simulated state machine can be saved');
+    return stateMachine;
+  }
+  assert('saveProcess' in durable, 'a simulated state machine can be saved');
+  return { save: (writer) => durable.saveProcess(writer), load: (reader) => durable.loadProcess(reader) };
 }

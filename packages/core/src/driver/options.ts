@@ -1,6 +1,6 @@
 /** The options of a driver, and how it answers its clients. */
 import type { Codec, Outbox, Rejection, Replica, ReplicaStatus } from '../consensus/replica.ts';
-import type { DurableStateMachine, StateMachine } from '../consensus/state-machine.ts';
+import type { DiskBackedStateMachine, DurableStateMachine, StateMachine } from '../consensus/state-machine.ts';
 import type { Timekeeper } from '../consensus/timekeeper.ts';
 import type { LogRules } from '../log/index.ts';
 import type { World } from '../world/world.ts';
@@ -68,9 +68,9 @@ export interface DriverOptions<Message, Result, Query, Answer> extends Retention
   readonly world: World;
   readonly codec: Codec<Message>;
   readonly createReplica: (outbox: Outbox<Message>) => Replica<Message>;
-  readonly stateMachine: StateMachine<Result, Query, Answer>;
+  readonly stateMachine: StateMachine<Result, Query, Answer> | DiskBackedStateMachine<Result, Query, Answer>;
   /** The same machine again, if it keeps its state on disk. */
-  readonly durable?: DurableStateMachine<Result, Query, Answer>;
+  readonly durable?: DurableStateMachine<Result, Query, Answer> | DiskBackedStateMachine<Result, Query, Answer>;
   /** Proposes commands as time passes, if the machine needs that. */
   readonly timekeeper?: Timekeeper<Result, Query, Answer>;
   /** Whether a damaged state is replaced by a snapshot of the leader. Default: false, so the member stops. */

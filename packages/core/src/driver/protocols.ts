@@ -61,9 +61,10 @@ export const PROTOCOLS = {
     signs: true,
     changesMembers: () => true,
     newDriver: (common, { members, contextOf, timing }, seals) => {
-      assert(seals !== null, 'the options were checked');
+      const { stateMachine } = common;
+      assert(seals !== null && 'stageSnapshot' in stateMachine, 'the options were checked');
       const replica = { members, ...(contextOf && { contextOf }), ...(timing && { timing }) };
-      return new PbftDriver({ ...common, ...replica, seals });
+      return new PbftDriver({ ...common, ...replica, stateMachine, seals });
     },
     wordsOf: (frame) => readPbftMessage(new ByteReader(frame)).type,
   },

@@ -73,7 +73,10 @@ export class StateKeeper extends Archived {
     this.#checkpoints = durable === undefined ? null : new Checkpoints(durable, () => port.nextToken(), checkpoints);
     this.#snapshots = new Snapshots({
       submit: (operation) => port.submit(operation),
-      stage: () => options.stateMachine.stageSnapshot(),
+      stage: () => {
+        assert('stageSnapshot' in options.stateMachine, 'a state machine without a store loads snapshots in memory');
+        return options.stateMachine.stageSnapshot();
+      },
       sink: this.#checkpoints?.sink ?? null,
       pieceBytes: options.snapshotPieceBytes ?? SNAPSHOT_PIECE_BYTES,
       rules: { ...SNAPSHOT_RULES, ...options.snapshotRules },

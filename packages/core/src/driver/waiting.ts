@@ -3,7 +3,7 @@ import { assert } from '../base/assert.ts';
 import { type Archive, Archived, converted, list, oneOf, pair, record, varint } from '../consensus/codecs.ts';
 import { entryCodec } from '../consensus/entry-codec.ts';
 import type { Entry, LogRecord, Mark, MembershipChange, ReplicaCommand } from '../consensus/replica.ts';
-import type { StateMachine } from '../consensus/state-machine.ts';
+import type { BaseStateMachine } from '../consensus/state-machine.ts';
 import { logRecordCodec } from '../log/index.ts';
 import type { DiskResult } from '../world/world.ts';
 import type { ClientPort } from './options.ts';
@@ -59,13 +59,13 @@ const APPLY = record<HeldApply>({ entry: entryCodec, after: varint });
  * that has just started, or was away, may have a hundred thousand.
  */
 export class Applier<Result> extends Archived {
-  readonly #machine: Pick<StateMachine<Result, unknown, unknown>, 'appliedIndex' | 'apply' | 'prepare'>;
+  readonly #machine: Pick<BaseStateMachine<Result, unknown, unknown>, 'appliedIndex' | 'apply' | 'prepare'>;
   readonly #mayApply: () => boolean;
   #held: HeldApply[] = [];
   /** Whether entries are left that the next turn can apply. */
   hasMore = false;
 
-  constructor(machine: StateMachine<Result, never, unknown>, mayApply: () => boolean) {
+  constructor(machine: BaseStateMachine<Result, never, unknown>, mayApply: () => boolean) {
     super();
     this.#machine = machine;
     this.#mayApply = mayApply;

@@ -17,7 +17,6 @@ import {
   type ReadOutcome,
   type Rejection,
   SnapshotSealer,
-  type StateMachine,
 } from '@polder/core';
 import { CHANNELS } from '../base/channels.ts';
 import {
@@ -42,7 +41,7 @@ import { type CallOptions, Calls, type Placed, type ProposeOptions } from './cal
 import { CatchUp } from './catch-up.ts';
 import { Contact } from './contact.ts';
 import { CurrentReads } from './current-reads.ts';
-import type { Hosted, Place } from './hosted.ts';
+import type { Hosted, HostedMachine, Place } from './hosted.ts';
 import { type CloseOptions, handOver, type LeadershipHost, transferLeadership } from './leadership.ts';
 import { type MemberTransport, NO_PEERS } from './local-network.ts';
 import { MemberEventEmitter, type MemberEventMap, type MemberEvents } from './member-event-emitter.ts';
@@ -65,7 +64,7 @@ import { RealWorld } from './world/real-world.ts';
 
 export type { ProposeOptions };
 
-export class Host<Result, Query, Answer, Machine extends StateMachine<Result, Query, Answer>>
+export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Query, Answer>>
   implements ClientPort<Result, Answer>
 {
   readonly options: HostOptions;
@@ -177,7 +176,7 @@ export class Host<Result, Query, Answer, Machine extends StateMachine<Result, Qu
    * Throws the errors of `FileDisk.open`, `PortInUse`, `ListenFailed`, `CorruptLog`, `CorruptSnapshot` and `DiskError`.
    * `onUnreadable` is awaited, with the links still open, if the member cannot load its log or state.
    */
-  static async start<Result, Query, Answer, Machine extends StateMachine<Result, Query, Answer>>(
+  static async start<Result, Query, Answer, Machine extends HostedMachine<Result, Query, Answer>>(
     options: HostOptions,
     host: (place: Place) => Hosted<Result, Query, Answer, Machine>,
     environment: MemberEnvironment = {},

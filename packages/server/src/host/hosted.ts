@@ -1,12 +1,16 @@
 /** What a host needs from the state machine that it replicates. */
-import type { DurableStateMachine, StateMachine, Timekeeper } from '@polder/core';
+import type { DiskBackedStateMachine, StateMachine, Timekeeper } from '@polder/core';
 import type { LmdbStorageOptions, StorageUsage } from '../storage/lmdb-storage.ts';
 
+export type HostedMachine<Result, Query, Answer> =
+  | StateMachine<Result, Query, Answer>
+  | DiskBackedStateMachine<Result, Query, Answer>;
+
 /** The state machine, with what the host needs besides. */
-export interface Hosted<Result, Query, Answer, Machine extends StateMachine<Result, Query, Answer>> {
+export interface Hosted<Result, Query, Answer, Machine extends HostedMachine<Result, Query, Answer>> {
   readonly machine: Machine;
   /** The same state machine, if its state survives the process. */
-  readonly durable?: DurableStateMachine<Result, Query, Answer>;
+  readonly durable?: DiskBackedStateMachine<Result, Query, Answer>;
   readonly timekeeper?: Timekeeper<Result, Query, Answer>;
   /** Revision that events report. */
   readonly revision: () => number;

@@ -5,10 +5,9 @@ import {
   type DriverObserver,
   protocolOf,
   RulesUpgrade,
-  type StateMachine,
   type World,
 } from '@polder/core';
-import type { Hosted } from './hosted.ts';
+import type { Hosted, HostedMachine } from './hosted.ts';
 import type { Admission } from './membership/admission.ts';
 import { contextOf } from './membership/cluster-members.ts';
 import { type HostOptions, type MemberEnvironment, whole } from './options.ts';
@@ -22,7 +21,7 @@ export interface DriverParts<Result, Query, Answer> {
   readonly awaits: (member: number) => boolean;
   readonly admission: Admission;
   readonly recovery: Recovery;
-  readonly hosted: Hosted<Result, Query, Answer, StateMachine<Result, Query, Answer>>;
+  readonly hosted: Hosted<Result, Query, Answer, HostedMachine<Result, Query, Answer>>;
   readonly clients: ClientPort<Result, Answer>;
   readonly observer: DriverObserver<unknown>;
   readonly sizes: NonNullable<MemberEnvironment['sizes']>;

@@ -5,6 +5,7 @@
  *
  * The caller trusts this one member: its answer is computed here, and the receipts prove that it is the answer of the others too.
  */
+
 import { assert } from '../../base/assert.ts';
 import { ByteReader, encoded, equalBytes } from '../../base/bytes.ts';
 import { PolderError } from '../../base/error.ts';
@@ -22,6 +23,7 @@ import {
   writePbftMessage,
 } from '../../consensus/pbft/index.ts';
 import type { Configuration, MembershipChange, Rejection } from '../../consensus/replica.ts';
+import type { StateMachine } from '../../consensus/state-machine.ts';
 import { DEFAULT_TIMING, type Timing } from '../../consensus/timing.ts';
 import type { DiskResult, Network } from '../../world/world.ts';
 import type { DriverOptions, DriverStatus } from '../options.ts';
@@ -50,21 +52,14 @@ const REPLY = PBFT_MESSAGE_TYPES.indexOf('reply');
 
 type Common<Result, Query, Answer> = Pick<
   DriverOptions<never, Result, Query, Answer>,
-  | 'member'
-  | 'directory'
-  | 'world'
-  | 'stateMachine'
-  | 'timekeeper'
-  | 'clients'
-  | 'queryCodec'
-  | 'segmentBytes'
-  | 'logRules'
+  'member' | 'directory' | 'world' | 'timekeeper' | 'clients' | 'queryCodec' | 'segmentBytes' | 'logRules'
 >;
 
 export interface PbftDriverOptions<Result, Query, Answer>
   extends Common<Result, Query, Answer>,
     Pick<PbftOptions, 'members' | 'shape' | 'limits' | 'rules'>,
     Pick<PbftHostOptions, 'onExecuted'> {
+  readonly stateMachine: StateMachine<Result, Query, Answer>;
   /** Signs as this member, for its clients too. `verify` is called with the numbers of members. */
   readonly seals: Seals;
   /** As for Raft. A primary is replaced after an election time-out. */

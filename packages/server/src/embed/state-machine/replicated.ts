@@ -1,6 +1,6 @@
 /** Starts a member that replicates a user's own state machine. */
 
-import type { SnapshotSealer, StateMachine } from '@polder/core';
+import type { SnapshotSealer } from '@polder/core';
 import {
   accept,
   BYTE_COUNT,
@@ -19,6 +19,7 @@ import {
 import { asError, OperationError } from '../../base/errors.ts';
 import { type CallOptions, type Placed, whileRefused } from '../../host/calls.ts';
 import { Host, type ProposeOptions } from '../../host/host.ts';
+import type { HostedMachine } from '../../host/hosted.ts';
 import { HostedMember } from '../../host/hosted-member.ts';
 import { type EmbeddedOptions, type MemberEnvironment, type Placement, resolveOptions } from '../../host/options.ts';
 import { type SessionToken, tokenOf } from '../../host/session.ts';
@@ -168,7 +169,7 @@ const ROOM_MS = 10;
 const SNAPSHOT_TIMEOUT_MS = 600_000;
 const TOKEN = tokenOf(/^\d+$/);
 
-type ReplicatedHost<View> = Host<Applied, Query<View>, Answered, StateMachine<Applied, Query<View>, Answered>>;
+type ReplicatedHost<View> = Host<Applied, Query<View>, Answered, HostedMachine<Applied, Query<View>, Answered>>;
 
 /** A member of a replicated state machine. Created by `startReplicated`. */
 export class Replicated<Command, Result, View> extends HostedMember {

@@ -9,8 +9,8 @@ import {
   assert,
   ByteReader,
   ByteWriter,
+  type DiskBackedStateMachine,
   type DiskResult,
-  type DurableStateMachine,
   type Entry,
   isCorruptStore,
   PolderError,
@@ -73,7 +73,7 @@ interface Staging<Command, Result, View> {
   readonly restored: Promise<void>;
 }
 
-export class DiskMachine<Command, Result, View> implements DurableStateMachine<Applied, Query<View>, Answered> {
+export class DiskMachine<Command, Result, View> implements DiskBackedStateMachine<Applied, Query<View>, Answered> {
   readonly #options: DiskMachineOptions<Command, Result, View>;
   #opened: OpenState<Command, Result, View> | null = null;
   #staging: Staging<Command, Result, View> | null = null;
@@ -388,27 +388,5 @@ export class DiskMachine<Command, Result, View> implements DurableStateMachine<A
     this.#dropCopy();
     await Promise.all([this.#dropped, this.#operation]);
     for (const machine of [this.#opened?.machine, this.#loading]) machine?.close();
-  }
-
-  // ── only for states in memory, and for the simulator ──────────────────────────────────────────────────────
-
-  stageSnapshot(): SnapshotStage {
-    throw new Error('A state on disk is restored into a directory.');
-  }
-
-  save(): void {
-    throw new Error('Only members in the simulator are saved, and they have no state on disk.');
-  }
-
-  load(): void {
-    this.save();
-  }
-
-  saveProcess(): void {
-    this.save();
-  }
-
-  loadProcess(): void {
-    this.save();
   }
 }
