@@ -13,10 +13,11 @@ import {
   Compare_CompareTarget as Target,
   WatchCreateRequest,
   WatchRequest,
-  WatchResponse,
+  type WatchResponse,
 } from '@polder/client/generated/etcdserverpb/rpc';
 import type { KeyValue } from '@polder/client/generated/mvccpb/kv';
 import { GrpcClient } from '@polder/client/grpc/client';
+import { decodeWatchResponse } from '@polder/client/grpc/fast-decoders';
 import { Cluster } from './kv/cluster.ts';
 
 const MEMBERS = 3;
@@ -212,7 +213,7 @@ class Watch {
     const message = WatchRequest.encode(request).finish();
     try {
       for await (const bytes of client.stream('/etcdserverpb.Watch/Watch', message, { signal, metadata }))
-        this.#onAnswer(WatchResponse.decode(bytes));
+        this.#onAnswer(decodeWatchResponse(bytes));
       if (!signal.aborted) this.#faults.push('watch: ended by itself');
     } catch (error) {
       this.#faults.push(`watch: ${String(error)}`);

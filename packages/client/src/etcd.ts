@@ -4,6 +4,7 @@
  */
 
 import * as rpc from './generated/etcdserverpb/rpc.ts';
+import { decodeDeleteRangeResponse, decodeRangeResponse, decodeTxnResponse } from './grpc/fast-decoders.ts';
 import type { KeyRange } from './store/keyspace.ts';
 import type { Change, Waiting } from './store/types.ts';
 import { systemClock } from './support/clock.ts';
@@ -22,14 +23,14 @@ export { ClientError } from './support/error.ts';
 interface Method<Request, Response> {
   readonly path: string;
   readonly request: rpc.MessageFns<Request>;
-  readonly response: rpc.MessageFns<Response>;
+  readonly response: { decode(message: Uint8Array): Response };
 }
 
 const METHODS = {
-  range: method('KV/Range', rpc.RangeRequest, rpc.RangeResponse),
+  range: method('KV/Range', rpc.RangeRequest, { decode: decodeRangeResponse }),
   put: method('KV/Put', rpc.PutRequest, rpc.PutResponse),
-  deleteRange: method('KV/DeleteRange', rpc.DeleteRangeRequest, rpc.DeleteRangeResponse),
-  txn: method('KV/Txn', rpc.TxnRequest, rpc.TxnResponse),
+  deleteRange: method('KV/DeleteRange', rpc.DeleteRangeRequest, { decode: decodeDeleteRangeResponse }),
+  txn: method('KV/Txn', rpc.TxnRequest, { decode: decodeTxnResponse }),
   compact: method('KV/Compact', rpc.CompactionRequest, rpc.CompactionResponse),
   leaseGrant: method('Lease/LeaseGrant', rpc.LeaseGrantRequest, rpc.LeaseGrantResponse),
   leaseRevoke: method('Lease/LeaseRevoke', rpc.LeaseRevokeRequest, rpc.LeaseRevokeResponse),
@@ -129,7 +130,7 @@ export function messageOf<Message>(type: rpc.MessageFns<Message>, fields: Partia
 function method<Request, Response>(
   path: string,
   request: rpc.MessageFns<Request>,
-  response: rpc.MessageFns<Response>,
+  response: { decode(message: Uint8Array): Response },
 ): Method<Request, Response> {
   return { path, request, response };
 }

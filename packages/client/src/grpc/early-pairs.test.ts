@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { RangeResponse } from '../generated/etcdserverpb/rpc.ts';
 import { AnswerReader } from './answer-reader.ts';
+import { decodeRangeResponse } from './fast-decoders.ts';
 import { frameMessage } from './frame.ts';
 
 const bytes = fc.uint8Array({ maxLength: 40 });
@@ -61,10 +62,10 @@ it('an answer in pieces is the message that was sent, and contains the same pair
       const message = RangeResponse.encode(answer).finish();
       const whole = received(message, places) as Uint8Array;
       expect(whole).toEqual(new Uint8Array(message));
-      const first = RangeResponse.decode(whole);
+      const first = decodeRangeResponse(whole);
       expect(first).toEqual(answer);
       for (const pair of first.kvs.splice(0)) pair.version = -1n;
-      expect(RangeResponse.decode(whole)).toEqual(answer);
+      expect(decodeRangeResponse(whole)).toEqual(answer);
     }),
   );
 });
@@ -79,7 +80,7 @@ it('a pair with a wrong length has the same outcome as in an answer that arrives
     for (let length = 0; length < 256; length++) {
       const damaged = message.with(at, length);
       const whole = received(damaged, [52 * pairBytes]) as Uint8Array;
-      expect(outcomeOf(() => RangeResponse.decode(whole))).toEqual(outcomeOf(() => RangeResponse.decode(damaged)));
+      expect(outcomeOf(() => decodeRangeResponse(whole))).toEqual(outcomeOf(() => RangeResponse.decode(damaged)));
     }
   }
 });
@@ -90,6 +91,6 @@ it('decodes the pairs before the last piece has arrived', () => {
   const late = received(message, [message.length - 200], false) as Uint8Array;
   // The change of the message in between shows which pairs are decoded later.
   for (const whole of [early, late]) whole.fill(0, 0, 50);
-  expect(RangeResponse.decode(early).kvs).toHaveLength(100);
-  expect(outcomeOf(() => RangeResponse.decode(late))).not.toMatchObject({ kvs: { length: 100 } });
+  expect(decodeRangeResponse(early).kvs).toHaveLength(100);
+  expect(outcomeOf(() => decodeRangeResponse(late))).not.toMatchObject({ kvs: { length: 100 } });
 });

@@ -1,10 +1,11 @@
 /**
- * Decodes the pairs of a long answer while it arrives. Otherwise the program would do nothing else for 0.1 s for each
- * 300,000 keys. The generated decoder, which the program calls when the answer is complete, asks here first.
+ * Decodes the pairs of a large range response while it is arriving. Decoding them all at the end would block the event
+ * loop for 0.1 s per 300,000 keys. `decodeRangeResponse` collects the result.
  */
 import { BinaryReader } from '@bufbuild/protobuf/wire';
 import type { RangeResponse } from '../generated/etcdserverpb/rpc.ts';
-import { KeyValue } from '../generated/mvccpb/kv.ts';
+import type { KeyValue } from '../generated/mvccpb/kv.ts';
+import { readPair } from './pair-decoder.ts';
 
 /** Field 2 of a `RangeResponse`, length-delimited. */
 const PAIR_TAG = 18;
@@ -42,7 +43,7 @@ export function startDecoding(message: Uint8Array): (arrived: number) => void {
           return;
         }
         if (tag === PAIR_TAG) {
-          const pair = KeyValue.decode(reader, length);
+          const pair = readPair(reader, length);
           // A malformed pair was perhaps read beyond what has arrived.
           isOver = reader.pos !== end;
           if (isOver) return;

@@ -3,7 +3,8 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { RangeResponse } from '../generated/etcdserverpb/rpc.ts';
 import { KeyValue } from '../generated/mvccpb/kv.ts';
-import { decodePair } from './pair-decoder.ts';
+import { decodeRangeResponse } from './fast-decoders.ts';
+import { decodePair, readPair } from './pair-decoder.ts';
 
 const bytes = fc.uint8Array({ maxLength: 200 });
 const number = fc.oneof(fc.bigInt(0n, 300n), fc.bigInt(0n, 2n ** 63n - 1n));
@@ -20,7 +21,7 @@ it('an answer contains the pairs that were encoded', () => {
   fc.assert(
     fc.property(fc.array(pair), (kvs) => {
       const answer: RangeResponse = { header: undefined, kvs, more: true, count: 9n };
-      expect(RangeResponse.decode(RangeResponse.encode(answer).finish())).toEqual(answer);
+      expect(decodeRangeResponse(RangeResponse.encode(answer).finish())).toEqual(answer);
     }),
   );
 });
@@ -47,5 +48,5 @@ it('decodes pairs as a store writes them, and reads nothing of others', () => {
   }
   const unknownField = Uint8Array.of(...encoded, 56, 1);
   expect(decode(unknownField)).toEqual({ pair: null, read: 0 });
-  expect(KeyValue.decode(unknownField)).toEqual(known);
+  expect(readPair(new BinaryReader(unknownField), unknownField.length)).toEqual(known);
 });

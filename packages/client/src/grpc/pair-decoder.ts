@@ -1,9 +1,9 @@
 /**
- * Decodes the pairs of large answers. The generated decoder, which calls this first, takes twice as long, because it
- * creates a bigint for each number. The pairs of one transaction share their revisions.
+ * Decodes key-value pairs twice as fast as the generated decoder, which creates a bigint for each number. Pairs of one
+ * transaction have the same revision, so this decoder reuses the last bigint.
  */
 import type { BinaryReader } from '@bufbuild/protobuf/wire';
-import type { KeyValue } from '../generated/mvccpb/kv.ts';
+import { KeyValue } from '../generated/mvccpb/kv.ts';
 
 const NO_BYTES = new Uint8Array(0);
 /** Most versions are small. */
@@ -13,6 +13,11 @@ const SAFE_SCALE = 2 ** 49;
 
 let latest = 0;
 let latestBigint = 0n;
+
+/** Reads a pair of `length` bytes. Falls back to the generated decoder for unusual pairs. */
+export function readPair(reader: BinaryReader, length: number): KeyValue {
+  return decodePair(reader, length) ?? KeyValue.decode(reader, length);
+}
 
 /** Returns null, and reads nothing, if the next `length` bytes are not what a store writes. Throws if a lease is cut off. */
 export function decodePair(reader: BinaryReader, length: number): KeyValue | null {

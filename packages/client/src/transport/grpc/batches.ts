@@ -1,7 +1,8 @@
 /** Sends the calls of one turn of the event loop as one transaction. */
 
-import { type RequestOp, type ResponseOp, TxnRequest, TxnResponse } from '../../generated/etcdserverpb/rpc.ts';
+import { type RequestOp, type ResponseOp, TxnRequest } from '../../generated/etcdserverpb/rpc.ts';
 import { afterReading } from '../../grpc/client.ts';
+import { decodeTxnResponse } from '../../grpc/fast-decoders.ts';
 import type { KeyRange } from '../../store/keyspace.ts';
 import type { Waiting } from '../../store/types.ts';
 import { timeLimit } from '../../support/duration.ts';
@@ -115,7 +116,7 @@ export class Batches {
     const message = TxnRequest.encode({ compare: [], success, failure: [] }).finish();
     const timeout = Math.max(...calls.map(({ timeoutMs }) => timeoutMs));
     const type = ordered.some(isWrite) ? 'write' : 'read';
-    const answer = TxnResponse.decode(await this.#calls.call(type, '/etcdserverpb.KV/Txn', message, { timeout }));
+    const answer = decodeTxnResponse(await this.#calls.call(type, '/etcdserverpb.KV/Txn', message, { timeout }));
     const revision = revisionOf(answer);
     for (const [at, { resolve }] of ordered.entries()) resolve({ response: answer.responses[at]?.response, revision });
   }

@@ -3,11 +3,11 @@
 import {
   type Compare,
   DeleteRangeRequest,
-  DeleteRangeResponse,
+  type DeleteRangeResponse,
   PutRequest,
   PutResponse,
   RangeRequest,
-  RangeResponse,
+  type RangeResponse,
   type RequestOp,
   type ResponseHeader,
   type ResponseOp,
@@ -16,11 +16,17 @@ import {
   RangeRequest_SortTarget as SortTarget,
   Compare_CompareTarget as Target,
   TxnRequest,
-  TxnResponse,
+  type TxnResponse,
   type WatchCreateRequest,
   WatchRequest,
-  WatchResponse,
+  type WatchResponse,
 } from '../../generated/etcdserverpb/rpc.ts';
+import {
+  decodeDeleteRangeResponse,
+  decodeRangeResponse,
+  decodeTxnResponse,
+  decodeWatchResponse,
+} from '../../grpc/fast-decoders.ts';
 import type { StoreAnswer, StoreComparison, StoreRequest } from '../../store/basic-store.ts';
 import type { KeyRange } from '../../store/keyspace.ts';
 import type { MemberOperation } from '../in-process/embedded-member.ts';
@@ -47,7 +53,7 @@ export interface Messages {
 export const protobufMessages: Messages = {
   Range: {
     encode: (request) => RangeRequest.encode(request).finish(),
-    decode: (answer) => RangeResponse.decode(answer),
+    decode: decodeRangeResponse,
   },
   Put: {
     encode: (request) => PutRequest.encode(request).finish(),
@@ -55,15 +61,15 @@ export const protobufMessages: Messages = {
   },
   DeleteRange: {
     encode: (request) => DeleteRangeRequest.encode(request).finish(),
-    decode: (answer) => DeleteRangeResponse.decode(answer),
+    decode: decodeDeleteRangeResponse,
   },
   Txn: {
     encode: (request) => TxnRequest.encode(request).finish(),
-    decode: (answer) => TxnResponse.decode(answer),
+    decode: decodeTxnResponse,
   },
   Watch: {
     encode: (value) => WatchRequest.encode({ requestUnion: { $case: 'createRequest', value } }).finish(),
-    decode: (answer) => WatchResponse.decode(answer),
+    decode: decodeWatchResponse,
   },
 };
 
