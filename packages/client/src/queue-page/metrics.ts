@@ -1,5 +1,6 @@
 /** The counts of queues in Prometheus's text format. */
 
+import { PrometheusWriter } from '@polder/resilience/prometheus';
 import { unlessAborted } from '../recipes/shared/context.ts';
 import type { BasicStore } from '../store/types.ts';
 import { checkOptions } from '../support/options.ts';
@@ -44,15 +45,11 @@ export function queueMetrics(
     // If the signal is aborted already, nobody else looks at this promise.
     counted.catch(() => undefined);
     const queues = await (signal === undefined ? counted : unlessAborted(counted, signal));
-    const lines = GAUGES.flatMap(([name, help, of]) => [
-      `# HELP polder_queue_${name} ${help}`,
-      `# TYPE polder_queue_${name} gauge`,
-      ...queues.map((queue) => `polder_queue_${name}{queue="${label(queue.name)}"} ${of(queue)}`),
-    ]);
-    return `${lines.join('\n')}\n`;
+    const out = new PrometheusWriter();
+    for (const [name, help, of] of GAUGES) {
+      const add = out.family('gauge', `polder_queue_${name}`, help);
+      for (const queue of queues) add({ queue: queue.name }, of(queue));
+    }
+    return out.toString();
   };
-}
-
-function label(text: string): string {
-  return text.replace(/["\\]/g, '\\$&').replaceAll('\n', '\\n');
 }
