@@ -10,31 +10,41 @@ export { PolderError } from './base/error.ts';
 export { isExactNumber, parseExactJson } from './base/exact-json.ts';
 export { draw, type Random, scaled } from './base/random.ts';
 export * from './clocks/index.ts';
-export { areApart, clusterOf, otherCluster, UNREAD } from './consensus/affiliation.ts';
 export {
+  areDifferentClusters,
+  CLUSTER_ID_UNREAD,
+  describeOtherCluster,
+  fixedClusterId,
+} from './consensus/cluster-identity.ts';
+export {
+  applyChanges,
   CONFIGURED_MEMBERS_MAX,
-  changed,
   isUnclaimed,
-  KEPT_FOR_LEARNER,
-  KEPT_FOR_VOTER,
   mayVote,
   memberOf,
+  RESERVED_FOR_LEARNER,
+  RESERVED_FOR_VOTER,
   votingSets,
 } from './consensus/configuration.ts';
-export { encodeMove, following, type Membership, mayMove } from './consensus/epochs.ts';
+export {
+  encodeEpochChange,
+  type Membership,
+  mayAdvanceEpoch,
+  nextMembership,
+} from './consensus/epochs.ts';
 export { Paxos, type PaxosMessage, type PaxosOptions, paxosCodec } from './consensus/paxos/index.ts';
-export type { PbftShape, Seals } from './consensus/pbft/index.ts';
+export type { PbftShape, Signer } from './consensus/pbft/index.ts';
 export * from './consensus/raft/index.ts';
 export {
+  interpretNotice,
   isCatchingUp,
-  judgeNotice,
   REPLACEMENT_RULES,
   type ReplacementNotice,
   type ReplacementRejection,
   Replacements,
-  replacementMarkOf,
   replacementNoticeCodec,
-  withReplacementMark,
+  replacementStageOf,
+  withReplacementStage,
 } from './consensus/replacement.ts';
 export type * from './consensus/replica.ts';
 export { type RulesPeers, RulesUpgrade } from './consensus/rules-upgrade.ts';
@@ -42,6 +52,7 @@ export { encodeRaise, type Rules, RulesVersion, readFormat, writeFormat } from '
 export { SessionTable } from './consensus/sessions.ts';
 export type * from './consensus/state-machine.ts';
 export type * from './consensus/timekeeper.ts';
+export * from './deprecated.ts';
 export * from './driver/index.ts';
 export * from './kv/index.ts';
 export { firstCommand, Log, type LogOptions, segmentNumber } from './log/index.ts';

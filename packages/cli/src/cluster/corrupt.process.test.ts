@@ -3,7 +3,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import { PBFT_LIES } from '@polder/core';
+import { BYZANTINE_FAULTS } from '@polder/core';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { runProgram } from '../program.ts';
@@ -41,7 +41,7 @@ async function polder(...words: string[]): Promise<string> {
   return out.join('\n');
 }
 
-it.each(PBFT_LIES)('with one lying member of four, the others keep serving and agree: %s', async (lie) => {
+it.each(BYZANTINE_FAULTS)('with one lying member of four, the others keep serving and agree: %s', async (lie) => {
   const file = readClusterFile(directory);
   if (file === null) throw new Error('the cluster runs');
   const [liar, ...honest] = file.members;

@@ -1,5 +1,5 @@
 /** Polder's own HTTP routes on a member's client port: its status, and the faults on its links. */
-import type { PbftLie } from '@polder/core';
+import type { ByzantineFault } from '@polder/core';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
 import { memberAt } from './clients.ts';
 import { faultInjectionIsOff, type LocalCluster } from './local-cluster.ts';
@@ -62,7 +62,7 @@ export interface LinkFault {
   readonly mode: 'block' | 'delay' | 'drop' | 'lie' | 'clear';
   readonly delayMs?: number;
   readonly dropRate?: number;
-  readonly lie?: PbftLie;
+  readonly lie?: ByzantineFault;
 }
 
 /** Returns null if the member did not answer in time. */

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { PBFT_LIES, type PbftLie } from '@polder/core';
+import { BYZANTINE_FAULTS, type ByzantineFault } from '@polder/core';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { applyPlan, heal, type LinkPlan, parseGroup, planPartition } from '../commands/links.ts';
 import { collectStatus, statusJson, statusTable, whyNeverLed } from '../commands/status.ts';
@@ -153,9 +153,9 @@ function addBadLinks(program: Command, terminal: Terminal): void {
 function addLies(program: Command, terminal: Terminal): void {
   clusterCommand(program, 'corrupt <member>')
     .description('let a member of a PBFT cluster lie to the others')
-    .addOption(new Option('--mode <lie>', 'what it does').choices(PBFT_LIES).default('equivocate'))
+    .addOption(new Option('--mode <lie>', 'what it does').choices(BYZANTINE_FAULTS).default('equivocate'))
     .addHelpText('after', LIES)
-    .action(async (name: string, options: ClusterFlags & { mode: PbftLie }) => {
+    .action(async (name: string, options: ClusterFlags & { mode: ByzantineFault }) => {
       const located = locate(options);
       const names = located.members.map((member) => member.name);
       parseGroup(name, names);

@@ -1,5 +1,5 @@
 import { stat } from 'node:fs/promises';
-import { PolderError, SnapshotOpener } from '@polder/core';
+import { PolderError, SnapshotDecoder } from '@polder/core';
 import { KvSnapshotInspector, type KvSnapshotSummary } from '@polder/core/kv';
 import { readBackup } from '@polder/server';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
@@ -16,7 +16,7 @@ export interface SnapshotSummary extends Omit<KvSnapshotSummary, 'appliedIndex'>
 /** Reads and checks the complete file in pieces. */
 export async function inspectSnapshot(file: string): Promise<SnapshotSummary> {
   const inspector = new KvSnapshotInspector();
-  const opener = new SnapshotOpener(inspector);
+  const opener = new SnapshotDecoder(inspector);
   let fileBytes = 0;
   try {
     fileBytes = (await stat(file)).size;

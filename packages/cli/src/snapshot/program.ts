@@ -1,4 +1,4 @@
-import { TRUSTING } from '@polder/core';
+import { CRASH_TOLERANT_PROTOCOLS } from '@polder/core';
 import { type Command, Option } from 'commander';
 import { MAX_MEMBERS } from '../cluster/cluster-file.ts';
 import { clusterCommand } from '../cluster/command.ts';
@@ -47,7 +47,9 @@ export function addSnapshot(program: Command, terminal: Terminal): void {
     .option('--name <name>', 'create only the directory of this member; repeat for each member, with the same file')
     .option('--cluster <name>', 'with --name: name of the new cluster, not used before')
     .addOption(
-      new Option('--consensus <protocol>', 'consensus protocol of the new cluster').choices(TRUSTING).default('raft'),
+      new Option('--consensus <protocol>', 'consensus protocol of the new cluster')
+        .choices(CRASH_TOLERANT_PROTOCOLS)
+        .default('raft'),
     )
     .option(
       '--bump-revision <n>',

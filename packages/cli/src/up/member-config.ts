@@ -1,7 +1,7 @@
 /** Writes the configuration file of each member: NAME.json, beside its data. */
 import { existsSync } from 'node:fs';
 import { basename, dirname, isAbsolute, join, sep } from 'node:path';
-import { TRUSTING } from '@polder/core';
+import { CRASH_TOLERANT_PROTOCOLS } from '@polder/core';
 import type { RegistersSettings } from '@polder/server';
 import { type ClusterFile, type MemberEntry, writeWhole } from '../cluster/cluster-file.ts';
 import { readTextFile } from '../files/text-file.ts';
@@ -68,7 +68,7 @@ export function writeJoinerConfig(
   // The first start chose the protocol. A cluster that runs PBFT refuses when it is asked to add a member, so that one need not know.
   const founder: Partial<Settings> = read(directory, members[0]?.name ?? name) ?? {};
   const { consensus: _, ...others } = settings;
-  const consensus = TRUSTING.find((name) => name === founder.consensus);
+  const consensus = CRASH_TOLERANT_PROTOCOLS.find((name) => name === founder.consensus);
   const protocol = consensus === undefined ? {} : { consensus };
   const file = { name, cluster, join: true, members: all, dataDirectory };
   write(directory, name, {

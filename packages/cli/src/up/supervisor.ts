@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { accessSync, constants, mkdtempSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { TRUSTING } from '@polder/core';
+import { CRASH_TOLERANT_PROTOCOLS } from '@polder/core';
 import {
   CLUSTER_FILE_VERSION,
   type ClusterFile,
@@ -103,7 +103,7 @@ export class Supervisor {
     const certificates = options.tls === true ? await makeCertificates(join(directory, 'tls')) : null;
     if (certificates !== null) useCredentials(certificates.client);
     const names = plan.members.map(({ name }) => name);
-    const signing = TRUSTING.includes(options.consensus ?? 'raft')
+    const signing = CRASH_TOLERANT_PROTOCOLS.includes(options.consensus ?? 'raft')
       ? null
       : makeSigningKeys(join(directory, 'keys'), names);
     const supervisor = new Supervisor(directory, plan, options, { certificates, signing });

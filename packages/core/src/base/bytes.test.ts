@@ -76,7 +76,7 @@ test('everything that is written can be read, in order', () => {
   );
 });
 
-test('a message that is incomplete, or a byte too long, is refused', () => {
+test('a message that is incomplete, or a byte too long, is rejected', () => {
   fc.assert(
     fc.property(fc.array(field, { minLength: 1, maxLength: 5 }), fc.nat(), (fields, where) => {
       const written = write(fields);
@@ -87,7 +87,7 @@ test('a message that is incomplete, or a byte too long, is refused', () => {
   );
 });
 
-test('hostile bytes are read, or refused with MalformedBytes', () => {
+test('hostile bytes are read, or rejected with MalformedBytes', () => {
   fc.assert(
     fc.property(bytes, fc.array(field, { maxLength: 8 }), (hostile, fields) => {
       refuses(() => readAll(new ByteReader(hostile), fields));
@@ -96,23 +96,23 @@ test('hostile bytes are read, or refused with MalformedBytes', () => {
   );
 });
 
-test('a length beyond the end is refused before memory is allocated', () => {
+test('a length beyond the end is rejected before memory is allocated', () => {
   const writer = new ByteWriter();
   writer.varint(Number.MAX_SAFE_INTEGER);
   expect(refuses(() => new ByteReader(writer.finish()).bytes())).toBe(true);
 });
 
-test('an integer above 2^53 is refused, in eight bytes or in more', () => {
+test('an integer above 2^53 is rejected, in eight bytes or in more', () => {
   expect(refuses(() => new ByteReader(new Uint8Array(8).fill(0xff).fill(0x7f, 7)).varint())).toBe(true);
   expect(refuses(() => new ByteReader(new Uint8Array(20).fill(0xff)).varint())).toBe(true);
 });
 
-test('a boolean other than 0 and 1, and text that is not UTF-8, are refused', () => {
+test('a boolean other than 0 and 1, and text that is not UTF-8, are rejected', () => {
   expect(refuses(() => new ByteReader(Uint8Array.of(2)).bool())).toBe(true);
   expect(refuses(() => new ByteReader(Uint8Array.of(1, 0xff)).string())).toBe(true);
 });
 
-test('the writer refuses numbers that the reader could not return', () => {
+test('the writer rejects numbers that the reader could not return', () => {
   for (const value of [-1, 0.5, Number.NaN, Number.MAX_SAFE_INTEGER + 1]) {
     expect(() => new ByteWriter().varint(value), `varint ${value}`).toThrow('varint must be');
   }

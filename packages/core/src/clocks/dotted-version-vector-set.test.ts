@@ -142,7 +142,7 @@ describe('dotted version vector sets', () => {
     expect(both.update(both.join(), 'b', 'v4').values()).toEqual(['v4']);
   });
 
-  test('refuse malformed bytes, too many values and too many ids with a code (DV5)', () => {
+  test('reject malformed bytes, too many values and too many ids with a code (DV5)', () => {
     const read = (...numbers: (number | string)[]): (() => unknown) => {
       const writer = new ByteWriter();
       for (const each of numbers) {

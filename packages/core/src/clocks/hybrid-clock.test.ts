@@ -82,7 +82,7 @@ describe('the clock', () => {
     expect(accepted(clock.receive({ physicalMs: 90, logical: 0 }, 200))).toEqual({ physicalMs: 200, logical: 0 });
   });
 
-  test('a received time beyond the limit is refused and counted, and does not change the clock (G10)', () => {
+  test('a received time beyond the limit is rejected and counted, and does not change the clock (G10)', () => {
     const clock = new HybridClock({ maxDriftMs: 500 });
     clock.send(1_000);
     expect(clock.receive({ physicalMs: 1_501, logical: 0 }, 1_000)).toEqual({
@@ -96,7 +96,7 @@ describe('the clock', () => {
     expect(accepted(clock.receive({ physicalMs: 1_500, logical: 0 }, 1_000)).physicalMs).toBe(1_500);
   });
 
-  test('after physical time jumped back too far, nothing is sent until it has caught up, and refusals are counted (G10)', () => {
+  test('after physical time jumped back too far, nothing is sent until it has caught up, and rejections are counted (G10)', () => {
     const clock = new HybridClock({ maxDriftMs: 500 });
     clock.send(10_000);
     expect(clock.send(9_499)).toEqual({ type: 'drift', aheadMs: 501, maxDriftMs: 500 });
@@ -152,7 +152,7 @@ describe('the 64-bit form', () => {
     expect(packHybridTime({ physicalMs: MAX_PHYSICAL_MS, logical: MAX_LOGICAL })).toBe(2n ** 64n - 1n);
   });
 
-  test('refuses more than 64 bits (HC5)', () => {
+  test('rejects more than 64 bits (HC5)', () => {
     for (const packed of [-1n, 2n ** 64n]) {
       expect(() => unpackHybridTime(packed)).toThrow(expect.objectContaining({ code: 'MalformedHybridTime' }));
     }

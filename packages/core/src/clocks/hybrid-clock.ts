@@ -2,7 +2,7 @@
  * The hybrid logical clock of Kulkarni, Demirbas, Madappa, Avva and Leone ("Logical Physical Clocks", 2014, figure 5):
  * it is close to physical time, and later than every time it has received. The caller passes in the physical time.
  *
- * One wrong clock must not move the whole cluster into the future (zoo rule G10). So the clock refuses, and counts,
+ * One wrong clock must not move the whole cluster into the future (zoo rule G10). So the clock rejects, and counts,
  * every received or new time that would put it too far ahead of its own physical time.
  */
 import { COUNT, checkArgument, kind, openFields } from '../base/argument-checks.ts';
@@ -31,7 +31,7 @@ export interface HybridClockOptions {
   readonly maxDriftMs: number;
 }
 
-/** The clock refused a time and has not changed. `aheadMs`: how far ahead of physical time it would have been. */
+/** The clock rejected a time and has not changed. `aheadMs`: how far ahead of physical time it would have been. */
 export interface DriftRefusal {
   readonly type: 'drift';
   readonly aheadMs: number;
@@ -57,13 +57,13 @@ export class HybridClock {
   }
 
   /**
-   * Number of refused local and send events. They are refused while physical time, which went back, is too far behind.
+   * Number of rejected local and send events. They are rejected while physical time, which went back, is too far behind.
    */
   get refusedSends(): number {
     return this.#refusedSends;
   }
 
-  /** Number of refused received times, which were too far ahead of this member's physical time. */
+  /** Number of rejected received times, which were too far ahead of this member's physical time. */
   get refusedReceives(): number {
     return this.#refusedReceives;
   }

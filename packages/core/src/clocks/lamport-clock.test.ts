@@ -31,7 +31,7 @@ test('an earlier event has a smaller time than its effects, in every run of mess
   );
 });
 
-test('a time without a successor, or an invalid one, is refused and changes nothing (LC2)', () => {
+test('a time without a successor, or an invalid one, is rejected and changes nothing (LC2)', () => {
   const clock = new LamportClock(5);
   for (const hostile of [Number.MAX_SAFE_INTEGER, -1, 1.5, Number.NaN, 1e300]) {
     expect(() => clock.receive(hostile)).toThrow(expect.objectContaining({ code: 'ClockOverflow' }));

@@ -182,7 +182,7 @@ describe('hostile and impossible input', () => {
     );
   });
 
-  test('malformed bytes are refused with a code (VC7)', () => {
+  test('malformed bytes are rejected with a code (VC7)', () => {
     const bytes = (...pairs: [string, number][]): Uint8Array => {
       const writer = new ByteWriter();
       writer.varint(pairs.length);
@@ -235,7 +235,7 @@ describe('hostile and impossible input', () => {
     );
   });
 
-  test('JSON that is not a clock is refused with a code (VC7)', () => {
+  test('JSON that is not a clock is rejected with a code (VC7)', () => {
     for (const json of [
       '',
       '[]',
@@ -260,7 +260,7 @@ describe('hostile and impossible input', () => {
     expect(VectorClock.fromJson(Object.create({ a: 1 })).size).toBe(0);
   });
 
-  test('too many members, an invalid id and a count that cannot grow are refused with a code (VC8)', () => {
+  test('too many members, an invalid id and a count that cannot grow are rejected with a code (VC8)', () => {
     const full = VectorClock.from(Array.from({ length: MAX_CLOCK_MEMBERS }, (_, i) => [`m${i}`, 1] as const));
     expect(codeOf(() => full.tick('one more'))).toBe('ClockLimit');
     expect(codeOf(() => full.merge(VectorClock.empty.tick('one more')))).toBe('ClockLimit');

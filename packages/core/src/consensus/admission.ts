@@ -1,42 +1,42 @@
-import type { Affiliation, StrangerMessage } from './affiliation.ts';
+import type { ClusterIdentity, NotAMemberMessage } from './cluster-identity.ts';
 import type { Registration, RegistrationMessage } from './registration.ts';
 import type { ReplicaEvent } from './replica.ts';
 import type { ReplicaContext } from './replica-context.ts';
 import { removedMember } from './stopped-members.ts';
 
-/** What this member thinks of the process that has sent a message. */
-export type Standing =
+/** The membership status of a message's sender, as this member sees it. */
+export type SenderStatus =
   | 'heard'
   /** A committed configuration has removed it. */
   | 'removed'
-  /** Another data directory has its number. */
+  /** Its member number is bound to another data directory. */
   | 'replaced'
-  /** Its place is reserved, and it may not know yet that it is to be added. */
+  /** Its member number is reserved, and no process has claimed it yet. */
   | 'unclaimed';
 
-/** The messages with which members treat a sender that they do not believe. */
-type Refusal = RegistrationMessage | StrangerMessage | { readonly type: 'removed' };
+/** The replies to a sender that is not admitted. */
+type RejectionMessage = RegistrationMessage | NotAMemberMessage | { readonly type: 'removed' };
 
 export interface AdmissionOptions<Message extends { readonly type: string }> {
-  readonly context: ReplicaContext<Refusal>;
-  readonly affiliation: Affiliation;
+  readonly context: ReplicaContext<RejectionMessage>;
+  readonly clusterIdentity: ClusterIdentity;
   readonly registration: Registration<Message>;
-  readonly judge: (from: number, directory: number) => Standing;
+  readonly judge: (from: number, directory: number) => SenderStatus;
   readonly leader: () => number;
-  /** The messages that only leaders send. */
-  readonly ofLeaders: readonly Message['type'][];
+  /** The message types that only leaders send. */
+  readonly leaderTypes: readonly Message['type'][];
   /**
-   * The messages that only members send which vote. If the place of such a sender is still reserved here, the entry that gave it away is
-   * on its way, perhaps in this message.
+   * The message types that only voters send. If such a sender's number still looks unclaimed here, the entry that
+   * claims it is on its way, perhaps in this very message.
    */
-  readonly ofVoters: readonly Message['type'][];
-  /** With this message a leader asks another member to lead. */
+  readonly voterTypes: readonly Message['type'][];
+  /** The message type with which a leader transfers leadership. */
   readonly handOver: Message['type'];
 }
 
 type Received<Message> = Extract<ReplicaEvent<Message>, { type: 'receive' }>;
 
-/** Lets only those messages in that come from a member of this cluster, and answers the others. */
+/** Admits only messages from members of this cluster, and tells other senders why they are rejected. */
 export class Admission<Message extends { readonly type: string }> {
   readonly #options: AdmissionOptions<Message>;
 
@@ -45,29 +45,29 @@ export class Admission<Message extends { readonly type: string }> {
   }
 
   /** Returns the message if the replica must handle it, otherwise null. */
-  admit({ from, directory, cluster, message }: Received<Message | Refusal>): Message | null {
-    const { context, affiliation, registration, judge, leader, ofLeaders, ofVoters, handOver } = this.#options;
-    if (isStranger(message)) {
-      affiliation.onStranger(from, message, cluster);
+  admit({ from, directory, cluster, message }: Received<Message | RejectionMessage>): Message | null {
+    const { context, clusterIdentity, registration, judge, leader, leaderTypes, voterTypes, handOver } = this.#options;
+    if (isNotAMember(message)) {
+      clusterIdentity.onNotAMember(from, message, cluster);
       return null;
     }
-    const isOfLeader = ofLeaders.includes(message.type) || message.type === 'removed';
-    const standing = affiliation.hears(from, cluster, isOfLeader) ? judge(from, directory) : null;
-    if (standing !== null && message.type === 'removed') {
-      if (standing === 'heard' && registration.knows(from, directory)) context.put(removedMember(context.member));
+    const isFromLeader = leaderTypes.includes(message.type) || message.type === 'removed';
+    const status = clusterIdentity.accepts(from, cluster, isFromLeader) ? judge(from, directory) : null;
+    if (status !== null && message.type === 'removed') {
+      if (status === 'heard' && registration.knows(from, directory)) context.put(removedMember(context.member));
       return null;
     }
-    // A leader that removed itself asks another member to lead. That may arrive after the news that it was removed.
-    const isFarewell = message.type === handOver && from === leader();
-    if (standing === null || (standing === 'unclaimed' && !ofVoters.includes(message.type)))
-      affiliation.refuse(from, directory, cluster);
-    else if (standing === 'removed' && !isFarewell) context.send(from, { type: 'removed' });
-    else if (standing === 'replaced') context.send(from, { type: 'refused', directory });
+    // A leader that removed itself transfers leadership. That request may arrive after the entry that removed it.
+    const isFinalTransfer = message.type === handOver && from === leader();
+    if (status === null || (status === 'unclaimed' && !voterTypes.includes(message.type)))
+      clusterIdentity.reject(from, directory, cluster);
+    else if (status === 'removed' && !isFinalTransfer) context.send(from, { type: 'removed' });
+    else if (status === 'replaced') context.send(from, { type: 'refused', directory });
     else return registration.admit(from, directory, message as Message | RegistrationMessage);
     return null;
   }
 }
 
-function isStranger(message: { readonly type: string }): message is StrangerMessage {
+function isNotAMember(message: { readonly type: string }): message is NotAMemberMessage {
   return message.type === 'stranger';
 }

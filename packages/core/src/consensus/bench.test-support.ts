@@ -2,7 +2,7 @@
 import { ByteReader, ByteWriter, utf8 } from '../base/bytes.ts';
 import type { Effect, Entry, LogRecord, Outbox, Recovered, Replica, ReplicaEvent, ReplicaStatus } from './replica.ts';
 
-/** The defaults of both protocols. The bench's random draws are all 0, so an election is due after exactly one time-out. */
+/** The defaults of both protocols. The bench's random draws are all 0, so an election is due after exactly one timeout. */
 export const ELECTION_US = 1_000_000;
 export const HEARTBEAT_US = 100_000;
 export const PROPOSAL_US = 5_000_000;

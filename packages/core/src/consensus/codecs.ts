@@ -49,7 +49,7 @@ export const signed: Codec<number> = {
   decode: (reader) => (reader.bool() ? -1 : 1) * reader.varint(),
 };
 
-/** Text or bytes. Reading refuses more than `lengthMax` characters or bytes. */
+/** Text or bytes. Reading rejects more than `lengthMax` characters or bytes. */
 export function bounded<T extends string | Uint8Array>(codec: Codec<T>, lengthMax: number): Codec<T> {
   return {
     encode: (writer, value) => codec.encode(writer, value),
@@ -62,7 +62,7 @@ export function bounded<T extends string | Uint8Array>(codec: Codec<T>, lengthMa
   };
 }
 
-/** One of these names, or null, written as its place in the list. Places with undefined are refused. */
+/** One of these names, or null, written as its place in the list. Places with undefined are rejected. */
 export function oneOf<const T extends string | null>(names: readonly (T | undefined)[]): Codec<T> {
   return {
     encode: (writer, name) => writer.u8(names.indexOf(name)),
@@ -125,7 +125,7 @@ function decodeFields<T>(
   return value;
 }
 
-/** A list. Reading refuses more than `lengthMax` items, which matters for bytes from other members. */
+/** A list. Reading rejects more than `lengthMax` items, which matters for bytes from other members. */
 export function list<T>(item: Codec<T>, lengthMax: number = Number.POSITIVE_INFINITY): Codec<T[]> {
   return {
     encode: (writer, items) => {
@@ -224,7 +224,7 @@ export type MessageFields<Message extends { readonly type: string }> = {
 };
 
 export interface MessageCodec<Message extends { readonly type: string }> extends Codec<Message> {
-  /** Reads messages that must have this type, and refuses others before it reads their fields. */
+  /** Reads messages that must have this type, and rejects others before it reads their fields. */
   only<Type extends Message['type']>(type: Type): Codec<OfType<Message, Type>>;
   /** Reads the rest of a message that begins with this number. */
   decodeRest(number: number, reader: ByteReader): Message;

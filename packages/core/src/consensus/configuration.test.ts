@@ -1,11 +1,11 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
-  changed,
+  applyChanges,
   decodeConfiguration,
   encodeConfiguration,
-  firstConfiguration,
-  left,
+  initialConfiguration,
+  leaveJoint,
   memberOf,
   votingSets,
   wasRemoved,
@@ -20,46 +20,46 @@ const remove = (id: number): MembershipChange => ({ type: 'remove', id });
 const readdress = (id: number, context: Uint8Array): MembershipChange => ({ type: 'readdress', id, context });
 
 const whole = (configuration: Configuration): Configuration =>
-  configuration.joint ? left(configuration) : configuration;
+  configuration.joint ? leaveJoint(configuration) : configuration;
 const voters = (configuration: Configuration): readonly number[] => votingSets(configuration)[0] ?? [];
 
 describe('a change of membership', () => {
   it('adds a learner in one step, because it does not vote', () => {
-    const next = changed(firstConfiguration([1, 2, 3]), [add(4)]);
+    const next = applyChanges(initialConfiguration([1, 2, 3]), [add(4)]);
     expect(next.joint).toBe(false);
     expect(votingSets(next)).toEqual([[1, 2, 3]]);
     expect(memberOf(next, 4)).toMatchObject({ directory: 104, context: CONTEXT, votes: false });
   });
 
   it('of voters needs a majority of the old and of the new voters (R14)', () => {
-    const learner = changed(firstConfiguration([1, 2, 3]), [add(4)]);
-    const joint = changed(learner, [promote(4), remove(1)]);
+    const learner = applyChanges(initialConfiguration([1, 2, 3]), [add(4)]);
+    const joint = applyChanges(learner, [promote(4), remove(1)]);
     expect(votingSets(joint)).toEqual([
       [2, 3, 4],
       [1, 2, 3],
     ]);
-    expect(votingSets(left(joint))).toEqual([[2, 3, 4]]);
+    expect(votingSets(leaveJoint(joint))).toEqual([[2, 3, 4]]);
     expect(memberOf(joint, 1)).toBeDefined();
-    expect(memberOf(left(joint), 1)).toBeUndefined();
+    expect(memberOf(leaveJoint(joint), 1)).toBeUndefined();
   });
 
   it('lets a demoted voter vote until the joint configuration ends (R16)', () => {
-    const joint = changed(firstConfiguration([1, 2, 3]), [demote(3)]);
+    const joint = applyChanges(initialConfiguration([1, 2, 3]), [demote(3)]);
     expect(votingSets(joint)[1]).toContain(3);
-    expect(memberOf(left(joint), 3)).toMatchObject({ votes: false, voted: false });
+    expect(memberOf(leaveJoint(joint), 3)).toMatchObject({ votes: false, voted: false });
   });
 
   it('never uses a number twice, even if its member was removed (R26)', () => {
-    const grown = changed(firstConfiguration([1, 2, 3]), [add(7)]);
-    const gone = changed(grown, [remove(7)]);
+    const grown = applyChanges(initialConfiguration([1, 2, 3]), [add(7)]);
+    const gone = applyChanges(grown, [remove(7)]);
     expect(wasRemoved(gone, 7)).toBe(true);
     expect(wasRemoved(gone, 8)).toBe(false);
-    expect(() => changed(gone, [add(7)])).toThrow('at least 8');
+    expect(() => applyChanges(gone, [add(7)])).toThrow('at least 8');
   });
 
   it('of an address changes only the context of that member', () => {
-    const first = firstConfiguration([1, 2, 3], (id) => Uint8Array.of(id));
-    const next = changed(first, [readdress(2, CONTEXT)]);
+    const first = initialConfiguration([1, 2, 3], (id) => Uint8Array.of(id));
+    const next = applyChanges(first, [readdress(2, CONTEXT)]);
     expect(next.joint).toBe(false);
     expect(memberOf(next, 2)).toEqual({ ...memberOf(first, 2), context: CONTEXT });
     expect([memberOf(next, 1), memberOf(next, 3)]).toEqual([memberOf(first, 1), memberOf(first, 3)]);
@@ -77,23 +77,23 @@ describe('a change of membership', () => {
     ['too long an address', [readdress(1, new Uint8Array(5000))], '4096'],
     ['a newcomer with an old number', [add(2)], 'at least 4'],
     ['a newcomer after whom there is no number', [{ ...add(5), id: Number.MAX_SAFE_INTEGER }], 'at least 4'],
-  ])('refuses %s, and says why', (_, changes, why) => {
-    const configuration = firstConfiguration([1, 2, 3]);
-    expect(() => changed(configuration, changes)).toThrow(why);
-    expect(configuration).toEqual(firstConfiguration([1, 2, 3]));
+  ])('rejects %s, and says why', (_, changes, why) => {
+    const configuration = initialConfiguration([1, 2, 3]);
+    expect(() => applyChanges(configuration, changes)).toThrow(why);
+    expect(configuration).toEqual(initialConfiguration([1, 2, 3]));
   });
 
   it('always leaves a voter, survives encoding, and needs a majority of the old voters (random changes)', () => {
     const change = fc.record({ kind: fc.constantFrom(add, promote, demote, remove), pick: fc.nat(20) });
     fc.assert(
       fc.property(fc.array(fc.array(change, { minLength: 1, maxLength: 4 }), { maxLength: 12 }), (steps) => {
-        let configuration = firstConfiguration([1, 2, 3]);
+        let configuration = initialConfiguration([1, 2, 3]);
         for (const step of steps) {
           const before = configuration;
           const changes = step.map(({ kind, pick }) => kind(kind === add ? before.nextMember : 1 + pick));
           let next: Configuration;
           try {
-            next = changed(before, changes);
+            next = applyChanges(before, changes);
           } catch {
             continue;
           }
@@ -109,15 +109,15 @@ describe('a change of membership', () => {
   });
 
   it.each([
-    ['cut short', encodeConfiguration(firstConfiguration([1, 2])).slice(0, -1)],
+    ['cut short', encodeConfiguration(initialConfiguration([1, 2])).slice(0, -1)],
     [
       'with ids that do not ascend',
       encodeConfiguration({
-        ...firstConfiguration([1, 2]),
-        members: [...firstConfiguration([1, 2]).members].reverse(),
+        ...initialConfiguration([1, 2]),
+        members: [...initialConfiguration([1, 2]).members].reverse(),
       }),
     ],
-    ['with an id that is yet to come', encodeConfiguration({ ...firstConfiguration([1, 2]), nextMember: 2 })],
+    ['with an id that is yet to come', encodeConfiguration({ ...initialConfiguration([1, 2]), nextMember: 2 })],
   ])('is not read from bytes that are %s', (_, bytes) => {
     expect(() => decodeConfiguration(bytes)).toThrow(expect.objectContaining({ code: 'MalformedBytes' }));
   });

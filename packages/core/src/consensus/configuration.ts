@@ -17,16 +17,16 @@ export const CONTEXT_BYTES_MAX = 4096;
 const CHANGES_MAX = CONFIGURED_MEMBERS_MAX;
 const NO_CONTEXT = new Uint8Array(0);
 /**
- * Takes the place of a directory for a member that was added before its process ran. The first directory that claims this reserved place
- * keeps it forever. Until then the others ignore every message with its number. Real directories have lower numbers. Members of the first
- * release treat this value as a directory that never sends anything.
+ * The placeholder directory id of a member that was added before its process started. The first directory that claims
+ * the member number keeps it forever. Until then the others ignore messages from that number. Real directory ids are
+ * lower. The first release treats this value as a directory that never sends anything.
  */
-export const KEPT_FOR_VOTER = 2 ** 48;
-/** The same, for a member that shall stay a learner. */
-export const KEPT_FOR_LEARNER = 2 ** 48 + 1;
+export const RESERVED_FOR_VOTER = 2 ** 48;
+/** The same placeholder, for a member that is to remain a learner. */
+export const RESERVED_FOR_LEARNER = 2 ** 48 + 1;
 
-/** Returns the first configuration of a cluster. It has no members at a member that joins a running cluster. */
-export function firstConfiguration(
+/** Returns the initial configuration of a cluster. It is empty on a member that joins a running cluster. */
+export function initialConfiguration(
   ids: readonly number[],
   contextOf: (id: number) => Uint8Array = () => NO_CONTEXT,
 ): Configuration {
@@ -40,16 +40,16 @@ export function memberOf(configuration: Configuration, id: number): ConfiguredMe
   return configuration.members.find((member) => member.id === id);
 }
 
-/** Returns the other members that the cluster was founded with, if this is one of them. */
-export function firstPeers(configuration: Configuration, id: number): readonly number[] {
+/** Returns the other initial members, if this member is one of them. */
+export function initialPeers(configuration: Configuration, id: number): readonly number[] {
   const isFirst = memberOf(configuration, id)?.directory === 0;
   const first = configuration.members.filter((member) => isFirst && member.directory === 0 && member.id !== id);
   return first.map((member) => member.id);
 }
 
-/** Whether the member's place is still reserved (see `KEPT_FOR_VOTER`). */
+/** Whether the member's number is reserved and no process has claimed it yet (see `RESERVED_FOR_VOTER`). */
 export function isUnclaimed({ directory }: Pick<ConfiguredMember, 'directory'>): boolean {
-  return directory >= KEPT_FOR_VOTER;
+  return directory >= RESERVED_FOR_VOTER;
 }
 
 /** Whether this number belonged to a member that was removed. Numbers are never used again. */
@@ -57,15 +57,18 @@ export function wasRemoved(configuration: Configuration, id: number): boolean {
   return id < configuration.nextMember && memberOf(configuration, id) === undefined;
 }
 
-/** Returns the next configuration, which is joint if voters change. Throws `InvalidChange` with the reason if a change does not fit. */
-export function changed(configuration: Configuration, changes: readonly MembershipChange[]): Configuration {
+/**
+ * Returns the next configuration, which is joint if voters change. Throws `InvalidChange` with the reason for an
+ * invalid change.
+ */
+export function applyChanges(configuration: Configuration, changes: readonly MembershipChange[]): Configuration {
   assert(!configuration.joint, 'a joint configuration is left before the next change');
   if (changes.length === 0 || changes.length > CHANGES_MAX)
     throw invalid(`1 to ${CHANGES_MAX} changes are made at once`);
   const touched = new Set(changes.map(({ id }) => id));
   if (touched.size !== changes.length) throw invalid('one member is changed twice');
   let next = configuration;
-  for (const change of changes) next = changedBy(next, change);
+  for (const change of changes) next = applyChange(next, change);
   if (!next.members.some(({ votes, leaves }) => votes && !leaves)) throw invalid('no voter would be left');
   const joint = next.members.some(({ id, votes }) => votes !== (memberOf(configuration, id)?.votes ?? false));
   if (!joint) return { ...next, members: next.members.filter(({ leaves }) => !leaves) };
@@ -77,40 +80,40 @@ export function changed(configuration: Configuration, changes: readonly Membersh
 }
 
 /** Returns the configuration that follows a joint one, once that is committed (§6). */
-export function left(configuration: Configuration): Configuration {
+export function leaveJoint(configuration: Configuration): Configuration {
   assert(configuration.joint, 'only a joint configuration is left');
   const members = configuration.members.filter(({ leaves }) => !leaves).map((member) => ({ ...member, voted: false }));
   return { ...configuration, members, joint: false };
 }
 
-function changedBy(configuration: Configuration, change: MembershipChange): Configuration {
+function applyChange(configuration: Configuration, change: MembershipChange): Configuration {
   const { id } = change;
   const member = memberOf(configuration, id);
-  if (change.type === 'addLearner') return added(configuration, change);
+  if (change.type === 'addLearner') return addLearner(configuration, change);
   if (member === undefined) throw invalid(`member ${id} is not in this cluster`);
   switch (change.type) {
     case 'claim':
       if (!isUnclaimed(member)) throw invalid(`the place of member ${id} is taken`);
       checkContext(change.context);
-      return replaced(configuration, { ...member, directory: checkedDirectory(change), context: change.context });
+      return withMember(configuration, { ...member, directory: checkedDirectory(change), context: change.context });
     case 'promote':
       if (isUnclaimed(member)) throw invalid(`member ${id} has not been started yet: start it first`);
       if (member.votes) throw invalid(`member ${id} votes already`);
-      return replaced(configuration, { ...member, votes: true });
+      return withMember(configuration, { ...member, votes: true });
     case 'demote':
       if (!member.votes) throw invalid(`member ${id} is a learner already`);
-      return replaced(configuration, { ...member, votes: false });
+      return withMember(configuration, { ...member, votes: false });
     case 'remove':
-      return replaced(configuration, { ...member, votes: false, leaves: true });
+      return withMember(configuration, { ...member, votes: false, leaves: true });
     case 'readdress':
       checkContext(change.context);
-      return replaced(configuration, { ...member, context: change.context });
+      return withMember(configuration, { ...member, context: change.context });
     default:
       return unreachable(change);
   }
 }
 
-function added(
+function addLearner(
   configuration: Configuration,
   { id, directory, context }: Extract<MembershipChange, { type: 'addLearner' }>,
 ): Configuration {
@@ -128,8 +131,8 @@ function added(
 }
 
 function checkedDirectory({ directory }: { readonly directory: number }): number {
-  const isOne = Number.isSafeInteger(directory) && directory > 0 && !isUnclaimed({ directory });
-  if (!isOne) throw invalid('a member names its data directory');
+  const isValid = Number.isSafeInteger(directory) && directory > 0 && !isUnclaimed({ directory });
+  if (!isValid) throw invalid('a member names its data directory');
   return directory;
 }
 
@@ -137,7 +140,7 @@ function checkContext(context: Uint8Array): void {
   if (context.length > CONTEXT_BYTES_MAX) throw invalid(`a member's context has at most ${CONTEXT_BYTES_MAX} bytes`);
 }
 
-function replaced(configuration: Configuration, member: ConfiguredMember): Configuration {
+function withMember(configuration: Configuration, member: ConfiguredMember): Configuration {
   const members = configuration.members.map((other) => (other.id === member.id ? member : other));
   return { ...configuration, members };
 }

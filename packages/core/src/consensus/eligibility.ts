@@ -2,9 +2,9 @@ import { type Archive, Archived, bool, oneOf, varint } from './codecs.ts';
 import type { Fitness } from './replica.ts';
 import type { ReplicaContext } from './replica-context.ts';
 
-/** Election time-outs without a leader after which an impaired member campaigns. Sound members have had several attempts by then. */
+/** Election timeouts without a leader after which an impaired member campaigns. Sound members have had several attempts by then. */
 const LAST_RESORT_TIMEOUTS = 5;
-/** Maximum delay between two attempts to hand over, in election time-outs. */
+/** Maximum delay between two attempts to hand over, in election timeouts. */
 const MAX_BACKOFF_TIMEOUTS = 16;
 
 export const FITNESS = oneOf<Fitness>(['sound', 'impaired', 'unable']);

@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { encodeConfiguration, firstConfiguration, KEPT_FOR_VOTER } from './configuration.ts';
-import { encodeMove, firstMembership, type Membership, moved } from './epochs.ts';
+import { encodeConfiguration, initialConfiguration, RESERVED_FOR_VOTER } from './configuration.ts';
+import { applyEpochChange, encodeEpochChange, initialMembership, type Membership } from './epochs.ts';
 import type { Configuration, ConfiguredMember } from './replica.ts';
 
 const first = [1, 2, 3];
 
 function configurationOf(voters: readonly number[], more: Partial<Record<number, Partial<ConfiguredMember>>> = {}) {
-  const all = firstConfiguration([...voters, ...Object.keys(more).map(Number)]);
+  const all = initialConfiguration([...voters, ...Object.keys(more).map(Number)]);
   const members = all.members.map((member) => {
     return { ...member, directory: first.includes(member.id) ? 0 : 7, ...more[member.id] };
   });
@@ -14,14 +14,14 @@ function configurationOf(voters: readonly number[], more: Partial<Record<number,
 }
 
 function after(present: Membership | null, configuration: Configuration, voting = [1, 2, 3], epoch = 0) {
-  return moved(present, encodeMove({ epoch, first, voting }), encodeConfiguration(configuration));
+  return applyEpochChange(present, encodeEpochChange({ epoch, first, voting }), encodeConfiguration(configuration));
 }
 
 describe('a store that follows the cluster’s members', () => {
   it('moves to those of the configuration, learners included, but not to reserved places (K23)', () => {
     const configuration = configurationOf([2, 3], {
       4: { votes: false },
-      5: { votes: false, directory: KEPT_FOR_VOTER },
+      5: { votes: false, directory: RESERVED_FOR_VOTER },
     });
     expect(after(null, configuration)).toEqual({
       epoch: 1,
@@ -40,13 +40,13 @@ describe('a store that follows the cluster’s members', () => {
   });
 
   it('ignores a proposal that comes after another one (K23)', () => {
-    const present = { ...firstMembership(first), epoch: 1 };
+    const present = { ...initialMembership(first), epoch: 1 };
     expect(after(present, configurationOf([2, 3]))).toBe(present);
   });
 
   it('does not believe a proposer that names other first members (K23)', () => {
-    const command = encodeMove({ epoch: 0, first: [1], voting: [1] });
-    expect(moved(null, command, encodeConfiguration(configurationOf([1, 2])))).toBeNull();
+    const command = encodeEpochChange({ epoch: 0, first: [1], voting: [1] });
+    expect(applyEpochChange(null, command, encodeConfiguration(configurationOf([1, 2])))).toBeNull();
   });
 
   it('waits while the voters change, and while nothing has changed (K23)', () => {

@@ -1,8 +1,9 @@
 /**
- * Lets a second store of the members follow the cluster's configuration. It has no leader and needs time for each change,
- * so it has its own membership. The state machine keeps that, and the log decides each change:
+ * The membership of the leaderless registers, which follows the cluster's configuration in epochs. The registers need
+ * time to transfer data for each change, so they cannot switch with the configuration. The state machine stores their
+ * membership, and the log orders its changes:
  *
- *   the configuration changes ──► enough members of the second store are ready ──► one proposes to move ──► next epoch
+ *   the configuration changes ──► enough voters are ready ──► one proposes an `EpochChange` ──► next epoch
  */
 import { ByteReader, encoded } from '../base/bytes.ts';
 import { list, record, varint } from './codecs.ts';
@@ -10,32 +11,32 @@ import { CONFIGURED_MEMBERS_MAX, decodeConfiguration, isUnclaimed } from './conf
 import type { Codec } from './replica.ts';
 
 export interface Membership {
-  /** Counts the changes; 0: the members that the store was created with. */
+  /** Counts the membership changes, starting at 0. */
   readonly epoch: number;
-  /** The members that the store was created with. They name the store forever. */
+  /** The members that the store was created with, which identify it permanently. */
   readonly first: readonly number[];
   /** All members, in ascending order. */
   readonly members: readonly number[];
   /** The members that count in majorities. */
   readonly voters: readonly number[];
-  /** The voters of the epoch before. What these have acknowledged must reach the new ones. */
+  /** The voters of the previous epoch. What they have acknowledged must reach the new voters. */
   readonly before: readonly number[];
 }
 
-/** Asks to follow the cluster's configuration. */
-export interface Move {
-  /** The present epoch. If there is a later one already, the entry changes nothing. */
+/** The log command that advances the membership to the next epoch. */
+export interface EpochChange {
+  /** The proposer's current epoch. If the epoch has advanced since, the command has no effect. */
   readonly epoch: number;
   readonly first: readonly number[];
-  /** The voters that take part in majorities of the present epoch. */
+  /** The voters that have caught up, and so count in the current epoch's quorums. */
   readonly voting: readonly number[];
 }
 
 /** First byte of the command. No command of a state machine begins with it. */
-const MOVE = 0xfe;
+const EPOCH_CHANGE = 0xfe;
 
 const ids = list(varint, CONFIGURED_MEMBERS_MAX) as Codec<readonly number[]>;
-const moveCodec = record<Move>({ epoch: varint, first: ids, voting: ids });
+const epochChangeCodec = record<EpochChange>({ epoch: varint, first: ids, voting: ids });
 export const membershipCodec = record<Membership>({
   epoch: varint,
   first: ids,
@@ -44,61 +45,65 @@ export const membershipCodec = record<Membership>({
   before: ids,
 });
 
-export function firstMembership(members: readonly number[]): Membership {
+export function initialMembership(members: readonly number[]): Membership {
   const first = [...members].sort((a, b) => a - b);
   return { epoch: 0, first, members: first, voters: first, before: [] };
 }
 
-/** Returns the number of voters of whom every majority has at least one. */
-export function blockingPart({ length }: readonly number[]): number {
+/** Returns the minimum number of voters that intersects every majority. */
+export function blockingCount({ length }: readonly number[]): number {
   return length - Math.floor(length / 2);
 }
 
 /**
- * Whether the members may change: enough voters that take part must stay, or the new ones could not fetch everything.
- * `voting`: the present voters that take part in majorities.
+ * Whether the epoch may advance: enough caught-up voters (`voting`) must remain for the new voters to fetch all data
+ * from them.
  */
-export function mayMove(
+export function mayAdvanceEpoch(
   { voters }: Membership,
   voting: readonly number[],
   next: Pick<Membership, 'members' | 'voters'>,
 ): boolean {
   const stayIn = (ids: readonly number[]): number => voting.filter((id) => ids.includes(id)).length;
-  return stayIn(next.members) >= blockingPart(voters) && stayIn(next.voters) >= blockingPart(next.voters);
+  return stayIn(next.members) >= blockingCount(voters) && stayIn(next.voters) >= blockingCount(next.voters);
 }
 
-export function encodeMove(move: Move): Uint8Array {
+export function encodeEpochChange(move: EpochChange): Uint8Array {
   return encoded((writer) => {
-    writer.u8(MOVE);
-    moveCodec.encode(writer, move);
+    writer.u8(EPOCH_CHANGE);
+    epochChangeCodec.encode(writer, move);
   });
 }
 
-export function isMove(command: Uint8Array): boolean {
-  return command[0] === MOVE;
+export function isEpochChange(command: Uint8Array): boolean {
+  return command[0] === EPOCH_CHANGE;
 }
 
-/** Returns the members after an entry that asks to follow the configuration. Throws `MalformedBytes`. */
-export function moved(present: Membership | null, command: Uint8Array, configuration: Uint8Array): Membership | null {
+/** Applies an `EpochChange` command and returns the resulting membership. Throws `MalformedBytes`. */
+export function applyEpochChange(
+  present: Membership | null,
+  command: Uint8Array,
+  configuration: Uint8Array,
+): Membership | null {
   const reader = new ByteReader(command);
   reader.u8();
-  const { epoch, first, voting } = moveCodec.decode(reader);
+  const { epoch, first, voting } = epochChangeCodec.decode(reader);
   reader.end();
-  const before = present ?? firstMembership(first);
+  const before = present ?? initialMembership(first);
   if (epoch !== before.epoch || configuration.length === 0) return present;
   const decoded = decodeConfiguration(configuration);
-  // An operator may have started the proposer with another list of members. Only the first ones have no directory here.
+  // The proposer may have been started with a wrong member list. Exactly the initial members have directory 0 here.
   const isFirst = decoded.members.every(({ id, directory }) => (directory === 0) === before.first.includes(id));
   if (!isFirst) return present;
-  const next = following(before, decoded);
-  return next !== null && mayMove(before, voting, next) ? next : present;
+  const next = nextMembership(before, decoded);
+  return next !== null && mayAdvanceEpoch(before, voting, next) ? next : present;
 }
 
 /**
- * Returns the next members on the way to those of a configuration, or null if they are the same or a change is in
- * progress. Only one member at a time becomes a voter, because each needs the votes of the others first.
+ * Returns the next epoch's membership on the way to a configuration, or null if they already match or the configuration
+ * is joint. Only one member per epoch becomes a voter, because each must first catch up from a quorum of the others.
  */
-export function following(
+export function nextMembership(
   { epoch, first, members, voters }: Membership,
   configuration: Pick<ReturnType<typeof decodeConfiguration>, 'joint' | 'members'>,
 ): Membership | null {

@@ -27,12 +27,12 @@ export interface ReplicaOptions<Rules> {
   readonly snapshots?: Partial<SnapshotTransferOptions>;
   /**
    * Lets a leader answer reads without asking a majority each time, as long as no other leader can have been elected
-   * (Raft dissertation §6.4.1). This assumes that the clocks of two members drift apart by at most a tenth of an election time-out
+   * (Raft dissertation §6.4.1). This assumes that the clocks of two members drift apart by at most a tenth of an election timeout
    * in that time. All members need the same value and the same `electionTimeoutUs`, because voters must respect the lease. Default: off.
    */
   readonly leaseReads?: boolean;
   /**
-   * From 0, the default, to 8. Each step makes the member wait half an election time-out longer before it campaigns, so that
+   * From 0, the default, to 8. Each step makes the member wait half an election timeout longer before it campaigns, so that
    * other members lead first. It affects only timing.
    */
   readonly reluctance?: number;

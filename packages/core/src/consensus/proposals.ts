@@ -6,9 +6,9 @@ import type { ReplicaContext } from './replica-context.ts';
 import type { SharedMessage } from './shared-message.ts';
 
 const PENDING_MAX = 8192;
-/** Size of all commands that may wait. One larger command may wait alone. */
+/** Maximum total size of pending commands. A single larger command is accepted if nothing else is pending. */
 const PENDING_BYTES_MAX = 64 * 1024 * 1024;
-/** Size of the commands that are on their way to the leader. The connection drops what it has no room for. */
+/** Maximum total size of commands in flight to the leader. The connection would drop frames beyond its buffer. */
 const FORWARDED_BYTES_MAX = 8 * 1024 * 1024;
 const FORWARD_PROPOSALS_MAX = 1024;
 const FORWARD_BYTES_MAX = 1024 * 1024;
@@ -28,9 +28,9 @@ interface Pending {
   readonly sequence: number;
   readonly command: Uint8Array;
   readonly deadlineUs: number;
-  /** It has left this member or entered its log. From then on its fate may be unknown. */
+  /** It was forwarded or appended, so a timeout leaves its outcome unknown. */
   sent: boolean;
-  /** When to send it (again). */
+  /** When to send or retransmit it. */
   sendUs: number;
 }
 
@@ -45,8 +45,8 @@ const PENDING = record<Pending>({ sequence: varint, command: bytes, deadlineUs: 
 const COMMITTED = record<Committed>({ sequence: varint, index: varint, deadlineUs: varint });
 
 /**
- * The proposals of this member's clients that have no outcome yet, oldest first. The member sends them again until they come back
- * through the log. The session table of the state machine drops repeats (zoo rule R27).
+ * This member's pending proposals, oldest first. They are retransmitted until they are committed. The state machine's
+ * session table deduplicates them (zoo rule R27).
  */
 export class Proposals extends Archived {
   readonly #context: ReplicaContext<SharedMessage>;
@@ -75,7 +75,7 @@ export class Proposals extends Archived {
 
   /**
    * Appends the proposals that are due if this member leads, and otherwise forwards them to the leader. Forwarded ones are sent again
-   * after an election time-out, since the message or the leader may be lost. `append` returns false if the leader is too busy.
+   * after an election timeout, since the message or the leader may be lost. `append` returns false if the leader is too busy.
    */
   send(leader: number, append: ((proposal: Proposal) => boolean) | null): void {
     if (leader === 0 || this.#pending.size === 0) return;
@@ -89,12 +89,12 @@ export class Proposals extends Archived {
       return { origin, command };
     };
     if (append === null) {
-      let room = FORWARDED_BYTES_MAX - this.#underwayBytes;
+      let room = FORWARDED_BYTES_MAX - this.#inFlightBytes;
       const left = due.findIndex(({ command }) => (room -= command.length) < 0);
-      // A command above the limit travels alone.
-      const isAlone = left === 0 && this.#underwayBytes === 0;
+      // A command above the limit is sent alone.
+      const isAlone = left === 0 && this.#inFlightBytes === 0;
       if (left !== -1) due.length = isAlone ? 1 : left;
-      for (const proposals of inMessages(due.map(proposalOf)))
+      for (const proposals of splitIntoMessages(due.map(proposalOf)))
         this.#context.send(leader, { type: 'forward', proposals });
       for (const pending of due) onSent(pending, nowUs + timing.electionTimeoutUs);
       return;
@@ -106,8 +106,8 @@ export class Proposals extends Archived {
     }
   }
 
-  /** Size of the commands that were forwarded and may still arrive. */
-  get #underwayBytes(): number {
+  /** Total size of the forwarded commands that are still in flight. */
+  get #inFlightBytes(): number {
     let bytes = 0;
     for (const { sent, sendUs, command } of this.#pending.values())
       if (sent && sendUs > this.#context.nowUs) bytes += command.length;
@@ -125,8 +125,8 @@ export class Proposals extends Archived {
     return this.#highest;
   }
 
-  /** Another member leads, so proposals in flight may be lost. */
-  sendAgain(): void {
+  /** Schedules all proposals for retransmission, because the leader has changed. */
+  retransmitAll(): void {
     for (const pending of this.#pending.values()) pending.sendUs = 0;
   }
 
@@ -135,7 +135,8 @@ export class Proposals extends Archived {
     if (origin?.member !== this.#context.member || origin.boot !== this.#context.boot) return;
     const { sequence } = origin;
     const pending = this.#pending.get(sequence);
-    // If the disk has lost the end of the log, this boot may have the number of an earlier one. Its entries answer no proposal of today.
+    // If the disk lost the tail of the log, this boot may reuse an earlier boot number. That boot's entries must not
+    // resolve current proposals.
     const isOwn = pending === undefined ? sequence <= this.#highest : equalBytes(pending.command, command);
     if (!isOwn) return this.#context.put(REUSED_BOOT);
     if (pending === undefined) return;
@@ -150,8 +151,8 @@ export class Proposals extends Archived {
   }
 
   /**
-   * Rejects proposals whose time is over. One that was never sent certainly did not happen (zoo rule R23). `untilUs`: those that are not
-   * committed and have a deadline up to then.
+   * Rejects proposals that have timed out. One that was never sent certainly had no effect (zoo rule R23). `untilUs`
+   * moves the cutoff for uncommitted proposals only.
    */
   expire(untilUs = this.#context.nowUs): void {
     if (this.#pending.size === 0 && this.#committed.length === 0) return;
@@ -185,8 +186,8 @@ export class Proposals extends Archived {
   /** `canSend` says whether another member is known to lead. */
   deadlineUs(canSend: boolean): number {
     let deadline = Number.POSITIVE_INFINITY;
-    // What waits for room is sent when an earlier command has come back.
-    const waitsForRoom = canSend && this.#pendingBytes > FORWARDED_BYTES_MAX && this.#underwayBytes > 0;
+    // Proposals held back by the in-flight limit are sent when an earlier one commits, not by a timer.
+    const waitsForRoom = canSend && this.#pendingBytes > FORWARDED_BYTES_MAX && this.#inFlightBytes > 0;
     for (const pending of this.#pending.values()) {
       const isDue = canSend && !(waitsForRoom && pending.sendUs <= this.#context.nowUs);
       deadline = Math.min(deadline, pending.deadlineUs, isDue ? pending.sendUs : deadline);
@@ -209,7 +210,7 @@ function onSent(pending: Pending, againUs: number): void {
 }
 
 /** Splits proposals into messages, each bounded in number and size. */
-function inMessages(all: readonly Proposal[]): Proposal[][] {
+function splitIntoMessages(all: readonly Proposal[]): Proposal[][] {
   const messages: Proposal[][] = [];
   let bytes = Number.POSITIVE_INFINITY;
   for (const proposal of all) {

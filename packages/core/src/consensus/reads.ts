@@ -13,7 +13,10 @@ interface LocalRead {
   batch: number;
 }
 
-/** A read at the leader, or a batch of a peer's, that waits until a majority confirms that this member still leads (§8). */
+/**
+ * A read at the leader, or a follower's batch of reads, that waits until a majority confirms that this member still
+ * leads (§8).
+ */
 interface Confirming {
   readonly from: number;
   readonly boot: number;
@@ -27,7 +30,10 @@ interface Confirming {
 const LOCAL = record<LocalRead>({ id: varint, deadlineUs: varint, askUs: varint, batch: varint });
 const CONFIRMING = record<Confirming>({ from: varint, boot: varint, id: varint, index: varint, round: varint });
 
-/** What reads need from the leader of either protocol. Replies of a majority to a round confirm that it led when the round began. */
+/**
+ * What ReadIndex needs from a Raft or Paxos leader. A round is a broadcast of heartbeats: replies from a majority
+ * confirm that this member was leader when the round began.
+ */
 export interface ReadLeader {
   /** Whether the commit index covers everything that earlier leaders committed. */
   readonly mayServeReads: boolean;
@@ -66,7 +72,7 @@ export class Reads extends Archived {
     }
   }
 
-  /** Another member leads. Peers ask it by themselves, and so does this member for its own reads. */
+  /** Restarts all reads after a leader change. Peers re-send theirs to the new leader by themselves. */
   askAgain(): void {
     this.#confirming = [];
     for (const read of this.#local.values()) read.askUs = 0;

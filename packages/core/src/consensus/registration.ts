@@ -6,15 +6,15 @@ import type { ReplicaContext } from './replica-context.ts';
 export type RegistrationMessage =
   /** Asks the receiver to bind the sender's directory to its number. */
   | { readonly type: 'register' }
-  /** Both replies name the directory that they answer, so that a late reply to an earlier directory is ignored. */
+  /** Both replies carry the requester's directory id, so that a late reply to an earlier directory is ignored. */
   | { readonly type: 'registered'; readonly directory: number }
   | { readonly type: 'refused'; readonly directory: number };
 
 export interface RegistrationOptions {
   readonly directory: number;
   /**
-   * The other first members, if this is one of them. It hears them only under the directories that it has bound. The configuration names the
-   * directories of later members.
+   * The other initial members, if this is one of them. Their messages are accepted only from the bound directory. The
+   * directories of members added later are in the configuration.
    */
   readonly peers: () => readonly number[];
   /** Whether this member is connected to the peer. */
@@ -23,15 +23,15 @@ export interface RegistrationOptions {
   readonly onRegistered: () => void;
 }
 
-/** For this many election time-outs, a member that has enough answers waits for those of members that it does not reach. */
+/** Election timeouts for which a member that has enough replies still waits for unreachable peers. */
 const PATIENCE_TIMEOUTS = 3;
 
 /**
- * Binds each of the cluster's first members to its data directory. A directory may vote only once enough *other* members have
+ * Binds each of the cluster's initial members to its data directory. A directory may vote only once enough *other* members have
  * durably bound it. So of two directories with the same number at most one ever votes: to register both, too many of the others would
  * have to bind both, and only members that were wiped as well do that (zoo rule R26).
  *
- * A member also waits for the answers of the others, because one of them may belong to a cluster already (`affiliation.ts`).
+ * A member also waits for the answers of the others, because one of them may belong to a cluster already (`cluster-identity.ts`).
  */
 export class Registration<Message extends { readonly type: string }> extends Archived {
   readonly #context: ReplicaContext<RegistrationMessage>;
@@ -41,7 +41,7 @@ export class Registration<Message extends { readonly type: string }> extends Arc
   #bound = new Map<number, number>();
   /** The peers that have bound this member's directory. */
   #acknowledged = new Set<number>();
-  /** When enough of them had done so. 0 before that. */
+  /** When `needed` peers had done so, or 0. */
   #enoughUs = 0;
   /** Mark of the record that this member is registered. 0 before it is written. */
   #recordMark: Mark = 0;
@@ -68,7 +68,10 @@ export class Registration<Message extends { readonly type: string }> extends Arc
     return Math.floor((others + mayBeWiped + 1) / 2);
   }
 
-  /** Whether the peer may use this directory, as far as this member knows. A first member needs a bound one, because it may have been wiped. */
+  /**
+   * Whether the peer may use this directory, as far as this member knows. An initial member must have it bound, because
+   * it may have been wiped.
+   */
   knows(peer: number, directory: number): boolean {
     return !this.#options.peers().includes(peer) || this.#bound.get(peer) === directory;
   }
@@ -103,7 +106,7 @@ export class Registration<Message extends { readonly type: string }> extends Arc
     const isPeer = this.#options.peers().includes(from);
     const bound = isPeer ? this.#bound.get(from) : undefined;
     if (bound !== undefined && bound !== directory) {
-      // A first member that lost its disk may join again under its old number, and then does not register.
+      // An initial member that lost its disk may rejoin under its old number without registering.
       if (message.type !== 'refused') this.#context.send(from, { type: 'refused', directory });
       return null;
     }

@@ -1,22 +1,22 @@
 import { describe, expect, it } from 'vitest';
 import { ByteReader, encoded, utf8 } from '../base/bytes.ts';
 import { directoryOf, ELECTION_US, persists } from './bench.test-support.ts';
-import { changed, firstConfiguration, left, memberOf, wasRemoved } from './configuration.ts';
+import { applyChanges, initialConfiguration, leaveJoint, memberOf, wasRemoved } from './configuration.ts';
 import { RaftBench } from './raft/raft-bench.test-support.ts';
 import {
   REPLACEMENT_INTERVAL_US as HOUR_US,
-  judgeNotice,
+  interpretNotice,
   REPLACEMENT_RULES,
   type ReplacementStatus,
   Replacements,
-  replacementMarkOf,
-  withReplacementMark,
+  replacementStageOf,
+  withReplacementStage,
 } from './replacement.ts';
 import type { Configuration, MembershipChange } from './replica.ts';
 
 const CLUSTER = 77;
 const CONTEXT = utf8('addresses');
-const FIVE = firstConfiguration([1, 2, 3, 4, 5]);
+const FIVE = initialConfiguration([1, 2, 3, 4, 5]);
 
 function leading(configuration: Configuration, more: Partial<ReplacementStatus> = {}): ReplacementStatus {
   return { role: 'leader', configuration, configurationIndex: 5, commitIndex: 9, cluster: CLUSTER, ...more };
@@ -28,8 +28,8 @@ function applicant(former: number) {
 
 function after(configuration: Configuration, changes: MembershipChange[] | string): Configuration {
   if (typeof changes === 'string') throw new Error(changes);
-  const next = changed(configuration, changes);
-  return next.joint ? left(next) : next;
+  const next = applyChanges(configuration, changes);
+  return next.joint ? leaveJoint(next) : next;
 }
 
 const votersOf = ({ members }: Configuration): number[] => members.filter(({ votes }) => votes).map(({ id }) => id);
@@ -44,7 +44,7 @@ describe('the leader', () => {
   });
 
   it('decides nothing as a follower, or on a configuration that may be undone (RI39)', () => {
-    const joint = changed(FIVE, [{ type: 'remove', id: 5 }]);
+    const joint = applyChanges(FIVE, [{ type: 'remove', id: 5 }]);
     const unsure = [leading(ADMITTED, { role: 'follower' }), leading(ADMITTED, { commitIndex: 4 }), leading(joint)];
     const replacements = new Replacements();
     expect(unsure.map((status) => replacements.admit(0, status, applicant(1)))).toEqual([
@@ -112,33 +112,33 @@ describe('a notice (RI42)', () => {
   const own = { member: 6, directory: 1_003, cluster: CLUSTER, isFounding: false };
 
   it('gives its number only to the directory that it names', () => {
-    expect(judgeNotice(current, { ...own, member: null })).toBe('admitted');
-    expect(judgeNotice(current, { ...own, member: null, directory: 5 })).toBeNull();
-    expect(judgeNotice(old, { ...own, member: null })).toBeNull();
+    expect(interpretNotice(current, { ...own, member: null })).toBe('admitted');
+    expect(interpretNotice(current, { ...own, member: null, directory: 5 })).toBeNull();
+    expect(interpretNotice(old, { ...own, member: null })).toBeNull();
   });
 
   it('means nothing to the current member, even if it is late', () => {
-    expect([old, current].map((notice) => judgeNotice(notice, own))).toEqual([null, null]);
-    expect(judgeNotice(old, { ...own, member: 3, directory: 5, isFounding: true })).toBeNull();
+    expect([old, current].map((notice) => interpretNotice(notice, own))).toEqual([null, null]);
+    expect(interpretNotice(old, { ...own, member: 3, directory: 5, isFounding: true })).toBeNull();
   });
 
   it('supersedes other directories of the same cluster only', () => {
-    expect(judgeNotice(current, { ...own, member: 3, directory: 5 })).toBe('superseded');
-    expect(judgeNotice(current, { ...own, directory: 5, cluster: 0 })).toBe('superseded');
-    expect(judgeNotice(current, { ...own, member: 3, directory: 5, cluster: CLUSTER + 1 })).toBeNull();
+    expect(interpretNotice(current, { ...own, member: 3, directory: 5 })).toBe('superseded');
+    expect(interpretNotice(current, { ...own, directory: 5, cluster: 0 })).toBe('superseded');
+    expect(interpretNotice(current, { ...own, member: 3, directory: 5, cluster: CLUSTER + 1 })).toBeNull();
   });
 
   it('supersedes an empty first member whose listed peers have other numbers by now', () => {
     const notice = { ...old, isOriginal: false };
-    expect(judgeNotice(notice, { member: 3, directory: 5, cluster: 0, isFounding: true })).toBe('superseded');
+    expect(interpretNotice(notice, { member: 3, directory: 5, cluster: 0, isFounding: true })).toBe('superseded');
   });
 });
 
 it('a mark never hides a context that begins with the length of a name', () => {
   for (let length = 0; length <= 255; length++) {
     const context = encoded((writer) => writer.string('\0'.repeat(length)));
-    expect(replacementMarkOf(context)).toBeNull();
-    expect(withReplacementMark(withReplacementMark(context, 'recent'), null)).toEqual(context);
+    expect(replacementStageOf(context)).toBeNull();
+    expect(withReplacementStage(withReplacementStage(context, 'recent'), null)).toEqual(context);
   }
 });
 

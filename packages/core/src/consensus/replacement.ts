@@ -1,51 +1,60 @@
 /**
- * Replaces a member that has lost its log by a new one with the same name and address (raft/SPEC.md, "Replacement"). The progress is a mark
+ * Replaces a member that has lost its log by a new one with the same name and address (raft/SPEC.md, "Replacement"). The progress is a stage
  * in the newcomer's context, so it is part of the configuration and any leader can continue:
  *
- *   admitted ──► catchingUp ── promoted ──► recent ── an hour after the admission ──► no mark
+ *   admitted ──► catchingUp ── promoted ──► recent ── an hour after the admission ──► no stage
  */
 import { encoded } from '../base/bytes.ts';
-import { areApart } from './affiliation.ts';
+import { areDifferentClusters } from './cluster-identity.ts';
 import { type Archive, Archived, bool, record, sortedMap, varint } from './codecs.ts';
 import { isUnclaimed, memberOf } from './configuration.ts';
 import type { Configuration, ConfiguredMember, MembershipChange, ReplicaStatus } from './replica.ts';
 
 export const REPLACEMENT_INTERVAL_US = 3_600_000_000;
 
-/** `catchingUp`: the member is to become a voter. `recent`: only the hourly limit still applies. */
-export type ReplacementMark = 'catchingUp' | 'recent';
+/**
+ * The progress of a replacement. `catchingUp`: the member is to become a voter. `recent`: only the hourly limit still
+ * applies.
+ */
+export type ReplacementStage = 'catchingUp' | 'recent';
 
-const MARKS: readonly ReplacementMark[] = ['catchingUp', 'recent'];
-/** Precedes a mark. It is an overlong varint, which no `ByteWriter` produces, so no host's context begins with it. */
+const STAGES: readonly ReplacementStage[] = ['catchingUp', 'recent'];
+/**
+ * Precedes a stage in a context. It is an overlong varint, which no `ByteWriter` produces, so no host's context begins
+ * with it.
+ */
 const PREFIX = [0xff, 0x00] as const;
-const MARK_BYTES = PREFIX.length + 1;
+const STAGE_BYTES = PREFIX.length + 1;
 
-export function replacementMarkOf(context: Uint8Array): ReplacementMark | null {
-  const isMarked = context[0] === PREFIX[0] && context[1] === PREFIX[1];
-  return (isMarked ? MARKS[context[PREFIX.length] ?? -1] : null) ?? null;
+export function replacementStageOf(context: Uint8Array): ReplacementStage | null {
+  const hasStage = context[0] === PREFIX[0] && context[1] === PREFIX[1];
+  return (hasStage ? STAGES[context[PREFIX.length] ?? -1] : null) ?? null;
 }
 
-/** Returns the context with this mark instead of its present one. With null, that is the host's own part. */
-export function withReplacementMark(context: Uint8Array, mark: ReplacementMark | null): Uint8Array {
-  const own = replacementMarkOf(context) === null ? context : context.subarray(MARK_BYTES);
-  if (mark === null) return own;
+/** Returns the context with its stage replaced. With null, only the host's own part remains. */
+export function withReplacementStage(context: Uint8Array, stage: ReplacementStage | null): Uint8Array {
+  const own = replacementStageOf(context) === null ? context : context.subarray(STAGE_BYTES);
+  if (stage === null) return own;
   return encoded((writer) => {
-    writer.raw(Uint8Array.of(...PREFIX, MARKS.indexOf(mark)));
+    writer.raw(Uint8Array.of(...PREFIX, STAGES.indexOf(stage)));
     writer.raw(own);
   });
 }
 
 /** The decisions that tests can replace. */
 export interface ReplacementRules {
-  /** The newcomer's number. It has forgotten what was promised under the former one (RI38). */
+  /** The newcomer's member number. It cannot reuse the former one, whose votes it has forgotten (RI38). */
   readonly numberOf: (configuration: Configuration, former: number) => number;
   /** Whether the configuration can no longer be undone, so that a newcomer may act on it (RI39). */
   readonly isFinal: (status: ReplacementStatus) => boolean;
-  /** Whether a replacement may start while so many other newcomers catch up (RI40). */
+  /** Whether a replacement may start while this many other newcomers are catching up (RI40). */
   readonly mayStart: (catchingUp: number) => boolean;
-  /** Whether a member may be replaced again, this long after its mark was first seen (RI41). */
+  /** Whether a member may be replaced again, this long after its replacement was first observed (RI41). */
   readonly isDue: (elapsedUs: number, intervalUs: number) => boolean;
-  /** Whether an empty member that may replace itself waits without a limit for a listed member before it founds a cluster (RI43). */
+  /**
+   * Whether an empty member that may replace itself waits indefinitely for a listed peer, instead of bootstrapping a
+   * cluster (RI43).
+   */
   readonly awaits: (isConnected: boolean) => boolean;
 }
 
@@ -63,7 +72,7 @@ export type ReplacementStatus = Pick<
   'role' | 'configuration' | 'configurationIndex' | 'commitIndex' | 'cluster'
 >;
 
-/** A process at a member's address, and with its name, that asks to replace it. The host has authenticated it. */
+/** A process with a member's name and address that asks to replace that member. The host has authenticated it. */
 export interface Applicant {
   readonly former: number;
   readonly directory: number;
@@ -74,13 +83,16 @@ export interface Applicant {
 
 export type ReplacementRejection = 'NotLeader' | 'ChangeUnderWay' | 'MixedVersions' | 'OtherReplacement' | 'TooSoon';
 
-/** What a committed configuration says about a member, for the process at its address. */
+/** Tells the process at a member's address what the committed configuration says about that member. */
 export interface ReplacementNotice {
   readonly cluster: number;
   readonly member: number;
-  /** 0 for a first member. */
+  /** The member's directory id, or 0 for an initial member. */
   readonly directory: number;
-  /** Whether the cluster has only first members. Otherwise an empty first member may never get the answers to register. */
+  /**
+   * Whether the cluster has only initial members. Otherwise an empty initial member may never get enough replies to
+   * register.
+   */
   readonly isOriginal: boolean;
 }
 
@@ -97,12 +109,17 @@ export interface ReplacementsOptions {
   readonly rules?: Partial<ReplacementRules>;
 }
 
-/** The leader's side. Every member has one and calls `observe` regularly, because it may lead next. It is not durable. */
+/**
+ * The leader's side of a replacement. Every member calls `observe` regularly, because it may lead next. The state is
+ * volatile.
+ */
 export class Replacements extends Archived {
   readonly #intervalUs: number;
   readonly #rules: ReplacementRules;
-  /** When this process first saw each member with a mark. The admission was no later, whatever other clocks say. */
-  #markedUs = new Map<number, number>();
+  /**
+   * When this process first observed each replacement. The admission cannot have been later, whatever other clocks say.
+   */
+  #observedUs = new Map<number, number>();
 
   constructor({ intervalUs = REPLACEMENT_INTERVAL_US, rules }: ReplacementsOptions = {}) {
     super();
@@ -113,8 +130,8 @@ export class Replacements extends Archived {
   observe(nowUs: number, status: ReplacementStatus): void {
     // A number from an uncommitted entry may still go to a later newcomer.
     if (!this.#rules.isFinal(status)) return;
-    const marked = status.configuration.members.filter(({ context }) => replacementMarkOf(context) !== null);
-    this.#markedUs = new Map(marked.map(({ id }) => [id, this.#markedUs.get(id) ?? nowUs]));
+    const replacing = status.configuration.members.filter(({ context }) => replacementStageOf(context) !== null);
+    this.#observedUs = new Map(replacing.map(({ id }) => [id, this.#observedUs.get(id) ?? nowUs]));
   }
 
   /** Returns what to tell the process at a member's address, or null if this member cannot say. It need not lead. */
@@ -136,9 +153,9 @@ export class Replacements extends Archived {
     if (!applicant.isSameVersion) return 'MixedVersions';
     const others = configuration.members.filter((member) => member !== former && isCatchingUp(member));
     if (!this.#rules.mayStart(others.length)) return 'OtherReplacement';
-    if (replacementMarkOf(former.context) !== null && !this.#isDue(nowUs, former)) return 'TooSoon';
+    if (replacementStageOf(former.context) !== null && !this.#isDue(nowUs, former)) return 'TooSoon';
     const id = this.#rules.numberOf(configuration, former.id);
-    const context = withReplacementMark(
+    const context = withReplacementStage(
       applicant.context,
       former.votes || isCatchingUp(former) ? 'catchingUp' : 'recent',
     );
@@ -149,17 +166,17 @@ export class Replacements extends Archived {
   }
 
   /**
-   * Returns the changes that continue the replacements under way. The leader tries each on its own. The replica rejects a promotion until
+   * Returns the changes that continue the replacements in flight. The leader tries each on its own. The replica rejects a promotion until
    * the learner has caught up.
    */
   nextSteps(nowUs: number, status: ReplacementStatus): MembershipChange[] {
     if (!this.#mayDecide(status)) return [];
     return status.configuration.members.flatMap((member): MembershipChange[] => {
       const { id, context } = member;
-      const mark = replacementMarkOf(context);
+      const stage = replacementStageOf(context);
       if (isCatchingUp(member)) return [{ type: 'promote', id }];
-      const next = mark === null || this.#isDue(nowUs, member) ? null : 'recent';
-      return next === mark ? [] : [{ type: 'readdress', id, context: withReplacementMark(context, next) }];
+      const next = stage === null || this.#isDue(nowUs, member) ? null : 'recent';
+      return next === stage ? [] : [{ type: 'readdress', id, context: withReplacementStage(context, next) }];
     });
   }
 
@@ -168,26 +185,26 @@ export class Replacements extends Archived {
   }
 
   #isDue(nowUs: number, { id }: ConfiguredMember): boolean {
-    return this.#rules.isDue(nowUs - (this.#markedUs.get(id) ?? nowUs), this.#intervalUs);
+    return this.#rules.isDue(nowUs - (this.#observedUs.get(id) ?? nowUs), this.#intervalUs);
   }
 
   archive(field: Archive): void {
-    this.#markedUs = field(sortedMap(varint), this.#markedUs);
+    this.#observedUs = field(sortedMap(varint), this.#observedUs);
   }
 }
 
 export function isCatchingUp({ context, votes }: ConfiguredMember): boolean {
-  return !votes && replacementMarkOf(context) === 'catchingUp';
+  return !votes && replacementStageOf(context) === 'catchingUp';
 }
 
 /** A process that receives a notice. */
 export interface NoticeReceiver {
-  /** null: it applies for a number. */
+  /** Its member number, or null while it applies for one. */
   readonly member: number | null;
   readonly directory: number;
-  /** 0: it belongs to none yet. */
+  /** Its cluster id, or 0 if it has none yet. */
   readonly cluster: number;
-  /** Whether it was started as a first member, and has not registered. */
+  /** Whether it was started as an initial member, and has not registered. */
   readonly isFounding: boolean;
 }
 
@@ -195,9 +212,9 @@ export interface NoticeReceiver {
  * The newcomer's side (RI42). `admitted`: the notice has the applicant's number. `superseded`: this directory can never take part, so its
  * member must be replaced.
  */
-export function judgeNotice(notice: ReplacementNotice, own: NoticeReceiver): 'admitted' | 'superseded' | null {
+export function interpretNotice(notice: ReplacementNotice, own: NoticeReceiver): 'admitted' | 'superseded' | null {
   if (notice.directory === own.directory) return own.member === null ? 'admitted' : null;
-  if (own.member === null || areApart(notice.cluster, own.cluster)) return null;
+  if (own.member === null || areDifferentClusters(notice.cluster, own.cluster)) return null;
   // A lower number may come from a peer that has missed this member's admission.
   if (notice.member < own.member) return null;
   if (notice.member > own.member || notice.directory !== 0) return 'superseded';

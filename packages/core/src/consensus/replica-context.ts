@@ -3,7 +3,7 @@ import { type Archive, Archived, varint } from './codecs.ts';
 import type { Effect, LogRecord, Mark, Outbox, Rejection } from './replica.ts';
 import type { Timing } from './timing.ts';
 
-/** What all parts of one replica share: its number, the time, the commit index, and the way to the disk and to other members. */
+/** The state that all parts of one replica share: its member number, the time, the commit index, and the outbox. */
 export class ReplicaContext<Message> extends Archived {
   readonly member: number;
   readonly timing: Timing;
@@ -35,7 +35,7 @@ export class ReplicaContext<Message> extends Archived {
     this.#outbox.put(effect);
   }
 
-  /** Writes a record to the log. The returned mark becomes durable with it. */
+  /** Appends a record to the write-ahead log. Returns its mark, which a message can name as its durability barrier. */
   persist(record: LogRecord): Mark {
     this.#lastMark++;
     this.put({ type: 'persist', mark: this.#lastMark, record });

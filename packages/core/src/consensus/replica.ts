@@ -5,12 +5,16 @@
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
 import type { Timing } from './timing.ts';
 
-/** Number of a `persist` effect in this run. Marks ascend and become durable in order. 0 means that there is nothing to wait for. */
+/**
+ * A write sequence number: the position of a `persist` effect in this incarnation. Marks ascend and become durable in
+ * order. An effect's `after` mark is its durability barrier: the driver holds the effect back until that write is
+ * synced. 0 means no barrier.
+ */
 export type Mark = number;
 
 export interface Origin {
   readonly member: number;
-  /** How often the member has started. This number is durable before the member's first proposal. */
+  /** The member's incarnation number: how often it has started. It is durable before the member's first proposal. */
   readonly boot: number;
   /** Counts proposals from 1 after each start. */
   readonly sequence: number;
@@ -35,9 +39,12 @@ export interface Accepted {
 
 export interface ConfiguredMember {
   readonly id: number;
-  /** The data directory that may use this number (zoo rule R26). 0 for the first members, which register theirs. */
+  /**
+   * The id of the data directory that may use this number (zoo rule R26). 0 for the initial members, which register
+   * theirs.
+   */
   readonly directory: number;
-  /** Data of the host about this member, such as its addresses. At most 4 KiB. */
+  /** Opaque data that the host keeps about this member, such as its addresses. At most 4 KiB. */
   readonly context: Uint8Array;
   /** Whether the member votes, in a joint configuration among the new voters. A member that votes in neither set is a learner. */
   readonly votes: boolean;
@@ -57,9 +64,12 @@ export interface Configuration {
 }
 
 export type MembershipChange =
-  /** Adds a member that receives the log and does not vote. If its process does not run yet, `KEPT_FOR_VOTER` reserves its place. */
+  /**
+   * Adds a member that receives the log and does not vote. If its process is not running yet, `directory` is
+   * `RESERVED_FOR_VOTER` or `RESERVED_FOR_LEARNER`.
+   */
   | { readonly type: 'addLearner'; readonly id: number; readonly directory: number; readonly context: Uint8Array }
-  /** A process takes the place that `addLearner` reserved for it. */
+  /** A process claims the member number that `addLearner` reserved for it. */
   | { readonly type: 'claim'; readonly id: number; readonly directory: number; readonly context: Uint8Array }
   /** A learner becomes a voter. */
   | { readonly type: 'promote'; readonly id: number }
@@ -81,7 +91,7 @@ export type LogRecord =
   | { readonly type: 'chosen'; readonly index: number }
   /** `file` contains the state up to `index`, so entries up to there are no longer needed. */
   | { readonly type: 'snapshot'; readonly index: number; readonly term: number; readonly file: string }
-  /** Binds `member` to this directory, so that others are refused (zoo rule R26). */
+  /** Binds `member` to this directory, so that others are rejected (zoo rule R26). */
   | { readonly type: 'directory'; readonly member: number; readonly directory: number }
   /** Enough peers have bound this member's directory, so it may vote. */
   | { readonly type: 'registered' };
@@ -106,7 +116,7 @@ export interface Recovered {
 
 export type ReplicaCommand =
   | { readonly type: 'transferLeadership'; readonly to: number }
-  /** Rejects all requests that wait for the leader or a majority, as if their time was over. */
+  /** Rejects all requests that wait for the leader or a majority, as if they had timed out. */
   | { readonly type: 'giveUp' }
   /** Rejects all proposals, including committed ones, because this member cannot apply them. */
   | { readonly type: 'abandonProposals' };
@@ -130,7 +140,7 @@ export type ReplicaEvent<Message> =
   | { readonly type: 'needsSnapshot'; readonly minIndex: number }
   /** A snapshot at or below the commit index has replaced the lost state. The log stays as it is. */
   | { readonly type: 'stateRestored'; readonly index: number; readonly configuration: Uint8Array }
-  /** `cluster` is the sender's, or undefined if its program does not name one (`affiliation.ts`). */
+  /** `cluster` is the sender's cluster id, or undefined if it runs a release without ids (`cluster-identity.ts`). */
   | {
       readonly type: 'receive';
       readonly from: number;
@@ -181,7 +191,7 @@ export type ReplicaEvent<Message> =
       readonly term: number;
       /** As in `start`. */
       readonly configuration: Uint8Array;
-      /** Whether the snapshot contains this proposal of this member's present run. */
+      /** Whether the snapshot contains this proposal of this member's current incarnation. */
       readonly settled: (sequence: number) => boolean;
     };
 
@@ -229,8 +239,8 @@ export type Effect<Message> =
   /** Reports something that operators must know about `member`. This member continues. */
   | { readonly type: 'warning'; readonly code: string; readonly member: number; readonly message: string }
   /**
-   * This member was to found a cluster, but that exists already. So it waits to be added. `told` is the member that said so, and `number` the
-   * lowest one that can be added there; both are 0 after a restart.
+   * This member was started to bootstrap a cluster that already exists, so it waits to be added. `told` is the peer
+   * that reported this, and `number` the lowest member number that can be added. Both are 0 after a restart.
    */
   | { readonly type: 'waits'; readonly told: number; readonly number: number }
   /** This member must stop. */
@@ -245,14 +255,14 @@ export type Rejection =
   | 'NotLeader'
   /** An earlier membership change is not complete, or a new leader does not know yet whether it is. */
   | 'ChangeUnderWay'
-  /** The change does not fit the configuration. `changed` in configuration.ts says why. */
+  /** The change is invalid for the configuration. `applyChanges` in configuration.ts gives the reason. */
   | 'InvalidChange'
-  /** The learner that shall be promoted has not caught up yet. */
+  /** The learner to be promoted has not caught up yet. */
   | 'LearnerBehind'
   /** PBFT cannot change its members. */
   | 'FixedMembership';
 
-/** Receives the effects in order. The driver carries them out once per batch. */
+/** Receives the effects in order. The driver executes them once per batch. */
 export interface Outbox<Message> {
   put(effect: Effect<Message>): void;
 }
@@ -267,7 +277,7 @@ export interface ReplicaStatus {
   readonly leader: number;
   readonly commitIndex: number;
   readonly lastIndex: number;
-  /** Term of the last entry. Only Raft says it. */
+  /** Term of the last entry. Only Raft reports it. */
   readonly lastTerm?: number;
   readonly firstIndex: number;
   /** The newest configuration that this member knows, committed or not. A change creates a new object. */
@@ -275,7 +285,10 @@ export interface ReplicaStatus {
   readonly configurationIndex: number;
   /** Whether enough peers have bound this member's directory, so that it may vote (zoo rule R26). It stays true. */
   readonly registered: boolean;
-  /** This member's cluster, for its frames (`affiliation.ts`). 0 if it has none yet, undefined if its protocol needs none. */
+  /**
+   * The cluster id for this member's frames (`cluster-identity.ts`). 0 if it has none yet, undefined if its protocol
+   * needs none.
+   */
   readonly cluster?: number;
 }
 

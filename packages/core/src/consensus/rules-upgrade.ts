@@ -7,8 +7,8 @@ import type { Timekeeper } from './timekeeper.ts';
 
 const NO_RULES: Rules = { first: 0, agreed: 0, supported: 0 };
 const NEVER = Number.POSITIVE_INFINITY;
-/** Time after which the leader proposes a raise again that had no effect, because it was probably lost. */
-const AGAIN_US = 3_000_000;
+/** Delay before the leader retries a version raise that had no effect, and was probably lost. */
+const RETRY_US = 3_000_000;
 
 /** What the host knows about the other members. */
 export interface RulesPeers {
@@ -26,13 +26,13 @@ export interface RulesUpgradeOptions<Result, Query, Answer> {
 }
 
 /**
- * Lets the leader raise the version of the rules (rules-version.ts) once all voters and learners are connected and support a newer one. In
- * a cluster of one that is at once.
+ * Lets the leader raise the rules version (rules-version.ts) once all voters and learners are connected and support a
+ * newer one. A single-member cluster raises it immediately.
  */
 export class RulesUpgrade<Result, Query, Answer> implements Timekeeper<Result, Query, Answer> {
   readonly #options: RulesUpgradeOptions<Result, Query, Answer>;
   /** When to propose the last raise again, if it has had no effect by then. */
-  #againUs = 0;
+  #retryUs = 0;
   /** The version in the last turn, or null before the first one. */
   #agreed: number | null = null;
 
@@ -55,15 +55,15 @@ export class RulesUpgrade<Result, Query, Answer> implements Timekeeper<Result, Q
     const { agreed, supported } = rules;
     if (this.#agreed !== null && agreed > this.#agreed) peers.onAgreed?.(agreed);
     this.#agreed = agreed;
-    if (agreed === supported || status.role !== 'leader' || nowUs < this.#againUs) return commands;
+    if (agreed === supported || status.role !== 'leader' || nowUs < this.#retryUs) return commands;
     const version = this.#supportedByAll(status, rules);
     if (version <= agreed) return commands;
-    this.#againUs = nowUs + AGAIN_US;
+    this.#retryUs = nowUs + RETRY_US;
     return [...commands, encodeRaise(version)];
   }
 
   #supportedByAll({ leader, configuration }: ReplicaStatus, { first, supported }: Rules): number {
-    // Nothing runs at a reserved place yet. Its process is checked before it gets the place.
+    // An unclaimed member has no process yet. Its version is checked when it claims its number.
     const others = configuration.members.filter((member) => member.id !== leader && !isUnclaimed(member));
     return Math.min(supported, ...others.map(({ id }) => this.#options.peers.supportOf(id) ?? first));
   }
@@ -77,12 +77,12 @@ export class RulesUpgrade<Result, Query, Answer> implements Timekeeper<Result, Q
   }
 
   save(writer: ByteWriter): void {
-    writer.varint(this.#againUs);
+    writer.varint(this.#retryUs);
     this.#options.timekeeper?.save(writer);
   }
 
   load(reader: ByteReader): void {
-    this.#againUs = reader.varint();
+    this.#retryUs = reader.varint();
     this.#options.timekeeper?.load(reader);
   }
 }

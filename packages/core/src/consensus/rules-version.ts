@@ -13,10 +13,13 @@ import { PolderError } from '../base/error.ts';
 
 /** First byte of a command that raises the version. The state machine's own commands never begin with it. */
 const RAISE = 0xff;
-/** Added to the format byte of a saved state that also names its version. */
-const NAMES_RULES = 0x80;
+/** Flag in the format byte of a saved state: a rules version follows. */
+const HAS_RULES_VERSION = 0x80;
 
-/** The version of the rules that a state machine uses. It is part of the state. */
+/**
+ * The version of the rules by which a state machine executes entries, like etcd's cluster version. It is part of the
+ * state.
+ */
 export class RulesVersion {
   /** The newest version that this program can execute. */
   readonly supported: number;
@@ -63,10 +66,10 @@ export class RulesVersion {
   }
 }
 
-/** The versions that a state machine shows to others. */
+/** The read-only view of a `RulesVersion`. */
 export type Rules = Pick<RulesVersion, 'first' | 'agreed' | 'supported'>;
 
-/** Whether a leader has created the command to raise the version, whatever the state machine. */
+/** Whether the command raises the rules version. This holds for any state machine. */
 export function isRaise(command: Uint8Array): boolean {
   return command[0] === RAISE;
 }
@@ -80,8 +83,8 @@ export function encodeRaise(version: number): Uint8Array {
 
 /** Writes the start of a saved state. At version 0 that is only the format, as in older programs. */
 export function writeFormat(writer: ByteWriter, format: number, rules: number): void {
-  assert(format < NAMES_RULES, 'a format leaves room for the mark');
-  writer.u8(rules === 0 ? format : format + NAMES_RULES);
+  assert(format < HAS_RULES_VERSION, 'a format leaves room for the mark');
+  writer.u8(rules === 0 ? format : format + HAS_RULES_VERSION);
   if (rules > 0) writer.varint(rules);
 }
 
@@ -89,5 +92,5 @@ export function writeFormat(writer: ByteWriter, format: number, rules: number): 
 export function readFormat(reader: ByteReader, format: number): number | null {
   const found = reader.u8();
   if (found === format) return 0;
-  return found === format + NAMES_RULES ? reader.varint() : null;
+  return found === format + HAS_RULES_VERSION ? reader.varint() : null;
 }

@@ -28,7 +28,7 @@ describe('the session table', () => {
     );
   });
 
-  test('refuses proposals whose member knows their outcome, without a clock (R21, S2)', () => {
+  test('rejects proposals whose member knows their outcome, without a clock (R21, S2)', () => {
     const table = new SessionTable();
     expect(table.admit(origin(5, 4))).toBe(true);
     expect(table.admit(origin(3))).toBe(false);
@@ -53,7 +53,7 @@ describe('the session table', () => {
     expect(table.contains(3, 1, 1)).toBe(false);
   });
 
-  test('refuses a sequence beyond the window, and does not contain it (S5)', () => {
+  test('rejects a sequence beyond the window, and does not contain it (S5)', () => {
     const table = new SessionTable();
     expect(table.admit(origin(SESSION_WINDOW + 1))).toBe(false);
     expect(table.contains(1, 1, SESSION_WINDOW + 1)).toBe(false);
@@ -78,7 +78,7 @@ describe('the session table', () => {
     );
   });
 
-  test('stays unchanged when it refuses a malformed table (S7)', () => {
+  test('stays unchanged when it rejects a malformed table (S7)', () => {
     const table = new SessionTable();
     table.admit(origin(1));
     const writer = new ByteWriter();

@@ -1,6 +1,7 @@
 /**
- * The replicated session table. It knows which proposals of each member's current boot were executed, so that repeats have no effect
- * (Raft §8; zoo rule R21, R27). It is part of the state machine, so all members decide the same, without a clock.
+ * The replicated session table, which deduplicates proposals. It records which proposals of each member's current boot
+ * were executed, so that duplicates have no effect (Raft §8; zoo rule R21, R27). It is part of the state machine, so
+ * all members decide alike, without a clock.
  */
 import { assert } from '../base/assert.ts';
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
@@ -12,7 +13,7 @@ export const SESSION_WINDOW = 1 << 20;
 
 interface Session {
   boot: number;
-  /** Every sequence up to this one was executed, or has its final outcome at its member. All of them are refused from now on. */
+  /** Every sequence up to this one was executed, or has its final outcome at its member. All of them are rejected from now on. */
   floor: number;
   /** Executed sequences above the floor, with gaps because proposals may be reordered. Never contains `floor + 1`. */
   readonly window: Set<number>;
@@ -21,7 +22,10 @@ interface Session {
 export class SessionTable {
   #sessions = new Map<number, Session>();
 
-  /** Records a new proposal and returns true. Returns false for a repeat or an expired session, which must have no effect. */
+  /**
+   * Records a new proposal and returns true. Returns false for a duplicate or an expired session, which must have no
+   * effect.
+   */
   admit(origin: Origin): boolean {
     const { member, boot, sequence, acknowledgedThrough } = origin;
     // Its member already knows the final outcome, so nobody waits for this proposal.

@@ -1,5 +1,5 @@
 /** The messages that Raft and Paxos have in common. */
-import type { StrangerMessage } from './affiliation.ts';
+import type { NotAMemberMessage } from './cluster-identity.ts';
 import { bytes, list, type MessageFields, record, varint } from './codecs.ts';
 import { LIST_MAX, originCodec } from './entry-codec.ts';
 import type { Proposal } from './proposals.ts';
@@ -12,7 +12,7 @@ export type SharedMessage =
   /** The sender's store is damaged. It asks the leader for a snapshot at this index or later. */
   | { readonly type: 'needSnapshot'; readonly minIndex: number }
   | RegistrationMessage
-  | StrangerMessage;
+  | NotAMemberMessage;
 
 export const SHARED_FIELDS: MessageFields<SharedMessage> = {
   readIndex: { boot: varint, batch: varint },

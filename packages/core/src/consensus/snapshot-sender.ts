@@ -5,12 +5,12 @@ import { SnapshotTransfer, type SnapshotTransferOptions } from './snapshot-trans
 
 export type SnapshotRead = Extract<ReplicaEvent<never>, { type: 'snapshotRead' }>;
 
-/** For a large snapshot, the entries that stay in memory may take this many times `heldBytes`. */
+/** For a large snapshot, the entries retained in memory may take this many times `heldBytes`. */
 const MAX_HELD_FACTOR = 8;
-/** Election time-outs without a reply after which a peer counts as absent. */
+/** Election timeouts without a reply after which a peer counts as absent. */
 const ABSENT_TIMEOUTS = 10;
 
-/** A peer that gets a snapshot, or has got one and lacks entries after it. */
+/** A peer that is receiving a snapshot, or has installed one and still lacks the entries after it. */
 interface Lagging {
   /** Size of the snapshot. Infinity until it is known. */
   sizeBytes: number;
@@ -43,12 +43,15 @@ export class SnapshotSender<Message> extends Archived {
     this.#messageOf = messageOf;
   }
 
-  /** Whether the peer gets a snapshot in place of entries. */
+  /** Whether the peer is receiving a snapshot instead of entries. */
   sendsTo(peer: number): boolean {
     return this.#transfers.has(peer) && !this.#requested.has(peer);
   }
 
-  /** Begins a transfer to a peer that needs compacted entries. One that the peer has asked for continues in its place. */
+  /**
+   * Starts a transfer to a peer that needs compacted entries. If the peer has already requested one, that continues
+   * instead.
+   */
   start(peer: number): void {
     this.#lagging.set(peer, { sizeBytes: Number.POSITIVE_INFINITY, heardUs: Number.NEGATIVE_INFINITY });
     if (!this.#requested.delete(peer)) this.#begin(peer);
@@ -67,7 +70,7 @@ export class SnapshotSender<Message> extends Archived {
     this.#readOn(peer, transfer);
   }
 
-  /** Continues a transfer that has stalled for an election time-out from the peer's offset. */
+  /** Continues a transfer that has stalled for an election timeout from the peer's offset. */
   resume(peer: number): void {
     const { nowUs, timing } = this.#context;
     const transfer = this.#transfers.get(peer);
@@ -92,7 +95,10 @@ export class SnapshotSender<Message> extends Archived {
     this.#readOn(to, transfer);
   }
 
-  /** Called for each reply. A peer that returns gets a newer snapshot if the log, which begins at `firstIndex`, has left its own behind. */
+  /**
+   * Called for each reply. A peer that was absent gets a newer snapshot if the log, which starts at `firstIndex`, no
+   * longer connects to its old one.
+   */
   onHeard(peer: number, firstIndex: number): void {
     this.#transfers.get(peer)?.timer.onHeard(this.#context.nowUs, this.#context.timing.heartbeatUs);
     const lagging = this.#lagging.get(peer);
@@ -132,9 +138,9 @@ export class SnapshotSender<Message> extends Archived {
   }
 
   /**
-   * Returns the index, at most `through`, after which lagging peers still need the entries, and how many bytes of them may stay for that.
-   * A peer lags from the start of its transfer until `matchOf` it reaches `through`. Entries are worth keeping while they are smaller than
-   * the snapshot that would replace them.
+   * Returns the index, at most `through`, after which lagging peers still need entries, and how many bytes of those may
+   * be retained. A peer lags from the start of its transfer until `matchOf(peer)` reaches `through`. Entries are worth
+   * keeping while they are smaller than the snapshot that would replace them.
    */
   needs(through: number, matchOf: (peer: number) => number | undefined): { index: number; maxBytes: number } {
     const { heldBytes } = this.#options;

@@ -40,7 +40,7 @@ export class SnapshotTransfer extends Archived {
   /** Offset in the peer's latest reply. It may be lower than `#acknowledged` if the peer restarted or the reply is late. */
   #latestReply = 0;
   #nextOffset = 0;
-  /** The offset from which chunks were last sent again after a gap, or -1. Another repeat from there needs a stalled transfer. */
+  /** The offset of the last fast retransmit, or -1. Retransmitting from there again requires a timeout. */
   #resentFrom = -1;
   readonly timer: RetransmissionTimer;
 

@@ -14,14 +14,14 @@ export interface BaseStateMachine<Result, Query, Answer> {
    * otherwise the driver calls it again in the next turn. Default: `apply` is always quick.
    */
   prepare?(entry: Entry): boolean;
-  /** False if no entry should be applied now, because it would have to wait for other work on the state. Default: true. */
+  /** Backpressure: false if applying an entry now would have to wait for other work on the state. Default: true. */
   readonly mayApply?: boolean;
-  /** Executes the next entry. Returns null without any effect for a repeated proposal or an expired session. */
+  /** Executes the next entry. Returns null without any effect for a duplicate proposal or an expired session. */
   apply(entry: Entry): Result | null;
   query(query: Query): Answer;
   /**
-   * Removes some data that nobody can read any more, for a few milliseconds. Returns whether it can continue at once. The driver calls it
-   * in every turn. Default: entries leave nothing to remove.
+   * Deletes compacted data for a few milliseconds, and returns whether more can be deleted immediately. The driver
+   * calls it in every turn. Default: there is nothing to delete.
    */
   continueCompaction?(): boolean;
   /** Whether the state contains the effect of the proposal (member, boot, sequence). */

@@ -3,11 +3,11 @@ import type { ReplicaStatus } from './replica.ts';
 import type { StateMachine } from './state-machine.ts';
 
 /**
- * Proposes commands as time passes, such as the expiry of a lease. A state machine has no clock, so everything that shall happen in it at
- * a certain time needs a log entry. The member that leads proposes it.
+ * Proposes time-triggered commands, such as the expiry of a lease. A state machine has no clock, so the leader turns
+ * each such event into a log entry.
  */
 export interface Timekeeper<Result, Query, Answer> {
-  /** The time at which it needs a turn at the latest, or infinity. */
+  /** When the driver must next call `onTurn`, or Infinity. */
   readonly dueUs: number;
   /** Returns the commands to propose now. Called in each turn of the driver. */
   onTurn(
@@ -15,7 +15,7 @@ export interface Timekeeper<Result, Query, Answer> {
     status: ReplicaStatus,
     state: Pick<StateMachine<Result, Query, Answer>, 'query'>,
   ): readonly Uint8Array[];
-  /** Called with the result of each applied entry that was not a repeat. */
+  /** Called with the result of each applied entry that was not a duplicate. */
   onApplied(nowUs: number, result: Result): void;
   /** Called before `onTurn` if this leader could not serve requests for `durationUs`. That time must not count against clients. */
   onUnserved?(nowUs: number, durationUs: number): void;

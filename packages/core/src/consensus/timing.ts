@@ -18,7 +18,7 @@ export const DEFAULT_TIMING: Timing = {
 
 const ELECTION_DRAW = 1;
 
-/** Draws a new time-out for each election, so that split votes are rare and quickly resolved (Raft §5.2). */
+/** Picks a randomized timeout for each election, so that split votes are rare and quickly resolved (Raft §5.2). */
 export function drawElectionTimeoutUs(timing: Timing, random: Random, reluctance = 0): number {
   const { electionTimeoutUs, electionSpreadUs = electionTimeoutUs } = timing;
   const waitsUs = electionTimeoutUs + reluctance * Math.floor(electionTimeoutUs / 2);
@@ -27,8 +27,11 @@ export function drawElectionTimeoutUs(timing: Timing, random: Random, reluctance
 
 const HINT_DRAW = 2;
 
-/** Draws the delay before a member campaigns after a hint that the leader has died. By then the others should have the hint too. */
+/**
+ * Picks the delay before a member campaigns after a hint that the leader has died. By then the others should have the
+ * hint too.
+ */
 export function drawHintDelayUs({ heartbeatUs }: Timing, random: Random, reluctance = 0): number {
-  const leastUs = Math.ceil(heartbeatUs / 5);
-  return leastUs + random.below(HINT_DRAW, heartbeatUs) + reluctance * heartbeatUs;
+  const minUs = Math.ceil(heartbeatUs / 5);
+  return minUs + random.below(HINT_DRAW, heartbeatUs) + reluctance * heartbeatUs;
 }

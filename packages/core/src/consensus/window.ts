@@ -15,7 +15,10 @@ export function commandBytes(entries: readonly Pick<Entry, 'command'>[]): number
   return entries.reduce((sum, entry) => sum + entry.command.length, 0);
 }
 
-/** The entries that a leader has sent to one peer and that the peer has not confirmed. They are limited in number and size. */
+/**
+ * Flow control for one peer: the entries that the leader has sent and the peer has not acknowledged, limited in number
+ * and size.
+ */
 export class Window extends Archived {
   #inFlight: Sent[] = [];
   #bytes = 0;

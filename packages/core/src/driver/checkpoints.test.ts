@@ -74,9 +74,9 @@ test('the snapshot of a peer waits for a checkpoint in progress, and is dropped 
   const snapshot = { index: 9, term: 3 };
   checkpoints.stage(snapshot);
   expect(storage.stores.size).toBe(1);
-  expect([complete(DONE), complete(DONE)]).toEqual([{ type: 'written' }, { type: 'hungry' }]);
+  expect([complete(DONE), complete(DONE)]).toEqual([{ type: 'written' }, { type: 'flushed' }]);
   expect(storage.stores.size).toBe(2);
   checkpoints.flush();
-  expect(complete(failure('ENOSPC'))).toEqual({ type: 'unstaged', snapshot });
+  expect(complete(failure('ENOSPC'))).toEqual({ type: 'stagingFailed', snapshot });
   expect([checkpoints.hasPeer, [...storage.stores.keys()], machine.durable.index]).toEqual([false, ['store-0-0'], 3]);
 });

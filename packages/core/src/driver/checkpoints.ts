@@ -2,7 +2,7 @@
  * Decides when a durable state machine writes its changes to disk, and which entries the log may then drop (zoo rule R29):
  *
  *   applied … after a time, or enough bytes ──► checkpoint ──► durable ── enough entries ──► store named in the log
- *                                                   └─ disk full: nothing is lost, and it is tried again later
+ *                                                   └─ disk full: nothing is lost, and it is retried later
  */
 import { assert } from '../base/assert.ts';
 import { PolderError } from '../base/error.ts';
@@ -14,22 +14,22 @@ import type { DiskResult } from '../world/world.ts';
 import { diskError, SNAPSHOT_NAME_OR_NULL, type SnapshotName, type SnapshotSink } from './snapshot-file.ts';
 import { isDamage } from './store-repair.ts';
 
-export interface Place {
+export interface LogPosition {
   readonly index: number;
   readonly term: number;
 }
 
 export interface CheckpointRules {
   /** Returns the last entry that the log may drop (zoo rule R29). */
-  readonly mayForget: (durable: Place, applied: Place) => Place;
+  readonly mayForget: (durable: LogPosition, applied: LogPosition) => LogPosition;
 }
 
 export const CHECKPOINT_RULES: CheckpointRules = { mayForget: (durable) => durable };
 
 export interface CheckpointOptions {
   /**
-   * Time after which applied changes are written. Default: 1 s. Each checkpoint delays the log's own syncs, and its only use is that
-   * the next start reads less of the log.
+   * Interval after which applied changes are written. Default: 1 s. Each checkpoint delays the log's own syncs, and its
+   * only benefit is a shorter replay at the next start.
    */
   readonly checkpointUs?: number;
   /** Size of the changes in memory at which they are written earlier. Default: 16 MiB. */
@@ -47,22 +47,23 @@ export type CheckpointProgress =
   | { readonly type: 'opened' }
   /** A checkpoint is durable, or failed because the disk is full. `full` tells which. */
   | { readonly type: 'written' }
-  /** The damaged store is out of the way. */
+  /** The damaged store has been quarantined. */
   | { readonly type: 'setAside' }
-  /** The store for a peer's snapshot is ready for more bytes. */
-  | { readonly type: 'hungry' }
+  /** The staged store has been flushed, and can take more of the peer's snapshot. */
+  | { readonly type: 'flushed' }
   /** A peer's snapshot is durable in its own store, so the log may name it. */
   | { readonly type: 'staged' }
   /** A peer's snapshot did not fit on the disk. */
-  | { readonly type: 'unstaged'; readonly snapshot: SnapshotName };
+  | { readonly type: 'stagingFailed'; readonly snapshot: SnapshotName };
 
 export function storeName(index: number, term: number): string {
   return `store-${index}-${term}`;
 }
 
 /**
- * The driver passes each disk result to `onDisk` and does what the progress says. For a peer's snapshot it calls `stage`, fills the `sink`,
- * calls `flush` whenever that pauses, then `finish`, and `adopt` once the log names the new store.
+ * The driver passes each disk result to `onDisk` and acts on the returned progress. For a peer's snapshot it calls
+ * `stage`, fills the `sink`, calls `flush` whenever the sink pauses, then `finish`, and `adopt` once the log records
+ * the new store.
  */
 export class Checkpoints extends Archived {
   readonly #machine: DiskBackedStateMachine<unknown, unknown, unknown>;
@@ -120,7 +121,7 @@ export class Checkpoints extends Archived {
     return this.#peerIsDurable ? this.#peer : null;
   }
 
-  /** Opens the store that the log names. Throws `WrongStorage`. */
+  /** Opens the store that the log's snapshot record refers to. Throws `WrongStorage`. */
   open(file: string): void {
     if (file !== '' && !file.startsWith('store-')) {
       const message = `The log names ${file}, which belongs to a member that keeps its data in memory. Start it with storage "memory".`;
@@ -167,7 +168,7 @@ export class Checkpoints extends Archived {
     }
   }
 
-  /** Moves the damaged store out of the way, unless something else is in progress. A peer's snapshot replaces it anyway. */
+  /** Quarantines the damaged store, unless an operation is in progress. A peer's snapshot replaces it anyway. */
   maybeSetAside(): void {
     if (this.busy || this.hasPeer) return;
     this.#begin('settingAside');
@@ -199,12 +200,12 @@ export class Checkpoints extends Archived {
     };
   }
 
-  /** Writes the received part to disk. `hungry` follows, unless it returns `unstaged`. */
+  /** Writes the received part to disk. `flushed` follows, unless this returns `stagingFailed`. */
   flush(): CheckpointProgress | null {
     return this.#writeStage('flushing', () => this.#machine.flushStage(this.#awaited));
   }
 
-  /** Makes the complete snapshot durable. `staged` follows, unless it returns `unstaged`. */
+  /** Makes the complete snapshot durable. `staged` follows, unless this returns `stagingFailed`. */
   finish({ term }: SnapshotName): CheckpointProgress | null {
     return this.#writeStage('finishing', () => this.#machine.finishStage(this.#awaited, term));
   }
@@ -228,7 +229,7 @@ export class Checkpoints extends Archived {
     this.#forgetPeer();
   }
 
-  /** Replaces the state by the staged one, which the log names now. */
+  /** Replaces the state with the staged one, which the log now records. */
   adopt(): void {
     assert(this.staged !== null, 'what is adopted is durable');
     this.#machine.adopt();
@@ -269,9 +270,9 @@ export class Checkpoints extends Archived {
     const snapshot = this.#peer;
     assert(snapshot !== null, 'a snapshot is being staged');
     this.#peerIsDurable = isWhole && !failed;
-    if (!failed) return { type: isWhole ? 'staged' : 'hungry' };
+    if (!failed) return { type: isWhole ? 'staged' : 'flushed' };
     this.discard();
-    return { type: 'unstaged', snapshot };
+    return { type: 'stagingFailed', snapshot };
   }
 
   #begin(job: Exclude<(typeof JOBS)[number], 'idle'>): void {

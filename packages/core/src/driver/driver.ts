@@ -22,17 +22,18 @@ import { diskError } from './snapshot-file.ts';
 import type { OpenSnapshot } from './snapshots.ts';
 import { type DriverPort, StateKeeper } from './state-keeper.ts';
 import { isDamage } from './store-repair.ts';
-import { Applier, GROUP, type Group, type Input, refuseEarly } from './waiting.ts';
+import { Applier, GROUP, type Group, type Input, rejectEarly } from './waiting.ts';
 
 const NEVER = Number.POSITIVE_INFINITY;
 const PHASES = ['opening', 'running', 'stopped'] as const;
 
-/** How long a turn applies entries before other work, such as heartbeats, gets its turn. */
+/** Time budget for applying entries in one turn, so that heartbeats and other work are not starved. */
 const APPLY_US = 20_000;
 
 /**
- * Hosts one replica for one run of a member. The owner calls `start` once, passes on everything that arrives, and calls `turn` after that.
- * Requests are answered through `clients`. `load` continues a driver that was saved between two turns.
+ * Hosts one replica for one incarnation of a member. The owner calls `start` once, passes on every input, and then
+ * calls `turn`, which processes the queued inputs as one batch. Requests are answered through `clients`. `load` resumes
+ * a driver that was saved between two turns.
  */
 export class Driver<Message, Result, Query, Answer> extends Archived {
   readonly #options: DriverOptions<Message, Result, Query, Answer>;
@@ -96,12 +97,12 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
         this.#step(event);
         this.#log.releaseRecovered();
       },
-      nameInLog: (named, file) => {
+      recordInLog: (named, file) => {
         const { index, term } = named.snapshot;
         this.#group.records.push({ type: 'snapshot', index, term, file });
         this.#group.snapshot = named;
       },
-      isNaming: () => this.#group.snapshot !== null || (this.#writing?.snapshot ?? null) !== null,
+      isRecording: () => this.#group.snapshot !== null || (this.#writing?.snapshot ?? null) !== null,
       compactLog: (through) => this.#log.compact(through),
     };
   }
@@ -152,7 +153,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
     this.#inbox.push({ type: 'control', command: { type: 'transferLeadership', to } });
   }
 
-  /** Rejects all waiting requests, as if their time was over. */
+  /** Rejects all waiting requests, as if they had timed out. */
   giveUp(): void {
     this.#inbox.push({ type: 'control', command: { type: 'giveUp' } });
   }
@@ -169,7 +170,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
     return this.#options.stateMachine.query(query);
   }
 
-  /** Makes a snapshot of all that is applied due. `status` shows when it is durable. */
+  /** Requests a snapshot of everything applied so far. `status` shows when it is durable. */
   snapshotSoon(): void {
     this.#state.snapshotSoon();
   }
@@ -198,7 +199,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
       if (this.#phase !== 'running') return;
       this.#state.superviseRepair();
       this.#guarded(() => this.#keepTime());
-      this.#state.nameIfWanted();
+      this.#state.recordIfWanted();
       this.#step({ type: 'flush' });
       this.#drain();
       this.#sends.release(this.#persisted);
@@ -265,7 +266,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
     const unservedUs = this.#health.lag.takeUnservedUs(nowUs);
     if (unservedUs > 0) timekeeper.onUnserved?.(nowUs, unservedUs);
     const status = this.#replica.status();
-    // A leader without a state keeps no time.
+    // A leader whose state is being repaired must not expire leases.
     const commands = timekeeper.onTurn(
       nowUs,
       this.#state.isRepairing ? { ...status, role: 'follower' } : status,
@@ -277,18 +278,18 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
   #onInput(input: Input<Query>): void {
     if (this.#phase === 'stopped') return;
     if (input.type === 'disk') return this.#onDiskResult(input.token, input.result);
-    if (this.#phase === 'opening') return refuseEarly(input, this.#options.clients);
+    if (this.#phase === 'opening') return rejectEarly(input, this.#options.clients);
     switch (input.type) {
       case 'frame':
         return this.#onPeerFrame(input.from, input.frame);
       case 'wake':
         return this.#step({ type: 'tick' });
       case 'propose':
-        if (this.#health.rejectsRequests || this.#state.isRepairing) return refuseEarly(input, this.#options.clients);
+        if (this.#health.rejectsRequests || this.#state.isRepairing) return rejectEarly(input, this.#options.clients);
         this.#options.observer?.onProposed(input.id);
         return this.#step({ type: 'propose', id: input.id, command: input.command });
       case 'read':
-        if (this.#state.isRepairing) return refuseEarly(input, this.#options.clients);
+        if (this.#state.isRepairing) return rejectEarly(input, this.#options.clients);
         this.#requests.addRead(input.id, input.query);
         return this.#step({ type: 'read', id: input.id });
       case 'change':
@@ -426,7 +427,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
       this.#options.observer?.onDurable();
       this.#step({ type: 'persisted', mark: group.mark });
     }
-    if (group.snapshot !== null) this.#state.onNamedInLog(group.snapshot.snapshot, group.snapshot.purpose);
+    if (group.snapshot !== null) this.#state.onRecordedInLog(group.snapshot.snapshot, group.snapshot.purpose);
   }
 
   /** Opens the present state as a snapshot. The caller must close its source. */

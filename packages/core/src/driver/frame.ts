@@ -73,7 +73,7 @@ export function wrapFrame(channel: number, payload: Uint8Array): Uint8Array {
   return bytes;
 }
 
-/** A payload of this size or more is sent from where it is. Copying a smaller one takes less time than sending two pieces. */
+/** A payload of this size or more is sent without copying. For a smaller one, a copy is cheaper than a second write. */
 const LARGE_BYTES = 4 * 1024;
 
 interface Wrapped {

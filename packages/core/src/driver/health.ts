@@ -29,7 +29,7 @@ export class Health extends Archived {
   isDiskStalled = false;
   /** Whether requests that need an entry applied are rejected, so that their clients try another member. */
   rejectsRequests = false;
-  /** Number of results of the log's disk operations, plus one. */
+  /** Counts the log's completed disk operations, starting at 1. A change shows the stall detector progress. */
   logProgress = 1;
 
   constructor(options: HealthOptions) {
@@ -51,7 +51,7 @@ export class Health extends Archived {
     if (fitness !== this.#fitness) step({ type: 'fitness', fitness });
     this.#fitness = fitness;
 
-    // A full store is no stalled disk: it has an alarm of its own, and a restart would not help.
+    // A full store is not a stalled disk: it has its own alarm, and a restart would not help.
     const isBlocked = stalls.log || (stalls.apply && !isStoreFull);
     const isDiskStalled = isBlocked || stalls.checkpoint;
     if (isDiskStalled !== this.isDiskStalled) report({ type: isDiskStalled ? 'diskStalled' : 'diskResumed' });

@@ -19,18 +19,24 @@ export type {
   ProposalOutcome,
   ReadOutcome,
 } from './options.ts';
-export { PBFT_LIES, type PbftLie } from './pbft/corruption.ts';
+export { BYZANTINE_FAULTS, type ByzantineFault } from './pbft/byzantine-faults.ts';
 export { PbftDriver, type PbftDriverOptions } from './pbft/driver.ts';
 export {
   type AnyDriver,
+  CRASH_TOLERANT_PROTOCOLS,
   corrupt,
   type MemberProtocol,
   PROTOCOLS,
   type ProtocolName,
   protocolOf,
-  TRUSTING,
 } from './protocols.ts';
-export { BytesSource, type SnapshotName, SnapshotOpener, SnapshotSealer, snapshotFile } from './snapshot-file.ts';
+export {
+  BytesSource,
+  SnapshotDecoder,
+  SnapshotEncoder,
+  type SnapshotName,
+  snapshotFile,
+} from './snapshot-file.ts';
 export { SNAPSHOT_RULES, type SnapshotRules } from './snapshot-install.ts';
 export type { OpenSnapshot } from './snapshots.ts';
 export { STALL_RULES, type StallRules } from './stall-detector.ts';

@@ -19,7 +19,10 @@ export interface ClientPort<Result, Answer> {
   onStarted(): void;
   /** Reports something that operators must know about `member`. This member continues. */
   onWarning?(code: string, member: number, message: string): void;
-  /** This member waits to be added to a cluster, as member `told` said. The lowest number that can be added is `number`. 0: not known. */
+  /**
+   * This member waits to be added to a cluster. `told` is the peer that reported this, and `number` the lowest member
+   * number that can be added. 0 means unknown.
+   */
   onWaits?(told: number, number: number): void;
   /** Reports an event for the log and for metrics. */
   onEvent?(event: DriverEvent): void;
@@ -32,9 +35,9 @@ export type DriverEvent =
   /** This member has found its state damaged. A repair begins, or the member stops. */
   | { readonly type: 'damageFound'; readonly code: string; readonly message: string; readonly repairs: boolean }
   | { readonly type: 'repaired'; readonly index: number }
-  /** The store was missing at a start. The log is whole, so applying it again restores the state. */
+  /** The store was missing at startup. The log is complete, so replaying it restores the state. */
   | { readonly type: 'storeMissing' }
-  /** A chunk of a snapshot leaves for a peer. Chunks may be sent more than once. */
+  /** A snapshot chunk was sent to a peer. Chunks may be retransmitted. */
   | {
       readonly type: 'chunkSent';
       readonly to: number;
@@ -63,7 +66,7 @@ export type ChangeOutcome =
 export interface DriverOptions<Message, Result, Query, Answer> extends RetentionOptions {
   readonly member: number;
   readonly directory: number;
-  /** Whether a peer's program can read the cluster at the end of a frame. Default: yes. The first releases cannot. */
+  /** Whether a peer can parse the cluster id at the end of a frame. Default: yes. The first releases cannot. */
   readonly readsCluster?: (peer: number) => boolean;
   readonly world: World;
   readonly codec: Codec<Message>;
@@ -97,13 +100,13 @@ export interface DriverOptions<Message, Result, Query, Answer> extends Retention
 export type DriverStatus = ReplicaStatus & {
   readonly phase: 'opening' | 'running' | 'stopped';
   readonly appliedIndex: number;
-  /** The disk has no space for the latest changes. The member tries again. */
+  /** The disk has no space for the latest changes. The member retries. */
   readonly storeIsFull: boolean;
-  /** A write to the log or the store has not completed for several election time-outs. */
+  /** A write to the log or the store has not completed for several election timeouts. */
   readonly isDiskStalled: boolean;
   /** The store is damaged and is being replaced. The state machine may be empty and must not be read. */
   readonly isRepairing: boolean;
-  /** The last entry in the newest snapshot, or in what the log says is on disk. 0: there is none. PBFT's members do not say it. */
+  /** The last index of the newest snapshot or recorded checkpoint, or 0 if there is none. PBFT does not report it. */
   readonly snapshotIndex?: number;
   /** Whether that snapshot is not durable yet, or the driver is busy with another one. */
   readonly isTakingSnapshot?: boolean;

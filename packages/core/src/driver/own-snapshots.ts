@@ -20,8 +20,8 @@ import type { SnapshotSource } from '../consensus/state-machine.ts';
 import type { DiskOperation, DiskResult } from '../world/world.ts';
 import {
   checkPiece,
+  SnapshotEncoder,
   type SnapshotName,
-  SnapshotSealer,
   STORED_SNAPSHOT,
   type StoredSnapshot,
   snapshotFile,
@@ -34,7 +34,7 @@ const UNSYNCED_BYTES_MAX = 8 * 1024 * 1024;
 const STEPS = ['make', 'empty', 'append', 'sync', 'lastSync', 'rename', 'syncDirectory'] as const;
 
 interface Job {
-  readonly sealer: SnapshotSealer;
+  readonly encoder: SnapshotEncoder;
   step: (typeof STEPS)[number];
   token: number;
   sizeBytes: number;
@@ -43,7 +43,7 @@ interface Job {
 }
 
 const JOB = record<Job>({
-  sealer: { encode: (writer, sealer) => sealer.save(writer), decode: (reader) => SnapshotSealer.load(reader) },
+  encoder: { encode: (writer, encoder) => encoder.save(writer), decode: (reader) => SnapshotEncoder.load(reader) },
   step: oneOf(STEPS),
   token: varint,
   sizeBytes: varint,
@@ -79,14 +79,14 @@ export class SnapshotWriter extends Archived {
   begin(name: SnapshotName, source: SnapshotSource): void {
     assert(this.#job === null, 'one snapshot is written at a time');
     const token = this.#submit({ type: 'append', file: PART_FILE, bytes: EMPTY_BYTES });
-    const sealer = new SnapshotSealer(name, source);
-    this.#job = { sealer, step: 'make', token, sizeBytes: 0, unsyncedBytes: 0, checksums: [] };
+    const encoder = new SnapshotEncoder(name, source);
+    this.#job = { encoder, step: 'make', token, sizeBytes: 0, unsyncedBytes: 0, checksums: [] };
   }
 
-  /** Gives up the snapshot, unless it is already being renamed, which is soon over. */
+  /** Abandons the snapshot, unless it is already being renamed, which finishes soon. */
   cancel(): void {
     if (this.#job === null || this.#job.step === 'rename' || this.#job.step === 'syncDirectory') return;
-    this.#job.sealer.close();
+    this.#job.encoder.close();
     this.#job = null;
   }
 
@@ -98,7 +98,7 @@ export class SnapshotWriter extends Archived {
   onDisk(): StoredSnapshot | null {
     const job = this.#job;
     assert(job !== null, 'a snapshot is being written');
-    const { name } = job.sealer;
+    const { name } = job.encoder;
     switch (job.step) {
       case 'make':
         return this.#do(job, 'empty', { type: 'truncate', file: PART_FILE, length: 0 });
@@ -121,10 +121,10 @@ export class SnapshotWriter extends Archived {
 
   #append(job: Job): null {
     // An empty write ends the turn, so that other work continues between two parts of the preparation.
-    if (!job.sealer.prepare()) return this.#do(job, 'append', { type: 'append', file: PART_FILE, bytes: EMPTY_BYTES });
-    const bytes = job.sealer.read(this.#pieceBytes);
+    if (!job.encoder.prepare()) return this.#do(job, 'append', { type: 'append', file: PART_FILE, bytes: EMPTY_BYTES });
+    const bytes = job.encoder.read(this.#pieceBytes);
     if (bytes.length === 0) {
-      job.sealer.close();
+      job.encoder.close();
       return this.#do(job, 'lastSync', { type: 'sync', file: PART_FILE });
     }
     job.sizeBytes += bytes.length;
@@ -162,7 +162,7 @@ interface Read {
   readonly snapshot: StoredSnapshot;
 }
 
-/** Saved like one that may be missing, but always there. */
+/** Uses the codec for a nullable snapshot, although this one is never null. */
 const SNAPSHOT = STORED_SNAPSHOT as Codec<StoredSnapshot>;
 const READ = record<Read>({ token: varint, to: varint, offset: varint, snapshot: SNAPSHOT });
 /** Peers wait only for the newest snapshot. */

@@ -1,16 +1,16 @@
-/** All protocols by which members can replicate their log. Nothing else that members run names one. */
+/** The registry of replication protocols. No other production code refers to a specific one. */
 import { assert } from '../base/assert.ts';
 import { ByteReader } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
 import type { LogProtocol, ReplicaOptions } from '../consensus/log-protocol.ts';
 import { PAXOS } from '../consensus/paxos/protocol.ts';
-import { readPbftMessage, type Seals } from '../consensus/pbft/index.ts';
+import { readPbftMessage, type Signer } from '../consensus/pbft/index.ts';
 import { RAFT } from '../consensus/raft/protocol.ts';
 import type { Rules } from '../consensus/rules-version.ts';
 import { Driver } from './driver.ts';
 import { decodeFrame } from './frame.ts';
 import type { DriverOptions } from './options.ts';
-import type { PbftLie } from './pbft/corruption.ts';
+import type { ByzantineFault } from './pbft/byzantine-faults.ts';
 import { PbftDriver } from './pbft/driver.ts';
 
 /** A driver without its message type, which only the protocol needs. */
@@ -24,23 +24,23 @@ export type AnyDriver<Result, Query, Answer> = Omit<
 
 export interface MemberProtocol {
   /**
-   * Whether members do not believe each other. They sign what they say, so each needs keys. Their cluster never gets other
-   * members, and elects no leader that could be chosen or hold a lease.
+   * Whether the protocol tolerates Byzantine members. Messages are then signed, so each member needs keys. Such a
+   * cluster has fixed membership, and no leadership transfer or leader lease.
    */
   readonly signs: boolean;
   /** Whether the cluster's members can change under these rules. */
   readonly changesMembers: (version: Partial<Rules>) => boolean;
-  /** `seals`: the signatures, which only protocols need that sign. */
+  /** Creates a driver. `seals` signs and verifies messages, and is needed only if `signs` is true. */
   readonly newDriver: <Result, Query, Answer>(
     common: Omit<DriverOptions<unknown, Result, Query, Answer>, 'codec' | 'createReplica'>,
     replica: Omit<ReplicaOptions<never>, 'rules'>,
-    seals: Seals | null,
+    seals: Signer | null,
   ) => AnyDriver<Result, Query, Answer>;
-  /** Says in a few words what a frame is. Throws a `PolderError` if another protocol has sent it. */
+  /** Describes a frame in a few words, for event logs. Throws a `PolderError` if another protocol sent it. */
   readonly wordsOf: (frame: Uint8Array) => string;
 }
 
-function trusting<Message, Rules>(
+function crashTolerant<Message, Rules>(
   { codec, newReplica, wordsOf }: LogProtocol<Message, Rules>,
   changesMembers: MemberProtocol['changesMembers'] = () => true,
 ): MemberProtocol {
@@ -54,9 +54,10 @@ function trusting<Message, Rules>(
 }
 
 export const PROTOCOLS = {
-  raft: trusting(RAFT),
-  // It could not change its members in the first release. All members run a later one once they have agreed on later rules.
-  paxos: trusting(PAXOS, ({ agreed = 0, first = 0 }) => agreed > first),
+  raft: crashTolerant(RAFT),
+  // Paxos had fixed membership in the first release. An agreed later rules version proves that no member still runs
+  // that.
+  paxos: crashTolerant(PAXOS, ({ agreed = 0, first = 0 }) => agreed > first),
   pbft: {
     signs: true,
     changesMembers: () => true,
@@ -72,8 +73,8 @@ export const PROTOCOLS = {
 
 export type ProtocolName = keyof typeof PROTOCOLS;
 
-/** Protocols that need no keys, so that a backup alone is enough to begin a cluster. */
-export const TRUSTING: readonly string[] = Object.keys(PROTOCOLS).filter(
+/** The crash-fault-tolerant protocols. They need no keys, so a backup alone is enough to start a cluster. */
+export const CRASH_TOLERANT_PROTOCOLS: readonly string[] = Object.keys(PROTOCOLS).filter(
   (name) => !protocolOf(name as ProtocolName).signs,
 );
 
@@ -81,8 +82,8 @@ export function protocolOf(name: ProtocolName = 'raft'): MemberProtocol {
   return PROTOCOLS[name];
 }
 
-/** Lets a member lie to the others, as a test; null: it is honest again. Throws `NeedsPbft`. */
-export function corrupt(driver: object, lie: PbftLie | null): void {
+/** Injects a Byzantine fault into a member, or removes it with null. Throws `NeedsPbft`. */
+export function corrupt(driver: object, lie: ByzantineFault | null): void {
   if (driver instanceof PbftDriver) return driver.corrupt(lie);
   const why = 'Raft and Paxos trust every member, so a lie would simply destroy the data';
   throw new PolderError('NeedsPbft', `${why}. Start a cluster with --consensus pbft for this.`);

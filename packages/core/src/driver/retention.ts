@@ -1,7 +1,7 @@
 /**
- * Decides when to make the next snapshot, and which entries to keep in memory afterwards for peers that are slightly behind. Both depend
- * on the number of entries and on their size, because entries fill memory and a restart must read them again. With a durable store, a
- * log record that names the store takes the place of a snapshot.
+ * Decides when to take the next snapshot, and which entries to keep in memory after log compaction for peers that are
+ * slightly behind. Both depend on the number and the size of entries, because they use memory and a restart must replay
+ * them. With a durable store, a log record that refers to the store replaces the snapshot.
  */
 import { type Archive, Archived, list, record, varint } from '../consensus/codecs.ts';
 
@@ -16,35 +16,35 @@ export interface RetentionOptions {
   readonly trailingBytes?: number;
 }
 
-/** A snapshot writes the whole state, but naming a store in the log writes only one record. */
+/** A snapshot writes the whole state, but recording a store's checkpoint writes only one log record. */
 const SNAPSHOT_ENTRIES = 100_000;
 const STORE_ENTRIES = 10_000;
 const SNAPSHOT_BYTES = 64 * 1024 * 1024;
 const TRAILING_ENTRIES = 1_000;
 const TRAILING_BYTES = 64 * 1024 * 1024;
-/** Number of marks in the smaller of the two byte limits. It determines how exactly sizes are known. */
-const MARKS = 64;
+/** Number of samples per smaller byte limit. It determines how precisely sizes are tracked. */
+const SAMPLES = 64;
 
 /** Size of all commands applied up to `index`. */
-interface Mark {
+interface Sample {
   readonly index: number;
   readonly totalBytes: number;
 }
 
-const MARK = record<Mark>({ index: varint, totalBytes: varint });
+const MARK = record<Sample>({ index: varint, totalBytes: varint });
 
-/** Hears of every applied entry, in order. */
+/** Must be told of every applied entry, in order. */
 export class Retention extends Archived {
   readonly #snapshotEntries: number;
   readonly #snapshotBytes: number;
   readonly #trailingEntries: number;
   readonly #trailingBytes: number;
-  readonly #markBytes: number;
+  readonly #sampleBytes: number;
   /** A snapshot that contains this entry is due, whatever the sizes say. */
   wantedIndex = 0;
   #totalBytes = 0;
-  /** Ascending. */
-  #marks: Mark[] = [{ index: 0, totalBytes: 0 }];
+  /** Samples in ascending order of index. */
+  #samples: Sample[] = [{ index: 0, totalBytes: 0 }];
 
   constructor(options: RetentionOptions, isDurable: boolean) {
     super();
@@ -53,42 +53,45 @@ export class Retention extends Archived {
     this.#snapshotBytes = snapshotBytes ?? SNAPSHOT_BYTES;
     this.#trailingEntries = trailingEntries ?? TRAILING_ENTRIES;
     this.#trailingBytes = trailingBytes ?? TRAILING_BYTES;
-    this.#markBytes = Math.min(this.#snapshotBytes, this.#trailingBytes) / MARKS;
+    this.#sampleBytes = Math.min(this.#snapshotBytes, this.#trailingBytes) / SAMPLES;
   }
 
   onApplied(index: number, bytes: number): void {
     this.#totalBytes += bytes;
-    const last = this.#marks.at(-1);
-    if (last === undefined || this.#totalBytes - last.totalBytes >= this.#markBytes) {
-      this.#marks.push({ index, totalBytes: this.#totalBytes });
+    const last = this.#samples.at(-1);
+    if (last === undefined || this.#totalBytes - last.totalBytes >= this.#sampleBytes) {
+      this.#samples.push({ index, totalBytes: this.#totalBytes });
     }
   }
 
-  /** Whether a snapshot at `index`, which takes about `costBytes` to write, is due after the last one at `named`. */
-  isDue(named: number, index: number, costBytes = 0): boolean {
-    if (index - named >= this.#snapshotEntries) return true;
-    if (index <= named) return false;
-    if (named < this.wantedIndex && index >= this.wantedIndex) return true;
-    return this.#totalBytes - this.#markAt(named).totalBytes >= Math.max(this.#snapshotBytes, costBytes);
+  /**
+   * Whether a snapshot at `index`, which takes about `costBytes` to write, is due after the previous one at
+   * `snapshotIndex`.
+   */
+  isDue(snapshotIndex: number, index: number, costBytes = 0): boolean {
+    if (index - snapshotIndex >= this.#snapshotEntries) return true;
+    if (index <= snapshotIndex) return false;
+    if (snapshotIndex < this.wantedIndex && index >= this.wantedIndex) return true;
+    return this.#totalBytes - this.#sampleAt(snapshotIndex).totalBytes >= Math.max(this.#snapshotBytes, costBytes);
   }
 
-  /** Returns the last index that may leave memory, now that there is a snapshot at `named`. */
-  through(named: number): number {
-    const light = this.#marks.findLast(({ totalBytes }) => this.#totalBytes - totalBytes >= this.#trailingBytes);
-    const through = Math.max(0, named - this.#trailingEntries, Math.min(named, light?.index ?? 0));
-    const kept = this.#marks.indexOf(this.#markAt(through));
-    this.#marks = this.#marks.slice(Math.max(0, kept));
+  /** Returns the last index that may be dropped from memory, now that there is a snapshot at `snapshotIndex`. */
+  through(snapshotIndex: number): number {
+    const light = this.#samples.findLast(({ totalBytes }) => this.#totalBytes - totalBytes >= this.#trailingBytes);
+    const through = Math.max(0, snapshotIndex - this.#trailingEntries, Math.min(snapshotIndex, light?.index ?? 0));
+    const kept = this.#samples.indexOf(this.#sampleAt(through));
+    this.#samples = this.#samples.slice(Math.max(0, kept));
     return through;
   }
 
-  /** Returns the last mark at or before `index`, or else the first mark. */
-  #markAt(index: number): Mark {
-    return this.#marks.findLast((mark) => mark.index <= index) ?? (this.#marks[0] as Mark);
+  /** Returns the last sample at or before `index`, or else the first sample. */
+  #sampleAt(index: number): Sample {
+    return this.#samples.findLast((sample) => sample.index <= index) ?? (this.#samples[0] as Sample);
   }
 
   archive(field: Archive): void {
     this.wantedIndex = field(varint, this.wantedIndex);
     this.#totalBytes = field(varint, this.#totalBytes);
-    this.#marks = field(list(MARK), this.#marks);
+    this.#samples = field(list(MARK), this.#samples);
   }
 }

@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import { ByteReader, ByteWriter, utf8 } from '../base/bytes.ts';
-import { BytesSource, SnapshotOpener, SnapshotSealer } from './snapshot-file.ts';
+import { BytesSource, SnapshotDecoder, SnapshotEncoder } from './snapshot-file.ts';
 
 const NAME = { index: 2 ** 40 + 7, term: 3 };
 const BODY = utf8('the state of a machine, of which there is only one at an index');
 const malformed = expect.objectContaining({ code: 'MalformedBytes' });
 
 function sealed(sizeMax: number): Uint8Array {
-  const sealer = new SnapshotSealer(NAME, new BytesSource(NAME.index, BODY));
+  const sealer = new SnapshotEncoder(NAME, new BytesSource(NAME.index, BODY));
   const writer = new ByteWriter();
   for (let piece = sealer.read(sizeMax); piece.length > 0; piece = sealer.read(sizeMax)) writer.raw(piece);
   return writer.finish();
@@ -26,7 +26,7 @@ class Stage {
 
 function open(bytes: Uint8Array, sizeMax = bytes.length): Stage {
   const stage = new Stage();
-  const opener = new SnapshotOpener(stage);
+  const opener = new SnapshotDecoder(stage);
   for (let at = 0; at < bytes.length; at += sizeMax) opener.write(bytes.subarray(at, at + sizeMax));
   opener.end();
   expect(opener.name).toEqual(NAME);
@@ -56,11 +56,11 @@ describe('a snapshot’s file', () => {
   it('can be saved and continued between two pieces', () => {
     const bytes = sealed(1_000);
     for (let at = 1; at < bytes.length; at += 7) {
-      const sealer = new SnapshotSealer(NAME, new BytesSource(NAME.index, BODY));
+      const sealer = new SnapshotEncoder(NAME, new BytesSource(NAME.index, BODY));
       sealer.read(at);
       const writer = new ByteWriter();
       sealer.save(writer);
-      const again = SnapshotSealer.load(new ByteReader(writer.finish()));
+      const again = SnapshotEncoder.load(new ByteReader(writer.finish()));
       expect(again.read(1_000)).toEqual(bytes.subarray(at));
       expect(again.read(1_000).length).toBe(0);
     }

@@ -40,7 +40,7 @@ export const SNAPSHOT_NAME_OR_NULL = converted<SnapshotName | null, SnapshotName
   (name) => (name.index === 0 ? null : name),
 );
 
-/** Receives the bytes of a state. While `pauses` is true, it must not get more. */
+/** Receives the bytes of a state. `pauses` is backpressure: nothing may be written while it is true. */
 export type SnapshotSink = Pick<SnapshotStage, 'write' | 'whole'> & { readonly pauses?: boolean };
 
 const MAGIC = 0x53444c50;
@@ -53,8 +53,8 @@ export function snapshotFile(index: number): string {
   return `snapshot-${String(index).padStart(16, '0')}`;
 }
 
-/** Produces the bytes of the file in pieces, from those of the state. */
-export class SnapshotSealer {
+/** Encodes a snapshot file piece by piece: it wraps the state's bytes in the header and the trailer. */
+export class SnapshotEncoder {
   readonly name: SnapshotName;
   readonly #source: SnapshotSource;
   #crc = 0;
@@ -117,9 +117,9 @@ export class SnapshotSealer {
     SEALED.encode(writer, { name: this.name, rest, crc: this.#crc, framing: this.#framing, ended: this.#ended });
   }
 
-  static load(reader: ByteReader): SnapshotSealer {
+  static load(reader: ByteReader): SnapshotEncoder {
     const { name, rest, crc, framing, ended } = SEALED.decode(reader);
-    const sealer = new SnapshotSealer(name, new BytesSource(name.index, rest));
+    const sealer = new SnapshotEncoder(name, new BytesSource(name.index, rest));
     sealer.#crc = crc;
     sealer.#framing = framing;
     sealer.#ended = ended;
@@ -129,8 +129,11 @@ export class SnapshotSealer {
 
 const SEALED = record({ name: SNAPSHOT_NAME, rest: bytes, crc: u32, framing: bytes, ended: bool });
 
-/** Checks the bytes of a file as they arrive and passes on the body. `end` checks that the file is complete. */
-export class SnapshotOpener extends Archived {
+/**
+ * Decodes a snapshot file as it arrives: verifies it and passes the body to the sink. `end` checks that the file is
+ * complete.
+ */
+export class SnapshotDecoder extends Archived {
   readonly sink: SnapshotSink;
   #name: SnapshotName | null = null;
   #crc = 0;
@@ -149,7 +152,7 @@ export class SnapshotOpener extends Archived {
 
   /** Throws `MalformedBytes`. */
   write(bytes: Uint8Array): void {
-    let rest = joined(this.#kept, bytes);
+    let rest = concat(this.#kept, bytes);
     if (this.#name === null && rest.length >= HEADER_BYTES) {
       this.#name = decodeHeader(rest);
       this.#crc = crc32c(rest, 0, HEADER_BYTES);
@@ -232,7 +235,7 @@ function decodeHeader(bytes: Uint8Array): SnapshotName {
   return { index: indexHigh * HIGH + indexLow, term: termHigh * HIGH + termLow };
 }
 
-function joined(a: Uint8Array, b: Uint8Array): Uint8Array {
+function concat(a: Uint8Array, b: Uint8Array): Uint8Array {
   if (a.length === 0) return b;
   const bytes = new Uint8Array(a.length + b.length);
   bytes.set(a);

@@ -1,4 +1,7 @@
-/** Receives a snapshot from the leader, loads it, and replaces the state by it. The loader also loads the own one at a start. */
+/**
+ * Receives a snapshot from the leader, loads it, and replaces the state with it. The loader also loads the member's own
+ * snapshot at startup.
+ */
 import { assert } from '../base/assert.ts';
 import { EMPTY_BYTES } from '../base/bytes.ts';
 import { crc32c } from '../base/crc32c.ts';
@@ -20,8 +23,8 @@ import type { SnapshotStage } from '../consensus/state-machine.ts';
 import type { DiskOperation, DiskResult } from '../world/world.ts';
 import {
   SNAPSHOT_NAME,
+  SnapshotDecoder,
   type SnapshotName,
-  SnapshotOpener,
   type SnapshotSink,
   STORED_SNAPSHOT,
   type StoredSnapshot,
@@ -38,9 +41,9 @@ export interface SnapshotRules {
   readonly fits: (offset: number, sizeBytes: number) => boolean;
   /** Whether a chunk belongs to the snapshot that is arriving. */
   readonly continues: (arriving: SnapshotName, chunk: SnapshotName) => boolean;
-  /** Whether the file is synced before the log names it. */
+  /** Whether the file is synced before the log records it. */
   readonly syncsArrived: () => boolean;
-  /** Whether the file's name is durable before the log names it. */
+  /** Whether the directory is synced after the rename, before the log records the file. */
   readonly syncsName: () => boolean;
 }
 
@@ -186,7 +189,7 @@ export class SnapshotArrival extends Archived {
 interface Job {
   readonly name: SnapshotName;
   readonly file: string;
-  readonly opener: SnapshotOpener;
+  readonly opener: SnapshotDecoder;
   /** Token of the read in progress. 0 while the loader waits for its sink. */
   token: number;
   /** Size of the file, or -1 if it is not known yet. */
@@ -209,7 +212,7 @@ export class SnapshotLoader extends Archived {
   readonly #sink: () => SnapshotSink;
   #job: Job | null = null;
 
-  /** `sink` returns what a saved loader was filling. */
+  /** `sink` returns the sink that the loader was filling when it was saved. */
   constructor(submit: (operation: DiskOperation) => number, pieceBytes: number, sink: () => SnapshotSink) {
     super();
     this.#submit = submit;
@@ -238,7 +241,7 @@ export class SnapshotLoader extends Archived {
   begin(name: SnapshotName, file: string, sink: SnapshotSink): void {
     assert(this.#job === null, 'one snapshot is loaded at a time');
     const token = this.#submit({ type: 'size', file });
-    const opener = new SnapshotOpener(sink);
+    const opener = new SnapshotDecoder(sink);
     this.#job = { name, file, opener, token, sizeBytes: -1, offset: 0, checksums: [] };
   }
 
@@ -294,7 +297,7 @@ export class SnapshotLoader extends Archived {
   }
 
   archive(field: Archive): void {
-    const opener = part(() => new SnapshotOpener(this.#sink()));
+    const opener = part(() => new SnapshotDecoder(this.#sink()));
     const job = record<Job>({
       name: SNAPSHOT_NAME,
       file: string,
@@ -347,7 +350,7 @@ export class SnapshotInstall extends Archived {
     return this.#step !== 'idle';
   }
 
-  /** The file's name is durable. */
+  /** The snapshot, once its rename is durable. */
   get named(): SnapshotName | null {
     return this.#step === 'named' ? this.#loaded : null;
   }

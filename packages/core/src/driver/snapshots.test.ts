@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { EMPTY_BYTES, utf8 } from '../base/bytes.ts';
-import { firstConfiguration } from '../consensus/configuration.ts';
+import { initialConfiguration } from '../consensus/configuration.ts';
 import type { Effect, Entry, Replica, ReplicaEvent, ReplicaStatus } from '../consensus/replica.ts';
 import { encodeKvRequest, KvStateMachine } from '../kv/index.ts';
 import { SimulatedDisk } from '../verification/simulation/world/disk.ts';
@@ -23,7 +23,7 @@ class Member {
     this.disk = disk;
     const status: ReplicaStatus = {
       ...{ role: 'follower', term: 1, leader: 1, commitIndex: 0, lastIndex: 0, firstIndex: 1, registered: true },
-      ...{ configuration: firstConfiguration([1, 2, 3]), configurationIndex: 0 },
+      ...{ configuration: initialConfiguration([1, 2, 3]), configurationIndex: 0 },
     };
     const replica: Replica<never> = {
       step: (_, event) => {

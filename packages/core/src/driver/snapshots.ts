@@ -40,7 +40,10 @@ export type Purpose = 'own' | 'peer';
 export interface SnapshotsOptions {
   readonly submit: (operation: DiskOperation) => number;
   readonly stage: () => SnapshotStage;
-  /** Receives a peer's snapshot if the state is in a store. null if the state is in memory, which uses a stage. */
+  /**
+   * Receives a peer's snapshot if the state is in a durable store. Null for an in-memory state, which uses a
+   * `SnapshotStage`.
+   */
   readonly sink: SnapshotSink | null;
   readonly pieceBytes: number;
   readonly rules: SnapshotRules;
@@ -53,15 +56,17 @@ export interface OpenSnapshot {
 
 export type SnapshotProgress =
   | { readonly type: 'working' }
-  /** The snapshot that the log names is loaded. */
+  /** The snapshot that the log refers to is loaded. */
   | { readonly type: 'started' }
-  /** This member's own snapshot is durable. The log does not name it yet. */
+  /** This member's own snapshot is durable, but not recorded in the log yet. */
   | { readonly type: 'written'; readonly snapshot: SnapshotName }
   | { readonly type: 'chunk'; readonly chunk: ReadChunk }
   | { readonly type: 'stored'; readonly stored: Stored }
   /** A peer's snapshot is complete in the stage or the sink. */
   | { readonly type: 'arrived'; readonly snapshot: SnapshotName }
-  /** A peer's snapshot cannot be used. `why` is empty if it was refused before, since its sender repeats it at once. */
+  /**
+   * A peer's snapshot cannot be used. `why` is empty if it was rejected before, since its sender retries immediately.
+   */
   | { readonly type: 'refused'; readonly snapshot: SnapshotName; readonly why: string };
 
 const WORKING: SnapshotProgress = { type: 'working' };
@@ -69,8 +74,9 @@ const DAMAGED_SNAPSHOT = 'damaged-snapshot';
 const LEFTOVERS = /^snapshot[-.]/;
 
 /**
- * The driver passes each disk result to `onDisk` and does what the progress says. It names a snapshot in the log once that is `written` or
- * has `arrived`, and calls `adopt` when the name is durable there, and then `finish` if the snapshot replaces the state.
+ * The driver passes each disk result to `onDisk` and acts on the returned progress. It records a snapshot in the log
+ * once that is `written` or has `arrived`. When the record is durable it calls `adopt`, and then `finish` if the
+ * snapshot replaces the state.
  */
 export class Snapshots extends Archived {
   readonly #submit: (operation: DiskOperation) => number;
@@ -81,11 +87,11 @@ export class Snapshots extends Archived {
   readonly #install: SnapshotInstall;
   readonly #reads: SnapshotReads;
   #newest: StoredSnapshot | null = null;
-  /** This member's own snapshot that is durable but not named in the log yet. */
-  #unnamed: StoredSnapshot | null = null;
+  /** This member's own snapshot, while it is durable but not recorded in the log yet. */
+  #unrecorded: StoredSnapshot | null = null;
   #listing = 0;
   /** Index of the last peer's snapshot that could not be used. It only prevents repeated warnings. */
-  #refusedIndex = 0;
+  #rejectedIndex = 0;
 
   constructor(options: SnapshotsOptions) {
     super();
@@ -119,7 +125,7 @@ export class Snapshots extends Archived {
 
   // ── at the start ──────────────────────────────────────────────────────────────────────────────────────────
 
-  /** Loads the snapshot that the log names. Throws `WrongStorage`. */
+  /** Loads the snapshot that the log refers to. Throws `WrongStorage`. */
   start({ snapshotIndex: index, snapshotTerm: term, snapshotFile: named }: Recovered): void {
     if (named !== snapshotFile(index)) {
       const message = `The log names ${named}, which belongs to a member that keeps its data on disk. Start it with storage "lmdb".`;
@@ -128,7 +134,10 @@ export class Snapshots extends Archived {
     this.#loader.begin({ index, term }, named, this.#install.openStage());
   }
 
-  /** Gives up what reads or fills the damaged state. `file` is a snapshot that could not be loaded, which is kept under another name. */
+  /**
+   * Cancels all work on the damaged state. `file` is a snapshot that could not be loaded, which is kept under another
+   * name.
+   */
   onDamage(file: string | null): void {
     this.#writer.cancel();
     if (file === null) return;
@@ -145,7 +154,7 @@ export class Snapshots extends Archived {
   #onListed(names: readonly string[]): void {
     this.#listing = 0;
     // Some of the files may belong to this run, so they are deleted after the next start.
-    if (this.#writer.busy || this.#unnamed !== null || this.#arrival.busy) return;
+    if (this.#writer.busy || this.#unrecorded !== null || this.#arrival.busy) return;
     const kept = this.#newest === null ? '' : snapshotFile(this.#newest.index);
     for (const file of names) {
       if (LEFTOVERS.test(file) && file !== kept) this.#submit({ type: 'remove', file });
@@ -158,11 +167,14 @@ export class Snapshots extends Archived {
     this.#writer.begin(name, source);
   }
 
-  /** Makes this the newest snapshot and deletes the previous one. The log names it now, or it is only for peers. */
+  /**
+   * Makes this the newest snapshot and deletes the previous one. Either the log records it now, or it exists only for
+   * peers.
+   */
   adopt({ index }: SnapshotName, purpose: Purpose): void {
-    const snapshot = purpose === 'own' ? this.#unnamed : this.#install.loaded;
+    const snapshot = purpose === 'own' ? this.#unrecorded : this.#install.loaded;
     assert(snapshot?.index === index, 'what is adopted is durable');
-    if (purpose === 'own') this.#unnamed = null;
+    if (purpose === 'own') this.#unrecorded = null;
     this.#replace(snapshot);
   }
 
@@ -189,7 +201,7 @@ export class Snapshots extends Archived {
     if (!this.busy) this.write(open());
   }
 
-  /** Whether snapshots are only for peers, because the log names stores. */
+  /** Whether snapshot files exist only for peers, because the log refers to a durable store instead. */
   get #isForPeers(): boolean {
     return this.#options.sink !== null;
   }
@@ -210,7 +222,10 @@ export class Snapshots extends Archived {
     return this.#arrival.store(chunk);
   }
 
-  /** Installs the complete snapshot. It is newer than an own one that is being written, which is given up. */
+  /**
+   * Installs the complete snapshot. If this member is writing a snapshot of its own, that one is older and is
+   * abandoned.
+   */
   install(): void {
     assert(this.#arrival.whole !== null, 'what is installed is whole');
     this.#writer.cancel();
@@ -230,7 +245,7 @@ export class Snapshots extends Archived {
     return this.#loader.pauses;
   }
 
-  /** Replaces the state by the snapshot's, which the log names now. */
+  /** Replaces the state with the snapshot's, which the log now records. */
   finish(): void {
     this.#install.finish();
     this.drop();
@@ -242,7 +257,7 @@ export class Snapshots extends Archived {
     return this.#install.busy;
   }
 
-  /** The peer's snapshot that the log may name now. */
+  /** The peer's snapshot, once it is ready to be recorded in the log. */
   get arrived(): SnapshotName | null {
     return this.#install.named;
   }
@@ -287,7 +302,7 @@ export class Snapshots extends Archived {
 
   #onWritten(snapshot: StoredSnapshot | null): SnapshotProgress {
     if (snapshot === null) return WORKING;
-    this.#unnamed = snapshot;
+    this.#unrecorded = snapshot;
     return { type: 'written', snapshot };
   }
 
@@ -313,15 +328,15 @@ export class Snapshots extends Archived {
         if (this.#arrival.whole === null) throw corruptSnapshot(progress.name.index);
         this.#install.drop();
         this.#arrival.drop();
-        return { type: 'refused', snapshot: progress.name, why: this.#whyNow(progress.name, progress.why) };
+        return { type: 'refused', snapshot: progress.name, why: this.#warningFor(progress.name, progress.why) };
       case 'loaded':
         return this.#onLoaded(progress.snapshot);
     }
   }
 
-  #whyNow({ index }: SnapshotName, why: string): string {
-    const isRepeated = this.#refusedIndex === index;
-    this.#refusedIndex = index;
+  #warningFor({ index }: SnapshotName, why: string): string {
+    const isRepeated = this.#rejectedIndex === index;
+    this.#rejectedIndex = index;
     return isRepeated ? '' : `This member needs a snapshot and stays behind until it gets one that it can use: ${why}`;
   }
 
@@ -338,7 +353,7 @@ export class Snapshots extends Archived {
 
   archive(field: Archive): void {
     this.#newest = field(STORED_SNAPSHOT, this.#newest);
-    this.#unnamed = field(STORED_SNAPSHOT, this.#unnamed);
+    this.#unrecorded = field(STORED_SNAPSHOT, this.#unrecorded);
     this.#listing = field(varint, this.#listing);
     for (const part of [this.#writer, this.#arrival, this.#install, this.#loader, this.#reads])
       archivePart(field, part);

@@ -2,7 +2,7 @@
 import { type Archive, Archived, varint } from '../consensus/codecs.ts';
 import type { Fitness } from '../consensus/replica.ts';
 
-/** Limits in election time-outs. A checkpoint writes much more than a batch of the log. */
+/** Limits in election timeouts. A checkpoint writes much more than a batch of the log. */
 const LOG_TIMEOUTS = 3;
 const APPLY_TIMEOUTS = 3;
 const CHECKPOINT_TIMEOUTS = 5;
@@ -97,7 +97,9 @@ export class StallDetector extends Archived implements Stalls {
     return this.#apply.isOverdue;
   }
 
-  /** A pause of the process counts as one election time-out, since the disk's result may be queued. */
+  /**
+   * A pause of the whole process counts as at most one election timeout, since the disk's result may already be queued.
+   */
   observe(nowUs: number, { log, checkpoint, apply }: Waits): void {
     const elapsedUs = Math.min(nowUs - this.#observedUs, this.#electionTimeoutUs);
     this.#observedUs = nowUs;

@@ -39,10 +39,10 @@ export interface DriverPort {
   /** The contents of the log until the replica has started, then null. */
   recovered(): Recovered | null;
   startReplica(event: Extract<ReplicaEvent<never>, { type: 'start' }>): void;
-  /** Adds the snapshot's record to the log. `onNamedInLog` follows once it is durable. */
-  nameInLog(named: NonNullable<Group['snapshot']>, file: string): void;
+  /** Appends the snapshot's record to the log. `onRecordedInLog` follows once it is durable. */
+  recordInLog(named: NonNullable<Group['snapshot']>, file: string): void;
   /** Whether such a record is not durable yet. */
-  isNaming(): boolean;
+  isRecording(): boolean;
   compactLog(through: number): void;
 }
 
@@ -106,7 +106,7 @@ export class StateKeeper extends Archived {
 
   // ── the start ─────────────────────────────────────────────────────────────────────────────────────────────
 
-  /** Opens the state that the log names, and then starts the replica. */
+  /** Opens the state that the log refers to, and then starts the replica. */
   open(recovered: Recovered): void {
     if (this.#checkpoints !== null) this.#checkpoints.open(recovered.snapshotFile);
     else if (recovered.snapshotIndex === 0) this.#start();
@@ -210,7 +210,7 @@ export class StateKeeper extends Archived {
     }
   }
 
-  /** Ignores a request that cannot be served yet. The replica repeats it after an election time-out. */
+  /** Ignores a request that cannot be served yet. The replica repeats it after an election timeout. */
   #readForPeer(wanted: Extract<SnapshotEffect, { type: 'readSnapshot' }>): void {
     const { minIndex = 0 } = wanted;
     if (this.isRepairing || this.#options.stateMachine.appliedIndex() < minIndex) return;
@@ -231,9 +231,9 @@ export class StateKeeper extends Archived {
     this.#retention.wantedIndex = this.#options.stateMachine.appliedIndex();
   }
 
-  /** Names the store in the log if `snapshotSoon` has asked for it. */
-  nameIfWanted(): void {
-    if (this.snapshotIndex < this.#retention.wantedIndex) this.#maybeNameStore();
+  /** Records the store's checkpoint in the log if `snapshotSoon` has requested it. */
+  recordIfWanted(): void {
+    if (this.snapshotIndex < this.#retention.wantedIndex) this.#maybeRecordStore();
   }
 
   maybeSnapshot(isCompacting: boolean): void {
@@ -249,11 +249,11 @@ export class StateKeeper extends Archived {
   }
 
   /**
-   * The driver begins no snapshot until the log names the previous one. Otherwise the log could name an older snapshot after a newer one
-   * of the leader, and the entries between the two would be missing (zoo rule R17).
+   * The driver starts no snapshot until the log has recorded the previous one. Otherwise the log could record an older
+   * snapshot after a newer one from the leader, and the entries between the two would be missing (zoo rule R17).
    */
   get isTakingSnapshot(): boolean {
-    return this.#snapshots.busy || this.#port.isNaming();
+    return this.#snapshots.busy || this.#port.isRecording();
   }
 
   #onCheckpoint(progress: CheckpointProgress | null): void {
@@ -263,12 +263,12 @@ export class StateKeeper extends Archived {
         return this.#start();
       case 'setAside':
         return this.#requestSnapshot();
-      case 'hungry':
+      case 'flushed':
         return this.#snapshots.fill();
       case 'written':
       case 'staged':
-        return this.#maybeNameStore();
-      case 'unstaged':
+        return this.#maybeRecordStore();
+      case 'stagingFailed':
         this.#snapshots.drop();
         return this.#onStored(notStored(progress.snapshot));
       default:
@@ -276,18 +276,21 @@ export class StateKeeper extends Archived {
     }
   }
 
-  /** Names the store in the log, which may then drop the entries that the store holds durably, but no later ones (zoo rule R29). */
-  #maybeNameStore(): void {
+  /**
+   * Records the store's checkpoint in the log, which may then drop the entries that the store holds durably, but no
+   * later ones (zoo rule R29).
+   */
+  #maybeRecordStore(): void {
     const { durable, checkpointRules = CHECKPOINT_RULES } = this.#options;
-    if (this.#checkpoints === null || durable === undefined || this.#port.isNaming()) return;
+    if (this.#checkpoints === null || durable === undefined || this.#port.isRecording()) return;
     const { staged } = this.#checkpoints;
-    if (staged !== null) return this.#nameInLog(staged, 'peer', storeName(staged.index, staged.term));
+    if (staged !== null) return this.#recordInLog(staged, 'peer', storeName(staged.index, staged.term));
     if (this.isRepairing) return;
     const applied = { index: durable.appliedIndex(), term: this.appliedTerm };
     const { index, term } = checkpointRules.mayForget(durable.durable, applied);
     if (!this.#retention.isDue(this.snapshotIndex, index)) return;
     this.snapshotIndex = index;
-    this.#nameInLog({ index, term }, 'own', durable.store);
+    this.#recordInLog({ index, term }, 'own', durable.store);
   }
 
   #onSnapshot(progress: SnapshotProgress): void {
@@ -298,7 +301,7 @@ export class StateKeeper extends Archived {
       case 'started':
         return this.#start();
       case 'written':
-        if (this.#checkpoints === null) return this.#nameInLog(progress.snapshot, 'own');
+        if (this.#checkpoints === null) return this.#recordInLog(progress.snapshot, 'own');
         this.#snapshots.adopt(progress.snapshot, 'own');
         return this.#snapshots.serve();
       case 'chunk':
@@ -307,7 +310,7 @@ export class StateKeeper extends Archived {
         return this.#onStored(progress.stored);
       case 'arrived':
         if (this.#checkpoints !== null) return this.#onCheckpoint(this.#checkpoints.finish(progress.snapshot));
-        return this.#maybeNameArrived();
+        return this.#maybeRecordArrived();
       case 'refused':
         this.#checkpoints?.discard();
         if (progress.why !== '')
@@ -318,10 +321,13 @@ export class StateKeeper extends Archived {
     }
   }
 
-  /** Names a peer's snapshot in the log. This member's own snapshot, if one is being written, is older and must be named first. */
-  #maybeNameArrived(): void {
+  /**
+   * Records a peer's snapshot in the log. If this member is writing its own, that one is older and must be recorded
+   * first.
+   */
+  #maybeRecordArrived(): void {
     const { arrived } = this.#snapshots;
-    if (arrived !== null && !this.#port.isNaming() && !this.#snapshots.isWriting) this.#nameInLog(arrived, 'peer');
+    if (arrived !== null && !this.#port.isRecording() && !this.#snapshots.isWriting) this.#recordInLog(arrived, 'peer');
   }
 
   #onStored(stored: Stored | null): void {
@@ -332,12 +338,12 @@ export class StateKeeper extends Archived {
     if (stored.whole && !this.#snapshots.installs && this.#checkpoints?.hasPeer !== true) this.#snapshots.drop();
   }
 
-  #nameInLog(snapshot: SnapshotName, purpose: Purpose, file = snapshotFile(snapshot.index)): void {
-    this.#port.nameInLog({ snapshot, purpose }, file);
+  #recordInLog(snapshot: SnapshotName, purpose: Purpose, file = snapshotFile(snapshot.index)): void {
+    this.#port.recordInLog({ snapshot, purpose }, file);
   }
 
-  /** The log names the snapshot durably, so everything that it replaces may be deleted. */
-  onNamedInLog(snapshot: SnapshotName, purpose: Purpose): void {
+  /** The snapshot's record is durable, so everything that it replaces may be deleted. */
+  onRecordedInLog(snapshot: SnapshotName, purpose: Purpose): void {
     const { index, term } = snapshot;
     if (this.#checkpoints === null) this.#snapshots.adopt(snapshot, purpose);
     this.#port.compactLog(index);
@@ -346,8 +352,8 @@ export class StateKeeper extends Archived {
     } else {
       this.#install(snapshot);
     }
-    this.#maybeNameStore();
-    this.#maybeNameArrived();
+    this.#maybeRecordStore();
+    this.#maybeRecordArrived();
   }
 
   #install({ index, term }: SnapshotName): void {

@@ -6,9 +6,9 @@ import { decodeConfiguration, isConfiguration } from '../consensus/configuration
 import type { Recovered } from '../consensus/replica.ts';
 import { REPLACE_MEMBER } from '../log/index.ts';
 
-/** Election time-outs without a piece of a snapshot after which a repair fails. The leader first writes the whole snapshot to a file. */
-const PATIENCE_TIMEOUTS = 300;
-/** Election time-outs for which a member that may be alone waits for a leader to contact it. */
+/** Election timeouts without a piece of a snapshot after which a repair fails. The leader first writes the whole snapshot to a file. */
+const REPAIR_TIMEOUTS = 300;
+/** Election timeouts for which a member that may be alone waits for a leader to contact it. */
 const ALONE_TIMEOUTS = 10;
 
 /** Only tests replace these rules, one at a time. */
@@ -44,20 +44,20 @@ export function unrepairable(damage: PolderError): PolderError {
 
 /** The repair in progress. */
 export class StoreRepair extends Archived {
-  readonly #patienceUs: number;
+  readonly #timeoutUs: number;
   readonly #aloneUs: number;
   /** The lowest index of a usable snapshot. 0: no repair is in progress. */
   minIndex = 0;
-  /** Whether the damaged state is out of the way, so that a snapshot may take its name. */
+  /** Whether the damaged state has been quarantined, so that a snapshot may take its name. */
   isSetAside = false;
   #reason = '';
   #progressUs = 0;
-  /** Whether nothing has shown yet that this member has peers. */
+  /** True until there is evidence that this member has peers. */
   #mayBeAlone = false;
 
   constructor(electionTimeoutUs: number) {
     super();
-    this.#patienceUs = PATIENCE_TIMEOUTS * electionTimeoutUs;
+    this.#timeoutUs = REPAIR_TIMEOUTS * electionTimeoutUs;
     this.#aloneUs = ALONE_TIMEOUTS * electionTimeoutUs;
   }
 
@@ -84,9 +84,9 @@ export class StoreRepair extends Archived {
       const why = `This member's data is damaged (${this.#reason}). Its list names no other member, and no leader has contacted it.`;
       throw unrepairable(new PolderError('CorruptStore', why));
     }
-    if (nowUs - this.#progressUs < this.#patienceUs) return;
+    if (nowUs - this.#progressUs < this.#timeoutUs) return;
     const message =
-      `This member's data is damaged (${this.#reason}), and no leader has sent a snapshot for ${this.#patienceUs / 1e6} s. Its log is ` +
+      `This member's data is damaged (${this.#reason}), and no leader has sent a snapshot for ${this.#timeoutUs / 1e6} s. Its log is ` +
       'sound: start it again once the other members have a leader that runs this release, and it repairs itself. If they are lost ' +
       'for good, create a new cluster from a backup with "polder snapshot restore".';
     throw new PolderError('CorruptStore', message);

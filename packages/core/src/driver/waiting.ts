@@ -21,21 +21,23 @@ export type Input<Query> =
   | { readonly type: 'control'; readonly command: ReplicaCommand }
   | { readonly type: 'change'; readonly id: number; readonly changes: readonly MembershipChange[] };
 
-/** Rejects a request that this member cannot take now, for example before its log is open. */
-export function refuseEarly<Query>(input: Input<Query>, clients: ClientPort<never, never>): void {
+/** Rejects a request that this member cannot accept now, for example before its log is open. */
+export function rejectEarly<Query>(input: Input<Query>, clients: ClientPort<never, never>): void {
   if (input.type === 'propose') clients.onProposed(input.id, { type: 'rejected', reason: 'NoLeader' });
   if (input.type === 'change') clients.onChanged(input.id, { type: 'rejected', reason: 'NotLeader' });
   if (input.type === 'read') clients.onRead(input.id, { type: 'rejected', reason: 'NoLeader' });
 }
 
-/** The records of one write and one sync. If they name a snapshot, it is adopted once they are durable. */
+/**
+ * The records of one group commit. If they include a snapshot record, the snapshot is adopted once they are durable.
+ */
 export interface Group {
   records: LogRecord[];
   mark: Mark;
   snapshot: { readonly snapshot: SnapshotName; readonly purpose: Purpose } | null;
 }
 
-/** Written as a name and a purpose, which mean nothing if there is none. */
+/** Encoded as a name and a purpose. The purpose is ignored if the name is null. */
 const NAMED = converted<Group['snapshot'], [SnapshotName | null, Purpose]>(
   pair(SNAPSHOT_NAME_OR_NULL, oneOf(['peer', 'own'])),
   (named) => [named?.snapshot ?? null, named?.purpose ?? 'peer'],
@@ -43,7 +45,10 @@ const NAMED = converted<Group['snapshot'], [SnapshotName | null, Purpose]>(
 );
 export const GROUP = record<Group>({ records: list(logRecordCodec), mark: varint, snapshot: NAMED });
 
-/** Size of the commands that one turn applies. Each counts `ENTRY_BYTES` more. As transactions of small puts, they take about 20 ms. */
+/**
+ * Maximum size of the commands that one turn applies, counting `ENTRY_BYTES` of overhead for each. That many small puts
+ * take about 20 ms.
+ */
 const TURN_BYTES = 128 * 1024;
 const ENTRY_BYTES = 128;
 
@@ -55,8 +60,8 @@ interface HeldApply {
 const APPLY = record<HeldApply>({ entry: entryCodec, after: varint });
 
 /**
- * Applies committed entries in order, once their marks are durable. A turn applies only some of them, because a member
- * that has just started, or was away, may have a hundred thousand.
+ * Applies committed entries in order, once their durability barriers have passed. A turn applies only some of them,
+ * because a member that is catching up may have a hundred thousand.
  */
 export class Applier<Result> extends Archived {
   readonly #machine: Pick<BaseStateMachine<Result, unknown, unknown>, 'appliedIndex' | 'apply' | 'prepare'>;
@@ -85,8 +90,8 @@ export class Applier<Result> extends Archived {
   }
 
   /**
-   * Returns the number of applied entries. `onApplied` receives each with its result. `isLate` says whether other work must get its turn,
-   * because nobody knows how long the state machine takes for a command.
+   * Returns the number of applied entries, and passes each with its result to `onApplied`. It stops when `isLate`
+   * returns true, because the cost of a command is not known in advance.
    */
   run(persisted: Mark, isLate: () => boolean, onApplied: (entry: Entry, result: Result | null) => void): number {
     let done = 0;

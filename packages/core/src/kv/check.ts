@@ -39,7 +39,7 @@ export const HIGHEST_LIMITS: RequestLimits = {
   requestBytes: 2.5 * 1024 * 1024,
 };
 
-/** Returns why a request is refused; null: it can be encoded and proposed. */
+/** Returns why a request is rejected; null: it can be encoded and proposed. */
 export function checkKvRequest(request: KvRequest, limits = DEFAULT_LIMITS): KvErrorCode | null {
   switch (request.type) {
     case 'compact':

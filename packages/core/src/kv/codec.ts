@@ -313,7 +313,7 @@ function decodeInteger(reader: ByteReader): number {
   return negative && magnitude !== 0 ? -magnitude : magnitude;
 }
 
-/** Text is refused: it would be written as zeros. */
+/** Text is rejected: it would be written as zeros. */
 function encodeBytes(writer: ByteWriter, value: Uint8Array): void {
   if (!ArrayBuffer.isView(value)) throw invalid('keys, bounds and values of such a request are Uint8Arrays');
   writer.bytes(value);

@@ -1,4 +1,4 @@
-/** All reasons to refuse a request, with etcd's gRPC codes and texts (etcd: api/v3rpc/rpctypes/error.go). */
+/** All reasons to reject a request, with etcd's gRPC codes and texts (etcd: api/v3rpc/rpctypes/error.go). */
 export type KvErrorCode =
   | 'emptyKey'
   | 'keyNotFound'

@@ -31,7 +31,7 @@ export class LongDeletion {
     this.#next = request.type === 'deleteRange' ? request.key : EMPTY_BYTES;
   }
 
-  /** Returns null if the request is refused, or short enough to be executed in one go. */
+  /** Returns null if the request is rejected, or short enough to be executed in one go. */
   static begin(state: KvState, request: KvRequest, at: Pick<Entry, 'index' | 'term'>): LongDeletion | null {
     if (request.type === 'client') {
       const isRefused = refusalOf(state, request.caller, request.request) !== null;
@@ -53,7 +53,7 @@ export class LongDeletion {
     return this.#next !== null;
   }
 
-  /** The request deletes more keys than is allowed, so it must be executed like any other, and refused. */
+  /** The request deletes more keys than is allowed, so it must be executed like any other, and rejected. */
   get isRefused(): boolean {
     return this.#request.type === 'deleteRange' && this.#deleted > MAX_DELETED_KEYS;
   }

@@ -16,7 +16,7 @@ import type { Storage } from './storage.ts';
 import { CURRENT_VERSIONS, PAST_VERSIONS, type Version } from './version.ts';
 
 const FORMAT = 4;
-/** Transactions name this tree only when they change it. An engine may create it then, since older programs refuse it. */
+/** Transactions name this tree only when they change it. An engine may create it then, since older programs reject it. */
 export const LARGE_VALUES_TREE = 'values';
 /** The trees that an engine must have. */
 export const KV_TREES: readonly string[] = ['current', 'past', 'leases', 'leased', LARGE_VALUES_TREE];

@@ -14,7 +14,7 @@ export interface Pairs {
   next(view: VersionsView): readonly KeyValue[];
   readonly isDone: boolean;
   readonly isSorted: boolean;
-  /** Why the read is refused; null: it is not. */
+  /** Why the read is rejected; null: it is not. */
   readonly problem: KvErrorCode | null;
   /** Whether there are more pairs than the limit of the request. */
   readonly more: boolean;

@@ -41,7 +41,7 @@ export class RangeReading {
     return this.#count ?? 0;
   }
 
-  /** Why the read is refused; null: it is not. */
+  /** Why the read is rejected; null: it is not. */
   get problem(): KvErrorCode | null {
     return this.#pairs?.problem ?? null;
   }

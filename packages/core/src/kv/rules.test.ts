@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { ByteReader, ByteWriter, utf8 } from '../base/bytes.ts';
 import { crc32c } from '../base/crc32c.ts';
-import { encodeConfiguration, firstConfiguration } from '../consensus/configuration.ts';
-import { encodeMove } from '../consensus/epochs.ts';
+import { encodeConfiguration, initialConfiguration } from '../consensus/configuration.ts';
+import { encodeEpochChange } from '../consensus/epochs.ts';
 import { encodeRaise } from '../consensus/rules-version.ts';
 import { encodeKvRequest } from './codec.ts';
 import { DurableKvStateMachine } from './durable-state-machine.ts';
@@ -99,8 +99,8 @@ describe('the version of the rules', () => {
   });
 
   it('from version 2 on, the state includes the members of the registers (K23)', () => {
-    const configuration = encodeConfiguration(firstConfiguration([2, 3]));
-    const move = encodeMove({ epoch: 0, first: [1, 2, 3], voting: [1, 2, 3] });
+    const configuration = encodeConfiguration(initialConfiguration([2, 3]));
+    const move = encodeEpochChange({ epoch: 0, first: [1, 2, 3], voting: [1, 2, 3] });
     const fill = <M extends Machine>(machine: M): M => {
       apply(machine, move);
       apply(machine, encodeRaise(2));

@@ -65,7 +65,7 @@ describe('revisions', () => {
     expect(range('a', 'z').kvs?.map((kv) => kv.modRevision)).toEqual([2, 2, 2]);
   });
 
-  test('a deletion without keys, a read-only transaction and a refused request do not raise the revision (K2)', () => {
+  test('a deletion without keys, a read-only transaction and a rejected request do not raise the revision (K2)', () => {
     apply(del('a'));
     txn([{ type: 'range', key: key('a') }]);
     put('a', '', { ignoreValue: true });
@@ -87,7 +87,7 @@ describe('ranges', () => {
     for (const name of ['b', 'a', 'c']) put(name, `${name}!`);
   });
 
-  test('an empty key is refused: "key is not provided"', () => {
+  test('an empty key is rejected: "key is not provided"', () => {
     expect(range('')).toEqual({ error: 'emptyKey' });
     expect(put('')).toEqual(error('emptyKey'));
     expect(apply(del(''))).toEqual(error('emptyKey'));
@@ -354,7 +354,7 @@ describe('transactions', () => {
     expect(machine.sizeBytes()).toBe('bnewer'.length);
   });
 
-  test('a put that needs a value deleted by its own transaction is refused, and stops no member (K17)', () => {
+  test('a put that needs a value deleted by its own transaction is rejected, and stops no member (K17)', () => {
     put('a');
     const keeps = [putOp('a', '', { ignoreValue: true }), putOp('a', 'v', { ignoreLease: true })];
     for (const keep of keeps) {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../base/bytes.ts';
-import { encodeConfiguration, firstConfiguration } from '../consensus/configuration.ts';
+import { encodeConfiguration, initialConfiguration } from '../consensus/configuration.ts';
 import { encodeKvRequest } from './codec.ts';
 import type { KvRequest, KvResult } from './request.ts';
 import { KvSnapshotFounder, KvSnapshotInspector } from './snapshot-files.ts';
@@ -14,7 +14,7 @@ function apply(machine: KvStateMachine, request: KvRequest): void {
 
 function used(): KvStateMachine {
   const machine = new KvStateMachine();
-  machine.apply({ term: 1, index: 1, origin: null, command: encodeConfiguration(firstConfiguration([1, 2, 3])) });
+  machine.apply({ term: 1, index: 1, origin: null, command: encodeConfiguration(initialConfiguration([1, 2, 3])) });
   for (let i = 0; i < 90; i++) {
     apply(machine, { type: 'put', key: utf8(`key ${i % 40}`), value: utf8(`${i}`.padEnd(1_000, '.')) });
   }

@@ -62,7 +62,7 @@ describe('exactly once', () => {
     expect(saved(copy)).toEqual(saved(machine));
   });
 
-  test('a duplicate of a refused request is not executed, even if it would now succeed', () => {
+  test('a duplicate of a rejected request is not executed, even if it would now succeed', () => {
     const machine = new KvStateMachine();
     const command = encodeKvRequest({ type: 'put', key: utf8('k'), ignoreValue: true });
     expect(machine.apply({ term: 1, index: 1, origin: origin(1), command })).toMatchObject({ code: 'keyNotFound' });
@@ -120,7 +120,7 @@ describe('hostile bytes', () => {
     );
   });
 
-  test('a request that could not be decoded is refused before it gets into the log (K12)', () => {
+  test('a request that could not be decoded is rejected before it gets into the log (K12)', () => {
     const order = { type: 'range', key: utf8('k'), sortOrder: 'descending' } as unknown as KvRequest;
     const compact = { type: 'txn', compare: [], success: [{ type: 'compact', revision: 1 }], failure: [] };
     const text = { type: 'put', key: 'k', value: utf8('v') } as unknown as KvRequest;
@@ -129,14 +129,14 @@ describe('hostile bytes', () => {
     }
   });
 
-  test('transactions that are nested too deeply are refused without exhausting the stack (K12)', () => {
+  test('transactions that are nested too deeply are rejected without exhausting the stack (K12)', () => {
     const writer = new ByteWriter();
     writer.u8(1);
     for (let depth = 0; depth < 100_000; depth++) for (const byte of [4, 0, 1]) writer.u8(byte);
     expect(() => decodeKvRequest(writer.finish())).toThrow(malformed);
   });
 
-  test('an incomplete snapshot is refused and leaves the state unchanged (K12)', () => {
+  test('an incomplete snapshot is rejected and leaves the state unchanged (K12)', () => {
     const machine = new KvStateMachine();
     machine.apply({ term: 1, index: 1, origin: origin(1), command: put('A') });
     machine.apply({ term: 1, index: 2, origin: origin(2), command: put('B') });

@@ -3,7 +3,7 @@ import type { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
 import { orNull } from '../consensus/codecs.ts';
 import { isConfiguration } from '../consensus/configuration.ts';
-import { isMove, type Membership, membershipCodec, moved } from '../consensus/epochs.ts';
+import { applyEpochChange, isEpochChange, type Membership, membershipCodec } from '../consensus/epochs.ts';
 import type { Entry } from '../consensus/replica.ts';
 import { type Rules, RulesVersion } from '../consensus/rules-version.ts';
 import { SessionTable } from '../consensus/sessions.ts';
@@ -124,7 +124,7 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
     return this.#auth;
   }
 
-  /** Returns why a client's request would be refused now; null: it would be allowed. */
+  /** Returns why a client's request would be rejected now; null: it would be allowed. */
   refusal(caller: Caller, request: OwnRequest): KvErrorCode | null {
     return refusalOf(this.#state, caller, request);
   }
@@ -176,10 +176,11 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
       this.#sessions.admit(entry.origin);
       return null;
     }
-    if (isMove(entry.command)) {
+    if (isEpochChange(entry.command)) {
       this.#appliedIndex = entry.index;
       const isNew = this.#sessions.admit(entry.origin);
-      if (isNew && this.#hasMoves) this.#registers = moved(this.#registers, entry.command, this.#configuration);
+      if (isNew && this.#hasMoves)
+        this.#registers = applyEpochChange(this.#registers, entry.command, this.#configuration);
       return null;
     }
     const request = decodeKvRequest(entry.command, this.#memory);

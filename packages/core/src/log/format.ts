@@ -27,7 +27,7 @@ export interface BatchHeader {
   readonly offset: number;
   /** Number of the batch, counted from 1 across all starts. A gap means that a batch is missing. */
   readonly ordinal: number;
-  /** The highest mark of the batch. Only people who read a log use it. */
+  /** The highest mark of the batch. It is only for debugging. */
   readonly mark: number;
   /** Everything before this position was durable when the batch was written. */
   readonly synced: Position;
@@ -68,7 +68,7 @@ export function checkSegmentHeader(bytes: Uint8Array, segment: number): 'good' |
   return view.getUint32(8, true) === segment ? 'good' : 'bad';
 }
 
-/** `memory`: where to encode the batch; null: in memory of its own. */
+/** `memory` is the buffer to encode into, or null to allocate one. */
 export function encodeBatch(
   header: BatchHeader,
   writePayload: (writer: ByteWriter) => void,
@@ -98,7 +98,10 @@ export function encodeBatch(
 export interface LogRules {
   /** Whether a batch is undamaged. */
   readonly checksumHolds: (stored: number, computed: number) => boolean;
-  /** Whether damaged bytes had been durable. `witness`: the offset of a later batch that proves it; null: none (L3). */
+  /**
+   * Whether damaged bytes had been durable, as opposed to a torn tail. `witness` is the offset of a later batch that
+   * proves it, or null (L3).
+   */
   readonly isCorruptMiddle: (witness: number | null) => witness is number;
 }
 

@@ -104,7 +104,7 @@ export abstract class JournalHost<Event, Effect, Request = never> extends Archiv
   /** Answers the requests in progress before `onStopped` is called. */
   protected onFailed(_error: Error): void {}
 
-  /** Carries out what the replica wants. */
+  /** Executes the replica's effects. */
   protected drain(): void {
     while (this.effects.length > 0) {
       const effects = this.effects;
@@ -154,7 +154,7 @@ export abstract class JournalHost<Event, Effect, Request = never> extends Archiv
   /** Drops all messages. */
   #fail(error: Error): void {
     this.phase = 'failed';
-    this.journal.silence();
+    this.journal.dropFrames();
     try {
       this.onFailed(error);
     } finally {

@@ -1,6 +1,6 @@
 /**
- * The log and the outgoing messages of a replica. It writes records in groups with one sync each, and sends a message
- * only after the records on which it rests are durable.
+ * The write-ahead log and the outgoing messages of a replica. It uses group commit, and sends a message only after the
+ * records that it depends on are durable.
  */
 import { assert } from '../base/assert.ts';
 import { type Archive, Archived, archivePart, bool, bytes, list, record, varint } from '../consensus/codecs.ts';
@@ -37,7 +37,10 @@ interface HeldFrame {
 
 const HELD_FRAME = record<HeldFrame>({ to: varint, frame: bytes, after: varint });
 
-/** Outgoing messages, each of which leaves once the records on which it rests are durable. Its owner calls `release` after each sync. */
+/**
+ * Holds each outgoing message until the records that it depends on are durable. Its owner calls `release` after each
+ * sync.
+ */
 export class HeldFrames extends Archived {
   readonly #network: Network;
   #held: HeldFrame[] = [];
@@ -126,17 +129,17 @@ export class Journal extends Archived {
     this.#group.mark = mark;
   }
 
-  /** Binds a number to a member, for good. It is durable with the next entry. */
+  /** Permanently binds a member number to a directory id. The binding is durable with the next entry. */
   bind(member: number, directory: number): void {
     this.#group.records.push({ type: 'directory', member, directory });
   }
 
-  /** Lets the log start after this entry, because the records appended last contain everything up to it. */
+  /** Compacts the log through this entry, because the records appended last contain everything up to it. */
   beginAfter(index: number): void {
     this.#group.records.push({ type: 'snapshot', index, term: TERM, file: '' });
   }
 
-  /** Lets the log start with the last record, because it contains everything before it. */
+  /** Compacts the log up to the last record, which contains everything before it. */
   beginWithLast(): void {
     if (this.#index > 1) this.beginAfter(this.#index - 1);
   }
@@ -146,7 +149,7 @@ export class Journal extends Archived {
   }
 
   /** Drops all frames that wait. */
-  silence(): void {
+  dropFrames(): void {
     this.#frames.drop();
   }
 

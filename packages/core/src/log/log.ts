@@ -50,10 +50,13 @@ export const REPLACE_MEMBER =
 
 const SEGMENT_BYTES = 16 * 1024 * 1024;
 const READ_BYTES = 4 * 1024 * 1024;
-/** Memory for batches. Most need less, and the system provides only what is written to. */
+/**
+ * Size of the reusable batch buffer. Most batches need less, and the operating system commits only the pages that are
+ * written.
+ */
 const MEMORY_BYTES = 4 * 1024 * 1024;
 const STATES = ['closed', 'opening', 'open', 'failed'] as const;
-/** What the current operations of the main queue are for. */
+/** The purpose of the operations that the main queue is running. */
 const GOALS = ['idle', 'list', 'size', 'read', 'repair', 'boot', 'write'] as const;
 
 export interface LogOptions {
@@ -69,7 +72,7 @@ export interface LogOptions {
   readonly rules?: LogRules | undefined;
 }
 
-/** Written as its code and its message, which are empty if there is none. */
+/** Encoded as its code and its message, both empty if there is no failure. */
 const FAILURE = converted<PolderError | null, [string, string]>(
   pair(string, string),
   (failure) => [failure?.code ?? '', failure?.message ?? ''],
@@ -96,7 +99,7 @@ export class Log extends Archived {
   #pendingMark: Mark = 0;
   #durableSnapshotIndex = 0;
   #compactThrough = 0;
-  /** Memory for one batch at a time; null: each has its own. */
+  /** The buffer that batches reuse, or null if each allocates its own. */
   #memory: ByteWriter | null;
   readonly #rules: LogRules;
   #recovery: Recovery;

@@ -6,7 +6,7 @@ import { type Archive, Archived, bool, messages, sortedMap, string, varint } fro
 import { acceptedCodec, entryCodec, readEntry, writeEntry } from '../consensus/entry-codec.ts';
 import type { Codec, LogRecord } from '../consensus/replica.ts';
 
-/** A record of a replica, or the log's own record of a start. */
+/** A replica's record, or the log's own record of a boot. */
 export type StoredRecord = LogRecord | { readonly type: 'boot'; readonly boot: number };
 
 /** In the order of their numbers, from 1. */
@@ -28,7 +28,7 @@ const RECORDS = messages<StoredRecord>(
   1,
 );
 
-// Nearly all records are entries, for which the table would take a third longer.
+// Entries, which are nearly all records, bypass the table-driven codec, which would take a third longer.
 
 export function writeRecord(writer: ByteWriter, record: StoredRecord): void {
   if (record.type !== 'entry') return RECORDS.encode(writer, record);
@@ -42,7 +42,7 @@ export function readRecord(reader: ByteReader): StoredRecord {
   return number === ENTRY ? { type: 'entry', entry: readEntry(reader) } : RECORDS.decodeRest(number, reader);
 }
 
-/** The records of a replica. The log's own are refused. */
+/** Encodes a replica's records, and rejects boot records. */
 export const logRecordCodec: Codec<LogRecord> = {
   encode: writeRecord,
   decode: (reader) => {

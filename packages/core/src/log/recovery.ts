@@ -28,8 +28,8 @@ export interface Segment {
 export const SEGMENT = record<Segment>({ number: varint, sizeBytes: varint, lastIndex: varint });
 
 /**
- * What to do with the last segment before the log continues. `cut`: cuts a torn end at `offset`. `drop`: removes the segment, because a
- * crash came before its first batch was complete.
+ * What to do with the last segment before the log continues. `cut` truncates a torn tail at `offset`. `drop` removes a
+ * segment whose first batch was incomplete at a crash.
  */
 interface Repair {
   readonly type: 'none' | 'cut' | 'drop';

@@ -1,8 +1,8 @@
 /**
- * Finds differences between members that the exchange misses: weak versions, which no vector counts, and versions that
- * a damaged log has lost. Two members compare checksums of time ranges, and divide the ranges that differ until few
- * versions are left (Meyer, "Range-based set reconciliation", 2023). Ranges are by time because most differences are
- * recent.
+ * Finds differences between members that anti-entropy misses: weak versions, which no version vector counts, and
+ * versions that a damaged log has lost. Two members compare checksums of time ranges, and split the ranges that differ
+ * until few versions are left (Meyer, "Range-based set reconciliation", 2023). Ranges are by time because most
+ * differences are recent.
  */
 import { defined } from '../base/assert.ts';
 import { encoded } from '../base/bytes.ts';

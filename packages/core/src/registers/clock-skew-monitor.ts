@@ -27,7 +27,10 @@ interface Offsets {
 
 const MOMENT = record<Moment>({ monotonicUs: varint, wallMs: varint });
 
-/** `onAsked` gets the moment at which a question leaves. The question contains its `wallMs`, by which `onAnswered` recognizes the answer. */
+/**
+ * Measures clock skew. Call `onAsked` when a request leaves. The request carries its `wallMs`, by which `onAnswered`
+ * matches the response.
+ */
 export class ClockSkewMonitor extends Archived {
   #options: ClockSkewOptions;
   /** Whose clocks count. null: everybody's. */

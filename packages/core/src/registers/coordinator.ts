@@ -1,13 +1,14 @@
 /**
- * Serves clients' requests. This member serves the weaker levels alone. For a strong request it asks, and stores at, a
- * majority of the voters (Attiya, Bar-Noy and Dolev, "Sharing memory robustly in message-passing systems",
- * 1995). A strong read writes back until a majority agrees, because weaker writes may change the same key (zoo rule G4).
+ * Coordinates client requests. This member serves the weaker levels alone. A strong request queries a quorum of the
+ * voters and then stores at one (ABD: Attiya, Bar-Noy and Dolev, "Sharing memory robustly in message-passing systems",
+ * 1995). A strong read does read repair: it writes back until a majority agrees, because weaker writes may change the
+ * same key (zoo rule G4).
  */
 import { assert, defined, unreachable } from '../base/assert.ts';
 import { PolderError } from '../base/error.ts';
 import { VectorClock } from '../clocks/index.ts';
 import { type Archive, Archived, archivePart, mapBy, varint } from '../consensus/codecs.ts';
-import type { Exchange } from './exchange.ts';
+import type { AntiEntropy } from './anti-entropy.ts';
 import type { RegisterMessage } from './message.ts';
 import { addSeen, OPERATION, type Operation, type Reply, reachedBy, votesOf } from './operation.ts';
 import { rangeOf, StrongRanges } from './range.ts';
@@ -34,20 +35,20 @@ import { includes, laterTag, type Tag, type Version } from './version.ts';
  */
 const NUMBERS = 2 ** 32;
 
-/** Hears of every applied record (`onApplied`), because requests may wait for what it contains. */
+/** Must be told of every applied record (`onApplied`), because requests may wait for what it contains. */
 export class Coordinator extends Archived {
   readonly #context: RegistersContext;
-  readonly #exchange: Exchange;
+  readonly #antiEntropy: AntiEntropy;
   readonly #onDurable: OnDurable;
   readonly #siblings: SiblingWriter;
   readonly #ranges: StrongRanges;
   #operations = new Map<number, Operation>();
   #lastNumber = 0;
 
-  constructor(context: RegistersContext, exchange: Exchange, onDurable: OnDurable) {
+  constructor(context: RegistersContext, exchange: AntiEntropy, onDurable: OnDurable) {
     super();
     this.#context = context;
-    this.#exchange = exchange;
+    this.#antiEntropy = exchange;
     this.#onDurable = onDurable;
     this.#siblings = new SiblingWriter(context);
     this.#ranges = new StrongRanges(context, {
@@ -129,7 +130,7 @@ export class Coordinator extends Archived {
     for (const operation of this.#operations.values()) if (operation.stage === 'waiting') this.#start(operation);
   }
 
-  /** The members have changed. What the earlier ones replied does not count among the new ones. */
+  /** The membership has changed, so replies from the previous epoch no longer count. */
   onMoved(): void {
     for (const operation of this.#operations.values()) operation.replies = [];
   }
@@ -198,7 +199,7 @@ export class Coordinator extends Archived {
   #logAndPush(operation: Operation, version: Version): void {
     operation.stage = 'logging';
     operation.version = version;
-    this.#log(operation, version, (mark) => this.#exchange.spread(version, mark));
+    this.#log(operation, version, (mark) => this.#antiEntropy.push(version, mark));
   }
 
   #writeSibling(operation: Operation, request: Extract<RegisterRequest, { type: 'writeSibling' }>): void {
@@ -236,7 +237,7 @@ export class Coordinator extends Archived {
     if (operation === undefined || operation.round !== round) return;
     operation.logged = true;
     if (operation.stage === 'logging') {
-      this.#exchange.remember(version);
+      this.#antiEntropy.remember(version);
       return this.#answerWrite(operation, version, operation.request.level, [this.#context.member]);
     }
     this.#countStored(operation);
@@ -263,13 +264,13 @@ export class Coordinator extends Archived {
     operation.stage = 'asking';
     operation.round++;
     operation.replies = [];
-    const hasTag = request.type === 'write' && (!rules.asksForTags || this.#tagToRepeat(request) !== null);
+    const hasTag = request.type === 'write' && (!rules.asksForTags || this.#tagToRetry(request) !== null);
     if (hasTag) return this.#chooseTag(operation, request, null);
     this.#send(operation);
     this.#countAsked(operation);
   }
 
-  /** Sends the current question to every peer that has not answered it. */
+  /** Sends the current round's request to every peer that has not replied. */
   #send(operation: Operation, after = 0): void {
     operation.retryUs = this.#context.now.monotonicUs + this.#context.timing.retryUs;
     const message = this.#question(operation);
@@ -316,7 +317,7 @@ export class Coordinator extends Archived {
 
   #isMajority({ replies }: Operation, agreeing: number): boolean {
     const { rules, voters, ownVote } = this.#context;
-    const hinted = rules.countsHints ? this.#exchange.away().length : 0;
+    const hinted = rules.countsHints ? this.#antiEntropy.away().length : 0;
     return agreeing + hinted >= rules.majority(voters.length, replies.length + ownVote);
   }
 
@@ -354,14 +355,14 @@ export class Coordinator extends Archived {
 
   // ── strong, second round: store a version at a majority ───────────────────────────────────────────────────
 
-  /** Returns the tag of the write that a request repeats; null: it repeats none. */
-  #tagToRepeat(request: RegisterRequest): Tag | null {
+  /** Returns the tag of the write that a request retries, or null if it is not a retry. */
+  #tagToRetry(request: RegisterRequest): Tag | null {
     return this.#context.rules.keepsTag ? repeatedTag(request) : null;
   }
 
   #chooseTag(operation: Operation, request: Extract<RegisterRequest, { type: 'write' }>, floor: Tag | null): void {
-    const repeated = this.#tagToRepeat(request);
-    if (repeated !== null) return this.#repeatWrite(operation, request, repeated);
+    const repeated = this.#tagToRetry(request);
+    if (repeated !== null) return this.#retryWrite(operation, request, repeated);
     const { key, value } = request;
     const seen = operation.seen ?? NOTHING_SEEN;
     const tag = this.#context.newTag(key, seen.latest, floor, this.#context.rules.asksForTags);
@@ -370,10 +371,11 @@ export class Coordinator extends Archived {
   }
 
   /**
-   * Repeats a write under its first tag, so that later writes stay later (zoo rule G5). If this member already has that
-   * write or a later one, it stores that version instead: a new copy of the repeated write could outlive a deletion.
+   * Retries a write under its original tag, so that later writes stay later (zoo rule G5). If this member already has
+   * that write or a later one, it stores that version instead: a new copy of the retried write could outlive a
+   * deletion.
    */
-  #repeatWrite(operation: Operation, { key, value }: Extract<RegisterRequest, { type: 'write' }>, tag: Tag): void {
+  #retryWrite(operation: Operation, { key, value }: Extract<RegisterRequest, { type: 'write' }>, tag: Tag): void {
     const { store, rules } = this.#context;
     const known = store.durable(key);
     if (known !== null && rules.compare(known.tag, tag) >= 0) return this.#store(operation, known);
@@ -470,7 +472,7 @@ export class Coordinator extends Archived {
     this.#context.counters.degraded++;
     if (stage === 'storing' && request.type === 'write') {
       assert(version !== null, 'a version is being stored');
-      this.#exchange.remember(version);
+      this.#antiEntropy.remember(version);
       const level = degradeTo === 'weak' ? 'eventual' : degradeTo;
       return this.#answerWrite(operation, version, level, reachedBy(this.#context, votesOf(this.#context, operation)));
     }
@@ -498,7 +500,8 @@ export class Coordinator extends Archived {
       return this.#context.answer(operation.id, notApplied(reason, reached));
     }
     this.#context.counters.unknownOutcomes++;
-    // A repeated sibling would get another dot and stand beside the first copy, so the client gets no tag to repeat.
+    // A retried sibling write would get another dot and become a second sibling, so the client gets no tag to retry
+    // with.
     const tag = request.type === 'write' ? (repeated ?? version?.tag ?? null) : null;
     this.#context.answer(operation.id, { type: 'Unknown', code: reason, reached, tag });
   }
@@ -559,7 +562,7 @@ export class Coordinator extends Archived {
 
   #service({ seen }: Operation, level: Level, reached: readonly number[]): Service {
     const token = seen === null ? null : encodeToken(this.#context.storeId, seen);
-    return { level, reached, token, stalenessMs: level === 'strong' ? 0 : this.#exchange.stalenessMs() };
+    return { level, reached, token, stalenessMs: level === 'strong' ? 0 : this.#antiEntropy.stalenessMs() };
   }
 
   archive(field: Archive): void {

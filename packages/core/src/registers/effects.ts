@@ -7,7 +7,7 @@ import type { RegisterRecord } from './record.ts';
 import type { RegisterOutcome, RegisterRequest } from './request.ts';
 
 export interface Moment {
-  /** Never goes back; used for time-outs. */
+  /** Never goes back; used for timeouts. */
   readonly monotonicUs: number;
   /** May jump; used for tags, within limits. */
   readonly wallMs: number;

@@ -5,7 +5,7 @@
 import { defined } from '../base/assert.ts';
 import type { VectorClock } from '../clocks/index.ts';
 import { type Archive, Archived, list, orNull, part, string, varint } from '../consensus/codecs.ts';
-import { HELD, type Held, type Slot, STANDING, type Standing } from './record.ts';
+import { HELD, type Held, type Slot, STANDING, type StoreMetadata } from './record.ts';
 import type { Siblings } from './siblings.ts';
 import { counts, PAGE_BYTES, sizeOfVersion, VERSION, type Version } from './version.ts';
 
@@ -102,7 +102,7 @@ function visibleFirst(visible: Siblings, all: Siblings): Version[] {
 
 export interface CheckpointPiece {
   /** What the store knows besides versions; only in the first piece. */
-  readonly standing: Standing | null;
+  readonly standing: StoreMetadata | null;
   /** Versions that still waited for a dependency. */
   readonly uncovered: readonly Version[];
   /** The versions of some keys, one element per key. */
@@ -120,7 +120,7 @@ const POSITION_BYTES = 8;
  */
 export class Checkpoint extends Archived {
   /** null: already read. */
-  #standing: Standing | null;
+  #standing: StoreMetadata | null;
   #uncovered: readonly Version[];
   #uncoveredAt = 0;
   /** Unread keys that have changed since, with their old content. */
@@ -129,7 +129,7 @@ export class Checkpoint extends Archived {
   #at = 0;
   #end: number;
 
-  constructor(standing: Standing | null, uncovered: readonly Version[], end: number) {
+  constructor(standing: StoreMetadata | null, uncovered: readonly Version[], end: number) {
     super();
     this.#standing = standing;
     this.#uncovered = uncovered;

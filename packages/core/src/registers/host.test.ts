@@ -26,7 +26,7 @@ describe('a host of registers that fails', () => {
     machine.step();
     expect(machine.answers.get(3)).toEqual({ type: 'NotApplied', code: 'Failed', reached: [] });
     expect(machine.done.length).toBe(submitted);
-    // Only the repetition is refused. The outcome of the first write stays unknown.
+    // Only the repetition is rejected. The outcome of the first write stays unknown.
     const lost = machine.answers.get(2);
     const tag = lost?.type === 'Unknown' ? lost.tag : null;
     const terms = { level: 'strong', degradeTo: null, timeoutUs: 1_000_000, token: null } as const;

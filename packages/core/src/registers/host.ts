@@ -16,7 +16,7 @@ import { REGISTER_RULES } from './rules.ts';
 import type { Memory } from './store.ts';
 import type { Sibling, Tag } from './version.ts';
 
-/** All requests in progress have been answered when `onStopped` is called. Later ones are refused with `Failed`. */
+/** All requests in progress have been answered when `onStopped` is called. Later ones are rejected with `Failed`. */
 export interface RegistersHostOptions extends RegistersOptions, JournalHostOptions {
   readonly onAnswer: (id: number, outcome: RegisterOutcome) => void;
   readonly checkpoint?: CheckpointOptions;

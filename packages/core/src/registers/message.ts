@@ -5,7 +5,9 @@ import { bool, list, messages, oneOf, orNull, record, string, u32, varint } from
 import { LIST_MAX } from '../consensus/entry-codec.ts';
 import { HYBRID_TIME, TAG, type Tag, VECTOR_CLOCK, VERSION, type Version } from './version.ts';
 
-/** A position in a peer's feed. A position with another `life` means nothing, because the feed has been renumbered. */
+/**
+ * A position in a peer's feed. It is invalid if its `life` (the feed id) differs from the feed's, which has then been renumbered.
+ */
 export interface Cursor {
   readonly life: number;
   readonly at: number;
@@ -30,8 +32,8 @@ export interface RangeSum extends TimeRange {
 }
 
 /**
- * Whether the sender takes part in majorities: `now`, only among the members `before`, only among `earlier` ones, or
- * never. As bytes, the first two are the boolean of releases whose registers could not move.
+ * Whether the sender counts in quorums: in the current epoch (`now`), only in the previous one (`before`), only in
+ * `earlier` ones, or `never`. On the wire, the first two values match the boolean of releases with fixed membership.
  */
 const PARTS = ['never', 'now', 'before', 'earlier'] as const;
 export type Part = (typeof PARTS)[number];

@@ -57,7 +57,7 @@ export interface Operation {
   stage: Stage;
   /** What the client's session has seen; null: no session. */
   seen: Seen | null;
-  /** Number of the current question. Late replies to earlier questions are ignored. */
+  /** Number of the current round. Late replies to earlier rounds are ignored. */
   round: number;
   /** The version that is being stored. */
   version: Version | null;

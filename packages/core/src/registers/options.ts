@@ -4,9 +4,9 @@ import type { InitialData } from './record.ts';
 import type { RegisterRules } from './rules.ts';
 
 export interface RegisterTiming {
-  /** Time between two exchanges with the same peer. */
+  /** Interval between two anti-entropy rounds with the same peer. */
   readonly exchangeUs: number;
-  /** Time after which an unanswered question or an unacknowledged write is sent again. */
+  /** Timeout after which an unanswered request or an unacknowledged write is retransmitted. */
   readonly retryUs: number;
   /** Time between two audits. Each audit compares this member with the next peer. */
   readonly auditUs: number;
@@ -25,7 +25,7 @@ export const REGISTER_TIMING: RegisterTiming = {
 export interface Bucket {
   readonly prefix: string;
   /**
-   * `strong`: weaker writes are refused, so strong reads see every acknowledged write. `siblings`: all concurrent
+   * `strong`: weaker writes are rejected, so strong reads see every acknowledged write. `siblings`: all concurrent
    * values of a key are kept, and only requests for siblings are served. Which keys keep siblings is fixed when the
    * store is created and must be the same at all members.
    */
@@ -35,9 +35,9 @@ export interface Bucket {
 export interface RegisterLimits {
   /** Maximum number of requests in progress at one member. */
   readonly requests: number;
-  /** Maximum number of writes that are kept for one peer. The peer gets any others with the next exchange. */
+  /** Maximum number of hints (unacknowledged writes) kept for one peer. The peer gets any others by anti-entropy. */
   readonly hints: number;
-  /** Maximum number of versions in one message of an exchange. */
+  /** Maximum number of versions in one anti-entropy message. */
   readonly pageVersions: number;
   /** Maximum number of keys in one message of a strong range. */
   readonly pageKeys: number;
@@ -60,7 +60,10 @@ export const REGISTER_LIMITS: RegisterLimits = {
 
 export interface RegistersOptions {
   readonly member: number;
-  /** The members that the store was created with, which name it. A later member is told of its place afterwards. */
+  /**
+   * The members that the store was created with, which identify it. A member added later learns its membership
+   * afterwards.
+   */
   readonly members: readonly number[];
   /** The random id of this data directory, not 0. */
   readonly directory: number;
@@ -94,7 +97,7 @@ export function majorityOf({ length }: readonly number[]): number {
 
 /**
  * Names the store by its first members and the keys that keep siblings. Messages, tokens and contexts with another name
- * are refused.
+ * are rejected.
  */
 export function configurationId(first: readonly number[], buckets: readonly Bucket[] = []): number {
   const keeping = buckets.filter(({ admits }) => admits === 'siblings');

@@ -43,7 +43,7 @@ export type RegisterRecord =
   | {
       readonly type: 'checkpoint';
       readonly at: number;
-      readonly standing: Standing | null;
+      readonly standing: StoreMetadata | null;
       readonly uncovered: readonly Version[];
       readonly held: readonly Held[];
     };
@@ -53,8 +53,8 @@ export interface Collected {
   readonly tag: Tag;
 }
 
-/** Everything that a store knows besides versions. */
-export interface Standing {
+/** The store's metadata: everything besides versions. */
+export interface StoreMetadata {
   /** Counts the versions that are causally visible: everything before them, and their dependencies, has arrived. */
   vector: VectorClock;
   /** The current data directory of each member. */
@@ -142,13 +142,13 @@ export const HELD: Codec<Held> = {
 
 // ── the bytes of records ──────────────────────────────────────────────────────────────────────────────────
 
-/** How a standing ends. Releases whose registers could not move know only the first two. */
+/** The last field of the metadata. Releases with fixed membership know only the first two values. */
 const NEW = 0;
 const JOINED_FIRST = 1;
 const MOVED = 2;
 const EPOCH = orNull(varint);
 
-const KNOWN = record<Omit<Standing, 'membership' | 'joinedIn'>>({
+const KNOWN = record<Omit<StoreMetadata, 'membership' | 'joinedIn'>>({
   vector: VECTOR_CLOCK,
   bindings: sortedMap(varint),
   gone: sortedSet,
@@ -156,7 +156,7 @@ const KNOWN = record<Omit<Standing, 'membership' | 'joinedIn'>>({
   collectedThrough: orNull(TAG),
 });
 
-export const STANDING: Codec<Standing> = {
+export const STANDING: Codec<StoreMetadata> = {
   encode: (writer, standing) => {
     KNOWN.encode(writer, standing);
     const { membership, joinedIn } = standing;

@@ -4,7 +4,7 @@ import type { ByteReader } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
 import { compareHybridTimes, HybridClock, type HybridTime, successorOf, VectorClock } from '../clocks/index.ts';
 import { type Archive, Archived, archivePart, json, list, record, varint } from '../consensus/codecs.ts';
-import { firstMembership, type Membership } from '../consensus/epochs.ts';
+import { initialMembership, type Membership } from '../consensus/epochs.ts';
 import type { Mark } from '../consensus/replica.ts';
 import { REPLACE_JOURNAL } from '../log/index.ts';
 import { ClockSkewMonitor, type ClockState } from './clock-skew-monitor.ts';
@@ -51,7 +51,7 @@ export interface Counters {
   hintsDropped: number;
   auditRepairs: number;
   malformedTokens: number;
-  /** Join messages of members whose initial data differ; they are refused. */
+  /** Join messages of members whose initial data differ; they are rejected. */
   foreignJoins: number;
 }
 
@@ -114,7 +114,7 @@ export class RegistersContext extends Archived {
     const { member, members, directory } = options;
     assert(directory > 0, 'a data directory has an id');
     this.member = member;
-    this.#first = firstMembership(members);
+    this.#first = initialMembership(members);
     this.directory = directory;
     this.origin = originOf(member, directory);
     this.timing = options.timing ?? REGISTER_TIMING;

@@ -6,11 +6,11 @@ import { unreachable } from '../base/assert.ts';
 import type { VectorClock } from '../clocks/index.ts';
 import { type Archive, Archived, archivePart, bool } from '../consensus/codecs.ts';
 import type { Membership } from '../consensus/epochs.ts';
+import { AntiEntropy } from './anti-entropy.ts';
 import { Audit } from './audit.ts';
 import type { ClockState } from './clock-skew-monitor.ts';
 import { Coordinator } from './coordinator.ts';
 import type { Moment, RegisterEvent, RegisterOutbox } from './effects.ts';
-import { Exchange } from './exchange.ts';
 import type { CheckpointPiece } from './feed.ts';
 import type { RegisterMessage } from './message.ts';
 import type { RegistersOptions } from './options.ts';
@@ -50,10 +50,10 @@ export interface RegistersStatus {
   readonly counters: Readonly<Counters>;
 }
 
-/** Until the event `start`, it refuses requests and ignores messages. The host passes on `persisted` after every sync. */
+/** Until the event `start`, it rejects requests and ignores messages. The host passes on `persisted` after every sync. */
 export class Registers extends Archived {
   readonly #context: RegistersContext;
-  readonly #exchange: Exchange;
+  readonly #antiEntropy: AntiEntropy;
   readonly #coordinator: Coordinator;
   readonly #audit: Audit;
   #started = false;
@@ -63,8 +63,8 @@ export class Registers extends Archived {
     const onDurable = (record: RegisterRecord, continuation: Continuation): void =>
       this.#onDurable(record, continuation);
     this.#context = new RegistersContext(options, outbox);
-    this.#exchange = new Exchange(this.#context, onDurable);
-    this.#coordinator = new Coordinator(this.#context, this.#exchange, onDurable);
+    this.#antiEntropy = new AntiEntropy(this.#context, onDurable);
+    this.#coordinator = new Coordinator(this.#context, this.#antiEntropy, onDurable);
     this.#audit = new Audit(this.#context, onDurable);
   }
 
@@ -79,7 +79,7 @@ export class Registers extends Archived {
       case 'start':
         this.#started = true;
         this.#context.start(event.boot, event.records, (record, continuation) => this.#onDurable(record, continuation));
-        if (this.#context.membership.epoch > 0) this.#exchange.follow();
+        if (this.#context.membership.epoch > 0) this.#antiEntropy.follow();
         return this.#tick();
       case 'move':
         if (!this.#started) return;
@@ -107,7 +107,7 @@ export class Registers extends Archived {
   /** Returns when the replica needs the next tick, by the monotonic clock. */
   deadlineUs(): number {
     if (!this.#started) return Number.POSITIVE_INFINITY;
-    return Math.min(this.#exchange.deadlineUs(), this.#coordinator.deadlineUs(), this.#audit.deadlineUs());
+    return Math.min(this.#antiEntropy.deadlineUs(), this.#coordinator.deadlineUs(), this.#audit.deadlineUs());
   }
 
   get epoch(): number {
@@ -119,20 +119,20 @@ export class Registers extends Archived {
     return {
       started: this.#started,
       membership: this.#context.membership,
-      voting: this.#exchange.voting(),
+      voting: this.#antiEntropy.voting(),
       joined: store.joined,
-      bound: this.#exchange.boundEverywhere,
+      bound: this.#antiEntropy.boundEverywhere,
       records: store.records,
       uncovered: store.uncovered,
       vector: store.vector,
       collectedThrough: store.collectedThrough,
       collected: store.collected,
       superseded: store.superseded,
-      hintBacklog: this.#exchange.hintBacklog,
+      hintBacklog: this.#antiEntropy.hintBacklog,
       underway: this.#coordinator.underway,
-      stalenessMs: this.#exchange.stalenessMs(),
+      stalenessMs: this.#antiEntropy.stalenessMs(),
       clock: this.#context.clockState,
-      away: this.#exchange.away(),
+      away: this.#antiEntropy.away(),
       counters: { ...counters },
     };
   }
@@ -176,7 +176,7 @@ export class Registers extends Archived {
   }
 
   #tick(): void {
-    this.#exchange.tick();
+    this.#antiEntropy.tick();
     this.#coordinator.tick();
     this.#audit.tick();
   }
@@ -191,19 +191,19 @@ export class Registers extends Archived {
     const { store, rules, peers } = this.#context;
     if (!peers.includes(from)) return;
     if (rules.knowsGoneDirectories && store.isGone(directory)) return;
-    if (message.type === 'join') return this.#exchange.onJoin(from, directory, addressee, message);
+    if (message.type === 'join') return this.#antiEntropy.onJoin(from, directory, addressee, message);
     // A peer can ask for a proof before this member knows its directory.
-    if (message.type === 'prove') return this.#exchange.join(from, message.proof);
+    if (message.type === 'prove') return this.#antiEntropy.join(from, message.proof);
     if (rules.knowsGoneDirectories && store.binding(from) !== directory) return;
     const hasVersion = message.type === 'push' || message.type === 'store';
-    if (hasVersion && !this.#exchange.canJudge(from)) return;
+    if (hasVersion && !this.#antiEntropy.canJudge(from)) return;
     this.#onMessage(from, directory, message);
   }
 
   #onMessage(from: number, directory: number, message: Exclude<RegisterMessage, { type: 'join' | 'prove' }>): void {
     switch (message.type) {
       case 'bound':
-        return this.#exchange.onWelcome(from, message.joined);
+        return this.#antiEntropy.onWelcome(from, message.joined);
       case 'query':
         return this.#onQuery(from, message.operation, message.round, message.key);
       case 'queried':
@@ -217,15 +217,15 @@ export class Registers extends Archived {
       case 'stored':
         return this.#coordinator.onStored(from, directory, message);
       case 'push':
-        return this.#exchange.onPush(from, message.version);
+        return this.#antiEntropy.onPush(from, message.version);
       case 'pushed':
-        return this.#exchange.onPushed(from, message.origin, message.sequence);
+        return this.#antiEntropy.onPushed(from, message.origin, message.sequence);
       case 'weak':
         return this.#audit.onWeak(message.version);
       case 'pull':
-        return this.#exchange.onPull(from, message);
+        return this.#antiEntropy.onPull(from, message);
       case 'delta':
-        return this.#exchange.onDelta(from, message);
+        return this.#antiEntropy.onDelta(from, message);
       case 'audit':
         return this.#audit.onAudit(from, message);
       case 'repair':
@@ -281,13 +281,13 @@ export class Registers extends Archived {
           this.#sendStored(continuation.to, continuation.operation, continuation.round, version);
         break;
       case 'pushed':
-        if (version !== undefined) this.#exchange.acknowledge(continuation.to, version);
+        if (version !== undefined) this.#antiEntropy.acknowledge(continuation.to, version);
         break;
       case 'bound':
-        this.#exchange.onBound(continuation.to);
+        this.#antiEntropy.onBound(continuation.to);
         break;
       case 'moved':
-        this.#exchange.follow();
+        this.#antiEntropy.follow();
         this.#coordinator.onMoved();
         break;
       case 'logged':
@@ -302,6 +302,6 @@ export class Registers extends Archived {
 
   archive(field: Archive): void {
     this.#started = field(bool, this.#started);
-    for (const part of [this.#context, this.#exchange, this.#coordinator, this.#audit]) archivePart(field, part);
+    for (const part of [this.#context, this.#antiEntropy, this.#coordinator, this.#audit]) archivePart(field, part);
   }
 }

@@ -134,7 +134,7 @@ export function notApplied(code: FailureCode, reached: readonly number[] = []): 
 }
 
 /**
- * Returns the answer to a refused request. If it repeats an earlier write, the outcome of that write stays unknown. An
+ * Returns the answer to a rejected request. If it repeats an earlier write, the outcome of that write stays unknown. An
  * invalid request repeats nothing.
  */
 export function refused(request: RegisterRequest, code: FailureCode, reached: readonly number[] = []): RegisterOutcome {
@@ -201,7 +201,7 @@ export interface Admission {
   readonly hasSiblings: (prefix: string) => boolean;
 }
 
-/** Returns why a request is refused, or null if it may start. */
+/** Returns why a request is rejected, or null if it may start. */
 export function refusalOf(request: RegisterRequest, buckets: Admission): FailureCode | null {
   const name = request.type === 'range' ? request.prefix : request.key;
   if (isLongName(name) || !isTimeout(request.timeoutUs)) return 'InvalidRequest';

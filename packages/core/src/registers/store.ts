@@ -29,7 +29,7 @@ import {
   type RegisterRecord,
   type Slot,
   STANDING,
-  type Standing,
+  type StoreMetadata,
   sameIn,
 } from './record.ts';
 import type { RegisterRules } from './rules.ts';
@@ -77,7 +77,7 @@ export class Store extends Archived {
   /** The keys of `#slots`. */
   readonly #sorted = new SortedKeys();
   readonly #feed = new Feed(this.#slots);
-  #standing: Standing = {
+  #standing: StoreMetadata = {
     vector: VectorClock.empty,
     bindings: new Map(),
     gone: new Set(),
@@ -563,6 +563,6 @@ function byCodeUnits(a: string, b: string): number {
 }
 
 /** Copies what the store changes in place. */
-function copyOf(standing: Standing): Standing {
+function copyOf(standing: StoreMetadata): StoreMetadata {
   return { ...standing, bindings: new Map(standing.bindings), gone: new Set(standing.gone) };
 }

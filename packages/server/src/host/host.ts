@@ -5,18 +5,18 @@
 import {
   type AnyDriver,
   assert,
+  type ByzantineFault,
   type ChangeOutcome,
   type ClientPort,
   corrupt,
   type DriverEvent,
   type DriverStatus,
   type Network,
-  type PbftLie,
   type ProposalOutcome,
   protocolOf,
   type ReadOutcome,
   type Rejection,
-  SnapshotSealer,
+  SnapshotEncoder,
 } from '@polder/core';
 import { CHANNELS } from '../base/channels.ts';
 import {
@@ -107,7 +107,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   #refusesAll = false;
   readonly #opening = Promise.withResolvers<Error | null>();
   readonly #stopping = Promise.withResolvers<Error | null>();
-  readonly corrupt = (lie: PbftLie | null): void => corrupt(this.#driver, lie);
+  readonly corrupt = (lie: ByzantineFault | null): void => corrupt(this.#driver, lie);
   #ending: Promise<void> | null = null;
   #released: Promise<void> | null = null;
 
@@ -404,12 +404,12 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   }
 
   /** Opens a snapshot of this member's own state. The caller must close it. Throws `Stopped`. */
-  snapshot(): SnapshotSealer {
+  snapshot(): SnapshotEncoder {
     const refusal = this.#refusal(undefined);
     if (refusal !== null) throw refusal;
     this.checkState();
     const { name, source } = this.#driver.openSnapshot();
-    return new SnapshotSealer(name, source);
+    return new SnapshotEncoder(name, source);
   }
 
   snapshotSoon(): void {

@@ -1,5 +1,5 @@
 /** Applies requested faults to the links of a member that allows fault injection. */
-import type { PbftLie } from '@polder/core';
+import type { ByzantineFault } from '@polder/core';
 import type { Faults, LinkFault, LinkRule } from '../transport/link-faults.ts';
 import type { PeerTransport } from '../transport/peer-transport.ts';
 import type { ClusterMembers } from './membership/cluster-members.ts';
@@ -11,7 +11,7 @@ export function linkFaults(
   clusterMembers: ClusterMembers,
   self: { readonly id: number },
   transport: PeerTransport,
-  corrupt: (lie: PbftLie | null) => void,
+  corrupt: (lie: ByzantineFault | null) => void,
 ): Faults {
   const inForce = new Map<string, LinkRule>();
   const setLie = (rule: LinkRule | null): void => {

@@ -6,7 +6,7 @@ import {
   type ProtocolName,
   protocolOf,
   type RaftTiming,
-  type Seals,
+  type Signer,
 } from '@polder/core';
 import { type Logger, pino } from 'pino';
 import {
@@ -132,7 +132,7 @@ export interface ResolvedOptions extends EmbeddedOptions {
   /** null: the port does not use TLS. */
   readonly certificates: Readonly<Record<'clients' | 'peers', Certificates | null>>;
   /** null: the protocol needs no signatures. */
-  readonly seals: Seals | null;
+  readonly seals: Signer | null;
 }
 
 /** Members must replicate the same kind of state and skip the same entries. Others are refused. */
@@ -266,7 +266,7 @@ function pbftSeals(
   { signing, network, dataDirectory }: EmbeddedOptions,
   self: MemberAddresses,
   members: readonly MemberAddresses[],
-): Seals {
+): Signer {
   if (members.length > PBFT_MEMBERS_MAX) {
     throw new PolderError(
       'InvalidMembers',

@@ -1,6 +1,6 @@
 /** The signatures of members that run PBFT: Ed25519. Each member has a private key, and the public keys of all. */
 import { createHash, createPrivateKey, createPublicKey, type KeyObject, sign, verify } from 'node:crypto';
-import { PolderError, type Seals } from '@polder/core';
+import { PolderError, type Signer } from '@polder/core';
 import type { MemberAddresses } from '../base/member-addresses.ts';
 
 export interface SigningKeys {
@@ -13,7 +13,7 @@ export interface SigningKeys {
   readonly publicKeys: Readonly<Record<string, string | readonly string[]>>;
 }
 
-type Signing = Pick<Seals, 'sign' | 'verify'>;
+type Signing = Pick<Signer, 'sign' | 'verify'>;
 
 const HOW =
   'Create one with: openssl genpkey -algorithm ed25519 -out m1.key; its public half: openssl pkey -in m1.key -pubout';
@@ -27,14 +27,14 @@ export function sealsOf(
   { privateKey, publicKeys }: SigningKeys,
   self: MemberAddresses,
   all: readonly MemberAddresses[],
-): Seals {
+): Signer {
   const own = read('privateKey', () => createPrivateKey(privateKey));
   const known = new Map(all.map(({ id, name }) => [id, keysOf(name, publicKeys[name])]));
   const stranger = Object.keys(publicKeys).find((name) => !all.some((member) => member.name === name));
   if (stranger !== undefined)
     throw invalid(`publicKeys has a key for ${stranger}, which is not in the list of members`);
-  const signs: Seals['sign'] = (bytes) => sign(null, bytes, own);
-  const verifies: Seals['verify'] = (member, bytes, signature) =>
+  const signs: Signer['sign'] = (bytes) => sign(null, bytes, own);
+  const verifies: Signer['verify'] = (member, bytes, signature) =>
     known.get(member)?.some((key) => verify(null, bytes, key, signature)) === true;
   if (!verifies(self.id, PROOF, signs(PROOF)))
     throw invalid(`The private key does not belong to the public key of ${self.name} in publicKeys`);

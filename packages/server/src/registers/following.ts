@@ -2,7 +2,14 @@
  * Lets the registers follow the cluster's members. The cluster's log decides each change (core's consensus/epochs.ts). A
  * member proposes one when it sees that the registers can bear it.
  */
-import { type DriverStatus, encodeMove, following, type Membership, mayMove, type Rules } from '@polder/core';
+import {
+  type DriverStatus,
+  encodeEpochChange,
+  type Membership,
+  mayAdvanceEpoch,
+  nextMembership,
+  type Rules,
+} from '@polder/core';
 import type { HostStatus } from '@polder/core/registers';
 
 const CHECK_EVERY_MS = 250;
@@ -81,9 +88,9 @@ export class Following {
       if (agreed.members.includes(this.#member)) this.#follower.move(agreed);
       return false;
     }
-    const next = following(membership, configuration);
+    const next = nextMembership(membership, configuration);
     if (next === null) return !configuration.joint;
-    if (this.#proposes() && mayMove(membership, voting, next)) this.#propose(membership, voting);
+    if (this.#proposes() && mayAdvanceEpoch(membership, voting, next)) this.#propose(membership, voting);
     return false;
   }
 
@@ -96,7 +103,7 @@ export class Following {
 
   #propose({ epoch, first }: Membership, voting: readonly number[]): void {
     this.#againMs = performance.now() + AGAIN_MS;
-    this.#cluster.submit(encodeMove({ epoch, first, voting }));
+    this.#cluster.submit(encodeEpochChange({ epoch, first, voting }));
   }
 
   /**
@@ -109,7 +116,7 @@ export class Following {
     const isOver = performance.now() >= this.#changedMs + PATIENCE_MS;
     if (isOver || status === null || status.phase !== 'running' || this.#cluster.machine.rules.agreed < RULES)
       return null;
-    const isSafe = mayMove(status.membership, status.voting, { members, voters: [] });
+    const isSafe = mayAdvanceEpoch(status.membership, status.voting, { members, voters: [] });
     if (isSafe && !this.#awaitsVoters(status, members)) return null;
     return 'Nobody was removed yet, because the registers still move to the present members. Try again in a moment.';
   }
@@ -120,7 +127,7 @@ export class Following {
    * removed meanwhile, because it may be what keeps them from gaining voters.
    */
   #awaitsVoters({ membership, voting }: HostStatus, staying: readonly number[]): boolean {
-    const next = following(membership, this.#cluster.status().configuration);
+    const next = nextMembership(membership, this.#cluster.status().configuration);
     if (next === null || next.voters.every((id) => membership.voters.includes(id))) return false;
     return voting.some((id) => !staying.includes(id)) || performance.now() < this.#changedMs + SILENT_AFTER_MS;
   }

@@ -3,7 +3,7 @@
  * process: its form, the caller's permission and the free space are checked, and then the replicated state machine is
  * asked.
  */
-import { assert, type SnapshotSealer } from '@polder/core';
+import { assert, type SnapshotEncoder } from '@polder/core';
 import {
   type AuthCommand,
   type Caller,
@@ -209,7 +209,7 @@ export class MemberStore implements Store {
     return this.#client === null ? null : this.#client.rights.refusal(this.#client.caller, request);
   }
 
-  snapshot(): SnapshotSealer {
+  snapshot(): SnapshotEncoder {
     this.#require('snapshot');
     return this.#host.snapshot();
   }

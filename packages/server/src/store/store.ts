@@ -1,5 +1,5 @@
 /** The interfaces between the replicated store and the APIs that serve it. */
-import type { SnapshotSealer } from '@polder/core';
+import type { SnapshotEncoder } from '@polder/core';
 import type {
   KvErrorCode,
   KvRequest,
@@ -142,7 +142,7 @@ export interface Store {
   /** Resolves once a majority has confirmed that this member's state is current. */
   confirm(options: CallOptions): Promise<void>;
   /** Opens a snapshot of this member's own state, which may be stale. The caller must close it. Throws `Stopped`. */
-  snapshot(): SnapshotSealer;
+  snapshot(): SnapshotEncoder;
   /** Opens all versions of all keys in this member's own state. The caller must close both parts. Throws `Stopped`. */
   versions(): VersionsView;
   /** Rewrites this member's file without its free pages. */

@@ -1,5 +1,5 @@
 import { EventEmitter } from 'node:events';
-import { PolderError, SnapshotSealer } from '@polder/core';
+import { PolderError, SnapshotEncoder } from '@polder/core';
 import { DEFAULT_LIMITS, encodeKvRequest, type KvRequest, KvStateMachine, type VersionsView } from '@polder/core/kv';
 import type { CallOptions } from '../host/calls.ts';
 import type { ProposeOptions } from '../host/host.ts';
@@ -80,7 +80,7 @@ export class MemoryStore implements Store {
     return null;
   }
 
-  snapshot(): SnapshotSealer {
+  snapshot(): SnapshotEncoder {
     if (this.failure !== null) throw new PolderError(this.failure, 'as the test asked');
     const source = this.machine.openSnapshot();
     this.snapshotsOpen++;
@@ -89,7 +89,7 @@ export class MemoryStore implements Store {
       source.close();
     };
     const read = (sizeMax: number): Uint8Array => source.read(sizeMax);
-    return new SnapshotSealer(
+    return new SnapshotEncoder(
       { index: this.#index, term: 7 },
       { index: source.index, read, rest: () => source.rest(), close },
     );

@@ -1,5 +1,5 @@
 /** Injects faults into links between members. They affect frames, while the sockets below keep working. */
-import { assert, type PbftLie } from '@polder/core';
+import { assert, type ByzantineFault } from '@polder/core';
 
 export type LinkFault =
   | { readonly type: 'clear' }
@@ -84,7 +84,7 @@ export interface LinkRule {
   readonly delayMs?: number;
   /** Share of the dropped messages, from 0 to 1. */
   readonly dropRate?: number;
-  readonly lie?: PbftLie;
+  readonly lie?: ByzantineFault;
 }
 
 /** Applies faults. Only members that allow fault injection offer this to their clients. */

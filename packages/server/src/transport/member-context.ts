@@ -2,7 +2,7 @@
  * What other members need to know about a member. The configuration stores it as the member's context. A process also
  * sends it in its hello, before it is a member.
  */
-import { ByteReader, ByteWriter, PolderError, withReplacementMark } from '@polder/core';
+import { ByteReader, ByteWriter, PolderError, withReplacementStage } from '@polder/core';
 
 export interface MemberContext {
   /** Unique among the current members. A later member may reuse it. */
@@ -24,7 +24,7 @@ export function encodeMemberContext(context: MemberContext): Uint8Array {
 
 /** Throws `MalformedBytes`. */
 export function decodeMemberContext(bytes: Uint8Array): MemberContext {
-  const reader = new ByteReader(withReplacementMark(bytes, null));
+  const reader = new ByteReader(withReplacementStage(bytes, null));
   const context = readMemberContext(reader);
   reader.end();
   return context;

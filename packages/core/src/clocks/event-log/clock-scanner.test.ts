@@ -41,7 +41,7 @@ test('gives the same result as JSON.parse, whatever clock it read before, with o
   );
 });
 
-test('leaves everything to JSON.parse that this would refuse or read differently (SC2)', () => {
+test('leaves everything to JSON.parse that this would reject or read differently (SC2)', () => {
   const valid = '{"ab": 12, "c":3}';
   expect(scan(valid)).toEqual(Object.assign(Object.create(null), { ab: 12, c: 3 }));
   fc.assert(

@@ -45,7 +45,7 @@ test('an event is not recorded if its sink fails (ER3)', () => {
   expect(failing.local('one').clock.toString()).toBe('{"a":1}');
 });
 
-test('a name that a log cannot contain is refused at the start (ER4)', () => {
+test('a name that a log cannot contain is rejected at the start (ER4)', () => {
   for (const process of ['', 'a b', 'a\n', 'x'.repeat(256), '\ud800']) {
     expect(() => recorder(process)).toThrow(expect.objectContaining({ code: 'InvalidProcessName' }));
   }

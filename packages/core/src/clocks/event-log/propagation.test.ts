@@ -80,7 +80,7 @@ test('without a clock the result is null, an empty clock is a clock, and several
   expect(extractClock({ 'polder-clock': 'a:1', baggage: 'polder-clock=a:9' })?.toString()).toBe('{"a":1}');
 });
 
-test('a hostile header is refused with a code, and never read as another clock (PR6)', () => {
+test('a hostile header is rejected with a code, and never read as another clock (PR6)', () => {
   for (const hostile of [
     'a',
     'a:',
@@ -120,7 +120,7 @@ test('a hostile header is refused with a code, and never read as another clock (
   );
 });
 
-test('a clock that is too large for a header is refused, not cut (PR7)', () => {
+test('a clock that is too large for a header is rejected, not cut (PR7)', () => {
   const large = VectorClock.from(Array.from({ length: 900 }, (_, i) => [`member-${i}`, 1] as const));
   expect(codeOf(() => injectClock(large, {}))).toBe('ClockLimit');
   const full = { baggage: 'x='.padEnd(MAX_CLOCK_HEADER_LENGTH - 5, 'y') };

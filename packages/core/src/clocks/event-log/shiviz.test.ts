@@ -141,7 +141,7 @@ describe('what others write', () => {
     expect(log && eventsOf(log).map(({ process, text }) => `${process} ${text}`)).toEqual(['a asks', 'b hears']);
   });
 
-  test('a log is refused, with the patterns, if its events could be above or below their clocks (SV14)', () => {
+  test('a log is rejected, with the patterns, if its events could be above or below their clocks (SV14)', () => {
     for (const text of [`Run 7\n${HOST_FIRST_BODY}`, `${DEFAULT_BODY}end\n`]) {
       expect(codeOf(() => readShiViz(text))).toBe('UnknownPattern');
       expect(() => readShiViz(text)).toThrow(HOST_FIRST_PARSER);
@@ -239,7 +239,7 @@ describe('what is wrong with a log', () => {
     expect(readShiViz(DEFAULT_BODY)[0]?.skipped.count).toBe(0);
   });
 
-  test('a file without events, and an invalid pattern, are refused with a code (SV10)', () => {
+  test('a file without events, and an invalid pattern, are rejected with a code (SV10)', () => {
     expect(codeOf(() => readShiViz(''))).toBe('NoEvents');
     expect(codeOf(() => readShiViz('just\nsome\ntext\n'))).toBe('NoEvents');
     expect(codeOf(() => readShiViz(DEFAULT_BODY, { parser: '(?<host>.*) (?<clock>.*)' }))).toBe('MalformedPattern');
@@ -249,7 +249,7 @@ describe('what is wrong with a log', () => {
     expect(codeOf(() => readShiViz(`x\n${'h'.repeat(300)} {"a":1}`))).toBe('InvalidMemberId');
   });
 
-  test('too many processes are refused with a code (SV11)', () => {
+  test('too many processes are rejected with a code (SV11)', () => {
     const lines = Array.from({ length: 1025 }, (_, i) => `x\np${i} {"p${i}":1}\n`);
     expect(codeOf(() => readShiViz(lines.join('')))).toBe('EventLogLimit');
     expect(logsOf(lines.slice(1).join(''))[0]?.log.processes.length).toBe(1024);

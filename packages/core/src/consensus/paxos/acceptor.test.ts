@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { directoryOf, ELECTION_US, entry, of, persists, sends } from '../bench.test-support.ts';
-import { encodeConfiguration, firstConfiguration } from '../configuration.ts';
+import { encodeConfiguration, initialConfiguration } from '../configuration.ts';
 import { PAXOS_RULES } from './index.ts';
 import { accepted, applied, PaxosBench } from './paxos-bench.test-support.ts';
 
@@ -176,7 +176,7 @@ describe('a data directory', () => {
 
 describe('the members', () => {
   it('are the first ones, whatever list a member is started with (PI15)', () => {
-    const configuration = encodeConfiguration(firstConfiguration([1, 2, 3, 4, 5]));
+    const configuration = encodeConfiguration(initialConfiguration([1, 2, 3, 4, 5]));
     const opening = { ballot: 2, entry: { index: 1, term: 2, origin: null, command: configuration } };
     for (const edited of [
       new PaxosBench({ configuration }),

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { ballotAbove, LASTING, MEMBER_MAX, ownerOf } from './ballots.ts';
+import { ballotAbove, FIRST_STABLE_BALLOT, MEMBER_MAX, ownerOf } from './ballots.ts';
 
 describe('ballots', () => {
   it.each([1, 2, 3, 5, 7])(
@@ -14,8 +14,13 @@ describe('ballots', () => {
     },
   );
 
-  it('from LASTING on belong to the same member, however many there are (PI1)', () => {
-    for (const ballot of [LASTING, LASTING + 7, LASTING + MEMBER_MAX, LASTING + 3 * MEMBER_MAX]) {
+  it('from FIRST_STABLE_BALLOT on belong to the same member, however many there are (PI1)', () => {
+    for (const ballot of [
+      FIRST_STABLE_BALLOT,
+      FIRST_STABLE_BALLOT + 7,
+      FIRST_STABLE_BALLOT + MEMBER_MAX,
+      FIRST_STABLE_BALLOT + 3 * MEMBER_MAX,
+    ]) {
       const members = [1, 2, 5, 8, MEMBER_MAX];
       const next = members.map((member) => ballotAbove(ballot, member, []));
       expect(next.map((each) => ownerOf(each, []))).toEqual(members);

@@ -17,7 +17,7 @@ export class Candidacy extends Archived {
   /** For each peer that was asked, the index at which the next part of its promise begins. */
   #awaited = new Map<number, number>();
   /** For each index, the proposal that the new leader must repeat. */
-  #told: Map<number, Accepted>;
+  #reported: Map<number, Accepted>;
   /** The cluster to which the first of these proposals belongs, or undefined if it is this member's own one. */
   cluster: number | undefined;
 
@@ -27,17 +27,17 @@ export class Candidacy extends Archived {
     this.ballot = ballot;
     this.fromIndex = fromIndex;
     this.handover = handover;
-    this.#told = new Map(own.map((accepted) => [accepted.entry.index, accepted]));
+    this.#reported = new Map(own.map((accepted) => [accepted.entry.index, accepted]));
   }
 
   /** Returns the voters that must promise, a majority of each list: those in force, and those of each configuration that may be chosen. */
-  electorates(inForce: readonly number[], rules: PaxosRules): readonly (readonly number[])[] {
+  votingSets(inForce: readonly number[], rules: PaxosRules): readonly (readonly number[])[] {
     return [inForce, ...(rules.asksToldVoters() ? this.configurations.map(votersOf) : [])];
   }
 
   /** The configurations that may be chosen after `fromIndex`. */
   get configurations(): readonly Configuration[] {
-    return configurationsIn([...this.#told.values()].map(({ entry }) => entry));
+    return configurationsIn([...this.#reported.values()].map(({ entry }) => entry));
   }
 
   hasPromised(peer: number): boolean {
@@ -66,21 +66,21 @@ export class Candidacy extends Archived {
     if (this.#awaited.get(from) !== promise.fromIndex) return false;
     this.#awaited.set(from, promise.nextIndex === 0 ? DONE : promise.nextIndex);
     for (const told of promise.accepted) {
-      const known = this.#told.get(told.entry.index);
+      const known = this.#reported.get(told.entry.index);
       if (known !== undefined && !binds(told, known)) continue;
-      this.#told.set(told.entry.index, told);
+      this.#reported.set(told.entry.index, told);
       if (told.entry.index === this.fromIndex) this.cluster = cluster;
     }
     return true;
   }
 
-  toldOf(index: number): Accepted | undefined {
-    return this.#told.get(index);
+  reportedAt(index: number): Accepted | undefined {
+    return this.#reported.get(index);
   }
 
   get lastIndex(): number {
     let last = 0;
-    for (const index of this.#told.keys()) if (index > last) last = index;
+    for (const index of this.#reported.keys()) if (index > last) last = index;
     return last;
   }
 
@@ -90,7 +90,7 @@ export class Candidacy extends Archived {
     this.handover = field(varint, this.handover);
     this.ownMark = field(varint, this.ownMark);
     this.#awaited = field(map(varint, varint), this.#awaited);
-    this.#told = field(map(varint, acceptedCodec), this.#told);
+    this.#reported = field(map(varint, acceptedCodec), this.#reported);
     this.cluster = field(varintOr(undefined), this.cluster);
   }
 }

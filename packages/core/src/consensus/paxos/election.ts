@@ -4,7 +4,7 @@ import { decodeConfiguration, isConfiguration, memberOf } from '../configuration
 import type { Configuration, Mark, Role } from '../replica.ts';
 import type { ReplicaContext } from '../replica-context.ts';
 import { drawElectionTimeoutUs, drawHintDelayUs } from '../timing.ts';
-import { ballotAbove, LASTING, ownerOf } from './ballots.ts';
+import { ballotAbove, FIRST_STABLE_BALLOT, ownerOf } from './ballots.ts';
 import { Candidacy } from './candidacy.ts';
 import { configurationsIn, type Membership, mayCampaign } from './membership.ts';
 import type { MessageOf, PaxosMessage } from './message.ts';
@@ -164,7 +164,7 @@ export class Election extends Archived {
     return this.#role === 'leader' || this.#hasHeardLeader ? this.#leader : 0;
   }
 
-  /** Whether this member heard any leader less than an election time-out ago. */
+  /** Whether this member heard any leader less than an election timeout ago. */
   get #hasHeardLeader(): boolean {
     return this.#context.nowUs - this.#heardLeaderUs < this.#context.timing.electionTimeoutUs;
   }
@@ -213,7 +213,7 @@ export class Election extends Archived {
     this.#highest = ballotAbove(this.#highest, member, this.#membership.ids);
     this.#candidacy = new Candidacy(this.#highest, commitIndex + 1, handover, own);
     // The candidate repeats its request in the same ballot. It needs a higher one only if it is pre-empted. If the leader asked for this
-    // campaign, the candidate gives up after a time-out and follows that leader again.
+    // campaign, the candidate gives up after a timeout and follows that leader again.
     if (handover === 0) this.#deadlineUs = NEVER;
     this.#callbacks.onCampaign();
     this.#askOrPromise(this.#candidacy);
@@ -225,13 +225,13 @@ export class Election extends Archived {
   }
 
   /** Membership changes need ballots that do not depend on who the members are. This leader takes one, and leads again. */
-  takeLastingBallot(): void {
-    this.#highest = Math.max(this.#highest, LASTING);
+  takeStableBallot(): void {
+    this.#highest = Math.max(this.#highest, FIRST_STABLE_BALLOT);
     this.#campaign(0);
   }
 
   /** Configurations that this candidate was told of. They may be chosen. */
-  get toldConfigurations(): readonly Configuration[] {
+  get reportedConfigurations(): readonly Configuration[] {
     return this.#candidacy?.configurations ?? [];
   }
 
@@ -256,16 +256,16 @@ export class Election extends Archived {
 
   /** Whether others, who were started with another list, found a cluster. If it includes this member, that takes part with their list. */
   #followsOtherList(candidacy: Candidacy): boolean {
-    const opening = candidacy.toldOf(candidacy.fromIndex)?.entry;
+    const opening = candidacy.reportedAt(candidacy.fromIndex)?.entry;
     if (this.#membership.index > 0 || opening === undefined || !isConfiguration(opening)) return false;
     const isOutside = memberOf(decodeConfiguration(opening.command), this.#context.member) === undefined;
-    return isOutside || this.#membership.foresee(opening);
+    return isOutside || this.#membership.adoptInitial(opening);
   }
 
   /** Asks voters of whom this candidate has just heard, or promises its own ballot if it has all other promises. */
   #askOrPromise(candidacy: Candidacy): void {
     const { member } = this.#context;
-    const electorates = candidacy.electorates(this.#membership.voters, this.#rules);
+    const electorates = candidacy.votingSets(this.#membership.voters, this.#rules);
     for (const peer of electorates.flat()) {
       if (peer !== member && candidacy.await(peer)) this.#ask(peer, candidacy.fromIndex);
     }

@@ -21,7 +21,7 @@ const ACCEPT_BYTES_MAX = 1024 * 1024;
 const OPEN_ENTRIES_MAX = 64 * 1024;
 const OPEN_BYTES_MAX = 64 * 1024 * 1024;
 /** The round number of a message that needs no reply: it only announces what is chosen. */
-export const NO_ANSWER = 0;
+export const NO_REPLY = 0;
 
 export interface LeadershipOptions {
   readonly context: ReplicaContext<PaxosMessage>;
@@ -56,12 +56,12 @@ export class Leadership extends Archived implements ReadLeader {
   /** Index of this ballot's first own entry. Everything before it was proposed by earlier leaders. */
   openedAt = 0;
   /** Number of the newest round. A majority that answers it confirms that this member led when the round began. */
-  round = NO_ANSWER + 1;
+  round = NO_REPLY + 1;
   quorumDeadlineUs = 0;
   /** Index of the newest configuration that this leader has proposed, or 0. */
   #configurationIndex = 0;
   /** A member that answers this round or a later one has been told that the configuration in force is chosen. */
-  #configurationRound = NO_ANSWER + 1;
+  #configurationRound = NO_REPLY + 1;
   /** The membership change in progress, whose client waits for its outcome. 0 if there is none. */
   #changeId = 0;
   #newest: { readonly message: MessageOf<'accept'>; readonly fromIndex: number; readonly lastIndex: number } | null =
@@ -125,7 +125,7 @@ export class Leadership extends Archived implements ReadLeader {
         if (!this.#sendAccept(progress)) break;
       }
       if (progress.sentRound < this.round) this.#sendHeartbeat(progress, this.round);
-      else if (progress.sentChosen < commitIndex) this.#sendHeartbeat(progress, NO_ANSWER);
+      else if (progress.sentChosen < commitIndex) this.#sendHeartbeat(progress, NO_REPLY);
     }
   }
 
@@ -232,7 +232,7 @@ export class Leadership extends Archived implements ReadLeader {
     const majority = this.#majority('choose');
     let chosen = this.#context.commitIndex;
     for (let accepted = this.#acceptedBy.get(chosen + 1); accepted !== undefined; ) {
-      if (bits(accepted & voters) < majority) break;
+      if (countBits(accepted & voters) < majority) break;
       chosen++;
       this.#acceptedBy.delete(chosen);
       const entry = slots.entryAt(chosen);
@@ -365,7 +365,7 @@ export class Leadership extends Archived implements ReadLeader {
   }
 
   onSnapshotReply(from: number, message: MessageOf<'snapshotReply'>): void {
-    const progress = this.#heard(from, NO_ANSWER);
+    const progress = this.#heard(from, NO_REPLY);
     if (progress === undefined) return;
     if (!message.installed) return this.#sender.onReply(from, message.index, message.nextOffset);
     this.#sender.end(from);
@@ -405,7 +405,7 @@ export class Leadership extends Archived implements ReadLeader {
 }
 
 /** Returns how many of the at most 31 bits are set. */
-function bits(set: number): number {
+function countBits(set: number): number {
   let count = 0;
   for (let rest = set; rest !== 0; rest &= rest - 1) count++;
   return count;

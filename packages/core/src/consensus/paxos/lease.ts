@@ -11,7 +11,7 @@ const ROUND = record<Round>({ round: varint, sentUs: varint });
 
 /**
  * A leader's lease ("Paxos Made Live" §5.2; Raft dissertation §6.4.1). Members that answered a round promise nothing to other candidates
- * for an election time-out after they received it. Until then nobody else can lead, so the leader answers reads by itself.
+ * for an election timeout after they received it. Until then nobody else can lead, so the leader answers reads by itself.
  */
 export class Lease extends Archived {
   readonly isOn: boolean;
@@ -37,7 +37,7 @@ export class Lease extends Archived {
     if (this.isOn) this.#rounds.push({ round, sentUs: this.#context.nowUs });
   }
 
-  /** A tenth of the time-out remains in case the other members' clocks run faster. */
+  /** A tenth of the timeout remains in case the other members' clocks run faster. */
   renew(confirmedRound: number): void {
     const { nowUs, timing } = this.#context;
     const leaseUs = timing.electionTimeoutUs - Math.ceil(timing.electionTimeoutUs / 10);

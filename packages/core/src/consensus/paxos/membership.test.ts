@@ -1,13 +1,19 @@
 import { describe, expect, it } from 'vitest';
 import { directoryOf, ELECTION_US, entry, HEARTBEAT_US, of, sends } from '../bench.test-support.ts';
-import { changed, encodeConfiguration, firstConfiguration, KEPT_FOR_VOTER, left } from '../configuration.ts';
+import {
+  applyChanges,
+  encodeConfiguration,
+  initialConfiguration,
+  leaveJoint,
+  RESERVED_FOR_VOTER,
+} from '../configuration.ts';
 import type { Accepted, Configuration, MembershipChange } from '../replica.ts';
-import { LASTING } from './ballots.ts';
+import { FIRST_STABLE_BALLOT } from './ballots.ts';
 import { PaxosBench, type PaxosBenchOptions } from './paxos-bench.test-support.ts';
 
 const NONE = new Uint8Array(0);
 const ADD_4: MembershipChange = { type: 'addLearner', id: 4, directory: directoryOf(4), context: NONE };
-const LEARNER_4 = changed(firstConfiguration([1, 2, 3]), [ADD_4]);
+const LEARNER_4 = applyChanges(initialConfiguration([1, 2, 3]), [ADD_4]);
 /** Members 1 and 4 vote, and 2 and 3 leave. */
 const EXCHANGE: readonly MembershipChange[] = [
   { type: 'promote', id: 4 },
@@ -18,7 +24,7 @@ const EXCHANGE: readonly MembershipChange[] = [
 /** Leads in a ballot that allows changes. Member 4 is a learner. */
 function leading(options: PaxosBenchOptions = {}): PaxosBench {
   const leader = new PaxosBench({
-    recovered: { term: LASTING },
+    recovered: { term: FIRST_STABLE_BALLOT },
     configuration: encodeConfiguration(LEARNER_4),
     ...options,
   });
@@ -43,11 +49,11 @@ describe('a membership change', () => {
     const leader = new PaxosBench().leadChosen();
     const effects = leader.step({ type: 'change', id: 50, changes: [ADD_4] });
     expect(of(effects, 'rejected')).toEqual([{ type: 'rejected', id: 50, reason: 'ChangeUnderWay' }]);
-    expect(sends(effects, 'prepare', 2)[0]?.message.ballot).toBe(LASTING + 1);
+    expect(sends(effects, 'prepare', 2)[0]?.message.ballot).toBe(FIRST_STABLE_BALLOT + 1);
   });
 
   it('is refused if a member has too high a number for such a ballot (PI1)', () => {
-    const configuration = encodeConfiguration(firstConfiguration([1, 2, 65_537]));
+    const configuration = encodeConfiguration(initialConfiguration([1, 2, 65_537]));
     const leader = new PaxosBench({ configuration }).lead();
     const effects = leader.step({ type: 'change', id: 50, changes: [{ type: 'demote', id: 2 }] });
     expect(of(effects, 'rejected')).toEqual([{ type: 'rejected', id: 50, reason: 'InvalidChange' }]);
@@ -92,7 +98,10 @@ describe('a membership change', () => {
     change(leader, EXCHANGE);
     const reasonOf = (effects: ReturnType<typeof change>) => of(effects, 'rejected')[0]?.reason;
     expect(reasonOf(change(leader, [{ type: 'remove', id: 4 }], 51))).toBe('ChangeUnderWay');
-    const lagging = new PaxosBench({ recovered: { term: LASTING }, configuration: encodeConfiguration(LEARNER_4) });
+    const lagging = new PaxosBench({
+      recovered: { term: FIRST_STABLE_BALLOT },
+      configuration: encodeConfiguration(LEARNER_4),
+    });
     expect(reasonOf(change(lagging.leadChosen(), [{ type: 'promote', id: 4 }]))).toBe('LearnerBehind');
   });
 
@@ -127,16 +136,16 @@ describe('the first members', () => {
     const directories = new Map([2, 3].map((id) => [id, directoryOf(id)]));
     const restarted = new PaxosBench({
       members: 4,
-      recovered: { term: LASTING, directories },
+      recovered: { term: FIRST_STABLE_BALLOT, directories },
       configuration: encodeConfiguration(LEARNER_4),
     });
-    expect(sends(restarted.accept(4, LASTING + 4, []), 'accepted', 4)).toHaveLength(1);
+    expect(sends(restarted.accept(4, FIRST_STABLE_BALLOT + 4, []), 'accepted', 4)).toHaveLength(1);
   });
 });
 
 describe('a candidate that has accepted a change', () => {
-  const joint = changed(LEARNER_4, EXCHANGE);
-  const recovered = { term: LASTING + 2, accepted: [configurationAt(1, LASTING + 2, joint)] };
+  const joint = applyChanges(LEARNER_4, EXCHANGE);
+  const recovered = { term: FIRST_STABLE_BALLOT + 2, accepted: [configurationAt(1, FIRST_STABLE_BALLOT + 2, joint)] };
   const configuration = encodeConfiguration(LEARNER_4);
 
   it('needs the promises of the old voters and of the new ones (R14, PI19)', () => {
@@ -151,7 +160,7 @@ describe('a candidate that has accepted a change', () => {
   });
 
   it('asks the new voters also if another member tells it of the change (R14, PI19)', () => {
-    const candidate = new PaxosBench({ recovered: { term: LASTING }, configuration });
+    const candidate = new PaxosBench({ recovered: { term: FIRST_STABLE_BALLOT }, configuration });
     candidate.pass(ELECTION_US);
     expect(candidate.sent('prepare', 4)).toEqual([]);
     candidate.promise(2, recovered.accepted);
@@ -176,16 +185,16 @@ describe('a member that joins without a log', () => {
 
 describe('members that come and go', () => {
   it('hear a leader also if they have missed that it got its reserved place (PI21)', () => {
-    const kept = changed(firstConfiguration([1, 2, 3]), [{ ...ADD_4, directory: KEPT_FOR_VOTER }]);
+    const kept = applyChanges(initialConfiguration([1, 2, 3]), [{ ...ADD_4, directory: RESERVED_FOR_VOTER }]);
     const bench = new PaxosBench({ configuration: encodeConfiguration(kept) });
-    bench.accept(4, LASTING, []);
-    expect(bench.status()).toMatchObject({ leader: 4, term: LASTING });
+    bench.accept(4, FIRST_STABLE_BALLOT, []);
+    expect(bench.status()).toMatchObject({ leader: 4, term: FIRST_STABLE_BALLOT });
   });
 
   it('ignore a member that a chosen configuration removed, and tell it so (R12, PI21)', () => {
-    const after = encodeConfiguration(left(changed(LEARNER_4, EXCHANGE)));
+    const after = encodeConfiguration(leaveJoint(applyChanges(LEARNER_4, EXCHANGE)));
     const member = new PaxosBench({ configuration: after, recovered: { snapshotIndex: 2 } });
-    expect(sends(member.prepare(2, LASTING + 2), 'removed', 2)).toHaveLength(1);
+    expect(sends(member.prepare(2, FIRST_STABLE_BALLOT + 2), 'removed', 2)).toHaveLength(1);
     expect(sends(member.effects, 'promise')).toEqual([]);
     expect(of(member.receive(4, { type: 'removed' }), 'stop')).toMatchObject([{ code: 'Removed' }]);
   });
@@ -196,19 +205,19 @@ describe('members that come and go', () => {
   });
 
   it('a learner does not campaign, but asks whether it was removed (R12, PI21)', () => {
-    const demoted = changed(firstConfiguration([1, 2, 3]), [{ type: 'demote', id: 1 }]);
-    const learner = new PaxosBench({ configuration: encodeConfiguration(left(demoted)) });
+    const demoted = applyChanges(initialConfiguration([1, 2, 3]), [{ type: 'demote', id: 1 }]);
+    const learner = new PaxosBench({ configuration: encodeConfiguration(leaveJoint(demoted)) });
     const effects = learner.pass(ELECTION_US);
     expect(sends(effects, 'prepare')).toEqual([]);
     expect(sends(effects, 'register').map(({ to }) => to)).toContain(2);
   });
 
   it('one that restarts with an undecided change in its log does not take it for the membership (R17, PI19)', () => {
-    const joint = changed(LEARNER_4, EXCHANGE);
-    const accepted = [configurationAt(1, LASTING + 2, joint)];
-    const member = new PaxosBench({ recovered: { term: LASTING + 2, accepted } });
+    const joint = applyChanges(LEARNER_4, EXCHANGE);
+    const accepted = [configurationAt(1, FIRST_STABLE_BALLOT + 2, joint)];
+    const member = new PaxosBench({ recovered: { term: FIRST_STABLE_BALLOT + 2, accepted } });
     expect(member.status().configuration.members.map(({ id }) => id)).toEqual([1, 2, 3]);
-    member.accept(2, LASTING + 2, [entry(2, LASTING + 2)], 1);
+    member.accept(2, FIRST_STABLE_BALLOT + 2, [entry(2, FIRST_STABLE_BALLOT + 2)], 1);
     member.pass(HEARTBEAT_US);
     expect(member.status().configuration.joint).toBe(true);
   });

@@ -1,14 +1,14 @@
-import type { Standing } from '../admission.ts';
+import type { SenderStatus } from '../admission.ts';
 import { type Archive, Archived, bool, varint } from '../codecs.ts';
 import {
-  changed,
+  applyChanges,
   configurationCodec,
   decodeConfiguration,
-  firstConfiguration,
-  firstPeers,
+  initialConfiguration,
+  initialPeers,
   isConfiguration,
   isUnclaimed,
-  left,
+  leaveJoint,
   mayVote,
   memberOf,
   votingSets,
@@ -17,7 +17,7 @@ import {
 import type { Accepted, Configuration, Entry, MembershipChange, Rejection } from '../replica.ts';
 import type { ReplicaContext } from '../replica-context.ts';
 import { replacedMember } from '../stopped-members.ts';
-import { LASTING, MEMBER_MAX } from './ballots.ts';
+import { FIRST_STABLE_BALLOT, MEMBER_MAX } from './ballots.ts';
 import type { PaxosMessage } from './message.ts';
 import type { PaxosOptions } from './rules.ts';
 
@@ -41,7 +41,7 @@ export class Membership extends Archived {
     this.#context = context;
     this.#directory = directory;
     this.#joins = members.length === 0;
-    this.#configuration = firstConfiguration(members, contextOf);
+    this.#configuration = initialConfiguration(members, contextOf);
     this.#use(this.#configuration, 0);
   }
 
@@ -50,7 +50,7 @@ export class Membership extends Archived {
     this.#index = index;
     this.#voters = votersOf(configuration);
     this.#others = configuration.members.map(({ id }) => id).filter((id) => id !== this.#context.member);
-    this.#firstPeers = firstPeers(configuration, this.#context.member);
+    this.#firstPeers = initialPeers(configuration, this.#context.member);
   }
 
   /** Whether this member joins a running cluster. */
@@ -61,7 +61,7 @@ export class Membership extends Archived {
   /** Makes this member one that joins a running cluster. */
   join(): void {
     this.#joins = true;
-    this.#use(firstConfiguration([]), 0);
+    this.#use(initialConfiguration([]), 0);
   }
 
   get configuration(): Configuration {
@@ -77,7 +77,7 @@ export class Membership extends Archived {
   }
 
   /** The other members that the cluster was founded with, if this is one of them. */
-  get firstPeers(): readonly number[] {
+  get initialPeers(): readonly number[] {
     return this.#firstPeers;
   }
 
@@ -103,7 +103,7 @@ export class Membership extends Archived {
 
   recover(index: number, configuration: Uint8Array, accepted: readonly Accepted[]): void {
     if (configuration.length > 0) this.#use(decodeConfiguration(configuration), index);
-    for (const { entry } of accepted) this.foresee(entry);
+    for (const { entry } of accepted) this.adoptInitial(entry);
     this.#stopIfReplaced();
   }
 
@@ -111,8 +111,8 @@ export class Membership extends Archived {
    * Takes the first leader's list, which counts even before it is known to be chosen. Members that found a cluster must agree on their ballots.
    * Returns whether it differs from this member's own list. Later configurations have higher ballots, and count once they are chosen.
    */
-  foresee(entry: Entry): boolean {
-    if (this.#index > 0 || this.#joins || !isConfiguration(entry) || entry.term >= LASTING) return false;
+  adoptInitial(entry: Entry): boolean {
+    if (this.#index > 0 || this.#joins || !isConfiguration(entry) || entry.term >= FIRST_STABLE_BALLOT) return false;
     const before = String(this.ids);
     this.#use(decodeConfiguration(entry.command), 0);
     return String(this.ids) !== before;
@@ -142,7 +142,7 @@ export class Membership extends Archived {
    * Decides how to treat a sender. One that was removed may not know it yet, and one directory at most may use a number. `told` are
    * configurations that may be chosen.
    */
-  judge(from: number, directory: number, told: readonly Configuration[]): Standing {
+  judge(from: number, directory: number, told: readonly Configuration[]): SenderStatus {
     if (this.#hasRemoved(from)) return 'removed';
     for (const configuration of [this.#configuration, ...told]) {
       const known = memberOf(configuration, from)?.directory ?? 0;
@@ -169,15 +169,15 @@ export class Membership extends Archived {
   // ── changes, at the leader ────────────────────────────────────────────────────────────────────────────────────
 
   /** Above this number, two members could have the same ballots. */
-  get hasLastingBallots(): boolean {
+  get hasStableBallots(): boolean {
     return this.ids.every((id) => id <= MEMBER_MAX);
   }
 
-  /** Returns the configuration to propose, or the reason to refuse the changes. */
+  /** Returns the configuration to propose, or the reason to reject the changes. */
   next(changes: readonly MembershipChange[], isCaughtUp: (id: number) => boolean): Configuration | Rejection {
     try {
       if (changes.some(({ id }) => id > MEMBER_MAX)) return 'InvalidChange';
-      const next = changed(this.#configuration, changes);
+      const next = applyChanges(this.#configuration, changes);
       return changes.some(({ type, id }) => type === 'promote' && !isCaughtUp(id)) ? 'LearnerBehind' : next;
     } catch {
       return 'InvalidChange';
@@ -186,7 +186,7 @@ export class Membership extends Archived {
 
   /** Returns the configuration without the members that leave. */
   left(): Configuration {
-    return left(this.#configuration);
+    return leaveJoint(this.#configuration);
   }
 
   archive(field: Archive): void {

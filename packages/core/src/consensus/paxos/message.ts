@@ -1,5 +1,5 @@
 /** Multi-Paxos's messages, named after "Paxos Made Simple" §2.2 and §3, and their encoding. */
-import type { StrangerMessage } from '../affiliation.ts';
+import type { NotAMemberMessage } from '../cluster-identity.ts';
 import { bool, bytes, list, messages, varint } from '../codecs.ts';
 import { acceptedCodec, checkConsecutive, entriesCodec, LIST_MAX } from '../entry-codec.ts';
 import type { RegistrationMessage } from '../registration.ts';
@@ -71,16 +71,16 @@ export type ElectorateMessage =
       readonly nextOffset: number;
       readonly installed: boolean;
     }
-  | Exclude<SharedMessage, RegistrationMessage | StrangerMessage>;
+  | Exclude<SharedMessage, RegistrationMessage | NotAMemberMessage>;
 
 export type PaxosMessage =
   | ElectorateMessage
   | RegistrationMessage
-  | StrangerMessage
+  | NotAMemberMessage
   /** The receiver was removed by a chosen configuration, for good. */
   | { readonly type: 'removed' };
 
-/** The lowest message number of Paxos. It is above those of Raft, so members that run the other protocol refuse the message. */
+/** The lowest message number of Paxos. It is above those of Raft, so members that run the other protocol reject the message. */
 export const PAXOS_FIRST_TYPE = 32;
 
 /** A message's number on the wire is `PAXOS_FIRST_TYPE` plus its place in this list. It follows the sender's directory. */

@@ -13,7 +13,7 @@
 import { assert, unreachable } from '../../base/assert.ts';
 import { EMPTY_BYTES } from '../../base/bytes.ts';
 import { Admission } from '../admission.ts';
-import { Affiliation, type Founding } from '../affiliation.ts';
+import { type BootstrapState, ClusterIdentity } from '../cluster-identity.ts';
 import { type Archive, Archived, bool, orNull, part, varint } from '../codecs.ts';
 import { encodeConfiguration, isConfiguration } from '../configuration.ts';
 import { Eligibility } from '../eligibility.ts';
@@ -36,10 +36,10 @@ import { SnapshotReceiver } from '../snapshot-receiver.ts';
 import { DEFAULT_SNAPSHOT_TRANSFER } from '../snapshot-transfer.ts';
 import { removedMember } from '../stopped-members.ts';
 import { DEFAULT_TIMING, type Timing } from '../timing.ts';
-import { LASTING } from './ballots.ts';
+import { FIRST_STABLE_BALLOT } from './ballots.ts';
 import type { Candidacy } from './candidacy.ts';
 import { Election } from './election.ts';
-import { Leadership, NO_ANSWER } from './leadership.ts';
+import { Leadership, NO_REPLY } from './leadership.ts';
 import { Membership } from './membership.ts';
 import type { ElectorateMessage, MessageOf, PaxosMessage } from './message.ts';
 import type { PaxosOptions } from './rules.ts';
@@ -55,7 +55,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
   readonly #slots = new Slots();
   readonly #proposals: Proposals;
   readonly #reads: Reads;
-  readonly #affiliation: Affiliation;
+  readonly #clusterIdentity: ClusterIdentity;
   readonly #registration: Registration<ElectorateMessage>;
   readonly #admission: Admission<ElectorateMessage>;
   readonly #election: Election;
@@ -64,7 +64,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
   readonly #membership: Membership;
   #started = false;
   /** The highest index that a leader has called chosen. This member may not have everything up to there. */
-  #toldIndex = 0;
+  #announcedIndex = 0;
   /** The highest index that this member's log records as chosen. */
   #recordedIndex = 0;
   /** The highest term of the applied entries (SPEC.md, "Order"). */
@@ -88,29 +88,29 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     this.#reads = new Reads(context);
     this.#eligibility = new Eligibility(context);
     this.#membership = new Membership(context, options);
-    this.#affiliation = new Affiliation(context, {
+    this.#clusterIdentity = new ClusterIdentity(context, {
       directory,
       configuration: () => this.#membership.configuration,
-      founding: () => this.#founding,
+      bootstrapState: () => this.#founding,
       isBlank: () => this.#slots.lastIndex === 0,
-      isFirstPeer: (peer) => this.#membership.firstPeers.includes(peer),
+      isInitialPeer: (peer) => this.#membership.initialPeers.includes(peer),
       onWaits: () => this.#membership.join(),
     });
     this.#registration = new Registration(context, {
       directory,
-      peers: () => this.#membership.firstPeers,
+      peers: () => this.#membership.initialPeers,
       reaches,
       onRefused: () => this.#onRefused(),
       onRegistered: () => this.#election.onRegistered(),
     });
     this.#admission = new Admission<ElectorateMessage>({
       context,
-      affiliation: this.#affiliation,
+      clusterIdentity: this.#clusterIdentity,
       registration: this.#registration,
-      judge: (from, directory) => this.#membership.judge(from, directory, this.#election.toldConfigurations),
+      judge: (from, directory) => this.#membership.judge(from, directory, this.#election.reportedConfigurations),
       leader: () => this.#election.leader,
-      ofLeaders: ['accept', 'snapshotChunk'],
-      ofVoters: ['accept', 'prepare', 'snapshotChunk'],
+      leaderTypes: ['accept', 'snapshotChunk'],
+      voterTypes: ['accept', 'prepare', 'snapshotChunk'],
       handOver: 'takeOver',
     });
     this.#election = new Election(context, options, this.#slots, this.#membership, {
@@ -205,7 +205,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
       lastIndex: this.#slots.lastIndex,
       firstIndex: this.#slots.firstIndex,
       registered: this.#registration.registered,
-      cluster: this.#affiliation.name,
+      cluster: this.#clusterIdentity.name,
       configuration: this.#membership.configuration,
       configurationIndex: this.#membership.index,
     };
@@ -225,13 +225,13 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     this.#recordedIndex = chosenIndex;
     this.#membership.recover(snapshotIndex, configuration, accepted);
     this.#registration.recover(recovered.directories, recovered.registered);
-    this.#affiliation.recover(recovered.directories);
+    this.#clusterIdentity.recover(recovered.directories);
     this.#election.recover(recovered.term);
     this.#heartbeatDeadlineUs = this.#context.nowUs;
     this.#learn(this.#slots.through(snapshotIndex, chosenIndex));
   }
 
-  get #founding(): Founding {
+  get #founding(): BootstrapState {
     if (this.#membership.index > 0) return 'committed';
     return this.#slots.lastIndex > this.#context.commitIndex ? 'tentative' : 'none';
   }
@@ -332,16 +332,17 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     this.#leadership.quorumDeadlineUs = this.#context.nowUs + this.#context.timing.electionTimeoutUs;
     this.#waitForHeartbeat();
     const isFirst = this.#membership.index === 0;
-    if (isFirst && candidacy.toldOf(candidacy.fromIndex) === undefined) this.#affiliation.found();
-    else this.#affiliation.follow(candidacy.cluster);
+    if (isFirst && candidacy.reportedAt(candidacy.fromIndex) === undefined) this.#clusterIdentity.generate();
+    else this.#clusterIdentity.follow(candidacy.cluster);
     const last = Math.max(candidacy.lastIndex, this.#context.commitIndex);
     for (let index = this.#context.commitIndex + 1; index <= last; index++) {
       // A no-op that fills a gap has term 0, so that it makes no later entry count as late.
-      this.#proposeAt(candidacy.toldOf(index)?.entry ?? { term: 0, index, origin: null, command: EMPTY_BYTES });
+      this.#proposeAt(candidacy.reportedAt(index)?.entry ?? { term: 0, index, origin: null, command: EMPTY_BYTES });
     }
     this.#leadership.openedAt = last + 1;
     // The first entry of a cluster names its members.
-    const command = isFirst && ballot < LASTING ? encodeConfiguration(this.#membership.configuration) : EMPTY_BYTES;
+    const command =
+      isFirst && ballot < FIRST_STABLE_BALLOT ? encodeConfiguration(this.#membership.configuration) : EMPTY_BYTES;
     this.#proposeAt({ term: ballot, index: last + 1, origin: null, command });
   }
 
@@ -351,7 +352,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
   }
 
   #onLeaderChanged(): void {
-    this.#proposals.sendAgain();
+    this.#proposals.retransmitAll();
     this.#reads.askAgain();
   }
 
@@ -401,7 +402,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     this.#snapshots.askIfDue();
     if (leadership === null) return this.#reads.ask(leader);
     for (let chosen = leadership.chosenIndex(); chosen > this.#context.commitIndex; chosen = leadership.chosenIndex()) {
-      this.#affiliation.onLed();
+      this.#clusterIdentity.onLed();
       this.#learn(chosen);
     }
     // The leader may have learned that it has no vote any more.
@@ -415,10 +416,10 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
   /** Only ballots that do not depend on who the members are allow a change. A leader with another one leads again first. */
   #changeMembership(id: number, changes: readonly MembershipChange[]): void {
     if (this.#leadership === null) return this.#context.reject(id, 'NotLeader');
-    if (!this.#membership.hasLastingBallots) return this.#context.reject(id, 'InvalidChange');
-    if (this.#election.promised >= LASTING) return this.#leadership.changeMembership(id, changes);
+    if (!this.#membership.hasStableBallots) return this.#context.reject(id, 'InvalidChange');
+    if (this.#election.promised >= FIRST_STABLE_BALLOT) return this.#leadership.changeMembership(id, changes);
     this.#context.reject(id, 'ChangeUnderWay');
-    this.#election.takeLastingBallot();
+    this.#election.takeStableBallot();
   }
 
   // ── accepting (PMS §2.2, phase 2b) ────────────────────────────────────────────────────────────────────────
@@ -429,21 +430,21 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     const entries = this.#isBlank && (sent[0]?.index ?? 1) > 1 ? [] : sent;
     // Until the leader has replaced the first entry, the log belongs to the cluster of an earlier leader.
     const next = this.#context.commitIndex + 1;
-    if (entries[0]?.index === next || this.#slots.at(next) === undefined) this.#affiliation.follow(cluster);
-    for (const entry of entries) if (this.#isNews(entry.index, ballot)) this.#accept(entry, ballot);
+    if (entries[0]?.index === next || this.#slots.at(next) === undefined) this.#clusterIdentity.follow(cluster);
+    for (const entry of entries) if (this.#isNewProposal(entry.index, ballot)) this.#accept(entry, ballot);
     this.#moveThrough(ballot);
-    this.#toldIndex = Math.max(this.#toldIndex, chosenIndex);
-    this.#learn(this.#rules.learns(this.#toldIndex, this.#throughIndex));
-    if (round === NO_ANSWER && entries.length === 0) return;
+    this.#announcedIndex = Math.max(this.#announcedIndex, chosenIndex);
+    this.#learn(this.#rules.learns(this.#announcedIndex, this.#throughIndex));
+    if (round === NO_REPLY && entries.length === 0) return;
     const [firstIndex, lastIndex] = [entries[0]?.index ?? 1, entries.at(-1)?.index ?? 0];
     // Leaders conclude from the round that this member has learned what it was told, which it does not do while it installs a snapshot.
-    const answered = this.#snapshots.isInstalling ? NO_ANSWER : round;
+    const answered = this.#snapshots.isInstalling ? NO_REPLY : round;
     const answer = { ballot, round: answered, firstIndex, lastIndex, throughIndex: this.#throughIndex };
     this.#context.sendOnceDurable(from, { type: 'accepted', ...answer });
   }
 
   /** Whether the entry is neither chosen nor accepted in this ballot already. A ballot has only one proposal per index. */
-  #isNews(index: number, ballot: number): boolean {
+  #isNewProposal(index: number, ballot: number): boolean {
     if (index < this.#slots.firstIndex || !this.#rules.mayReplace(index, this.#context.commitIndex)) return false;
     return this.#slots.at(index)?.ballot !== ballot;
   }
@@ -451,8 +452,8 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
   #accept(entry: Entry, ballot: number): void {
     // This record shares the sync of the accepted entry. After a restart this member need not ask the others what was chosen.
     if (this.#context.commitIndex > this.#recordedIndex) this.#recordChosen();
-    this.#affiliation.record();
-    this.#membership.foresee(entry);
+    this.#clusterIdentity.record();
+    this.#membership.adoptInitial(entry);
     const accepted = { ballot, entry };
     this.#slots.put(accepted, this.#context.persist({ type: 'accepted', accepted }));
   }
@@ -519,7 +520,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
 
   #onSnapshotChunk(from: number, message: MessageOf<'snapshotChunk'>, cluster: number | undefined): void {
     if (!this.#election.follow(from, message.ballot)) return;
-    this.#affiliation.followSnapshot(cluster);
+    this.#clusterIdentity.followSnapshot(cluster);
     this.#snapshots.onChunk(message);
   }
 
@@ -557,8 +558,8 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     this.#throughIndex = field(varint, this.#throughIndex);
     this.#throughBallot = field(varint, this.#throughBallot);
     this.#heartbeatDeadlineUs = field(varint, this.#heartbeatDeadlineUs);
-    this.#toldIndex = field(varint, this.#toldIndex);
-    const shared = [this.#proposals, this.#reads, this.#registration, this.#snapshots, this.#affiliation];
+    this.#announcedIndex = field(varint, this.#announcedIndex);
+    const shared = [this.#proposals, this.#reads, this.#registration, this.#snapshots, this.#clusterIdentity];
     for (const each of [this.#context, this.#membership, this.#election, this.#slots, ...shared]) each.archive(field);
     this.#eligibility.archive(field);
     this.#leadership = field(orNull(part(() => this.#newLeadership(this.#election.promised))), this.#leadership);

@@ -1,4 +1,7 @@
-/** Knows which state a quorum has reached (§4.3). The log is no longer needed up to there. */
+/**
+ * Tracks the stable checkpoint: the latest state that a quorum has reached (§4.3). The log can be truncated up to
+ * there.
+ */
 
 import { type Archive, Archived, map, varint } from '../codecs.ts';
 import { only, proofCodec } from './codec.ts';

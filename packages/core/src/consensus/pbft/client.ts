@@ -7,7 +7,7 @@ import { assert } from '../../base/assert.ts';
 import { equalBytes } from '../../base/bytes.ts';
 import { type Archive, Archived, map, orNull, varint, varintOr } from '../codecs.ts';
 import { contentOf, only } from './codec.ts';
-import type { Seals } from './contract.ts';
+import type { Signer } from './contract.ts';
 import type { Reply, Request } from './message.ts';
 import { inOrder } from './options.ts';
 import { PBFT_RULES, type PbftRules } from './rules.ts';
@@ -16,10 +16,10 @@ export interface PbftClientOptions {
   /** The client's number, which is above all member numbers. */
   readonly client: number;
   readonly members: readonly number[];
-  readonly seals: Seals;
+  readonly seals: Signer;
   /** Must be above every timestamp that this client has used, also before a restart. */
   readonly firstTimestamp: number;
-  /** Time after which the client asks all members. It repeats that, and waits twice as long each time. */
+  /** Timeout after which the client retransmits its request to all members, with exponential backoff. */
   readonly retryUs: number;
   readonly rules?: PbftRules;
   readonly send: (to: number, request: Request) => void;
@@ -76,7 +76,7 @@ export class PbftClient extends Archived {
     this.#replies.set(reply.member, reply);
     const matching = [...this.#replies.values()].filter(({ result }) => equalBytes(result, reply.result));
     if (matching.length < this.#needed) return;
-    // A member that lies about the view costs at most a relay or a retry.
+    // A Byzantine member that reports a wrong view costs at most a relay or a retry.
     this.#view = Math.min(...matching.map(({ view }) => view));
     this.#request = null;
     this.#retryAtUs = Number.POSITIVE_INFINITY;

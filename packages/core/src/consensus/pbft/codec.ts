@@ -1,4 +1,4 @@
-/** The encoding of messages. Each has only one, so that members sign exactly what they send. Messages that are too long are refused. */
+/** The encoding of messages. Each has only one, so that members sign exactly what they send. Messages that are too long are rejected. */
 
 import { type ByteReader, type ByteWriter, encoded, encodedBriefly } from '../../base/bytes.ts';
 import {

@@ -7,7 +7,7 @@ import type { PbftMessage, Reply } from './message.ts';
 import type { PbftRecord } from './record.ts';
 
 /** Hashes, signs and verifies. A member has its own private key and the public keys of all members and clients of this cluster only. */
-export interface Seals {
+export interface Signer {
   /** Returns a collision-resistant hash of at most 64 characters. */
   digest(bytes: Uint8Array): string;
   /** Returns a signature of at most 128 bytes. */
@@ -51,7 +51,7 @@ export type PbftEffect =
   | { readonly type: 'reply'; readonly reply: Reply; readonly after: Mark }
   /** An `image` record replaces all earlier records, which may be deleted once it is durable. */
   | { readonly type: 'persist'; readonly mark: Mark; readonly record: PbftRecord }
-  /** Tells observers that this member executed a batch. `requests` leaves out repeats. */
+  /** Tells observers that this member executed a batch. `requests` omits duplicates. */
   | {
       readonly type: 'executed';
       readonly sequence: number;
@@ -77,6 +77,6 @@ export interface PbftStatus {
   readonly highest: number;
   /** Number of requests that this member knows and has not executed. */
   readonly waiting: number;
-  /** Number of states that this member took from others. */
+  /** Number of state transfers that this member has received. */
   readonly transfers: number;
 }

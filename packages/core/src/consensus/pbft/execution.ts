@@ -1,7 +1,7 @@
 /** Executes batches. It has the service, the last reply to each client, and snapshots of both (§4.1, §4.3). */
 import { ByteReader, type ByteWriter, encoded } from '../../base/bytes.ts';
 import { bytes, list, record, sortedMap, varint } from '../codecs.ts';
-import type { Executed, Seals, Service } from './contract.ts';
+import type { Executed, Service, Signer } from './contract.ts';
 import type { Request } from './message.ts';
 import type { PbftRules } from './rules.ts';
 import { Snapshot } from './snapshot.ts';
@@ -14,7 +14,7 @@ const SNAPSHOTS = list(record<Pick<Snapshot, 'sequence' | 'state'>>({ sequence: 
 
 export interface ExecutionOptions {
   readonly service: Service;
-  readonly seals: Seals;
+  readonly seals: Signer;
   readonly partBytes: number;
   readonly rules: PbftRules;
 }
@@ -22,7 +22,9 @@ export interface ExecutionOptions {
 export class Execution {
   readonly #options: ExecutionOptions;
   #sequence = 0;
-  /** The last reply to each client (§4.1). It is sent again for repeats, and its timestamp reveals them. */
+  /**
+   * The last reply to each client (§4.1). Its timestamp identifies duplicate requests, which get the same reply again.
+   */
   #answered = new Map<number, Answered>();
   /** Snapshots at the last stable checkpoint that this member has reached and at later ones, oldest first. */
   #snapshots: Snapshot[];
@@ -44,7 +46,7 @@ export class Execution {
     return this.#answered.get(client) ?? null;
   }
 
-  /** Executes the next batch. Returns the requests that were not repeats. */
+  /** Executes the next batch. Returns the requests that were not duplicates. */
   execute(batch: readonly Request[]): Executed[] {
     const { rules, service } = this.#options;
     const executed: Executed[] = [];

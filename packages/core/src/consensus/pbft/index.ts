@@ -1,6 +1,6 @@
 export { PbftClient, type PbftClientOptions } from './client.ts';
 export { readPbftMessage, writePbftMessage } from './codec.ts';
-export type { PbftEffect, PbftEvent, PbftOutbox, PbftStatus, Seals, Service } from './contract.ts';
+export type { PbftEffect, PbftEvent, PbftOutbox, PbftStatus, Service, Signer } from './contract.ts';
 export {
   type Checkpoint,
   type NewView,

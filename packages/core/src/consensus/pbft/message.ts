@@ -82,7 +82,7 @@ export interface Suspicion extends Signed {
 /** The messages that members sign. */
 export type Statement = Vote | Checkpoint | ViewChange | NewView | Reply | Suspicion;
 
-/** Reports a member's progress (TOCS §5.2). Members that are further send what it lacks. */
+/** Reports a member's progress (TOCS §5.2). Members that are ahead retransmit what it lacks. */
 export interface Status {
   readonly type: 'status';
   readonly view: number;
@@ -114,7 +114,7 @@ export type PbftMessage =
 /** A statement without its signature. */
 export type Unsigned<S extends Statement | Request> = S extends unknown ? Omit<S, 'signature'> : never;
 
-/** A message's place in this list is its number on the wire. */
+/** A message's index in this list is its number on the wire. */
 export const PBFT_MESSAGE_TYPES = [
   'request',
   'proposal',

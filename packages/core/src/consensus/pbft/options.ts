@@ -1,6 +1,6 @@
 import { assert } from '../../base/assert.ts';
 import { MEMBERS_MAX, WINDOW_MAX } from './codec.ts';
-import type { Seals, Service } from './contract.ts';
+import type { Service, Signer } from './contract.ts';
 import type { PbftRules } from './rules.ts';
 
 export interface PbftTiming {
@@ -27,7 +27,7 @@ export interface PbftOptions {
   readonly member: number;
   /** All members, in any order. 4 tolerate one faulty member. At most 16. */
   readonly members: readonly number[];
-  readonly seals: Seals;
+  readonly seals: Signer;
   readonly service: Service;
   readonly timing?: Partial<PbftTiming>;
   readonly shape?: Partial<PbftShape>;
@@ -53,7 +53,7 @@ export const DEFAULT_PBFT_LIMITS: PbftLimits = { batch: 64, underway: 8 };
 /** About 130 bytes each. */
 const NEW_VIEW_VOTES_MAX = MEMBERS_MAX * MEMBERS_MAX * 128;
 
-/** A view's primary is found by its place, so all must count in the same order. */
+/** Sorts the members, because all must agree on the index that selects a view's primary. */
 export function inOrder(members: readonly number[]): readonly number[] {
   return [...members].sort((a, b) => a - b);
 }

@@ -50,8 +50,8 @@ export class Ordering extends Archived {
   readonly #context: Context;
   readonly #onAccepted: (batch: readonly Request[]) => void;
   #slots = new Map<number, Slot>();
-  /** This member's commits that do not count yet, because a loss of power could still erase their certificates here. */
-  #unsure: OwnCommit[] = [];
+  /** This member's commits that do not count yet, because their certificates are not durable. */
+  #undurableCommits: OwnCommit[] = [];
   /** The present view, or null while this member waits for a new one. */
   #view: number | null = 0;
   #stable = 0;
@@ -115,8 +115,8 @@ export class Ordering extends Archived {
 
   /** Counts this member's commits whose certificates are durable by now. */
   onPersisted(mark: Mark): void {
-    const durable = this.#unsure.filter((own) => own.mark <= mark);
-    this.#unsure = this.#unsure.filter((own) => own.mark > mark);
+    const durable = this.#undurableCommits.filter((own) => own.mark <= mark);
+    this.#undurableCommits = this.#undurableCommits.filter((own) => own.mark > mark);
     for (const { commit } of durable) {
       const slot = this.#slots.get(commit.sequence);
       if (slot !== undefined) this.#count(slot, commit);
@@ -173,8 +173,8 @@ export class Ordering extends Archived {
     return batch === null ? null : { digest, batch };
   }
 
-  /** Returns what this member knows about a number, for a member that has not executed it. */
-  tell(sequence: number): PbftMessage[] {
+  /** Returns the messages to retransmit to a member that has not executed this sequence number. */
+  messagesFor(sequence: number): PbftMessage[] {
     const slot = this.#slots.get(sequence);
     if (slot === undefined) return [];
     const done = this.committedAt(sequence);
@@ -286,7 +286,10 @@ export class Ordering extends Archived {
     else this.#begin(view, prePrepares);
   }
 
-  /** Repeats this member's votes in its view after a restart. They are the same as before, because the log has what they rest on. */
+  /**
+   * Retransmits this member's votes in its view after a restart. They are unchanged, because the log has the records
+   * that they depend on.
+   */
   resume(): void {
     this.#acceptKnown();
     for (const [sequence, slot] of this.#slots) {
@@ -304,7 +307,7 @@ export class Ordering extends Archived {
     this.#view = field(varintOr(null), this.#view);
     this.#stable = field(varint, this.#stable);
     this.#next = field(varint, this.#next);
-    this.#unsure = field(list(OWN_COMMIT), this.#unsure);
+    this.#undurableCommits = field(list(OWN_COMMIT), this.#undurableCommits);
     const known = this.#slots;
     const saved = field<Map<number, SavedSlot>>(map(varint, SAVED_SLOT), known);
     if (saved === known) return;
@@ -356,14 +359,14 @@ export class Ordering extends Archived {
     if (certificate === null) return;
     slot.prepared = certificate;
     const mark = persist({ type: 'prepared', certificate });
-    this.#unsure.push({ mark, commit: this.#say('commit', proposed) });
+    this.#undurableCommits.push({ mark, commit: this.#say('commit', proposed) });
   }
 
   #isSound(prePrepare: Vote, batch: readonly Request[]): boolean {
     const { proofs } = this.#context;
     if (batch.reduce((bytes, { operation }) => bytes + operation.length, 0) > BATCH_BYTES_MAX) return false;
     const isGenuine = proofs.digestOf(batch) === prePrepare.digest && proofs.isSigned(prePrepare);
-    return isGenuine && batch.every((request) => proofs.isAsked(request));
+    return isGenuine && batch.every((request) => proofs.isSignedByClient(request));
   }
 
   #missingOf(slot: Slot): string | null {

@@ -1,5 +1,5 @@
 /**
- * Notices a primary that holds requests back, but stays below the time-out. Aardvark compares a primary with earlier ones (Clement et al.,
+ * Notices a primary that holds requests back, but stays below the timeout. Aardvark compares a primary with earlier ones (Clement et al.,
  * NSDI 2009). Here a member compares how long the primary holds a request with how long the members then need to agree on it,
  * so that load, slow disks and slow networks count on both sides.
  */
@@ -12,7 +12,7 @@ export interface Held {
   readonly proposedAtUs: number;
 }
 
-/** Number of late requests, within twice as many time-outs, after which the primary is slow. */
+/** Number of late requests, within twice as many timeouts, after which the primary is slow. */
 const LATE_MAX = 5;
 
 export class Pace extends Archived {

@@ -34,8 +34,8 @@ import { Suspicions } from './suspicions.ts';
 import { Views } from './views.ts';
 import { Waiting } from './waiting.ts';
 
-/** Maximum number of sequence numbers about which this member answers one status message. */
-const TOLD_MAX = 16;
+/** Maximum number of sequence numbers for which this member retransmits in reply to one status message. */
+const RETRANSMIT_MAX = 16;
 /** Records per sequence number before the log gets a new image. A batch that commits in its first view needs two. */
 const RECORDS_PER_NUMBER = 8;
 
@@ -65,7 +65,7 @@ export class Pbft extends Archived {
   #progressUs = 0;
   /** For each member, when its status was last answered. */
   #helpedAtUs = new Map<number, number>();
-  /** Place of the member that was last asked for missing data. */
+  /** Index of the member that was last asked for missing data. */
   #askedLast = 0;
   #transfer: Transfer | null = null;
   #transfers = 0;
@@ -150,7 +150,12 @@ export class Pbft extends Archived {
 
   deadlineUs(): number {
     if (!this.#started) return Number.POSITIVE_INFINITY;
-    return Math.min(this.#statusAtUs, this.#patienceUs(), this.#views.deadlineUs, this.#suspicions.deadlineUs);
+    return Math.min(
+      this.#statusAtUs,
+      this.#viewChangeDeadlineUs(),
+      this.#views.deadlineUs,
+      this.#suspicions.deadlineUs,
+    );
   }
 
   status(): PbftStatus {
@@ -220,7 +225,7 @@ export class Pbft extends Archived {
       if (answered?.timestamp === timestamp) this.#reply(client, timestamp, answered.result);
       return;
     }
-    if (!this.#proofs.isAsked(request) || !this.#waiting.add(request, this.#nowUs)) return;
+    if (!this.#proofs.isSignedByClient(request) || !this.#waiting.add(request, this.#nowUs)) return;
     if (!this.#leads()) this.#send(this.#proofs.primaryOf(this.#views.view), request);
   }
 
@@ -341,8 +346,11 @@ export class Pbft extends Archived {
 
   // ── views (§4.4, §4.5.2) ──────────────────────────────────────────────────────────────────────────────────
 
-  /** Returns when this member wants another primary: when the oldest request has waited too long, or at once if the primary is slow. */
-  #patienceUs(): number {
+  /**
+   * Returns when this member starts a view change: when the oldest request has waited too long, or immediately if the
+   * primary is slow.
+   */
+  #viewChangeDeadlineUs(): number {
     if (!this.#views.active) return Number.POSITIVE_INFINITY;
     if (this.#pace.isSlow) return this.#nowUs;
     if (this.#waiting.count === 0) return Number.POSITIVE_INFINITY;
@@ -355,7 +363,7 @@ export class Pbft extends Archived {
    */
   #hasMissedMuch(): boolean {
     const wasPaused = this.#nowUs > this.#statusAtUs + this.#timing.viewTimeoutUs / 2;
-    return wasPaused || this.#isBehind() || this.#reports.executed > this.#execution.sequence + TOLD_MAX;
+    return wasPaused || this.#isBehind() || this.#reports.executed > this.#execution.sequence + RETRANSMIT_MAX;
   }
 
   #onTick(): void {
@@ -363,9 +371,9 @@ export class Pbft extends Archived {
       this.#waiting.restart(this.#nowUs);
       this.#suspicions.waitAgain();
     }
-    if (this.#nowUs >= this.#patienceUs()) this.#views.leaveFor(this.#views.view + 1);
+    if (this.#nowUs >= this.#viewChangeDeadlineUs()) this.#views.leaveFor(this.#views.view + 1);
     this.#views.onTick();
-    if (this.#nowUs >= Math.min(this.#statusAtUs, this.#suspicions.deadlineUs)) this.#tellStatus();
+    if (this.#nowUs >= Math.min(this.#statusAtUs, this.#suspicions.deadlineUs)) this.#broadcastStatus();
     this.#execute();
   }
 
@@ -402,7 +410,7 @@ export class Pbft extends Archived {
     this.#waiting.restart(this.#nowUs);
     this.#ordering.enter(view, prePrepares);
     this.#relay();
-    if (this.#ordering.missing().length > 0) this.#tellStatus();
+    if (this.#ordering.missing().length > 0) this.#broadcastStatus();
   }
 
   /** Relays requests to the primary, which may not have received them (§4.1). Between views they go to everybody. */
@@ -416,7 +424,7 @@ export class Pbft extends Archived {
   // ── what was lost on the way (TOCS §5.2) ──────────────────────────────────────────────────────────────────
 
   /** Reports this member's progress to all others, and requests missing data from one of them, a different one each time. */
-  #tellStatus(): void {
+  #broadcastStatus(): void {
     this.#statusAtUs = this.#nowUs + this.#timing.statusUs;
     this.#askedLast = (this.#askedLast + 1) % Math.max(1, this.#others.length);
     const missing = this.#missing();
@@ -436,7 +444,7 @@ export class Pbft extends Archived {
     this.#tellSuspicion();
   }
 
-  /** Sends a member what it lacks. Frequent requests are ignored, because answers are longer than requests. */
+  /** Retransmits what a member lacks. This is rate-limited, because replies are larger than status messages. */
   #onStatus(from: number, status: Status): void {
     const againUs = (this.#helpedAtUs.get(from) ?? Number.NEGATIVE_INFINITY) + Math.floor(this.#timing.statusUs / 2);
     if (!this.#others.includes(from)) return;
@@ -447,8 +455,8 @@ export class Pbft extends Archived {
     if (status.stable < stable) this.#send(from, { type: 'stable', proof });
     for (const vote of this.#checkpoints.own()) if (vote.sequence > status.stable) this.#send(from, vote);
     this.#helpWithView(from, status);
-    for (let sequence = status.executed + 1; sequence <= status.executed + TOLD_MAX; sequence++) {
-      for (const message of this.#ordering.tell(sequence)) this.#send(from, message);
+    for (let sequence = status.executed + 1; sequence <= status.executed + RETRANSMIT_MAX; sequence++) {
+      for (const message of this.#ordering.messagesFor(sequence)) this.#send(from, message);
     }
     for (const digest of status.missing.slice(0, MISSING_MAX)) this.#sendContent(from, digest);
   }

@@ -1,7 +1,7 @@
 /** Checks what other members claim. A claim counts only if enough members have signed it (§4.2 to §4.4). */
 import { assert, defined } from '../../base/assert.ts';
 import { contentOf, encodeBatch } from './codec.ts';
-import type { Seals } from './contract.ts';
+import type { Signer } from './contract.ts';
 import type {
   Certificate,
   Checkpoint,
@@ -18,7 +18,7 @@ import type { PbftRules } from './rules.ts';
 export interface ProofsOptions {
   readonly member: number;
   readonly members: readonly number[];
-  readonly seals: Seals;
+  readonly seals: Signer;
   readonly window: number;
   readonly rules: PbftRules;
 }
@@ -66,8 +66,8 @@ export class Proofs {
     return seals.verify(statement.member, contentOf(statement), statement.signature);
   }
 
-  /** Whether a client, and not a member, has signed the request. */
-  isAsked(request: Request): boolean {
+  /** Whether the request has a valid signature of a client. */
+  isSignedByClient(request: Request): boolean {
     const { members, seals } = this.#options;
     if (members.includes(request.client)) return false;
     return seals.verify(request.client, contentOf(request), request.signature);

@@ -27,12 +27,12 @@ export interface PbftRules {
   readonly isNew: (timestamp: number, last: number) => boolean;
   /** §4.3: the last reply to each client is part of the state (zoo rule B7). */
   readonly keepsReplies: () => boolean;
-  /** §4.5.2: the time-out after a number of views without progress (zoo rule B8). */
+  /** §4.5.2: the timeout after a number of views without progress (zoo rule B8). */
   readonly timeoutUs: (viewTimeoutUs: number, failures: number) => number;
   /** §4.5.2: the number of members in later views that cannot all be faulty, so that this member follows them (zoo rule B8). */
   readonly joins: (others: number, faults: number) => boolean;
   /**
-   * §4.4: when the time-out begins. Here that is when the oldest request arrived, at `sinceUs`. In the paper it begins again with each
+   * §4.4: when the timeout begins. Here that is when the oldest request arrived, at `sinceUs`. In the paper it begins again with each
    * execution, at `progressUs`, so a faulty primary could serve one client and ignore another forever (zoo rule B10).
    */
   readonly waitsFromUs: (sinceUs: number, progressUs: number) => number;

@@ -7,7 +7,7 @@ import { assert } from '../../base/assert.ts';
 import { ByteReader, encoded } from '../../base/bytes.ts';
 import { type Archive, Archived, bytes, list, map, string, varint } from '../codecs.ts';
 import { digestCodec, MISSING_MAX } from './codec.ts';
-import type { Seals } from './contract.ts';
+import type { Signer } from './contract.ts';
 
 const PARTS = list(digestCodec);
 
@@ -18,7 +18,7 @@ export class Snapshot {
   readonly contents: ReadonlyMap<string, Uint8Array>;
   readonly state: Uint8Array;
 
-  constructor(sequence: number, state: Uint8Array, partBytes: number, seals: Seals) {
+  constructor(sequence: number, state: Uint8Array, partBytes: number, seals: Signer) {
     const contents = new Map<string, Uint8Array>();
     const add = (bytes: Uint8Array): string => {
       const digest = seals.digest(bytes);

@@ -1,5 +1,5 @@
 /**
- * Replaces a primary whose process has died without waiting for the time-out (SPEC.md, "A primary that has died"):
+ * Replaces a primary whose process has died without waiting for the timeout (SPEC.md, "A primary that has died"):
  *
  *   connection closed ── the primary stays silent ──► suspicion ── those of a quorum ──► every member leaves the view
  *

@@ -2,7 +2,7 @@
  * Replaces a primary that makes no progress (§4.4, §4.5.2):
  *
  *   in view v ── a request waits too long, or f + 1 others have left ──► left, for view v + 1
- *   left ── a quorum has left too: the time-out begins ── NEW-VIEW in time ──► in view v + 1 ── else ──► left, for view v + 2
+ *   left ── a quorum has left too: the timeout begins ── NEW-VIEW in time ──► in view v + 1 ── else ──► left, for view v + 2
  */
 import { type Archive, Archived, map, varint, varintOr } from '../codecs.ts';
 import { only } from './codec.ts';
@@ -31,7 +31,7 @@ export class Views extends Archived {
   #newView: NewView | null = null;
   /** The latest view change of each member. */
   #changes = new Map<number, ViewChange>();
-  /** Number of times that the time-out is doubled. */
+  /** Number of times that the timeout is doubled. */
   #failures = 0;
   /** When the time of the next view's primary ends. Infinity until it begins. */
   #deadlineUs = Number.POSITIVE_INFINITY;
@@ -70,7 +70,7 @@ export class Views extends Archived {
     return this.#active ? null : (this.#changes.get(this.#context.member) ?? null);
   }
 
-  /** Halves the time-out if the executed request waited at most a quarter of it. */
+  /** Halves the timeout if the executed request waited at most a quarter of it. */
   onProgress(waitedUs: number): void {
     if (this.#active && this.#failures > 0 && waitedUs * 4 <= this.timeoutUs) this.#failures--;
   }
@@ -133,7 +133,7 @@ export class Views extends Archived {
   }
 
   /**
-   * Starts the time-out of the next view once a quorum has left (§4.5.2). Members that left for later views count too. Otherwise members that
+   * Starts the timeout of the next view once a quorum has left (§4.5.2). Members that left for later views count too. Otherwise members that
    * left for different views could wait for each other forever. The primary builds the new view from the changes for exactly that view.
    */
   #maybeBeginView(): void {

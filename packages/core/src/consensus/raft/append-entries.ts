@@ -1,5 +1,5 @@
 import { AssertionError } from '../../base/assert.ts';
-import type { Affiliation } from '../affiliation.ts';
+import type { ClusterIdentity } from '../cluster-identity.ts';
 import type { ReplicaContext } from '../replica-context.ts';
 import type { Election } from './election.ts';
 import type { Membership } from './membership.ts';
@@ -12,7 +12,7 @@ export const NO_ANSWER = 0;
 
 export interface AppendEntriesOptions {
   readonly context: ReplicaContext<RaftMessage>;
-  readonly affiliation: Affiliation;
+  readonly clusterIdentity: ClusterIdentity;
   readonly election: Election;
   readonly log: RaftLog;
   readonly membership: Membership;
@@ -33,7 +33,7 @@ export class AppendEntries {
 
   /** `cluster` is the leader's. */
   onAppend(from: number, message: MessageOf<'append'>, cluster: number | undefined): void {
-    const { context, affiliation, election, log, membership, rules, isInstalling, commit } = this.#options;
+    const { context, clusterIdentity, election, log, membership, rules, isInstalling, commit } = this.#options;
     const { previousIndex, previousTerm, entries, round } = message;
 
     // 1. Reply false if term < currentTerm (§5.1).
@@ -50,7 +50,7 @@ export class AppendEntries {
       return context.sendOnceDurable(from, reply);
     }
 
-    if (previousIndex > 0 || entries.length > 0) affiliation.follow(cluster);
+    if (previousIndex > 0 || entries.length > 0) clusterIdentity.follow(cluster);
     for (const entry of entries) {
       if (entry.index === log.firstIndex - 1 && entry.term !== log.termAt(entry.index)) throw dataDiffers();
       if (entry.index < log.firstIndex) continue; // It is compacted, so it was committed.
@@ -74,7 +74,7 @@ export class AppendEntries {
   }
 
   /**
-   * Step 1, also of InstallSnapshot (Figure 13). Returns true after refusing a message of an older term. The reply makes that older leader
+   * Step 1, also of InstallSnapshot (Figure 13). Returns true after rejecting a message of an older term. The reply makes that older leader
    * step down. With pre-vote and check-quorum, nothing else might (zoo rule R11).
    */
   refusesTerm(from: number, term: number): boolean {

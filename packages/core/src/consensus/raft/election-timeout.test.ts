@@ -21,7 +21,7 @@ function beginsAt(atUs: number, timing: Partial<RaftTiming>, part: number): bool
   return before === 'follower' && raft.status().role === 'precandidate';
 }
 
-describe('an election time-out', () => {
+describe('an election timeout', () => {
   it('is drawn from one to two times the configured minimum by default', () => {
     expect(beginsAt(1_000, { electionTimeoutUs: 1_000 }, 0)).toBe(true);
     expect(beginsAt(1_999, { electionTimeoutUs: 1_000 }, 0.999)).toBe(true);
@@ -35,7 +35,7 @@ describe('an election time-out', () => {
   });
 });
 
-describe('a member whose election time-out has run out', () => {
+describe('a member whose election timeout has run out', () => {
   it('asks for pre-votes first, or raises its term at once if the rule is off, as in §5.2', () => {
     const asks = (member: RaftBench): [boolean | undefined, string, number] => {
       const [request] = sends(member.pass(ELECTION_US), 'requestVote', 2);

@@ -178,7 +178,7 @@ describe('disruption', () => {
     expect(leader.lastIndex).toBe(2);
     expect(leader.sent('timeoutNow')).toEqual([]);
     expect(sends(leader.appended(2), 'timeoutNow').map((send) => send.to)).toEqual([2]);
-    // The target never campaigned, so the leader continues after a time-out.
+    // The target never campaigned, so the leader continues after a timeout.
     for (let i = 0; i < 2; i++) {
       leader.appended(2);
       leader.pass(ELECTION_US);

@@ -24,7 +24,7 @@ export interface ElectionCallbacks {
  * The current term, the vote and the role: the boxes "RequestVote RPC", "Followers" and "Candidates" of Figure 2 (§5.1, §5.2,
  * §5.4.1). Pre-vote and check-quorum are from the dissertation (§9.6, §6.2).
  *
- *              election time-out              majority of pre-votes          majority of votes
+ *              election timeout              majority of pre-votes          majority of votes
  *   follower ─────────────────────► precandidate ─────────────────► candidate ─────────────────► leader
  *      ▲  ▲                              │                              │                           │
  *      │  └──────────────────────────────┴── current leader or higher term ────────────────────────┤
@@ -202,8 +202,8 @@ export class Election extends Archived {
   }
 
   /**
-   * A wrong guess does no harm, because members that hear a leader refuse the pre-vote. With leases, members must wait a whole
-   * time-out: leaders count on it.
+   * A wrong guess does no harm, because members that hear a leader reject the pre-vote. With leases, members must wait a whole
+   * timeout: leaders count on it.
    */
   #campaignSoon(): void {
     if (this.#leaseReads) return;

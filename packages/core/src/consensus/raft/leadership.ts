@@ -366,7 +366,7 @@ export class Leadership extends Archived implements ReadLeader {
   }
 
   /**
-   * Members that answered a round elect nobody else for an election time-out after they received it (dissertation §6.4.1). That also holds
+   * Members that answered a round elect nobody else for an election timeout after they received it (dissertation §6.4.1). That also holds
    * after a change of voters: before the new ones alone can elect a leader, a majority of them has taken the joint configuration from this one.
    */
   renewLease(): void {
@@ -441,7 +441,7 @@ export class Leadership extends Archived implements ReadLeader {
     return voters.sort((a, b) => b.matchIndex - a.matchIndex).map(({ peer }) => peer);
   }
 
-  /** Gives up after an election time-out. Does nothing if `to` is no voting peer. */
+  /** Gives up after an election timeout. Does nothing if `to` is no voting peer. */
   transfer(to: number): void {
     if (!this.#membership.mayVote(to) || !this.#progress.has(to)) return;
     this.#transferTo = to;

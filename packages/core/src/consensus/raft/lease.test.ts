@@ -68,7 +68,7 @@ describe('lease reads', () => {
     const voter = new RaftBench({ leaseReads: true, term: 3 });
     voter.nowUs = ELECTION_US;
     voter.append(2, { round: 1 });
-    // A late refusal of this member's own pre-vote tells it of the later term in which member 3 campaigns.
+    // A late rejection of this member's own pre-vote tells it of the later term in which member 3 campaigns.
     voter.receive(3, { type: 'voteReply', term: 7, preVote: true, granted: false });
     const asks = (preVote: boolean) => {
       const request = { type: 'requestVote', transfer: false, lastLogIndex: 9, lastLogTerm: 9 } as const;

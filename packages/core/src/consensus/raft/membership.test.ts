@@ -1,6 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import { directoryOf, of, persists, sends } from '../bench.test-support.ts';
-import { changed, encodeConfiguration, firstConfiguration, KEPT_FOR_VOTER, left } from '../configuration.ts';
+import {
+  applyChanges,
+  encodeConfiguration,
+  initialConfiguration,
+  leaveJoint,
+  RESERVED_FOR_VOTER,
+} from '../configuration.ts';
 import type { Configuration, Effect, MembershipChange } from '../replica.ts';
 import { Raft, type RaftMessage } from './index.ts';
 import { RaftBench } from './raft-bench.test-support.ts';
@@ -17,7 +23,7 @@ const add = (id: number): MembershipChange => ({
 const keep = (id: number): MembershipChange => ({
   type: 'addLearner',
   id,
-  directory: KEPT_FOR_VOTER,
+  directory: RESERVED_FOR_VOTER,
   context: NOTHING,
 });
 
@@ -151,7 +157,7 @@ describe('a change of membership', () => {
   });
 
   it('in progress, lets only a candidate with both majorities win (R14, RI25)', () => {
-    const joint = changed(firstConfiguration([1, 2, 3]), [
+    const joint = applyChanges(initialConfiguration([1, 2, 3]), [
       { type: 'remove', id: 2 },
       { type: 'remove', id: 3 },
     ]);
@@ -168,7 +174,7 @@ describe('a change of membership', () => {
 
   it('is finished by the next leader (R14, RI25)', () => {
     const leader = leaderWith(4);
-    const joint = changed(leader.status().configuration, [{ type: 'promote', id: 4 }]);
+    const joint = applyChanges(leader.status().configuration, [{ type: 'promote', id: 4 }]);
     const heir = new RaftBench({ member: 2 });
     heir.append(1, { entries: [configurationEntry(1, heir.term, joint)] });
     heir.campaign([1, 3]);
@@ -181,7 +187,7 @@ describe('a change of membership', () => {
 
   it('is undone when its entry is truncated (R14, RI26)', () => {
     const member = new RaftBench({ term: 1 });
-    const joint = changed(firstConfiguration([1, 2, 3]), [{ type: 'remove', id: 3 }]);
+    const joint = applyChanges(initialConfiguration([1, 2, 3]), [{ type: 'remove', id: 3 }]);
     member.append(2, { entries: [configurationEntry(1, 1, joint)] });
     expect(member.status().configuration.joint).toBe(true);
     member.append(3, { term: 2, entries: [{ index: 1, term: 2, origin: null, command: NOTHING }] });
@@ -190,7 +196,7 @@ describe('a change of membership', () => {
 
   it('is undone when a snapshot replaces its entry, even a snapshot from before any change (R17, RI26)', () => {
     const member = new RaftBench({ members: 5, term: 1 });
-    const joint = changed(firstConfiguration([1, 2, 3, 4, 5]), [
+    const joint = applyChanges(initialConfiguration([1, 2, 3, 4, 5]), [
       { type: 'remove', id: 4 },
       { type: 'remove', id: 5 },
     ]);
@@ -200,7 +206,7 @@ describe('a change of membership', () => {
     member.step({ type: 'snapshotStored', index: 9, term: 2, nextOffset: 3, whole: true });
     const installed = { type: 'snapshotInstalled', index: 9, term: 2, settled: () => false } as const;
     member.step({ ...installed, configuration: NOTHING });
-    expect(member.status().configuration).toEqual(firstConfiguration([1, 2, 3, 4, 5]));
+    expect(member.status().configuration).toEqual(initialConfiguration([1, 2, 3, 4, 5]));
   });
 
   it('ends as Unknown if the leader steps down before it is complete', () => {
@@ -230,7 +236,7 @@ describe('the first members of a cluster', () => {
     const effects: Effect<RaftMessage>[] = [];
     const random = { below: () => 0 };
     const edited = new Raft({ member: 3, members: [1, 3], directory: 103, random }, { put: (e) => effects.push(e) });
-    const entries = [configurationEntry(1, 1, firstConfiguration([1, 2, 3]))];
+    const entries = [configurationEntry(1, 1, initialConfiguration([1, 2, 3]))];
     const log = { boot: 2, term: 1, votedFor: 0, snapshotIndex: 0, snapshotTerm: 0, snapshotFile: '', entries };
     const recovered = { ...log, directories: new Map([[2, 102]]), registered: true };
     edited.step(0, { type: 'start', recovered, configuration: NOTHING });
@@ -243,7 +249,7 @@ describe('the first members of a cluster', () => {
 
 describe('a first member that restarts with a list of all present members', () => {
   it('hears those that were added later (RI33)', () => {
-    const entries = [configurationEntry(1, 1, changed(firstConfiguration([1, 2, 3]), [add(4)]))];
+    const entries = [configurationEntry(1, 1, applyChanges(initialConfiguration([1, 2, 3]), [add(4)]))];
     const bound = new Map([2, 3].map((id) => [id, directoryOf(id)]));
     const restarted = new RaftBench({ members: 4, entries, directories: bound });
     expect(sends(restarted.append(4, { term: 2, round: 1 }), 'appended', 4)).toHaveLength(1);
@@ -267,7 +273,7 @@ describe('a leader that removes itself', () => {
   });
 
   it('campaigns again if only it has the new configuration, and not once that is committed (R16, RI27)', () => {
-    const last = left(changed(firstConfiguration([1, 2, 3]), [{ type: 'remove', id: 1 }]));
+    const last = leaveJoint(applyChanges(initialConfiguration([1, 2, 3]), [{ type: 'remove', id: 1 }]));
     const bench = new RaftBench();
     bench.append(2, { entries: [configurationEntry(1, bench.term, last)] });
     bench.campaign();
@@ -279,7 +285,7 @@ describe('a leader that removes itself', () => {
 });
 
 describe('a member that was removed', () => {
-  const removedThree = left(changed(firstConfiguration([1, 2, 3]), [{ type: 'remove', id: 3 }]));
+  const removedThree = leaveJoint(applyChanges(initialConfiguration([1, 2, 3]), [{ type: 'remove', id: 3 }]));
 
   it('is ignored and told so once the removal is committed (R12, RI28)', () => {
     const bench = new RaftBench();
@@ -322,7 +328,7 @@ describe('a member that was removed', () => {
 
   it('asks the others if it is a learner that hears no leader, without raising its term (RI28)', () => {
     const bench = new RaftBench();
-    const learner = left(changed(firstConfiguration([1, 2, 3]), [{ type: 'demote', id: 1 }]));
+    const learner = leaveJoint(applyChanges(initialConfiguration([1, 2, 3]), [{ type: 'demote', id: 1 }]));
     bench.append(2, { entries: [configurationEntry(1, bench.term, learner)], commitIndex: 1 });
     const { term } = bench;
     const effects = bench.campaign();
@@ -335,7 +341,7 @@ describe('a member that was removed', () => {
     change(leader, 1, keep(4));
     stored(leader, 2);
     expect([outcome(leader, 1), ids(leader.status().configuration)]).toEqual(['changed', '1v 2v 3v 4']);
-    // A process that has not claimed the place yet is ignored, but not refused.
+    // A process that has not claimed the place yet is ignored, but not rejected.
     expect(sends(leader.appended(4), 'refused')).toEqual([]);
     change(leader, 2, { type: 'promote', id: 4 });
     expect(outcome(leader, 2)).toBe('InvalidChange');
@@ -352,10 +358,10 @@ describe('a member that was removed', () => {
   });
 
   it('a leader is heard by a member that has missed who got the reserved place (RI29)', () => {
-    const kept = changed(firstConfiguration([1, 2, 3]), [keep(4)]);
+    const kept = applyChanges(initialConfiguration([1, 2, 3]), [keep(4)]);
     const bench = new RaftBench();
     bench.append(2, { term: 1, entries: [configurationEntry(1, 1, kept)], commitIndex: 1 });
-    const claimed = changed(kept, [{ type: 'claim', id: 4, directory: directoryOf(4), context: NOTHING }]);
+    const claimed = applyChanges(kept, [{ type: 'claim', id: 4, directory: directoryOf(4), context: NOTHING }]);
     const entries = [configurationEntry(2, 1, claimed)];
     expect(bench.receive(4, { type: 'readIndex', boot: 1, batch: 1 })).toEqual([]);
     bench.append(4, { term: 2, previousIndex: 1, previousTerm: 1, entries });
@@ -385,7 +391,7 @@ describe('a member that joins a running cluster', () => {
 
   it("takes the leader's entries until a configuration contains it", () => {
     const bench = joiner();
-    const configuration = changed(firstConfiguration([1, 2, 3]), [add(4)]);
+    const configuration = applyChanges(initialConfiguration([1, 2, 3]), [add(4)]);
     bench.append(1, { term: 1, entries: [configurationEntry(1, 1, configuration)] });
     bench.persisted();
     expect(bench.sent('appended', 1).at(-1)).toMatchObject({ matchIndex: 1 });
@@ -394,13 +400,13 @@ describe('a member that joins a running cluster', () => {
 
   it('stops if another directory has its number, even that of a first member (R26, RI29)', () => {
     const bench = joiner();
-    const configuration = firstConfiguration([1, 2, 4]);
+    const configuration = initialConfiguration([1, 2, 4]);
     const effects = bench.append(1, { term: 1, entries: [configurationEntry(1, 1, configuration)] });
     expect(of(effects, 'stop')[0]?.code).toBe('DirectoryReplaced');
   });
 
   it('hears everybody when it restarts with a list of all members, as if it were one of the first (R26, RI35)', () => {
-    const configuration = changed(firstConfiguration([1, 2, 3]), [
+    const configuration = applyChanges(initialConfiguration([1, 2, 3]), [
       { type: 'addLearner', id: 4, directory: 104, context: NOTHING },
     ]);
     const bench = new RaftBench({
@@ -417,10 +423,10 @@ describe('a member that joins a running cluster', () => {
 
   it('waits while its place is reserved, and stops if another directory claims it (R26, RI29)', () => {
     const bench = joiner();
-    const kept = changed(firstConfiguration([1, 2, 3]), [keep(4)]);
+    const kept = applyChanges(initialConfiguration([1, 2, 3]), [keep(4)]);
     const waits = bench.append(1, { term: 1, entries: [configurationEntry(1, 1, kept)] });
     expect(of(waits, 'stop')).toEqual([]);
-    const taken = changed(kept, [{ type: 'claim', id: 4, directory: 999, context: NOTHING }]);
+    const taken = applyChanges(kept, [{ type: 'claim', id: 4, directory: 999, context: NOTHING }]);
     const entries = [configurationEntry(2, 1, taken)];
     const effects = bench.append(1, { term: 1, previousIndex: 1, previousTerm: 1, entries });
     expect(of(effects, 'stop')[0]?.code).toBe('DirectoryReplaced');

@@ -1,15 +1,15 @@
 import { defined } from '../../base/assert.ts';
-import type { Standing } from '../admission.ts';
-import type { Founding } from '../affiliation.ts';
+import type { SenderStatus } from '../admission.ts';
+import type { BootstrapState } from '../cluster-identity.ts';
 import { type Archive, Archived, bool } from '../codecs.ts';
 import {
-  changed,
+  applyChanges,
   decodeConfiguration,
-  firstConfiguration,
-  firstPeers,
+  initialConfiguration,
+  initialPeers,
   isConfiguration,
   isUnclaimed,
-  left,
+  leaveJoint,
   mayVote,
   memberOf,
   wasRemoved,
@@ -45,11 +45,11 @@ export class Membership extends Archived {
     this.#directory = directory;
     this.#joins = members.length === 0;
     this.#rules = rules;
-    const first = firstConfiguration(members, contextOf);
+    const first = initialConfiguration(members, contextOf);
     this.#configurations = new Configurations(first);
     this.#electorate = new Electorate(first, rules);
     this.#others = this.#othersIn(first);
-    this.#firstPeers = firstPeers(first, context.member);
+    this.#firstPeers = initialPeers(first, context.member);
   }
 
   /** Whether this member joins a running cluster. */
@@ -60,7 +60,7 @@ export class Membership extends Archived {
   /** Makes this member one that joins a running cluster. */
   join(): void {
     this.#joins = true;
-    this.#configurations = new Configurations(firstConfiguration([]));
+    this.#configurations = new Configurations(initialConfiguration([]));
     this.#use();
   }
 
@@ -72,7 +72,7 @@ export class Membership extends Archived {
     return this.#configurations.latestIndex;
   }
 
-  get founding(): Founding {
+  get founding(): BootstrapState {
     if (this.latestIndex === 0) return 'none';
     return this.#configurations.hasCommitted(this.#context.commitIndex) ? 'committed' : 'tentative';
   }
@@ -155,7 +155,7 @@ export class Membership extends Archived {
   #use(): void {
     this.#electorate = new Electorate(this.latest, this.#rules);
     this.#others = this.#othersIn(this.latest);
-    this.#firstPeers = firstPeers(this.latest, this.#context.member);
+    this.#firstPeers = initialPeers(this.latest, this.#context.member);
   }
 
   #othersIn({ members }: Configuration): readonly number[] {
@@ -177,7 +177,7 @@ export class Membership extends Archived {
   // ── whose messages count (zoo rule R12, R26) ─────────────────────────────────────────────────────────────────
 
   /** Decides how to treat a sender. One that was removed may not know it yet, and one directory at most may use a number. */
-  judge(from: number, directory: number): Standing {
+  judge(from: number, directory: number): SenderStatus {
     if (this.#hasRemoved(from)) return 'removed';
     const known = memberOf(this.latest, from)?.directory ?? 0;
     // The sender may still claim this place, or another directory may. Until then this member does not answer it.
@@ -217,14 +217,14 @@ export class Membership extends Archived {
     return this.latest.joint && this.#rules.mayLeaveJoint(this.latestIndex, this.#context.commitIndex);
   }
 
-  /** Returns the configuration to append, or the reason to refuse the changes. */
+  /** Returns the configuration to append, or the reason to reject the changes. */
   next(
     changes: readonly MembershipChange[],
     leader: { readonly mayChange: boolean; readonly isCaughtUp: (id: number) => boolean },
   ): Configuration | Rejection {
     if (!leader.mayChange || !this.isSettled) return 'ChangeUnderWay';
     try {
-      const next = changed(this.latest, changes);
+      const next = applyChanges(this.latest, changes);
       const behind = changes.some(({ type, id }) => type === 'promote' && !leader.isCaughtUp(id));
       return behind ? 'LearnerBehind' : next;
     } catch {
@@ -233,7 +233,7 @@ export class Membership extends Archived {
   }
 
   left(): Configuration {
-    return left(this.latest);
+    return leaveJoint(this.latest);
   }
 
   archive(field: Archive): void {

@@ -16,7 +16,7 @@
 
 import { assert, unreachable } from '../../base/assert.ts';
 import { Admission } from '../admission.ts';
-import { Affiliation } from '../affiliation.ts';
+import { ClusterIdentity } from '../cluster-identity.ts';
 import { type Archive, Archived, bool, orNull, part, varint } from '../codecs.ts';
 import { encodeConfiguration, memberOf } from '../configuration.ts';
 import { Eligibility } from '../eligibility.ts';
@@ -52,7 +52,7 @@ export class Raft extends Archived implements Replica<RaftMessage> {
   readonly #log: RaftLog;
   readonly #proposals: Proposals;
   readonly #reads: Reads;
-  readonly #affiliation: Affiliation;
+  readonly #clusterIdentity: ClusterIdentity;
   readonly #registration: Registration<ElectorateMessage>;
   readonly #admission: Admission<ElectorateMessage>;
   readonly #membership: Membership;
@@ -75,12 +75,12 @@ export class Raft extends Archived implements Replica<RaftMessage> {
     this.#proposals = new Proposals(context);
     this.#reads = new Reads(context);
     this.#eligibility = new Eligibility(context);
-    this.#affiliation = new Affiliation(context, {
+    this.#clusterIdentity = new ClusterIdentity(context, {
       directory,
       configuration: () => this.#membership.latest,
-      founding: () => this.#membership.founding,
+      bootstrapState: () => this.#membership.founding,
       isBlank: () => this.#log.lastIndex === 0,
-      isFirstPeer: (peer) => this.#membership.firstPeers.includes(peer),
+      isInitialPeer: (peer) => this.#membership.firstPeers.includes(peer),
       onWaits: () => this.#membership.join(),
     });
     this.#registration = new Registration(context, {
@@ -92,15 +92,15 @@ export class Raft extends Archived implements Replica<RaftMessage> {
     });
     this.#admission = new Admission<ElectorateMessage>({
       context,
-      affiliation: this.#affiliation,
+      clusterIdentity: this.#clusterIdentity,
       registration: this.#registration,
       judge: (from, directory) => this.#membership.judge(from, directory),
       leader: () => this.#election.leader,
-      ofLeaders: ['append', 'snapshotChunk'],
-      ofVoters: ['append', 'requestVote', 'snapshotChunk'],
+      leaderTypes: ['append', 'snapshotChunk'],
+      voterTypes: ['append', 'requestVote', 'snapshotChunk'],
       handOver: 'timeoutNow',
     });
-    this.#log = new RaftLog(context, () => this.#affiliation.record());
+    this.#log = new RaftLog(context, () => this.#clusterIdentity.record());
     this.#membership = new Membership(context, options);
     this.#election = new Election(context, options, this.#log, this.#membership, {
       isReady: () => this.#registration.registered && !this.#snapshots.isInstalling && this.#eligibility.mayCampaign,
@@ -118,12 +118,12 @@ export class Raft extends Archived implements Replica<RaftMessage> {
     const parts = { context, election: this.#election, log: this.#log, membership: this.#membership, rules };
     this.#appendEntries = new AppendEntries({
       ...parts,
-      affiliation: this.#affiliation,
+      clusterIdentity: this.#clusterIdentity,
       commit: (index) => this.#commit(index),
       isInstalling: () => this.#snapshots.isInstalling,
     });
     const commitAsLeader = (index: number): void => {
-      this.#affiliation.onLed();
+      this.#clusterIdentity.onLed();
       this.#commit(index);
     };
     this.#leadershipOptions = { ...parts, commit: commitAsLeader, options };
@@ -207,7 +207,7 @@ export class Raft extends Archived implements Replica<RaftMessage> {
       lastTerm: this.#log.lastTerm,
       firstIndex: this.#log.firstIndex,
       registered: this.#registration.registered,
-      cluster: this.#affiliation.name,
+      cluster: this.#clusterIdentity.name,
       configuration: this.#membership.latest,
       configurationIndex: this.#membership.latestIndex,
     };
@@ -223,7 +223,7 @@ export class Raft extends Archived implements Replica<RaftMessage> {
     this.#membership.recover(recovered.snapshotIndex, configuration, isStateLost ? [] : recovered.entries);
     if (isStateLost) for (const entry of recovered.entries) this.#membership.append(entry);
     this.#registration.recover(recovered.directories, recovered.registered);
-    this.#affiliation.recover(recovered.directories);
+    this.#clusterIdentity.recover(recovered.directories);
     this.#election.recover(recovered.term, recovered.votedFor);
     const { goesOnAs } = this.#leadershipOptions.options;
     if (goesOnAs !== undefined && isStateLost) this.#context.put(NO_STATE_TO_GO_ON);
@@ -241,7 +241,7 @@ export class Raft extends Archived implements Replica<RaftMessage> {
     const term = Math.max(this.#election.term, this.#log.lastTerm) + 1;
     this.#context.persist({ type: 'vote', term, votedFor: 0 });
     this.#election.recover(term, 0);
-    this.#affiliation.refound(cluster);
+    this.#clusterIdentity.reset(cluster);
     const members = [{ ...self, votes: true, voted: false, leaves: false }];
     const command = encodeConfiguration({ ...latest, members, joint: false });
     const entry = { term, index: this.#log.lastIndex + 1, origin: null, command };
@@ -329,7 +329,7 @@ export class Raft extends Archived implements Replica<RaftMessage> {
 
   #onElected(): void {
     this.#heartbeatDeadlineUs = this.#context.nowUs + this.#context.timing.heartbeatUs;
-    if (this.#membership.founding === 'none') this.#affiliation.found();
+    if (this.#membership.founding === 'none') this.#clusterIdentity.generate();
     this.#leadership = new Leadership(this.#leadershipOptions);
     this.#leadership.begin();
   }
@@ -340,7 +340,7 @@ export class Raft extends Archived implements Replica<RaftMessage> {
   }
 
   #onLeaderChanged(): void {
-    this.#proposals.sendAgain();
+    this.#proposals.retransmitAll();
     this.#reads.askAgain();
   }
 
@@ -390,7 +390,7 @@ export class Raft extends Archived implements Replica<RaftMessage> {
   #onSnapshotChunk(from: number, message: MessageOf<'snapshotChunk'>, cluster: number | undefined): void {
     if (this.#appendEntries.refusesTerm(from, message.term)) return;
     this.#election.followLeader(from);
-    this.#affiliation.followSnapshot(cluster);
+    this.#clusterIdentity.followSnapshot(cluster);
     this.#snapshots.onChunk(message);
   }
 
@@ -428,7 +428,7 @@ export class Raft extends Archived implements Replica<RaftMessage> {
   archive(field: Archive): void {
     this.#started = field(bool, this.#started);
     this.#heartbeatDeadlineUs = field(varint, this.#heartbeatDeadlineUs);
-    const shared = [this.#context, this.#membership, this.#election, this.#log, this.#affiliation];
+    const shared = [this.#context, this.#membership, this.#election, this.#log, this.#clusterIdentity];
     for (const each of [...shared, this.#proposals, this.#reads, this.#registration, this.#snapshots])
       each.archive(field);
     this.#eligibility.archive(field);

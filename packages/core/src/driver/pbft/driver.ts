@@ -9,9 +9,9 @@
 import { assert } from '../../base/assert.ts';
 import { ByteReader, encoded, equalBytes } from '../../base/bytes.ts';
 import { PolderError } from '../../base/error.ts';
-import { clusterOf } from '../../consensus/affiliation.ts';
+import { fixedClusterId } from '../../consensus/cluster-identity.ts';
 import { type Archive, Archived, archivePart, list, map, varint } from '../../consensus/codecs.ts';
-import { firstConfiguration } from '../../consensus/configuration.ts';
+import { initialConfiguration } from '../../consensus/configuration.ts';
 import {
   PBFT_MESSAGE_TYPES,
   type PbftOptions,
@@ -19,7 +19,7 @@ import {
   type PbftTiming,
   type Request,
   readPbftMessage,
-  type Seals,
+  type Signer,
   writePbftMessage,
 } from '../../consensus/pbft/index.ts';
 import type { Configuration, MembershipChange, Rejection } from '../../consensus/replica.ts';
@@ -29,7 +29,7 @@ import type { DiskResult, Network } from '../../world/world.ts';
 import type { DriverOptions, DriverStatus } from '../options.ts';
 import type { OpenSnapshot } from '../snapshots.ts';
 import { StallDetector } from '../stall-detector.ts';
-import { Corruption, type PbftLie } from './corruption.ts';
+import { ByzantineBehavior, type ByzantineFault } from './byzantine-faults.ts';
 import { decodeReceipt, Executor } from './executor.ts';
 import { PbftHost, type PbftHostOptions, type PbftHostStatus } from './host.ts';
 import { ANSWERED, type Answered, CLIENTS, Requests } from './requests.ts';
@@ -39,13 +39,13 @@ const FIRST_CLIENT = 2 ** 20;
 const PLACES = 16;
 /** A member with a new directory has new clients, because it has forgotten the timestamps of the old ones. */
 const DIRECTORIES = 2 ** 24;
-/** Share of the time-out for which a member that is slow on purpose holds requests. */
+/** Share of the timeout for which a member that is slow on purpose holds requests. */
 const HELD_SHARE = 0.9;
 /** Numbers between two checkpoints. Each checkpoint writes the whole state. */
 const CHECKPOINT_EVERY = 256;
 /** A NEW-VIEW must fit into a frame, and it grows with the square of the number of members. */
 const VOTES_MAX = 16 * 16 * 128;
-/** How often a time-out may double while views make no progress. */
+/** How often a timeout may double while views make no progress. */
 const DOUBLINGS_MAX = 5;
 const NEVER = Number.POSITIVE_INFINITY;
 const REPLY = PBFT_MESSAGE_TYPES.indexOf('reply');
@@ -61,8 +61,8 @@ export interface PbftDriverOptions<Result, Query, Answer>
     Pick<PbftHostOptions, 'onExecuted'> {
   readonly stateMachine: StateMachine<Result, Query, Answer>;
   /** Signs as this member, for its clients too. `verify` is called with the numbers of members. */
-  readonly seals: Seals;
-  /** As for Raft. A primary is replaced after an election time-out. */
+  readonly seals: Signer;
+  /** As for Raft. A primary is replaced after an election timeout. */
   readonly timing?: Partial<Timing>;
   /** What the configuration says about a member, such as its addresses. */
   readonly contextOf?: (member: number) => Uint8Array;
@@ -73,7 +73,7 @@ type Input = { readonly id: number; readonly command: Uint8Array | null };
 export class PbftDriver<Result, Query, Answer> extends Archived {
   readonly #options: PbftDriverOptions<Result, Query, Answer>;
   readonly #host: PbftHost;
-  readonly #seals: Seals;
+  readonly #seals: Signer;
   readonly #executor: Executor<Result, Query, Answer>;
   /** The members, which never change. Those of the options count only until the cluster has agreed on anything. */
   #members: readonly number[];
@@ -82,7 +82,7 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
   #nextId = 1;
   #boot = 0;
   #inbox: Input[] = [];
-  /** Membership changes, which are refused in the next turn. */
+  /** Membership changes, which are rejected in the next turn. */
   #changes: number[] = [];
   #queries = new Map<number, Query>();
   /** Orders that this member has not executed yet. */
@@ -92,7 +92,7 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
   readonly #stalls: StallDetector;
   #diskResults = 0;
   /** null: this member is honest. */
-  #corruption: Corruption | null = null;
+  #byzantine: ByzantineBehavior | null = null;
 
   constructor(options: PbftDriverOptions<Result, Query, Answer>) {
     super();
@@ -129,7 +129,7 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
       onStopped: (error) => this.#stop(error),
     });
     this.#requests = this.#newRequests();
-    this.#configuration = firstConfiguration(members, options.contextOf);
+    this.#configuration = initialConfiguration(members, options.contextOf);
   }
 
   #newRequests(): Requests {
@@ -149,7 +149,7 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
   #onFounded(founders: readonly number[]): Partial<PbftShape> {
     this.#members = founders;
     this.#requests = this.#newRequests();
-    this.#configuration = firstConfiguration(founders, this.#options.contextOf);
+    this.#configuration = initialConfiguration(founders, this.#options.contextOf);
     return this.#options.shape ?? pbftShape(founders.length);
   }
 
@@ -165,8 +165,8 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
 
   onFrame(from: number, frame: Uint8Array): void {
     if (frame[0] !== REPLY) {
-      const heard = this.#corruption === null ? null : read(frame);
-      if (heard !== null && heard.type !== 'reply') this.#corruption?.hear(from, heard);
+      const heard = this.#byzantine === null ? null : read(frame);
+      if (heard !== null && heard.type !== 'reply') this.#byzantine?.hear(from, heard);
       return this.#host.onFrame(from, frame);
     }
     const reply = read(frame);
@@ -247,7 +247,7 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
       configuration: this.#configuration,
       configurationIndex: 0,
       registered: phase !== 'opening',
-      cluster: founded ? clusterOf(this.#members) : 0,
+      cluster: founded ? fixedClusterId(this.#members) : 0,
       phase: phase === 'failed' ? 'stopped' : phase,
       storeIsFull: false,
       isDiskStalled: this.#stalls.log,
@@ -260,11 +260,11 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
   }
 
   /** Lets this member lie from now on, as a test; null: it is honest again. Not part of the saved state. */
-  corrupt(lie: PbftLie | null): void {
+  corrupt(lie: ByzantineFault | null): void {
     const { member, seals, world, timing = {} } = this.#options;
-    if (lie === null) this.#corruption = null;
+    if (lie === null) this.#byzantine = null;
     else
-      this.#corruption = new Corruption({
+      this.#byzantine = new ByzantineBehavior({
         lie,
         member,
         members: this.#members,
@@ -286,7 +286,7 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
     const { view, active } = this.#host.status();
     if (active) this.#requests.follow(view);
     if (this.#boot > 0) this.#requests.turn(nowUs);
-    this.#corruption?.onTick();
+    this.#byzantine?.onTick();
     this.#host.turn();
     if (this.#stopped) return;
     this.#start();
@@ -299,7 +299,7 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
       this.#host.deadlineUs(),
       this.#requests.deadlineUs,
       timekeeper?.dueUs ?? NEVER,
-      this.#corruption?.deadlineUs ?? NEVER,
+      this.#byzantine?.deadlineUs ?? NEVER,
     );
     world.clock.wakeAt(isBusy ? 0 : dueUs);
   }
@@ -422,7 +422,7 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
   #send(to: number, frame: Uint8Array): void {
     const { member, world } = this.#options;
     if (to === member) this.onFrame(member, frame);
-    else if (this.#corruption !== null) this.#corruption.say(to, frame);
+    else if (this.#byzantine !== null) this.#byzantine.say(to, frame);
     else if (to !== 0) world.network.send(to, frame);
   }
 }

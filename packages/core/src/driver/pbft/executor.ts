@@ -10,7 +10,7 @@ import { AssertionError } from '../../base/assert.ts';
 import { ByteReader, type ByteWriter, encoded, text, utf8 } from '../../base/bytes.ts';
 import { PolderError } from '../../base/error.ts';
 import { type Archive, Archived, bytes, list, map, record, varint } from '../../consensus/codecs.ts';
-import type { Seals, Service } from '../../consensus/pbft/index.ts';
+import type { Service, Signer } from '../../consensus/pbft/index.ts';
 import type { Codec } from '../../consensus/replica.ts';
 import type { StateMachine } from '../../consensus/state-machine.ts';
 
@@ -93,7 +93,7 @@ interface Applied<Result> {
   readonly result: Result;
 }
 
-/** What this member itself computed for one of its orders. null: the command was refused, or a repeat. */
+/** What this member itself computed for one of its orders. null: the command was rejected, or a repeat. */
 export interface Done<Result> {
   readonly receipt: Uint8Array;
   readonly applied: readonly (Applied<Result> | null)[];
@@ -102,7 +102,7 @@ export interface Done<Result> {
 export interface ExecutorOptions<Result, Query, Answer> {
   readonly member: number;
   readonly stateMachine: StateMachine<Result, Query, Answer>;
-  readonly digest: Seals['digest'];
+  readonly digest: Signer['digest'];
   /** Returns the member to which a client's number belongs. */
   readonly ownerOf: (client: number) => number;
   readonly onApplied: (result: Result) => void;

@@ -18,7 +18,7 @@ interface State {
   readonly rules: number;
 }
 
-/** `index` is the entry's. A refused command changes nothing. */
+/** `index` is the entry's. A rejected command changes nothing. */
 export function executeAuth({ auth }: State, command: AuthCommand, index: number): Outcome {
   switch (command.do) {
     case 'enable':

@@ -53,7 +53,7 @@ export class Rights {
   }
 }
 
-/** Returns why the request is refused; null: it is allowed. */
+/** Returns why the request is rejected; null: it is allowed. */
 export function refusalOf(state: State, caller: Caller, request: OwnRequest): KvErrorCode | null {
   const { auth, rules } = state;
   if (!auth.enabled) return null;

@@ -126,7 +126,7 @@ describe('a lease', () => {
     expect(subject.machine.query(greater)).toMatchObject({ response: { succeeded: true } });
   });
 
-  test('that is unknown, already exists, has no id or lasts too long is refused with etcd’s texts, and nothing changes (LE3)', () => {
+  test('that is unknown, already exists, has no id or lasts too long is rejected with etcd’s texts, and nothing changes (LE3)', () => {
     grant(A);
     const before = subject.bytes();
     expect(put('a', { lease: B })).toEqual(error('leaseNotFound'));

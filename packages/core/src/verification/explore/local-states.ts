@@ -6,7 +6,7 @@
 
 import { AssertionError, assert, defined, unreachable } from '../../base/assert.ts';
 import { ByteReader, ByteWriter } from '../../base/bytes.ts';
-import { firstConfiguration } from '../../consensus/configuration.ts';
+import { initialConfiguration } from '../../consensus/configuration.ts';
 import { writeEntry } from '../../consensus/entry-codec.ts';
 import type { Effect, Entry, LogRecord, Mark, Recovered, ReplicaEvent } from '../../consensus/replica.ts';
 import { writeRecord } from '../../log/records.ts';
@@ -150,7 +150,7 @@ export class LocalStates<Message> {
       lastIndex: 0,
       firstIndex: 1,
       registered: true,
-      configuration: firstConfiguration(this.#system.members),
+      configuration: initialConfiguration(this.#system.members),
       configurationIndex: 0,
     } as const;
     const log = disk.entries.map((entry) => this.#entry(entry));

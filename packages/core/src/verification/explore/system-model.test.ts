@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { assert } from '../../base/assert.ts';
 import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
-import { firstConfiguration } from '../../consensus/configuration.ts';
+import { initialConfiguration } from '../../consensus/configuration.ts';
 import type { Codec, Outbox, Replica, ReplicaEvent, ReplicaStatus } from '../../consensus/replica.ts';
 import { explore } from './explorer.ts';
 import type { ExplorableSystem, SystemBounds } from './system.ts';
@@ -88,7 +88,7 @@ class Elector implements Replica<Message> {
   status(): ReplicaStatus {
     const role = this.#leads ? 'leader' : 'follower';
     const log = { commitIndex: 0, lastIndex: 0, firstIndex: 1 };
-    const configuration = firstConfiguration(this.#members);
+    const configuration = initialConfiguration(this.#members);
     return { role, term: 1, leader: 0, ...log, registered: true, configuration, configurationIndex: 0 };
   }
 

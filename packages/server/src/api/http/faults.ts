@@ -1,4 +1,4 @@
-import { PBFT_LIES, PolderError } from '@polder/core';
+import { BYZANTINE_FAULTS, PolderError } from '@polder/core';
 import type { LinkRule } from '../../transport/link-faults.ts';
 
 const MAX_RULES = 256;
@@ -45,8 +45,8 @@ function parseRule(value: unknown, position: number, peers: readonly string[]): 
       }
       return { peer, direction, mode, dropRate };
     case 'lie': {
-      const known = PBFT_LIES.find((each) => each === lie);
-      if (known === undefined) return refuse(`lie must be one of ${PBFT_LIES.join(', ')}`);
+      const known = BYZANTINE_FAULTS.find((each) => each === lie);
+      if (known === undefined) return refuse(`lie must be one of ${BYZANTINE_FAULTS.join(', ')}`);
       return { peer, direction, mode, lie: known };
     }
     default:

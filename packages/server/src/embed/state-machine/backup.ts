@@ -7,10 +7,10 @@ import {
   ByteReader,
   ByteWriter,
   PolderError,
-  type SnapshotSealer as Sealer,
+  type SnapshotEncoder as Sealer,
   SessionTable,
-  SnapshotOpener,
-  SnapshotSealer,
+  SnapshotDecoder,
+  SnapshotEncoder,
   snapshotFile,
 } from '@polder/core';
 import { accept, FUNCTION, fields, TEXT } from '../../base/accepted.ts';
@@ -143,12 +143,12 @@ async function restoreInMemory(file: string, path: string, term: number): Promis
       snapshot = new StateSnapshot(FIRST_INDEX, writer.finish(), encoding);
     },
   });
-  const opener = new SnapshotOpener(stage);
+  const opener = new SnapshotDecoder(stage);
   for await (const piece of readBackup(file)) opener.write(piece);
   opener.end();
   stage.install();
   if (snapshot === null) throw new PolderError('MalformedBytes', 'The backup has no state. Use another backup.');
-  const sealer = new SnapshotSealer({ index: FIRST_INDEX, term }, snapshot);
+  const sealer = new SnapshotEncoder({ index: FIRST_INDEX, term }, snapshot);
   const target = await open(path, 'wx', 0o600);
   try {
     for (let piece = sealer.read(PIECE_BYTES); piece.length > 0; piece = sealer.read(PIECE_BYTES)) {
@@ -170,7 +170,7 @@ async function restoreOnDisk(
   const copy = new ArrivingCopy();
   const restored = machine.restore(directory, copy);
   restored.catch(() => copy.drop());
-  const opener = new SnapshotOpener(copy);
+  const opener = new SnapshotDecoder(copy);
   for await (const piece of readBackup(file)) {
     opener.write(piece);
     // `restored` comes first: after its failure both have settled, and the first one wins the race.

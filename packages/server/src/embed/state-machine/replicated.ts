@@ -1,6 +1,6 @@
 /** Starts a member that replicates a user's own state machine. */
 
-import type { SnapshotSealer } from '@polder/core';
+import type { SnapshotEncoder } from '@polder/core';
 import {
   accept,
   BYTE_COUNT,
@@ -198,7 +198,7 @@ export class Replicated<Command, Result, View> extends HostedMember {
     accept(TEXT, file, 'file', usage);
     accept(fields({ ...WAITING, local: FLAG }), given, 'options', usage);
     const { local = false, ...options } = given;
-    const open = (): SnapshotSealer => this.#host.snapshot();
+    const open = (): SnapshotEncoder => this.#host.snapshot();
     await writeBackup(local ? open() : (await this.#host.whenCurrent(open, options)).value, file);
   }
 

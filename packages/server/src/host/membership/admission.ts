@@ -1,6 +1,6 @@
 /**
  * Decides which peers may talk to this member. Members greet each other with the kind of their state, the newest version
- * of its rules that they can execute (core's consensus/rules-version.ts), and their cluster (consensus/affiliation.ts).
+ * of its rules that they can execute (core's consensus/rules-version.ts), and their cluster (consensus/cluster-identity.ts).
  * Until a peer is known, its frames are dropped and nothing is sent to it:
  *
  * unknown ── it greets ──► known ──► accepted or refused
@@ -9,13 +9,14 @@
  */
 import { randomInt } from 'node:crypto';
 import {
-  areApart,
+  areDifferentClusters,
   ByteReader,
   ByteWriter,
-  clusterOf,
+  CLUSTER_ID_UNREAD,
   type DriverStatus,
+  describeOtherCluster,
   equalBytes,
-  otherCluster,
+  fixedClusterId,
   PolderError,
   type ProtocolName,
   protocolOf,
@@ -23,7 +24,6 @@ import {
   type Rules,
   type RulesPeers,
   replacementNoticeCodec,
-  UNREAD,
   utf8,
 } from '@polder/core';
 import { CHANNELS } from '../../base/channels.ts';
@@ -200,7 +200,7 @@ export class Admission implements RulesPeers {
   /** Whether a peer is connected, has entries, and does not ask to be replaced. */
   isSettledMember(id: number): boolean {
     const { cluster, appliesFor = 0 } = this.#peers.get(id)?.greeting ?? {};
-    const hasEntries = cluster !== 0 && cluster !== UNREAD;
+    const hasEntries = cluster !== 0 && cluster !== CLUSTER_ID_UNREAD;
     return this.#transport?.reachable().includes(id) === true && hasEntries && appliesFor === 0;
   }
 
@@ -314,9 +314,11 @@ export class Admission implements RulesPeers {
   get #isHeldBack(): boolean {
     const { consensus, members = [], self, timing } = this.#options;
     if (!protocolOf(consensus).signs || this.#cluster !== 0) return false;
-    const founded = clusterOf(members.map(({ id }) => id));
+    const founded = fixedClusterId(members.map(({ id }) => id));
     const others = members.filter(({ id }) => id !== self?.id);
-    const elsewhere = others.find(({ id }) => areApart(this.#peers.get(id)?.greeting?.cluster ?? 0, founded));
+    const elsewhere = others.find(({ id }) =>
+      areDifferentClusters(this.#peers.get(id)?.greeting?.cluster ?? 0, founded),
+    );
     if (elsewhere !== undefined) {
       this.#warnings.warn({ code: 'NotAdded', peer: elsewhere.id }, notAdded(elsewhere.id));
       return true;
@@ -329,7 +331,8 @@ export class Admission implements RulesPeers {
   /** Whether the peer still reads its log, so that it does not know its cluster yet. Then it is asked again. */
   #isUnsure(id: number): boolean {
     const peer = this.#peer(id);
-    if (peer.greeting?.cluster !== UNREAD || this.#transport?.reachable().includes(id) !== true) return false;
+    if (peer.greeting?.cluster !== CLUSTER_ID_UNREAD || this.#transport?.reachable().includes(id) !== true)
+      return false;
     const nowMs = this.#nowMs();
     if (nowMs >= peer.askedMs + ASK_AGAIN_MS) {
       peer.askedMs = nowMs;
@@ -376,7 +379,8 @@ export class Admission implements RulesPeers {
   }
 
   #judge(id: number, { state, supported, skips, cluster = 0 }: Greeting): Refusal | null {
-    if (areApart(cluster, this.#cluster)) return { code: 'WrongCluster', message: otherCluster(id) };
+    if (areDifferentClusters(cluster, this.#cluster))
+      return { code: 'WrongCluster', message: describeOtherCluster(id) };
     const { agreed } = this.#rules;
     if (supported < agreed) {
       const known = supported < 0 ? 'the rules of the first release' : `rules up to version ${supported}`;
@@ -436,7 +440,7 @@ function secondProcess(member: number): Refusal {
 
 /** The cluster of a member with this status, as its greetings name it. */
 export function clusterIn({ phase, cluster = 0 }: Pick<DriverStatus, 'phase' | 'cluster'>): number {
-  return phase === 'opening' ? UNREAD : cluster;
+  return phase === 'opening' ? CLUSTER_ID_UNREAD : cluster;
 }
 
 function newPeer(joins: boolean): Peer {

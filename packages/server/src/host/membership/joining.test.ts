@@ -1,7 +1,7 @@
 /** Which processes a leader adds, and how etcd's clients learn why a change failed. */
 import { MemberRemoveRequest } from '@polder/client/generated/etcdserverpb/rpc';
 import { GrpcCode } from '@polder/client/grpc/status';
-import { assert, type DriverStatus, KEPT_FOR_LEARNER, type MembershipChange, PolderError } from '@polder/core';
+import { assert, type DriverStatus, type MembershipChange, PolderError, RESERVED_FOR_LEARNER } from '@polder/core';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { clusterMethods } from '../../api/etcd/cluster.ts';
 import { MEMBER_ID, MemoryStore } from '../../testing/memory-store.ts';
@@ -26,7 +26,11 @@ function configured(id: number, name: string, directory: number, votes: boolean)
 
 /** Member 2 was removed, 3 is a learner, and number 4 is reserved. Each member's port is its number. */
 const CONFIGURATION = {
-  members: [configured(1, 'a', 10, true), configured(3, 'c', 30, false), configured(4, '', KEPT_FOR_LEARNER, false)],
+  members: [
+    configured(1, 'a', 10, true),
+    configured(3, 'c', 30, false),
+    configured(4, '', RESERVED_FOR_LEARNER, false),
+  ],
   joint: false,
   nextMember: 5,
 };

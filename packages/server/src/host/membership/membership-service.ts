@@ -1,19 +1,19 @@
 /** Executes changes of the membership and of the leader. */
 import {
+  applyChanges,
   type ChangeOutcome,
   type Configuration,
-  changed,
   type DriverStatus,
   isUnclaimed,
-  KEPT_FOR_LEARNER,
-  KEPT_FOR_VOTER,
   type MembershipChange,
   mayVote,
   memberOf,
   PolderError,
-  replacementMarkOf,
+  RESERVED_FOR_LEARNER,
+  RESERVED_FOR_VOTER,
+  replacementStageOf,
   unreachable,
-  withReplacementMark,
+  withReplacementStage,
 } from '@polder/core';
 import type { Hello } from '../../transport/handshake.ts';
 import type { TransportLogger } from '../../transport/logger.ts';
@@ -249,7 +249,7 @@ export class MembershipService {
     );
     if (kept !== undefined && isUnclaimed(kept)) return kept.id;
     const { nextMember: id } = this.#configuration();
-    const directory = forLearner ? KEPT_FOR_LEARNER : KEPT_FOR_VOTER;
+    const directory = forLearner ? RESERVED_FOR_LEARNER : RESERVED_FOR_VOTER;
     const context = encodeMemberContext({ name: '', peerHost: host, peerPort: port, clientHost: '', clientPort: 0 });
     await this.#change([{ type: 'addLearner', id, directory, context }], signal);
     return id;
@@ -289,7 +289,7 @@ export class MembershipService {
         : { ...before, clientHost: client.host, clientPort: client.port };
     const addresses = encodeMemberContext({ ...about, name: before.name, peerHost: host, peerPort: port });
     const present = memberOf(this.#configuration(), id);
-    const context = withReplacementMark(addresses, present === undefined ? null : replacementMarkOf(present.context));
+    const context = withReplacementStage(addresses, present === undefined ? null : replacementStageOf(present.context));
     await this.#change([{ type: 'readdress', id, context }], signal);
     return id;
   }
@@ -326,7 +326,7 @@ export class MembershipService {
     for (const { type, id } of changes) {
       if (type !== 'addLearner' && memberOf(configuration, id) === undefined) throw notFound(id);
     }
-    const next = changed(configuration, changes);
+    const next = applyChanges(configuration, changes);
     if (!next.joint) return;
     const { transport, member, clusterMembers } = this.#options;
     const there = new Set([member, ...transport.reachable()]);

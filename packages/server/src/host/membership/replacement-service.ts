@@ -10,7 +10,7 @@ import {
   REPLACEMENT_RULES,
   type ReplacementRejection,
   Replacements,
-  replacementMarkOf,
+  replacementStageOf,
 } from '@polder/core';
 import type { Exposition } from '../../metrics/exposition.ts';
 import { FileDisk } from '../../storage/disk/file-disk.ts';
@@ -217,7 +217,7 @@ export class ReplacementService {
     const phases = {
       applying: (this.#own?.appliesFor ?? 0) !== 0,
       catching_up: isLearning,
-      recent: own !== undefined && !isLearning && replacementMarkOf(own.context) !== null,
+      recent: own !== undefined && !isLearning && replacementStageOf(own.context) !== null,
     };
     out.gauge(
       'polder_replacement_phase',

@@ -1,7 +1,7 @@
 /** Members that lose their data and come back under the same name and address, with real sockets and files. */
 import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { encodeMove } from '@polder/core';
+import { encodeEpochChange } from '@polder/core';
 import { DurableKvStateMachine } from '@polder/core/kv';
 import { TestAuthority } from '@polder/test-support/certificates';
 import { temporaryDirectory } from '@polder/test-support/directories';
@@ -174,7 +174,7 @@ describe('a member that may replace itself', () => {
     cluster.start('c');
     await cluster.expectVoters({ a: 1, b: 2, c: 4 });
     // A move of the registers has no result, so waiting for one would end as a slow request.
-    const [move] = encodeMove({ epoch: 0, first: [], voting: [] });
+    const [move] = encodeEpochChange({ epoch: 0, first: [], voting: [] });
     expect(awaited.mock.calls.filter(([command]) => command[0] === move)).toEqual([]);
     expect(
       cluster.logs.filter((line) => /"stack"|--replace|Start it again|Check the peer|"peer refused: c /.test(line)),

@@ -5,7 +5,7 @@
  *   damaged or refused ── restart: files set aside ──► applies ── the leader's notice, restart ──► learner with a new number
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { judgeNotice, LOG_DAMAGE, PolderError, protocolOf, type ReplacementNotice } from '@polder/core';
+import { interpretNotice, LOG_DAMAGE, PolderError, protocolOf, type ReplacementNotice } from '@polder/core';
 import type { FileDisk } from '../../storage/disk/file-disk.ts';
 import { newDirectoryId, REPLACE_ADVICE } from '../../storage/disk/identity.ts';
 import type { Host } from '../host.ts';
@@ -162,7 +162,7 @@ export class SelfReplacement {
     const { phase, registered, cluster = 0 } = this.#host.status();
     // Until the log is read, this member does not know its cluster. The leader sends the notice again.
     if (phase === 'opening' && this.#failure === null) return;
-    const verdict = judgeNotice(notice, {
+    const verdict = interpretNotice(notice, {
       member: this.isApplicant ? null : options.self.id,
       directory: this.#disk.identity.directory,
       cluster,

@@ -1,4 +1,10 @@
-import { type ConfiguredMember, type DriverStatus, KEPT_FOR_LEARNER, KEPT_FOR_VOTER, PolderError } from '@polder/core';
+import {
+  type ConfiguredMember,
+  type DriverStatus,
+  PolderError,
+  RESERVED_FOR_LEARNER,
+  RESERVED_FOR_VOTER,
+} from '@polder/core';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { encodeMemberContext } from '../../transport/member-context.ts';
 import { ClusterMembers } from './cluster-members.ts';
@@ -8,7 +14,7 @@ import { Upkeep } from './upkeep.ts';
 const LOOK_MS = 1_000;
 
 function member(id: number, directory: number, votes: boolean, clientPort = 0): ConfiguredMember {
-  const about = { name: directory < KEPT_FOR_VOTER ? `m${id}` : '', clientHost: 'h', clientPort };
+  const about = { name: directory < RESERVED_FOR_VOTER ? `m${id}` : '', clientHost: 'h', clientPort };
   const context = encodeMemberContext({ ...about, peerHost: 'h', peerPort: id });
   return { id, directory, context, votes, voted: false, leaves: false };
 }
@@ -52,7 +58,12 @@ afterEach(() => void vi.useRealTimers());
 
 it('a new leader promotes a member whose place was reserved for a voter, and no other learner', async () => {
   const { upkeep, asked, next } = keeper();
-  await next('follower', member(2, KEPT_FOR_VOTER, false), member(3, KEPT_FOR_LEARNER, false), member(4, 7, false));
+  await next(
+    'follower',
+    member(2, RESERVED_FOR_VOTER, false),
+    member(3, RESERVED_FOR_LEARNER, false),
+    member(4, 7, false),
+  );
   const learners = [member(2, 8, false), member(3, 9, false), member(4, 7, false)];
   await next('follower', ...learners);
   expect(asked).toEqual([]);

@@ -6,7 +6,7 @@
  * - When a member's client address differs from the one in the configuration, the member updates it. It also updates the address for the other
  * members, if nobody answers at the old one.
  */
-import { type DriverStatus, isUnclaimed, KEPT_FOR_VOTER, PolderError } from '@polder/core';
+import { type DriverStatus, isUnclaimed, PolderError, RESERVED_FOR_VOTER } from '@polder/core';
 import type { Hello } from '../../transport/handshake.ts';
 import type { TransportLogger } from '../../transport/logger.ts';
 import type { PeerTransport } from '../../transport/peer-transport.ts';
@@ -64,7 +64,7 @@ export class Upkeep {
 
   async #check(): Promise<void> {
     const { status, clusterMembers } = this.#options;
-    for (const { id, directory } of clusterMembers.members) if (directory === KEPT_FOR_VOTER) this.#voters.add(id);
+    for (const { id, directory } of clusterMembers.members) if (directory === RESERVED_FOR_VOTER) this.#voters.add(id);
     const { leader, role } = status();
     if (leader === 0 || this.#isChecking) return;
     this.#isChecking = true;

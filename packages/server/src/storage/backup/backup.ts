@@ -9,7 +9,7 @@
 
 import { createHash } from 'node:crypto';
 import { type FileHandle, open } from 'node:fs/promises';
-import { crc32c, PolderError, type SnapshotSealer } from '@polder/core';
+import { crc32c, PolderError, type SnapshotEncoder } from '@polder/core';
 import { accept, TEXT } from '../../base/accepted.ts';
 import { nextTurn } from '../../base/next-turn.ts';
 import { olderBackup } from '../unknown-format.ts';
@@ -31,14 +31,14 @@ const CRC_BYTES = 4;
  * The store keeps this state until the backup is closed.
  */
 export class Backup {
-  readonly #snapshot: Pick<SnapshotSealer, 'read' | 'close'>;
+  readonly #snapshot: Pick<SnapshotEncoder, 'read' | 'close'>;
   readonly #hash = createHash('sha256');
   #snapshotBytes = 0;
   /** Whether all bytes were read. */
   isWhole = false;
   #isClosed = false;
 
-  constructor(snapshot: Pick<SnapshotSealer, 'read' | 'close'>) {
+  constructor(snapshot: Pick<SnapshotEncoder, 'read' | 'close'>) {
     this.#snapshot = snapshot;
   }
 

@@ -9,7 +9,7 @@ import { appendFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { BinaryWriter } from '@bufbuild/protobuf/wire';
 import { KeyValue } from '@polder/client/generated/mvccpb/kv';
-import { SnapshotOpener } from '@polder/core';
+import { SnapshotDecoder } from '@polder/core';
 import { KvSnapshotInspector, type KvSnapshotSummary, type Lease, type Version } from '@polder/core/kv';
 import { accept, TEXT } from '../../base/accepted.ts';
 import { syncDirectory } from '../disk/sync-directory.ts';
@@ -77,7 +77,7 @@ async function collected(backup: string, versions: number) {
       offset += bytes.length;
     },
   });
-  const opener = new SnapshotOpener(inspector);
+  const opener = new SnapshotDecoder(inspector);
   for await (const piece of readBackup(backup)) opener.write(piece);
   opener.end();
   places.sort((a, b) => a.main - b.main || a.sub - b.sub);

@@ -1,5 +1,5 @@
 /** Creates the data directory of a new cluster's member from a backup file. */
-import { type DiskResult, PolderError, SnapshotOpener, TRUSTING } from '@polder/core';
+import { CRASH_TOLERANT_PROTOCOLS, type DiskResult, PolderError, SnapshotDecoder } from '@polder/core';
 import { DurableKvStateMachine, KvSnapshotFounder } from '@polder/core/kv';
 import { accept, COUNT, fields, oneOf, TEXT } from '../../base/accepted.ts';
 import { readBackup, sumOfBackup } from '../backup/backup.ts';
@@ -32,7 +32,7 @@ const OPTIONS = fields<RestoreOptions>(
     dataDirectory: TEXT,
     cluster: TEXT,
     member: TEXT,
-    consensus: oneOf(...TRUSTING),
+    consensus: oneOf(...CRASH_TOLERANT_PROTOCOLS),
     bumpRevision: COUNT,
   },
   'file',
@@ -82,7 +82,7 @@ async function fillStore(
   };
   await step((token) => machine.open(token, 'store-0-0'));
   await step((token) => machine.stage(token, firstStore(term)));
-  const opener = new SnapshotOpener(new KvSnapshotFounder(machine.staging, { skippedRevisions }));
+  const opener = new SnapshotDecoder(new KvSnapshotFounder(machine.staging, { skippedRevisions }));
   for await (const piece of readBackup(file)) {
     opener.write(piece);
     if (machine.stagedBytes >= STAGED_BYTES_MAX) await step((token) => machine.flushStage(token));

@@ -6,7 +6,7 @@ import {
   type PbftMessage,
   type Reply,
   readPbftMessage,
-  type Seals,
+  type Signer,
   writePbftMessage,
 } from '../../../consensus/pbft/index.ts';
 import { hashOf, RollingHash } from '../../simulation/world/rolling-hash.ts';
@@ -55,7 +55,7 @@ export function decoded(frame: Uint8Array): PbftMessage | Reply {
 
 const SIGNATURE_BYTES = 8;
 
-export function sealsOf(signer: number): Seals {
+export function sealsOf(signer: number): Signer {
   return {
     digest: hashOf,
     sign: (bytes) => signatureOf(signer, bytes),

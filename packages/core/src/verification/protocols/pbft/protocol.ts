@@ -120,7 +120,8 @@ export class PbftRun<Types extends ProtocolTypes & { readonly status: PbftStatus
     if (waits !== undefined) return `member ${waits.member} knows a request that is not executed`;
     const state = stateOf(first.member);
     for (const { member, executed } of others) {
-      if (executed !== first.executed) return `members ${first.member} and ${member} have executed different numbers of batches`;
+      if (executed !== first.executed)
+        return `members ${first.member} and ${member} have executed different numbers of batches`;
       const other = stateOf(member);
       if (state === null || other === null || !equalBytes(state, other))
         return `members ${first.member} and ${member} differ`;

@@ -199,7 +199,10 @@ export class Invariants extends StoreInvariants<RaftMessage> {
     const voters = votingSets(configuration).join(' and ');
     const fits = committed === null ? !configuration.joint : voters === votingSets(committed).join(' and ');
     if (fits) return;
-    this.violated('Membership', `member ${member} holds [${voters}] for the voters at ${commitIndex}, which was never a configuration`);
+    this.violated(
+      'Membership',
+      `member ${member} holds [${voters}] for the voters at ${commitIndex}, which was never a configuration`,
+    );
   }
 
   /** A snapshot, or the state found at the start, replaced the state machine's state. */

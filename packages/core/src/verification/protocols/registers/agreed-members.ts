@@ -5,7 +5,7 @@
 import { utf8 } from '../../../base/bytes.ts';
 import { crc32c } from '../../../base/crc32c.ts';
 import { type Archive, Archived } from '../../../consensus/codecs.ts';
-import { firstMembership, type Membership, mayMove } from '../../../consensus/epochs.ts';
+import { initialMembership, type Membership, mayAdvanceEpoch } from '../../../consensus/epochs.ts';
 import { json } from '../../simulation/json-codecs.ts';
 
 /** Changes of the members during a run. */
@@ -47,7 +47,7 @@ export class AgreedMembers extends Archived {
   constructor(options: AgreedMembersOptions) {
     super();
     this.#options = options;
-    this.#decisions = [{ atUs: 0, membership: firstMembership(upTo(options.first)) }];
+    this.#decisions = [{ atUs: 0, membership: initialMembership(upTo(options.first)) }];
   }
 
   get latest(): Membership {
@@ -111,7 +111,7 @@ export class AgreedMembers extends Archived {
     }
     if (others.length >= VOTERS_MIN) next.push([others, learners], [others, [...learners, voter as number]]);
     const possible = next.filter(([votes, follows]) =>
-      mayMove(this.latest, voting, { members: [...votes, ...follows], voters: votes }),
+      mayAdvanceEpoch(this.latest, voting, { members: [...votes, ...follows], voters: votes }),
     );
     const chosen = this.#pick('change', possible);
     if (chosen === undefined) return;

@@ -3,7 +3,7 @@
  */
 
 import { ByteReader, ByteWriter, text, utf8 } from '../../../base/bytes.ts';
-import { firstMembership, type Membership } from '../../../consensus/epochs.ts';
+import { initialMembership, type Membership } from '../../../consensus/epochs.ts';
 import type { RegisterEffect } from '../../../registers/effects.ts';
 import { type RegisterMessage, readRegisterMessage, writeRegisterMessage } from '../../../registers/message.ts';
 import type { RegistersOptions } from '../../../registers/options.ts';
@@ -89,7 +89,7 @@ export class RegistersCluster {
 
   constructor(size: number, settings: ClusterSettings = {}) {
     this.settings = settings;
-    this.#membership = firstMembership(Array.from({ length: size }, (_, i) => i + 1));
+    this.#membership = initialMembership(Array.from({ length: size }, (_, i) => i + 1));
     for (const id of this.#membership.members) this.members.set(id, new Member(id * 100 + 1, 1_000_000));
     for (const id of this.ids) this.start(id);
     this.run(2_000 * MS);

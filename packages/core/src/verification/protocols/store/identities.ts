@@ -3,7 +3,7 @@
  * number (consensus/raft/SPEC.md, "Replacement").
  */
 import { type Archive, Archived } from '../../../consensus/codecs.ts';
-import { type ReplacementNotice, withReplacementMark } from '../../../consensus/replacement.ts';
+import { type ReplacementNotice, withReplacementStage } from '../../../consensus/replacement.ts';
 import type { ConfiguredMember } from '../../../consensus/replica.ts';
 import { jsonMap } from '../../simulation/json-codecs.ts';
 
@@ -80,5 +80,5 @@ export class Identities extends Archived {
 
 /** Returns a member's address. An added member has it as its context. */
 export function addressOf({ id, context }: ConfiguredMember): number {
-  return withReplacementMark(context, null)[0] ?? id;
+  return withReplacementStage(context, null)[0] ?? id;
 }

@@ -4,7 +4,7 @@
  */
 
 import { AssertionError, assert, unreachable } from '../../../base/assert.ts';
-import { isUnclaimed, KEPT_FOR_VOTER, memberOf } from '../../../consensus/configuration.ts';
+import { isUnclaimed, memberOf, RESERVED_FOR_VOTER } from '../../../consensus/configuration.ts';
 import type { Configuration, MembershipChange } from '../../../consensus/replica.ts';
 import type { FaultSource } from '../../simulation/faults/source.ts';
 import { now, source } from '../../simulation/faults/source.ts';
@@ -126,7 +126,7 @@ function joined(configuration: Configuration, { lastId, directoryOf }: Spares): 
   const id = joiner?.id ?? nextMember;
   if (id > lastId) return [];
   const context = Uint8Array.of(id);
-  if (joiner === undefined) return [{ type: 'addLearner', id, directory: KEPT_FOR_VOTER, context }];
+  if (joiner === undefined) return [{ type: 'addLearner', id, directory: RESERVED_FOR_VOTER, context }];
   return [{ type: 'claim', id, directory: directoryOf(id), context }];
 }
 

@@ -7,7 +7,7 @@ import { assert, defined } from '../../../base/assert.ts';
 import { ByteReader, equalBytes, text } from '../../../base/bytes.ts';
 import { PolderError } from '../../../base/error.ts';
 import { type Archive, Archived } from '../../../consensus/codecs.ts';
-import { firstConfiguration, votingSets } from '../../../consensus/configuration.ts';
+import { initialConfiguration, votingSets } from '../../../consensus/configuration.ts';
 import type { LogProtocol } from '../../../consensus/log-protocol.ts';
 import type { Codec, Configuration, Entry } from '../../../consensus/replica.ts';
 import { decodeFrame } from '../../../driver/frame.ts';
@@ -100,7 +100,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
     this.#protocol = protocol;
     this.#options = options;
     this.#violated = context.violated;
-    this.#first = firstConfiguration(Array.from({ length: initial }, (_, i) => i + 1));
+    this.#first = initialConfiguration(Array.from({ length: initial }, (_, i) => i + 1));
   }
 
   /** The newest configuration that was committed anywhere. */

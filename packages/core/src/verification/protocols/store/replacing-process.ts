@@ -3,7 +3,7 @@ import { ByteReader, type ByteWriter } from '../../../base/bytes.ts';
 import { LOG_DAMAGE } from '../../../base/damage-codes.ts';
 import { PolderError } from '../../../base/error.ts';
 import { loadingFrom, savingTo } from '../../../consensus/codecs.ts';
-import { judgeNotice, type ReplacementRules, Replacements } from '../../../consensus/replacement.ts';
+import { interpretNotice, type ReplacementRules, Replacements } from '../../../consensus/replacement.ts';
 import type { MembershipChange } from '../../../consensus/replica.ts';
 import type { DiskResult, World } from '../../../world/world.ts';
 import type { Control, Environment, Process } from '../../simulation/protocol.ts';
@@ -171,7 +171,12 @@ export class ReplacingProcess implements Process<StoreStatus> {
     if (notice === undefined) return;
     const { member, directory, role } = this.#identity;
     const isFounding = role === 'founder' && !registered;
-    const verdict = judgeNotice(notice, { member: this.#isApplicant ? null : member, directory, cluster, isFounding });
+    const verdict = interpretNotice(notice, {
+      member: this.#isApplicant ? null : member,
+      directory,
+      cluster,
+      isFounding,
+    });
     if (verdict === 'superseded') stop(new PolderError('DirectoryReplaced', `member ${notice.member} has its place`));
     if (verdict !== 'admitted') return;
     this.#identities.onAdmitted(host, notice.member);

@@ -72,7 +72,10 @@ export const PAXOS_BUGS = mistakesOf<Partial<PaxosSabotage>, PaxosSabotage, Stor
       change: {
         rules: { binds: () => true },
       },
-      needs: { why: 'an older proposal must be reported after a newer one, and by only one member', schedule: leftBehind },
+      needs: {
+        why: 'an older proposal must be reported after a newer one, and by only one member',
+        schedule: leftBehind,
+      },
     },
     'm5-accepted-for-promised': {
       breaks: 'an acceptor compares a ballot with the one that it accepted last, not with the one that it promised',

@@ -91,7 +91,10 @@ export const PBFT_BUGS = mistakesOf<PbftSimulationOptions, PbftSimulationOptions
       breaks: 'any executed request resets the time-out, so a primary can ignore one client for ever',
       source: 'Clement and others, "Making Byzantine fault tolerant systems tolerate Byzantine faults" (NSDI 2009)',
       change: { rules: { waitsFromUs: (sinceUs, progressUs) => Math.max(sinceUs, progressUs) } },
-      needs: { why: 'the general campaign’s Byzantine members treat all clients alike', schedule: showing('Liveness', starvedClient) },
+      needs: {
+        why: 'the general campaign’s Byzantine members treat all clients alike',
+        schedule: showing('Liveness', starvedClient),
+      },
     },
     'b11-reads-without-order': {
       breaks: 'a member answers reads at once from its own state',

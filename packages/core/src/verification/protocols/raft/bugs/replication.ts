@@ -152,7 +152,10 @@ export const REPLICATION_BUGS = inRaft({
     change: {
       rules: { checksQuorum: () => false },
     },
-    needs: { why: 'progress is required only after the links are healed, and then the leader has its majority back', schedule: deafLeader },
+    needs: {
+      why: 'progress is required only after the links are healed, and then the leader has its majority back',
+      schedule: deafLeader,
+    },
   },
   'r12-terms-of-the-isolated-count': {
     breaks: 'members skip the pre-vote and vote although they hear a leader, so an isolated member deposes leaders',

@@ -1,6 +1,7 @@
 /**
- * Makes members equal. A member pushes each write to its peers until they acknowledge it. It pulls what it missed from
- * each peer's feed, page by page. A new data directory makes itself known to all peers and fetches everything.
+ * Anti-entropy between members. A member pushes each write to its peers until they acknowledge it (hinted handoff), and
+ * pulls what it missed from each peer's change feed, page by page. A new data directory announces itself to all peers
+ * and fetches everything.
  */
 import { defined } from '../base/assert.ts';
 import { VectorClock } from '../clocks/index.ts';
@@ -20,17 +21,17 @@ import {
   varint,
   varintOr,
 } from '../consensus/codecs.ts';
-import { blockingPart } from '../consensus/epochs.ts';
+import { blockingCount } from '../consensus/epochs.ts';
 import type { Mark } from '../consensus/replica.ts';
 import type { Cursor, Part, RegisterMessage } from './message.ts';
 import { COLLECTED, type Collected, dotName } from './record.ts';
 import type { OnDurable, RegistersContext } from './registers-context.ts';
 import { covers, type Dot, includes, VECTOR_CLOCK, VERSION, type Version } from './version.ts';
 
-const NOWHERE: Cursor = { life: 0, at: 0 };
+const FEED_START: Cursor = { life: 0, at: 0 };
 /** Maximum number of feed epochs in one boot. */
 const EPOCHS = 2 ** 20;
-/** A life has room for this many boots and times of a start. Then their numbers begin again. */
+/** A feed id has room for this many boots and start times, after which they wrap around. */
 const [BOOTS, TIMES_MS] = [2 ** 12, 2 ** 20];
 /** Maximum number of proofs that are requested in one boot. */
 const PROOFS = 2 ** 32;
@@ -71,7 +72,7 @@ interface Collecting {
 const COLLECTING = record<Collecting>({ target: VECTOR_CLOCK, tombstones: list(COLLECTED) });
 
 /** `follow` comes after every change of the members, and after a start in a later epoch than the first. */
-export class Exchange extends Archived {
+export class AntiEntropy extends Archived {
   readonly #context: RegistersContext;
   readonly #onDurable: OnDurable;
   #peers: Map<number, Peer>;
@@ -110,8 +111,11 @@ export class Exchange extends Archived {
           ...newPeer(),
           heardUs: now.monotonicUs,
         };
-        // Only a directory that has taken part in majorities keeps its place in the peer's feed.
-        return [id, { ...newPeer(), heardUs, lastCaughtUpUs, candidate, cursor: store.hasJoined ? cursor : NOWHERE }];
+        // Only a directory that has counted in quorums keeps its cursor in the peer's feed.
+        return [
+          id,
+          { ...newPeer(), heardUs, lastCaughtUpUs, candidate, cursor: store.hasJoined ? cursor : FEED_START },
+        ];
       }),
     );
     this.#hints.follow();
@@ -168,7 +172,7 @@ export class Exchange extends Archived {
 
   // ── pushing writes ────────────────────────────────────────────────────────────────────────────────────────
 
-  spread(version: Version, after: Mark): void {
+  push(version: Version, after: Mark): void {
     for (const peer of this.#context.peers) this.#context.send(peer, { type: 'push', version }, after);
   }
 
@@ -219,12 +223,12 @@ export class Exchange extends Archived {
     peer.seen = this.#agreesWith(bindings) ? seen : null;
     peer.joined = joined;
     this.#hints.onSeen(from, seen);
-    const life = lifeOf(this.#context);
-    const page = store.page(cursor.life === life ? cursor.at : 0, seen, limits.pageVersions);
+    const feedId = feedIdOf(this.#context);
+    const page = store.page(cursor.life === feedId ? cursor.at : 0, seen, limits.pageVersions);
     this.#context.send(from, {
       type: 'delta',
       from: cursor,
-      next: { life, at: page.next },
+      next: { life: life, at: page.next },
       versions: page.versions,
       vector: page.last ? store.vector : null,
       collected: store.collectedThrough,
@@ -340,7 +344,7 @@ export class Exchange extends Archived {
     if (peer.bound) return;
     peer.bound = true;
     // From here on a new directory must fetch everything that the peer has.
-    if (!this.#context.store.hasJoined) peer.cursor = NOWHERE;
+    if (!this.#context.store.hasJoined) peer.cursor = FEED_START;
     if (this.#context.store.binding(from) !== 0) this.#pull(from, peer);
   }
 
@@ -368,12 +372,12 @@ export class Exchange extends Archived {
     };
     const count = (ids: readonly number[], parts: readonly Part[]): number =>
       ids.filter((id) => parts.includes(partOf(id))).length;
-    if (count(voters, ['now']) >= blockingPart(voters)) return true;
+    if (count(voters, ['now']) >= blockingCount(voters)) return true;
     const whole = count(before, ['now', 'before']);
     // A lost directory of this member may have voted in this epoch.
     const isReplaced = !store.hasJoined && voters.includes(member);
-    const hasVotes = !isReplaced || count(voters, ['now', 'before', 'earlier']) >= blockingPart(voters);
-    if (hasVotes && whole > 0 && whole + count(before, ['earlier']) >= blockingPart(before)) return true;
+    const hasVotes = !isReplaced || count(voters, ['now', 'before', 'earlier']) >= blockingCount(voters);
+    if (hasVotes && whole > 0 && whole + count(before, ['earlier']) >= blockingCount(before)) return true;
     // Too few take part, and may have lost versions too.
     return peers.every((id) => this.#peer(id).fetched) && before.every((id) => members.includes(id));
   }
@@ -436,10 +440,10 @@ export class Exchange extends Archived {
 }
 
 /**
- * Names the present numbering of this member's feed. The boot is not enough: a log that has lost its end gives the same
- * boot again. A peer would then continue at its old position, and count versions that it never got.
+ * Identifies the current numbering of this member's feed. The boot is not enough: a log that lost its tail yields the
+ * same boot again. A peer would then continue at its old position, and count versions that it never received.
  */
-function lifeOf({ boot, startedMs, store }: RegistersContext): number {
+function feedIdOf({ boot, startedMs, store }: RegistersContext): number {
   return ((boot % BOOTS) * TIMES_MS + (startedMs % TIMES_MS)) * EPOCHS + store.feedEpoch;
 }
 
@@ -449,7 +453,7 @@ function newPeer(): Peer {
     fetched: false,
     fetchedAs: 'never',
     joined: 'never',
-    cursor: NOWHERE,
+    cursor: FEED_START,
     seen: null,
     heardUs: 0,
     lastCaughtUpUs: -1,
@@ -458,7 +462,7 @@ function newPeer(): Peer {
   };
 }
 
-/** Maximum number of versions that are sent again to one peer at a time. */
+/** Maximum number of versions retransmitted to one peer at a time. */
 const BATCH_VERSIONS = 16;
 
 interface Hint {
@@ -469,7 +473,7 @@ interface Hint {
 
 const HINT = record<Hint>({ version: VERSION, sentUs: varint, tries: varint });
 
-/** Keeps new versions for each peer, and sends them again until the peer acknowledges them. */
+/** Hinted handoff: keeps new versions for each peer, and retransmits them until the peer acknowledges them. */
 class Hints extends Archived {
   readonly #context: RegistersContext;
   /** Hints by peer and dot, oldest first. */

@@ -8,30 +8,30 @@ import {
   type PbftMessage,
   type Reply,
   readPbftMessage,
-  type Seals,
+  type Signer,
   type Statement,
   type Vote,
   writePbftMessage,
 } from '../../consensus/pbft/index.ts';
 
-export const PBFT_LIES = ['equivocate', 'silent', 'forge', 'replay', 'stale', 'slow'] as const;
+export const BYZANTINE_FAULTS = ['equivocate', 'silent', 'forge', 'replay', 'stale', 'slow'] as const;
 
 /**
  * `equivocate`: tells half of the members something else, and agrees with both halves. `silent`: says nothing. `forge`: speaks in the name
  * of others. `replay`: repeats old messages. `stale`: gives every client the first answer again. `slow`: as the primary, holds each request until just
- * before the time-out.
+ * before the timeout.
  *
  * With two that equivocate, one in each half, four members become two clusters, and each confirms its own writes.
  */
-export type PbftLie = (typeof PBFT_LIES)[number];
+export type ByzantineFault = (typeof BYZANTINE_FAULTS)[number];
 
 const REMEMBERED = 64;
 
-export interface CorruptionOptions {
-  readonly lie: PbftLie;
+export interface ByzantineBehaviorOptions {
+  readonly lie: ByzantineFault;
   readonly member: number;
   readonly members: readonly number[];
-  readonly seals: Seals;
+  readonly seals: Signer;
   /** Returns the member to which a client's number belongs. */
   readonly ownerOf: (client: number) => number;
   readonly nowUs: () => number;
@@ -41,8 +41,8 @@ export interface CorruptionOptions {
 }
 
 /** The member passes on what it hears and what it would say. `send` gets what is said instead. */
-export class Corruption {
-  readonly #options: CorruptionOptions;
+export class ByzantineBehavior {
+  readonly #options: ByzantineBehaviorOptions;
   #sent: Uint8Array[] = [];
   /** What this member has agreed to, and with which half. */
   #agreed: string[] = [];
@@ -50,7 +50,7 @@ export class Corruption {
   #turn = 0;
   #firstResult: Uint8Array | null = null;
 
-  constructor(options: CorruptionOptions) {
+  constructor(options: ByzantineBehaviorOptions) {
     this.#options = options;
   }
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { directoryOf, ELECTION_US, HEARTBEAT_US, of, persists, sends } from './bench.test-support.ts';
-import { encodeConfiguration, firstConfiguration } from './configuration.ts';
+import { encodeConfiguration, initialConfiguration } from './configuration.ts';
 import type { PaxosMessage } from './paxos/index.ts';
 import { PaxosBench } from './paxos/paxos-bench.test-support.ts';
 import type { RaftMessage } from './raft/index.ts';
@@ -54,7 +54,7 @@ function paxos({ directories, entries = [], registered = true, snapshotIndex = 0
 
 /** The entry with which a first leader founds a cluster. */
 function opening(members: readonly number[], term: number): Entry {
-  return { index: 1, term, origin: null, command: encodeConfiguration(firstConfiguration(members)) };
+  return { index: 1, term, origin: null, command: encodeConfiguration(initialConfiguration(members)) };
 }
 
 const BOUND = [1, 2, 3].map((id): [number, number] => [id, directoryOf(id)]);

@@ -1,0 +1,256 @@
+import { assert } from '../base/assert.ts';
+import { encoded } from '../base/bytes.ts';
+import { crc32c } from '../base/crc32c.ts';
+import { type Archive, Archived, list, sortedSet, varint } from './codecs.ts';
+import { isUnclaimed, memberOf } from './configuration.ts';
+import type { Configuration } from './replica.ts';
+import type { ReplicaContext } from './replica-context.ts';
+
+/** Tells the receiver that it is not a member of the sender's cluster. */
+export interface NotAMemberMessage {
+  readonly type: 'stranger';
+  /** The receiver's directory id, so that a late reply to an earlier directory is ignored. */
+  readonly directory: number;
+  /** The member number under which the receiver can be added. */
+  readonly number: number;
+}
+
+/** Cluster ids are below this number. Multiples of it serve as flags. */
+const ID_RANGE = 2 ** 48;
+/**
+ * The upper 16 bits of a cluster id are a checksum of the initial member list. The lower 32 come from the founder's
+ * directory id.
+ */
+const DIRECTORY_RANGE = 2 ** 32;
+/** The id of every cluster that was bootstrapped by a release without cluster ids. */
+const LEGACY_ID = ID_RANGE - 1;
+/** Flags an id as tentative: no entry is known to be committed, so a competing bootstrap may still win. */
+const TENTATIVE = ID_RANGE;
+/** Stands for the cluster id of a member that has not read its log yet. */
+export const CLUSTER_ID_UNREAD = TENTATIVE;
+/** Flags the id of an existing cluster to which this member waits to be added. */
+const AWAITED = 2 * ID_RANGE;
+/**
+ * The log stores the cluster id as the directory binding of member 0. Earlier releases read that record and ignore it.
+ */
+const CLUSTER_RECORD = 0;
+
+/** Whether this member's log contains a configuration, and whether that is known to be committed. */
+export type BootstrapState = 'none' | 'tentative' | 'committed';
+
+export interface ClusterIdentityOptions {
+  readonly directory: number;
+  readonly configuration: () => Configuration;
+  readonly bootstrapState: () => BootstrapState;
+  /** Whether this member has no data. A member restored from a backup has data before it belongs to a cluster. */
+  readonly isBlank: () => boolean;
+  /** Whether this member and the peer are both initial members, as far as this one knows. */
+  readonly isInitialPeer: (peer: number) => boolean;
+  /** Called when this member must wait to be added to a cluster. */
+  readonly onWaits: () => void;
+}
+
+/**
+ * Tracks this member's cluster id, and rejects messages from other clusters. Two clusters can have the same name, the
+ * same member numbers, and even logs that agree in index and term. So the id includes the founder's random directory id:
+ *
+ *   the first leader generates the id ──► members adopt it with its first entries ──► final once an entry is committed
+ *
+ * No directory bootstraps two clusters, because that needs a log without a configuration. Every frame carries the id.
+ *
+ * Several members may start to bootstrap concurrently. The consensus protocol lets one of them win, but only among
+ * members that were started with the same list. So a member that has an entry ignores founders with another list.
+ */
+export class ClusterIdentity extends Archived {
+  readonly #context: ReplicaContext<NotAMemberMessage>;
+  readonly #options: ClusterIdentityOptions;
+  /** The cluster id, or 0 if there is none yet or a leader of an earlier release did not send it. */
+  #cluster = 0;
+  /** The cluster id in the log, with its flags. */
+  #recorded = 0;
+  /** Members of other clusters about which a warning was emitted. */
+  #reported = new Set<number>();
+
+  constructor(context: ReplicaContext<NotAMemberMessage>, options: ClusterIdentityOptions) {
+    super();
+    this.#context = context;
+    this.#options = options;
+  }
+
+  /** Must be called once the log and the members are known. */
+  recover(directories: ReadonlyMap<number, number>): void {
+    this.#recorded = directories.get(CLUSTER_RECORD) ?? 0;
+    // A bootstrap attempt is void if its first entry was lost.
+    const isVoid = this.#recorded >= TENTATIVE && !this.waits && !this.#isBootstrapped;
+    this.#cluster = isVoid ? 0 : this.#recorded % ID_RANGE;
+    // A single-member cluster from an earlier release can still get an id, because no peer has its entries.
+    if (this.#cluster === 0 && this.#isBootstrapped && this.#options.configuration().members.length === 1)
+      this.generate();
+    if (this.waits) this.#wait(0, 0);
+  }
+
+  /** Whether this member was started to bootstrap a cluster that already exists, and waits to be added to it. */
+  get waits(): boolean {
+    return this.#recorded >= AWAITED && !this.#isBootstrapped;
+  }
+
+  get #isBootstrapped(): boolean {
+    return this.#options.bootstrapState() !== 'none';
+  }
+
+  /** The cluster id that this member sends in its frames, with the TENTATIVE flag. 0 if it has none yet. */
+  get name(): number {
+    if (!this.#isBootstrapped) return 0;
+    return this.#cluster === 0 ? LEGACY_ID + TENTATIVE : this.#flaggedId;
+  }
+
+  get #flaggedId(): number {
+    return this.#isFinal ? this.#cluster : this.#cluster + TENTATIVE;
+  }
+
+  get #isFinal(): boolean {
+    return this.#cluster !== 0 && (this.#recorded === this.#cluster || this.#options.bootstrapState() === 'committed');
+  }
+
+  /** Generates the cluster id. The first leader must call this before it appends the initial configuration. */
+  generate(): void {
+    if (this.#isFinal) return;
+    const checksum = checksumOf(this.#options.configuration().members.map(({ id }) => id));
+    this.#cluster =
+      (checksum % (ID_RANGE / DIRECTORY_RANGE)) * DIRECTORY_RANGE + (this.#options.directory % DIRECTORY_RANGE);
+  }
+
+  /** Sets a new cluster id, when this member forces a new cluster after a permanent loss of quorum. */
+  reset(cluster: number): void {
+    assert(cluster > 0 && cluster < LEGACY_ID, 'an id is in the range of ids');
+    this.#cluster = cluster;
+    this.#write(cluster);
+  }
+
+  /** Must be called when this member has committed something as a leader. */
+  onLed(): void {
+    if (this.#cluster === 0) this.#cluster = LEGACY_ID;
+  }
+
+  /**
+   * Adopts the leader's cluster id. Must be called when this member's log starts with that leader's entries, or is
+   * about to.
+   */
+  follow(theirs: number | undefined): void {
+    if (theirs !== undefined && !this.#isFinal) this.#cluster = theirs % ID_RANGE;
+  }
+
+  /** Must be called when a leader sends its snapshot. */
+  followSnapshot(theirs: number | undefined): void {
+    this.follow(theirs);
+    // A waiting member must still wait after a restart if the snapshot transfer never completes.
+    if (!this.waits) this.record();
+  }
+
+  /**
+   * Persists the cluster id. Must be called before each entry is written, so that a recovered entry always has its
+   * cluster id.
+   */
+  record(): void {
+    if (this.#cluster !== 0 && this.#flaggedId !== this.#recorded) this.#write(this.#flaggedId);
+  }
+
+  #write(name: number): void {
+    this.#recorded = name;
+    this.#context.persist({ type: 'directory', member: CLUSTER_RECORD, directory: name });
+  }
+
+  /**
+   * Whether to accept a message. `isFromLeader` means that only a leader sends it, so it could truncate this member's
+   * log. `theirs` is undefined if the sender runs an earlier release; then only members of this configuration may lead.
+   */
+  accepts(from: number, theirs: number | undefined, isFromLeader: boolean): boolean {
+    if (theirs !== undefined && theirs % ID_RANGE === (this.#cluster || LEGACY_ID)) return true;
+    if (!this.#isBootstrapped) return theirs === undefined || this.#cluster === 0 || !isFromLeader;
+    const isMember = memberOf(this.#options.configuration(), from) !== undefined;
+    if (theirs === undefined) return isMember || !isFromLeader;
+    if (!isMember) return false;
+    if (theirs === 0) return !isFromLeader;
+    if (this.#cluster === 0) return true;
+    // Members that bootstrap from the same list must accept each other's messages, so that one of them can win.
+    const haveSameList = memberListChecksumOf(theirs) === memberListChecksumOf(this.#cluster);
+    return haveSameList && (!this.#isFinal || (!isFromLeader && theirs >= TENTATIVE));
+  }
+
+  /** Replies to a process of another cluster, or one that has not been added to this one. */
+  reject(from: number, directory: number, theirs: number | undefined): void {
+    // During bootstrap the membership is not final. Earlier releases would not understand the reply.
+    if (!this.#isFinal || theirs === undefined) return;
+    if (areDifferentClusters(theirs, this.#cluster)) this.#report(from);
+    const configuration = this.#options.configuration();
+    const reserved = memberOf(configuration, from);
+    const number = reserved !== undefined && isUnclaimed(reserved) ? from : configuration.nextMember;
+    this.#context.send(from, { type: 'stranger', directory, number });
+  }
+
+  onNotAMember(from: number, { directory, number }: NotAMemberMessage, theirs: number | undefined): void {
+    if (directory !== this.#options.directory || theirs === undefined) return;
+    const isBootstrapping = !this.#isBootstrapped && this.#options.isInitialPeer(from);
+    if (isBootstrapping && this.#options.isBlank()) {
+      this.#cluster = theirs % ID_RANGE;
+      this.#write(this.#cluster + AWAITED);
+      this.#wait(from, number);
+    } else if (isBootstrapping || areDifferentClusters(theirs, this.name)) this.#report(from);
+  }
+
+  #wait(told: number, number: number): void {
+    this.#options.onWaits();
+    this.#context.put({ type: 'waits', told, number });
+  }
+
+  /** Warns about a member of another cluster, once. */
+  #report(from: number): void {
+    if (this.#reported.has(from)) return;
+    this.#reported.add(from);
+    this.#context.put({ type: 'warning', code: 'OtherCluster', member: from, message: describeOtherCluster(from) });
+  }
+
+  archive(field: Archive): void {
+    this.#cluster = field(varint, this.#cluster);
+    this.#recorded = field(varint, this.#recorded);
+    this.#reported = field(sortedSet, this.#reported);
+  }
+}
+
+function checksumOf(members: readonly number[]): number {
+  return crc32c(
+    encoded((writer) =>
+      list(varint).encode(
+        writer,
+        [...members].sort((a, b) => a - b),
+      ),
+    ),
+  );
+}
+
+/**
+ * Returns the id of a cluster with fixed membership. The members' public keys distinguish it from clusters with the
+ * same numbers.
+ */
+export function fixedClusterId(members: readonly number[]): number {
+  return 1 + checksumOf(members);
+}
+
+function memberListChecksumOf(name: number): number {
+  return Math.floor((name % ID_RANGE) / DIRECTORY_RANGE);
+}
+
+/** Whether both cluster ids are final and differ. */
+export function areDifferentClusters(one: number, other: number): boolean {
+  const areFinal = [one, other].every((name) => name !== 0 && name < TENTATIVE);
+  return areFinal && one !== other;
+}
+
+/** Returns the warning about a peer that belongs to a different cluster. */
+export function describeOtherCluster(from: number): string {
+  const why = `There are two clusters with this name: member ${from} belongs to the other one. They ignore each other, and both keep their data.`;
+  const how =
+    'Decide which one to keep. Copy what you need from the other one, then start its members on empty data directories and add them with ' +
+    '"polder member add". Or move one of the clusters to another name, with "polder snapshot save" and "polder snapshot restore".';
+  return `${why} ${how}`;
+}

@@ -1,0 +1,43 @@
+/** The names under which earlier releases exported these. */
+export {
+  /** @deprecated Use `areDifferentClusters`. */
+  areDifferentClusters as areApart,
+  /** @deprecated Use `CLUSTER_ID_UNREAD`. */
+  CLUSTER_ID_UNREAD as UNREAD,
+  /** @deprecated Use `describeOtherCluster`. */
+  describeOtherCluster as otherCluster,
+  /** @deprecated Use `fixedClusterId`. */
+  fixedClusterId as clusterOf,
+} from './consensus/cluster-identity.ts';
+export {
+  /** @deprecated Use `applyChanges`. */
+  applyChanges as changed,
+  /** @deprecated Use `RESERVED_FOR_LEARNER`. */
+  RESERVED_FOR_LEARNER as KEPT_FOR_LEARNER,
+  /** @deprecated Use `RESERVED_FOR_VOTER`. */
+  RESERVED_FOR_VOTER as KEPT_FOR_VOTER,
+} from './consensus/configuration.ts';
+export {
+  /** @deprecated Use `encodeEpochChange`. */
+  encodeEpochChange as encodeMove,
+  /** @deprecated Use `mayAdvanceEpoch`. */
+  mayAdvanceEpoch as mayMove,
+  /** @deprecated Use `nextMembership`. */
+  nextMembership as following,
+} from './consensus/epochs.ts';
+export {
+  /** @deprecated Use `Signer`. */
+  type Signer as Seals,
+} from './consensus/pbft/index.ts';
+export {
+  /** @deprecated Use `BYZANTINE_FAULTS`. */
+  BYZANTINE_FAULTS as PBFT_LIES,
+  /** @deprecated Use `ByzantineFault`. */
+  type ByzantineFault as PbftLie,
+  /** @deprecated Use `CRASH_TOLERANT_PROTOCOLS`. */
+  CRASH_TOLERANT_PROTOCOLS as TRUSTING,
+  /** @deprecated Use `SnapshotDecoder`. */
+  SnapshotDecoder as SnapshotOpener,
+  /** @deprecated Use `SnapshotEncoder`. */
+  SnapshotEncoder as SnapshotSealer,
+} from './driver/index.ts';
