@@ -228,7 +228,7 @@ export class AntiEntropy extends Archived {
     this.#context.send(from, {
       type: 'delta',
       from: cursor,
-      next: { life: life, at: page.next },
+      next: { life: feedId, at: page.next },
       versions: page.versions,
       vector: page.last ? store.vector : null,
       collected: store.collectedThrough,
