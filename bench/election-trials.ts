@@ -1,8 +1,8 @@
 /** How long a simulated cluster of five is without a leader after its leader crashed, many times over. */
 import { assert, type RaftRules, type RaftTiming, utf8 } from '@polder/core';
-import { CALM, RandomStreams, SimulatedCluster } from '@polder/core/simulation';
+import { NORMAL_NETWORK, RandomStreams, SimulatedCluster } from '@polder/core/simulation';
 
-export type Weather = Parameters<SimulatedCluster['setWeather']>[0];
+export type NetworkConditions = Parameters<SimulatedCluster['setWeather']>[0];
 type Filter = Exclude<SimulatedCluster['filter'], null>;
 
 /** One way, evenly spread. */
@@ -11,8 +11,8 @@ export interface LatencyRange {
   readonly maxLatencyUs: number;
 }
 
-export function weatherOf({ minLatencyUs: minUs, maxLatencyUs: maxUs }: LatencyRange): Weather {
-  return { ...CALM, latency: { type: 'uniform', minUs, maxUs } };
+export function weatherOf({ minLatencyUs: minUs, maxLatencyUs: maxUs }: LatencyRange): NetworkConditions {
+  return { ...NORMAL_NETWORK, latency: { type: 'uniform', minUs, maxUs } };
 }
 
 export interface TrialOptions {
@@ -21,7 +21,7 @@ export interface TrialOptions {
   readonly timing: Partial<RaftTiming> & Pick<RaftTiming, 'heartbeatUs'>;
   readonly rules: RaftRules;
   /** Of the election: from the crash on, or with `slowHeartbeats` before it too; else heartbeats meet calm weather. */
-  readonly weather: Weather;
+  readonly weather: NetworkConditions;
   readonly slowHeartbeats: boolean;
   /** Two of the four that remain lack the last entries, each another number of them, and so cannot be elected. */
   readonly unequalLogs: boolean;
@@ -145,7 +145,7 @@ class ElectionTrial {
       return cluster.status().every((each) => each?.leader === leader && each.commitIndex === lastIndex);
     };
     cluster.filter = null;
-    cluster.setWeather(CALM);
+    cluster.setWeather(NORMAL_NETWORK);
     for (let attempt = 0; attempt < SETTLE_ATTEMPTS; attempt++) {
       if (cluster.runUntil(settled, SETTLE_LIMIT_US)) return;
       // Without randomness members whose time-outs run out together do so for ever: they are started one by one.

@@ -9,7 +9,7 @@
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { RAFT_RULES } from '@polder/core';
-import { CALM } from '@polder/core/simulation';
+import { NORMAL_NETWORK } from '@polder/core/simulation';
 import { type CumulativeChart, drawCumulativeChart, type Line, type Panel } from './charts/cumulative-chart.ts';
 import {
   broadcastMs,
@@ -133,9 +133,9 @@ function measureDefaults(): Measured[] {
   // Polder's own: 1 to 2 s, a heartbeat every 100 ms, pre-vote.
   const timing = { heartbeatUs: 100_000 };
   const base = { seed: 17, trials: TRIALS, timing, rules: RAFT_RULES, slowHeartbeats: true, limitUs: 60_000_000 };
-  const lossy = { ...CALM, lossPerMillion: 50_000 };
+  const lossy = { ...NORMAL_NETWORK, lossPerMillion: 50_000 };
   return [
-    measure('quiet network', '', { ...base, weather: CALM, unequalLogs: false }),
+    measure('quiet network', '', { ...base, weather: NORMAL_NETWORK, unequalLogs: false }),
     measure('5 % of messages lost', '', { ...base, weather: lossy, unequalLogs: false }),
     measure('slow network', '', { ...base, weather: PAPER_WEATHER, unequalLogs: false }),
     measure('slow, two logs behind', '', { ...base, weather: PAPER_WEATHER, unequalLogs: true }),

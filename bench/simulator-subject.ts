@@ -44,7 +44,7 @@ function production(): Search {
       thinkUs: seconds(1),
       timeoutUs: seconds(6),
       paceUs: seconds(1),
-      troubleUs: seconds(60),
+      faultPhaseUs: seconds(60),
       latency: { type: 'uniform', minUs: 100, maxUs: milliseconds(1) },
     },
   );

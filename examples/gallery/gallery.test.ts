@@ -2,7 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import {
-  accountText,
+  formatStory,
   type ProtocolTypes,
   record,
   run,
@@ -79,7 +79,7 @@ describe.skipIf(!isInstalled)('the gallery (needs `npm ci --ignore-scripts` in e
     const seed = found?.seed ?? 0;
     const { trace, report } = await shrink(scenario, (await record(scenario, seed)).trace as Trace);
     const { story } = await tellRun(scenario, seed, trace);
-    const text = accountText(story, { members: trace.members, widthColumns: 10_000 });
+    const text = formatStory(story, { members: trace.members, widthColumns: 10_000 });
     const command = `npx polder hunt --scenario ${name}.scenario.ts`;
     const block = [
       `${command} --from ${seed} --seeds 1\n\`\`\`\n\n\`\`\``,

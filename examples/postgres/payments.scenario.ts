@@ -24,7 +24,7 @@ export async function payments(isCorrected: boolean) {
       return Number(await response.text());
     },
   });
-  return scenario({ replicas, troubleUs: seconds(2), thinkUs: 200_000 })
+  return scenario({ replicas, faultPhaseUs: seconds(2), thinkUs: 200_000 })
     .workload(direct('invoices', 'none', ({ fresh }) => ({ f: 'pay', key: `invoice-${fresh()}`, value: null })))
     .faults(swarm(database.lostCommit(), crash(), partition(), network.any()))
     .check(paidOnce);

@@ -1,4 +1,4 @@
-import { accountText, record, run, shrink, type Trace, tellRun } from '@polder/testing';
+import { formatStory, record, run, shrink, type Trace, tellRun } from '@polder/testing';
 import { expect, it } from 'vitest';
 import mistaken, { payments } from './payments.scenario.ts';
 
@@ -7,7 +7,7 @@ it('finds the payment that is repeated after a lost COMMIT, and names the line',
   expect(found).toMatchObject({ rule: 'Paid once', sentence: expect.stringMatching(/was paid \d times/) });
   const { trace } = await shrink(mistaken, (await record(mistaken, found?.seed ?? 0)).trace as Trace);
   const { story } = await tellRun(mistaken, trace.seed, trace);
-  const text = accountText(story, { members: trace.members, widthColumns: 2_000 });
+  const text = formatStory(story, { members: trace.members, widthColumns: 2_000 });
   expect(text).toMatch(/runs `COMMIT` on PostgreSQL \(\S*payments\.mjs:15,.*lost after its commit takes effect/);
   expect(text).toMatch(/payments\.mjs:15 +await client\.query\('COMMIT'\)/);
   expect(text.match(/runs `INSERT INTO payments.*returns `INSERT 0 1` \(\S*payments\.mjs:28,/g)).toHaveLength(2);

@@ -1,4 +1,4 @@
-import { Account, accountText, type Trace } from '@polder/core/simulation';
+import { formatStory, StoryRecorder, type Trace } from '@polder/core/simulation';
 import { play, record, run, shrink, tellRun } from '@polder/testing';
 import { expect, test } from 'vitest';
 import { working } from './bullmq.scenario.ts';
@@ -12,7 +12,7 @@ test('a lock that outlives its holder is found, and the story names the line tha
   const [found] = (await run(scenario, untilBroken)).violations;
   expect(found?.rule).toBe('Locks expire');
   const { trace } = await shrink(scenario, (await record(scenario, found?.seed ?? 0)).trace as Trace, { maxRuns: 60 });
-  const story = accountText((await tellRun(scenario, trace.seed, trace)).story, { members: 3, widthColumns: 2_000 });
+  const story = formatStory((await tellRun(scenario, trace.seed, trace)).story, { members: 3, widthColumns: 2_000 });
   expect(story).toMatch(/sends `SETNX report \w+` to member 3 \(\S*reports\.mjs:13,/);
   expect(story).toMatch(/reports\.mjs:13 +if \(\(await redis\.setnx\(/);
   expect(story).not.toMatch(/node_modules|HELLO|\\r\\n/);
@@ -36,5 +36,5 @@ test('BullMQ completes each job if Redis syncs each write, and loses jobs if it 
 
 test('a run of BullMQ is the same each time, also when its story is told', async () => {
   const scenario = await working('everysec');
-  expect(await play(scenario, 2, { onBegin: (begun) => new Account(begun) })).toEqual(await play(scenario, 2));
+  expect(await play(scenario, 2, { onBegin: (begun) => new StoryRecorder(begun) })).toEqual(await play(scenario, 2));
 });

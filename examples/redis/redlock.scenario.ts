@@ -17,7 +17,7 @@ export async function contending(way: 'using' | 'acquire') {
       },
     ],
   });
-  return scenario({ replicas, troubleUs: seconds(6), paceUs: 500_000 })
+  return scenario({ replicas, faultPhaseUs: seconds(6), paceUs: 500_000 })
     .faults(swarm(partition(), network.any(), crash()))
     .sometimes('the lock is taken', counted('the lock is taken'));
 }

@@ -21,7 +21,7 @@ export async function reports(isCorrected: boolean) {
     },
   });
   const latency = { type: 'uniform', minUs: 2_000, maxUs: 8_000 } as const;
-  return scenario({ replicas, latency, troubleUs: seconds(3), thinkUs: 300_000 })
+  return scenario({ replicas, latency, faultPhaseUs: seconds(3), thinkUs: 300_000 })
     .workload(direct('reports', 'none', () => ({ f: 'build', key: '', value: null })))
     .faults(crash())
     .check(expires);

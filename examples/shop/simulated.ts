@@ -77,7 +77,7 @@ export default scenario({
   clients: 5,
   thinkUs: seconds(0.2),
   timeoutUs: seconds(5),
-  troubleUs: seconds(8),
+  faultPhaseUs: seconds(8),
   paceUs: seconds(0.5),
   mayStop: true,
 })

@@ -22,7 +22,7 @@ export async function orders(env: Readonly<Record<string, string>>) {
       return (await response.json()) as Json;
     },
   });
-  return scenario({ replicas, troubleUs: seconds(1) })
+  return scenario({ replicas, faultPhaseUs: seconds(1) })
     .workload(shopping)
     .faults(crash())
     .check(complete);

@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process';
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { accountText, formatTrace, type Trace } from '@polder/core/simulation';
+import { formatStory, formatTrace, type Trace } from '@polder/core/simulation';
 import { root, text } from '@polder/test-support/tree';
 import { record, replay, run, shrink, tellRun } from '@polder/testing';
 import { afterAll, describe, expect, test } from 'vitest';
@@ -36,7 +36,7 @@ async function expectFinding(scenario: AnyScenario, excerpt: string): Promise<Tr
   const [found] = (await run(scenario, { seeds: 100, onSeed: ({ violation }) => violation === null })).violations;
   const { trace } = await shrink(scenario, (await record(scenario, found?.seed ?? 0)).trace as Trace);
   const told = await tellRun(scenario, trace.seed, trace);
-  const story = accountText(told.story, { members: trace.members, widthColumns: 2_000 });
+  const story = formatStory(told.story, { members: trace.members, widthColumns: 2_000 });
   const inItsFolder = story.replaceAll('test/dist/simulation-guide/broken/', '');
   const [head, ...parts] = excerpt.split('…\n');
   expect(head).toBe(

@@ -11,7 +11,7 @@ const accepted = check('Accepted', (history) =>
   history.some(({ type, value }) => type === 'ok' && value !== 201) ? invalid('an entry was refused') : VALID,
 );
 
-export default scenario({ replicas, troubleUs: seconds(1), thinkUs: 20_000 })
+export default scenario({ replicas, faultPhaseUs: seconds(1), thinkUs: 20_000 })
   .workload(direct('audit', 'none', ({ fresh }) => ({ f: 'note', key: '', value: `user-${fresh()}` })))
   .faults(crash(), disk.slow())
   .check(accepted);

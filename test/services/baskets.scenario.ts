@@ -24,7 +24,7 @@ const complete = check('Complete', (history) => {
   return VALID;
 });
 
-export default scenario({ replicas, troubleUs: seconds(0.3), thinkUs: 10_000 })
+export default scenario({ replicas, faultPhaseUs: seconds(0.3), thinkUs: 10_000 })
   .workload(
     direct('baskets', 'none', ({ draw, fresh }) =>
       draw(3) === 0 ? { f: 'list', key: 'b1', value: null } : { f: 'add', key: 'b1', value: `item-${fresh()}` },

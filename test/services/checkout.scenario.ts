@@ -17,6 +17,6 @@ const replicas = await program<{ charged: Record<string, number> }>(new URL('che
   ],
 });
 
-export default scenario({ replicas, troubleUs: seconds(1), thinkUs: 100_000 })
+export default scenario({ replicas, faultPhaseUs: seconds(1), thinkUs: 100_000 })
   .workload(direct('orders', 'none', ({ fresh }) => ({ f: 'order', key: `o${fresh()}`, value: null })))
   .faults(swarm(partition(), network.any()));

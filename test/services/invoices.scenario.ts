@@ -13,7 +13,7 @@ const unique = check('Unique', (history) => {
   return twice === undefined ? VALID : invalid(`two invoices have the number ${JSON.stringify(twice)}`);
 });
 
-export default scenario({ replicas, troubleUs: seconds(1), thinkUs: 100_000 })
+export default scenario({ replicas, faultPhaseUs: seconds(1), thinkUs: 100_000 })
   .workload(direct('invoices', 'none', () => ({ f: 'create', key: '', value: null })))
   .faults(crash())
   .check(unique);

@@ -12,6 +12,6 @@ const replicas = await program<{ role: string }>(new URL('mailer.mjs', import.me
   ],
 });
 
-export default scenario({ replicas, troubleUs: seconds(2), thinkUs: 300_000 })
+export default scenario({ replicas, faultPhaseUs: seconds(2), thinkUs: 300_000 })
   .workload(direct('mails', 'none', () => ({ f: 'send', key: '', value: null })))
   .faults(partition());

@@ -11,7 +11,7 @@ const replicas = await program(new URL('profiles.mjs', import.meta.url), {
   },
 });
 
-export default scenario({ replicas, clients: 1, troubleUs: seconds(1), thinkUs: 20_000 })
+export default scenario({ replicas, clients: 1, faultPhaseUs: seconds(1), thinkUs: 20_000 })
   .workload(
     direct('profiles', 'register', ({ draw, fresh }) =>
       draw(2) === 0 ? { f: 'read', key: 'u1', value: null } : { f: 'write', key: 'u1', value: `name-${fresh()}` },

@@ -18,6 +18,6 @@ const kept = check('Kept', (history) =>
     : VALID,
 );
 
-export default scenario({ replicas, troubleUs: seconds(1), thinkUs: 100_000 })
+export default scenario({ replicas, faultPhaseUs: seconds(1), thinkUs: 100_000 })
   .workload(direct('rooms', 'none', ({ fresh }) => ({ f: 'hold', key: 'r1', value: `guest-${fresh()}` })))
   .check(kept);

@@ -9,7 +9,7 @@ const replicas = await program<{ outbox: string[] }>(new URL('shipping.mjs', imp
   settled: ([shop]) => (shop?.outbox[0] === undefined ? null : `the outbox still holds ${shop.outbox[0]}`),
 });
 
-export default scenario({ replicas, troubleUs: seconds(1), thinkUs: 100_000 })
+export default scenario({ replicas, faultPhaseUs: seconds(1), thinkUs: 100_000 })
   .workload(direct('parcels', 'none', ({ fresh }) => ({ f: 'ship', key: `p-${fresh()}`, value: null })))
   .faults(swarm(partition(), network.any()))
   .sometimes('a second attempt', counted('a second attempt'))

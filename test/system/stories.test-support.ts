@@ -1,7 +1,7 @@
 /** Finds the mistakes of the services in test/services, and tells their stories as `polder hunt` does. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { accountText, type ProtocolTypes, type Scenario, type Trace } from '@polder/core/simulation';
+import { formatStory, type ProtocolTypes, type Scenario, type Trace } from '@polder/core/simulation';
 import { root } from '@polder/test-support/tree';
 import { record, run, shrink, tellRun } from '@polder/testing';
 import { expect } from 'vitest';
@@ -22,7 +22,7 @@ export async function firstStory(scenario: AnyScenario, maxRuns = 300): Promise<
   if (found === undefined) throw new Error('None of 100 seeds breaks a rule.');
   const { trace } = await shrink(scenario, (await record(scenario, found.seed)).trace as Trace, { maxRuns });
   const told = await tellRun(scenario, trace.seed, trace);
-  const story = accountText(told.story, { members: trace.members, widthColumns: 2_000 });
+  const story = formatStory(told.story, { members: trace.members, widthColumns: 2_000 });
   return `seed ${found.seed}\n${story}`;
 }
 

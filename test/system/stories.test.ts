@@ -1,7 +1,7 @@
 /** Each service in test/services has one mistake. A search must find it, and the story must name its line. */
 import { cp, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { Account, check, crash, direct, scenario, seconds } from '@polder/core/simulation';
+import { check, crash, direct, StoryRecorder, scenario, seconds } from '@polder/core/simulation';
 import { root } from '@polder/test-support/tree';
 import { play, program, run } from '@polder/testing';
 import { afterAll, describe, expect, test } from 'vitest';
@@ -30,7 +30,7 @@ test.each(MISTAKES)('the story of %s names the line', (...mistake) => expectStor
 
 test.each(MISTAKES)('telling the story of %s changes nothing in the run', async (_name, service) => {
   const searched = await scenarioOf(service);
-  expect(await play(searched, 2, { onBegin: (begun) => new Account(begun) })).toEqual(await play(searched, 2));
+  expect(await play(searched, 2, { onBegin: (begun) => new StoryRecorder(begun) })).toEqual(await play(searched, 2));
 });
 
 test('a story quotes a call over several lines as a whole', async () => {
@@ -60,7 +60,7 @@ describe('an Express service that knows nothing of the simulator', () => {
       const reader = fresh();
       return { f: 'borrow', key: `book-${reader >> 3}`, value: reader };
     });
-    const built = scenario({ replicas, troubleUs: seconds(1), thinkUs: 50_000 })
+    const built = scenario({ replicas, faultPhaseUs: seconds(1), thinkUs: 50_000 })
       .workload(loans)
       .faults(crash());
     return built.check(once) as unknown as AnyScenario;

@@ -9,4 +9,4 @@ const replicas = await program<Role>(new URL('liferaft.mjs', import.meta.url), {
   always: [{ name: 'One leader per term', holds: oneLeaderPerTerm }],
 });
 
-export default scenario({ replicas, troubleUs: seconds(2) }).faults(crash(), partition());
+export default scenario({ replicas, faultPhaseUs: seconds(2) }).faults(crash(), partition());

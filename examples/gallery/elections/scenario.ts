@@ -10,7 +10,7 @@ export async function electing(name: string) {
     leads: ({ leads }) => leads,
     settled: oneLeader,
   });
-  return scenario({ replicas, paceUs: seconds(3), troubleUs: seconds(40) })
+  return scenario({ replicas, paceUs: seconds(3), faultPhaseUs: seconds(40) })
     .faults(swarm(crash({ loseUnsynced: false }), partition(), pause(), network.any()))
     .eventually('one member leads', { withinUs: seconds(60) });
 }

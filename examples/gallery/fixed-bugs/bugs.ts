@@ -53,7 +53,7 @@ export const BUGS: Readonly<Record<string, Bug>> = {
   tarn: { routes: ['query'], faults: KILLS, hosts: withRedis },
   'generic-pool': { routes: ['query'], faults: [pause()], hosts: withRedis, options: { clients: 6 } },
   'lru-cache': { routes: ['read'], faults: [pause()] },
-  'rate-limiter-flexible': { routes: ['visit'], faults: [pause()], members: 2, options: { troubleUs: seconds(3) } },
+  'rate-limiter-flexible': { routes: ['visit'], faults: [pause()], members: 2, options: { faultPhaseUs: seconds(3) } },
   'node-fetch': { routes: ['download'], faults: KILLS, hosts: () => ({ upstream: fileOf('node-fetch-upstream') }) },
   ws: { routes: ['broadcast'], faults: KILLS, hosts: () => ({ subscriber: fileOf('ws-subscriber') }) },
   pg: { routes: ['report'], faults: KILLS, hosts: withPostgres },
@@ -70,7 +70,7 @@ export const BUGS: Readonly<Record<string, Bug>> = {
     faults: DELAYS,
     hosts: withRedis,
     members: 2,
-    options: { ...REMOTE, troubleUs: seconds(6) },
+    options: { ...REMOTE, faultPhaseUs: seconds(6) },
   },
 };
 
@@ -98,7 +98,7 @@ export async function scenarioOf(name: string, version: Version) {
     key: `member-${1 + draw(members)}`,
     value: fresh(),
   }));
-  return scenario({ replicas, troubleUs: seconds(1), thinkUs: 50_000, ...options })
+  return scenario({ replicas, faultPhaseUs: seconds(1), thinkUs: 50_000, ...options })
     .workload(workload)
     .faults(swarm(...faults))
     .eventually('the service is idle', { withinUs: seconds(30) });

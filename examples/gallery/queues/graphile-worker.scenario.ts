@@ -11,7 +11,7 @@ const replicas = await program<{ done: number; reported: boolean }>(new URL('gra
   settled: ([state]) => (state?.done || state?.reported ? null : 'no job is done, and no error is reported'),
 });
 
-export default scenario({ replicas, clients: 1, troubleUs: seconds(3), thinkUs: 500_000 })
+export default scenario({ replicas, clients: 1, faultPhaseUs: seconds(3), thinkUs: 500_000 })
   .workload(jobs)
   .faults(database.lostCommit())
   .eventually('the worker works or reports an error', { withinUs: seconds(10) });

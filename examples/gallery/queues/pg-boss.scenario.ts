@@ -25,7 +25,7 @@ const replicas = await program<Ledger>(new URL('pg-boss.mjs', import.meta.url), 
   },
 });
 
-export default scenario({ replicas, troubleUs: seconds(3), thinkUs: 500_000 })
+export default scenario({ replicas, faultPhaseUs: seconds(3), thinkUs: 500_000 })
   .workload(jobs)
   .faults(swarm(database.lostCommit(), crash(), partition()))
   .eventually('all jobs are done', { withinUs: seconds(60) });

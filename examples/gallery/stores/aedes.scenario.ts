@@ -13,7 +13,7 @@ const replicas = await program<Messages>(new URL('aedes-client.mjs', import.meta
 });
 
 // No member crashes, since both packages keep sessions in memory by default.
-export default scenario({ replicas, clients: 1, paceUs: seconds(1), troubleUs: seconds(10), thinkUs: seconds(1) })
+export default scenario({ replicas, clients: 1, paceUs: seconds(1), faultPhaseUs: seconds(10), thinkUs: seconds(1) })
   .workload(direct('messages', 'none', ({ fresh }) => ({ f: 'publish', key: 'to', value: fresh() })))
   .faults(swarm(partition(), pause(), network.any()))
   .sometimes('a connection ends', counted('a connection ends'))

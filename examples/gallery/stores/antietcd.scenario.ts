@@ -35,7 +35,7 @@ const registers = direct('registers', 'cas-register', ({ draw, fresh }) =>
 export default scenario({
   replicas,
   paceUs: seconds(3),
-  troubleUs: seconds(30),
+  faultPhaseUs: seconds(30),
   thinkUs: seconds(2),
   timeoutUs: seconds(3),
 })

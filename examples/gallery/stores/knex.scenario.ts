@@ -10,4 +10,6 @@ const replicas = await program<Migration>(new URL('knex.mjs', import.meta.url), 
   settled: migrated,
 });
 
-export default scenario({ replicas, troubleUs: seconds(1) }).eventually('all have migrated', { withinUs: seconds(10) });
+export default scenario({ replicas, faultPhaseUs: seconds(1) }).eventually('all have migrated', {
+  withinUs: seconds(10),
+});

@@ -25,7 +25,7 @@ export async function converging(name: string) {
     operation: write,
     settled: agreed,
   });
-  return scenario({ replicas, paceUs: 500_000, troubleUs: seconds(6), thinkUs: seconds(1) })
+  return scenario({ replicas, paceUs: 500_000, faultPhaseUs: seconds(6), thinkUs: seconds(1) })
     .workload(direct('writes', 'none', ({ draw, fresh }) => ({ f: 'write', key: `k${draw(20)}`, value: fresh() })))
     .faults(swarm(crash(), partition(), pause(), network.any()))
     .eventually('all members agree', { withinUs: seconds(120) });

@@ -6,7 +6,7 @@ export type { Simulator } from './node/simulator-global.ts';
 export { type Finding, type InvestigateOptions, investigate } from './runner/finding.ts';
 export { type PlayOptions, play, record, replay, run, shrink } from './runner/run.ts';
 export { type SimulateBodyOptions, type SimulateOptions, simulate } from './runner/simulate.ts';
-export { type Told, tellRun } from './runner/story.ts';
+export { type RunStory, type Told, tellRun } from './runner/story.ts';
 export type { DrivenSimulation } from './runtime/drive.ts';
 export type { Host, Program, ProgramsOptions, States } from './runtime/host.ts';
 export type { ProgramStatus } from './runtime/incarnation.ts';

@@ -27,6 +27,7 @@ export {
   type FaultBudget,
   type FaultSource,
   type FoundViolation,
+  formatStory,
   formatTrace,
   freeze,
   type Intent,

@@ -64,8 +64,8 @@ export function drawFaults(seed: number, members: number, amount: Amount, proces
   const everyUs = processes === 0 ? EVERY_US : WORKLOAD_EVERY_US;
   const count = 'faults' in amount ? amount.faults : Math.ceil((amount.forMs * 1_000) / everyUs);
   let drawn: MemberFault[] = [];
-  for (let troubleUs = DRAWN_US; brokenIn({ faults: drawn }) < count; troubleUs *= 2) {
-    drawn = withPauses(faultsOf(seed, members, troubleUs), count, damageOf(seed, members));
+  for (let faultPhaseUs = DRAWN_US; brokenIn({ faults: drawn }) < count; faultPhaseUs *= 2) {
+    drawn = withPauses(faultsOf(seed, members, faultPhaseUs), count, damageOf(seed, members));
   }
   // Some seeds draw faults five times as often as others.
   const stretch = (count * everyUs) / (drawn.at(-1)?.atUs ?? 1);
@@ -128,11 +128,11 @@ function processFaultsOf(seed: number, members: number, processes: number, until
   return faults;
 }
 
-function faultsOf(seed: number, members: number, troubleUs: number): MemberFault[] {
+function faultsOf(seed: number, members: number, faultPhaseUs: number): MemberFault[] {
   const { trace } = scenario({
     name: 'chaos',
     replicas: participants({ name: 'bystanders', members, messages: [], create: () => new Bystander() }),
-    troubleUs,
+    faultPhaseUs,
     paceUs: EVERY_US,
   })
     .faults(

@@ -1,5 +1,5 @@
 /** What is wrong with the links of a cluster, as rules for each member. */
-import type { Weather } from '@polder/core/simulation';
+import type { NetworkConditions } from '@polder/core/simulation';
 import type { LinkFault } from '../cluster/member-http.ts';
 
 const MAX_DELAY_MS = 60_000;
@@ -46,7 +46,7 @@ export class Links {
    * Returns whether members can do this to their links: lose frames, or delay all of them by the average latency. They
    * cannot do both at once, so a delay is left out if frames are lost, too.
    */
-  setWeather({ lossPerMillion, latency }: Weather, stretch: number): boolean {
+  setWeather({ lossPerMillion, latency }: NetworkConditions, stretch: number): boolean {
     this.#lossRate = lossPerMillion / 1_000_000;
     this.#delayMs = Math.min(MAX_DELAY_MS, Math.round((averageUs(latency) * stretch) / 1_000));
     return this.#lossRate > 0 || this.#delayMs > 0;
@@ -72,7 +72,7 @@ export class Links {
 }
 
 /** 0 for distributions that only the simulator has. */
-function averageUs(latency: Weather['latency']): number {
+function averageUs(latency: NetworkConditions['latency']): number {
   if (latency?.type === 'uniform') return (latency.minUs + latency.maxUs) / 2;
   return latency?.type === 'exponential' ? latency.minUs + latency.meanUs : 0;
 }

@@ -1,5 +1,5 @@
 import type { HistoryEvent } from '@polder/core/checkers';
-import { type AccountStep, CALM, type Fault } from '@polder/core/simulation';
+import { type Fault, NORMAL_NETWORK, type StoryStep } from '@polder/core/simulation';
 import { expect, test } from 'vitest';
 import { faultSpans, markOf } from './fault-spans.ts';
 import { frameLines, picture } from './picture.ts';
@@ -36,7 +36,7 @@ test('also draws other violations, and histories with unknown operations', () =>
 });
 
 test('with a story, tells it first, and draws only its operations, with the members that were asked', () => {
-  const step = (id: number, atUs: number, member: number, event: AccountStep['event']): AccountStep => {
+  const step = (id: number, atUs: number, member: number, event: StoryStep['event']): StoryStep => {
     return { id, atUs, member, causes: [], asked: -1, event };
   };
   const read = { f: 'read', key: 'k', value: null };
@@ -69,8 +69,8 @@ test('a fault lasts until its repair, or until the end of the run', () => {
     times(5, { type: 'partition', shape: 'one-way', links: [[3, 1]] }),
     times(6, { type: 'heal' }),
     times(7, { type: 'rot', member: 3, file: 'f', offset: 1, bit: 1 }),
-    times(8, { type: 'weather', weather: { ...CALM, lossPerMillion: 10_000 } }),
-    times(9, { type: 'weather', weather: CALM }),
+    times(8, { type: 'weather', weather: { ...NORMAL_NETWORK, lossPerMillion: 10_000 } }),
+    times(9, { type: 'weather', weather: NORMAL_NETWORK }),
     times(10, { type: 'restartAll', how: 'stop' }),
   ]);
   expect(spans.map(({ kind, members, fromUs, toUs }) => [kind, members, fromUs, toUs])).toEqual([
@@ -90,12 +90,12 @@ test('faults and repairs have different marks', () => {
     { type: 'restart', member: 1 },
     { type: 'diskSlow', member: 1, times: 1 },
     { type: 'diskFull', member: 1, full: false },
-    { type: 'weather', weather: CALM },
+    { type: 'weather', weather: NORMAL_NETWORK },
   ];
   const broken: Fault[] = [
     { type: 'pause', member: 1 },
     { type: 'diskFull', member: 1, full: true },
-    { type: 'weather', weather: { ...CALM, lossPerMillion: 5_000 } },
+    { type: 'weather', weather: { ...NORMAL_NETWORK, lossPerMillion: 5_000 } },
   ];
   expect(mended.map(markOf).join('')).toBe('✓✓✓✓✓');
   expect(broken.map(markOf).join('')).toBe('✗✗✗');

@@ -6,7 +6,13 @@ import {
   type HistoryDrawing,
   type HistoryEvent,
 } from '@polder/core/checkers';
-import { type AccountStep, accountText, hasDeeds, type RunReport, type TracedFrame } from '@polder/core/simulation';
+import {
+  formatStory,
+  hasProgramActions,
+  type RunReport,
+  type StoryStep,
+  type TracedFrame,
+} from '@polder/core/simulation';
 import { faultSpans } from './fault-spans.ts';
 
 const MAX_FRAMES = 20;
@@ -15,10 +21,10 @@ const REGISTER_OPERATIONS: readonly string[] = ['read', 'write', 'cas'];
 
 export interface Drawable extends Pick<RunReport, 'history' | 'faultTimes' | 'violation'> {
   readonly members?: number;
-  /** Maximum number of moments in the story. Default: that of `accountText`. */
+  /** Maximum number of moments in the story. Default: that of `formatStory`. */
   readonly maxMoments?: number;
   /** What the violation depends on. Without it, only the clients' history is drawn. */
-  readonly story?: readonly AccountStep[];
+  readonly story?: readonly StoryStep[];
 }
 
 /** Tells what happened, and draws what the clients saw. */
@@ -27,7 +33,7 @@ export function picture(report: Drawable): string {
   const history = historyOf(report);
   const drawn = drawText({ ...history, widthColumns: WIDTH_COLUMNS }).trimEnd();
   if (story.length === 0) return drawn;
-  const told = accountText(story, {
+  const told = formatStory(story, {
     members,
     widthColumns: WIDTH_COLUMNS,
     ...(maxMoments === undefined ? {} : { maxMoments }),
@@ -37,8 +43,8 @@ export function picture(report: Drawable): string {
 }
 
 /** Lists the frames that a trace loses or delays. The story of a program tells instead which messages are lost or late. */
-export function frameLines(frames: readonly TracedFrame[], story: readonly AccountStep[] = []): string[] {
-  if (hasDeeds(story)) return [];
+export function frameLines(frames: readonly TracedFrame[], story: readonly StoryStep[] = []): string[] {
+  if (hasProgramActions(story)) return [];
   const lines = frames.slice(0, MAX_FRAMES).map(({ from, to, kind, sinceUs = 0, nth, delaysUs }) => {
     const arrivals = delaysUs.map((delayUs) => `${delayUs / 1_000} ms`).join(' and ');
     const fate = delaysUs.length === 0 ? 'is lost' : `arrives after ${arrivals}`;
@@ -61,7 +67,7 @@ function historyOf(report: Drawable): HistoryDrawing {
 function withMembers(
   operations: readonly DrawnOperation[],
   history: readonly HistoryEvent[],
-  story: readonly AccountStep[],
+  story: readonly StoryStep[],
 ): readonly DrawnOperation[] {
   if (story.length === 0) return operations;
   const asked = new Map<string, number>();

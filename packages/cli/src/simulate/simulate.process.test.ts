@@ -26,7 +26,7 @@ const MODULE = `
 /** The general campaign with a short time of faults, so that the tests are quick. The module has the same one. */
 const QUICK_US = 400_000;
 const { spec } = generalRaft();
-const quick = new Scenario({ ...spec, options: { ...spec.options, troubleUs: QUICK_US } });
+const quick = new Scenario({ ...spec, options: { ...spec.options, faultPhaseUs: QUICK_US } });
 
 beforeAll(() => {
   directory = temporaryDirectory();

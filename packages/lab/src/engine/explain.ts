@@ -1,5 +1,5 @@
 /** Tells what the members did just before a moment, in the words of the simulator's account. */
-import { Account, type ProtocolTypes, type Timeline, tell } from '@polder/core/simulation';
+import { type ProtocolTypes, StoryRecorder, type Timeline, tell } from '@polder/core/simulation';
 import { withNames } from '../run/scene.ts';
 
 /** Number of events that the account watches before the moment. It needs some to know the members' states. */
@@ -18,7 +18,7 @@ export function explain(timeline: Timeline<ProtocolTypes>, changed: readonly num
     timeline.seek(0);
     timeline.seek(start);
     const { run } = timeline;
-    const account = new Account(run);
+    const account = new StoryRecorder(run);
     // What happened before is new to it, but not to us.
     account.observe();
     const known = account.steps.length;

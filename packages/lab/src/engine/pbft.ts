@@ -22,7 +22,7 @@ export const engine: Engine = {
   cluster: (members) => {
     const workload = kv.registers();
     return scenario({
-      replicas: pbft(members, { liars: [], timing: TIMING }),
+      replicas: pbft(members, { byzantine: [], timing: TIMING }),
       clients: CLIENTS,
       latency: LATENCY,
       paceUs: TIMING.viewTimeoutUs,

@@ -29,7 +29,7 @@ function calm({ spec }: AnyScenario, members: number): AnySpec {
         ? (seed: number, _?: number, edition?: number) => replicas(seed, members, edition)
         : replicas,
     thinkUs: Math.min(thinkUs, THINK_US),
-    troubleUs: FOREVER_US,
+    faultPhaseUs: FOREVER_US,
   };
   return { ...spec, options, faults: { sources: [], swarm: false } };
 }

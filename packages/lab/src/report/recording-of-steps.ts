@@ -1,5 +1,5 @@
 /** Turns the account of a run into a recording, so that the ring and the strip can show a run that is not simulated here. */
-import type { AccountStep, Json } from '@polder/core/simulation';
+import type { Json, StoryStep } from '@polder/core/simulation';
 import {
   type Cuts,
   type Flight,
@@ -42,7 +42,7 @@ export function recordingOfSteps({ steps, members, history, violation }: Told): 
   };
 }
 
-function flightsOf(steps: readonly AccountStep[], hasRoles: boolean): Flight[] {
+function flightsOf(steps: readonly StoryStep[], hasRoles: boolean): Flight[] {
   const took = steps.flatMap(({ atUs, event }) => (event.type === 'received' ? atUs - event.sentUs : []));
   const usualUs = took.sort((a, b) => a - b)[took.length >> 1] ?? 1_000;
   return steps.flatMap(({ atUs, member, event }, id) => {
@@ -85,7 +85,7 @@ function wordingOf(kind: string, content: Json, hasRoles: boolean): readonly [wo
   return (hasRoles && !hasEntries ? WORDS[kind] : undefined) ?? [kind, 'entry'];
 }
 
-function cutsOf(steps: readonly AccountStep[]): Cuts[] {
+function cutsOf(steps: readonly StoryStep[]): Cuts[] {
   const cuts: Cuts[] = [];
   for (const { atUs, event } of steps) {
     if (event.type !== 'fault') continue;
@@ -97,7 +97,7 @@ function cutsOf(steps: readonly AccountStep[]): Cuts[] {
   return cuts;
 }
 
-function momentOf({ atUs, member, event }: AccountStep): Moment[] {
+function momentOf({ atUs, member, event }: StoryStep): Moment[] {
   const moment = { atUs, member, index: 0 };
   if (event.type === 'leads' && event.leads) return [{ ...moment, type: 'elected', text: '' }];
   if (event.type === 'fault') return [{ ...moment, type: 'fault', text: event.fault.type }];
@@ -106,7 +106,7 @@ function momentOf({ atUs, member, event }: AccountStep): Moment[] {
 
 // ── States ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-function statesOf(steps: readonly AccountStep[], member: number, hasRoles: boolean): MemberState[] {
+function statesOf(steps: readonly StoryStep[], member: number, hasRoles: boolean): MemberState[] {
   const own = steps.filter((step) => step.member === member);
   let fields = firstFields(own);
   let state = drawn(NEW_MEMBER, fields, hasRoles);
@@ -145,7 +145,7 @@ function drawn(state: MemberState, fields: Fields, hasRoles: boolean): MemberSta
 }
 
 /** An account tells only changes. What changes first was there from the start. */
-function firstFields(steps: readonly AccountStep[]): Fields {
+function firstFields(steps: readonly StoryStep[]): Fields {
   const seen = new Set<string>();
   let fields: Fields = {};
   for (const { event } of steps) {

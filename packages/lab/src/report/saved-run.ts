@@ -1,5 +1,5 @@
 /** From the content of a report to what its parts draw. */
-import { essenceOf, type ToldMoment } from '@polder/core/simulation';
+import { causalSlice, type StoryMoment } from '@polder/core/simulation';
 import { FIRST_SETUP } from '../run/setup.ts';
 import { RunStore } from '../run/store.ts';
 import { timeAt } from '../views/runs/axis.ts';
@@ -14,7 +14,7 @@ export interface Saved {
   readonly files: Files;
   /** null: the file is no run, but a history or a log. */
   readonly run: RunStore | null;
-  readonly story: readonly ToldMoment[];
+  readonly story: readonly StoryMoment[];
 }
 
 /** A run that keeps its promises has no story, so its last moments are enough. */
@@ -37,7 +37,7 @@ export function savedRun({ shown }: ReportContent): Saved {
   return {
     files,
     run,
-    story: storyOf(essenceOf(told.steps), MOMENTS_MAX[told.violation === null ? 'kept' : 'broken']),
+    story: storyOf(causalSlice(told.steps), MOMENTS_MAX[told.violation === null ? 'kept' : 'broken']),
   };
 }
 

@@ -1,6 +1,6 @@
 import { AsyncResource } from 'node:async_hooks';
 import { promisify } from 'node:util';
-import type { Did, Host } from '../runtime/host.ts';
+import type { Host, ReportAction } from '../runtime/host.ts';
 import { abortError, wrongType } from './errors.ts';
 
 type Callback = (...args: never[]) => void;
@@ -183,7 +183,7 @@ class Timer {
   readonly #host: Host;
   readonly #setting: Setting;
   readonly #context = new AsyncResource('SimulatedTimer');
-  readonly #did: Did | null;
+  readonly #did: ReportAction | null;
   #cancel: (() => void) | null = null;
   #isClosed = false;
   #hasRef = true;

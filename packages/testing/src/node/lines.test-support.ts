@@ -7,7 +7,7 @@ import { type ProgramOptions, program } from './program.ts';
 
 interface Setting {
   readonly seed: number;
-  readonly troubleUs: number;
+  readonly faultPhaseUs: number;
   readonly mayStop: boolean;
   /** The programs of further hosts, by their names. */
   readonly sources: Readonly<Record<string, string>>;
@@ -27,7 +27,7 @@ export async function linesOf(
   source: string,
   {
     seed = 1,
-    troubleUs = seconds(1),
+    faultPhaseUs = seconds(1),
     mayStop = false,
     faults = [],
     sources = {},
@@ -47,7 +47,7 @@ export async function linesOf(
     hosts,
     ...options,
   });
-  const alone = scenario({ replicas, troubleUs, mayStop }).faults(...faults);
+  const alone = scenario({ replicas, faultPhaseUs, mayStop }).faults(...faults);
   const report = await record(options.operation === undefined ? alone : alone.workload(asking), seed);
   return { lines, report };
 }

@@ -26,33 +26,33 @@ const NEVER_LOADED: Readonly<Record<string, readonly string[]>> = {
 
 /** Returns a real module of Node, or just its function names if loading it has side effects. */
 export function realModuleOf(name: string): object {
-  const functions = NEVER_LOADED[name]?.map((each) => [each, refuse(`${name}.${each}`)]);
+  const functions = NEVER_LOADED[name]?.map((each) => [each, notSimulated(`${name}.${each}`)]);
   return functions === undefined ? (process.getBuiltinModule(name) ?? {}) : Object.fromEntries(functions);
 }
 
 /** Modules whose functions all throw `NotSimulated`. Each process gets a shallow copy. */
-const refusing = new Map<string, Exports>();
+const stubModules = new Map<string, Exports>();
 
 /** Returns a Node module with the simulated exports. Its other functions throw `NotSimulated`; its constants stay. */
-export function withRefusals(name: string, simulated: Exports): Record<string, unknown> {
-  let others = refusing.get(name);
+export function withStubs(name: string, simulated: Exports): Record<string, unknown> {
+  let others = stubModules.get(name);
   if (others === undefined) {
-    others = refusalsOf(name, realModuleOf(name), new Set());
-    refusing.set(name, others);
+    others = stubExports(name, realModuleOf(name), new Set());
+    stubModules.set(name, others);
   }
   return { ...others, ...simulated };
 }
 
-function refusalsOf(name: string, real: object, seen: Set<unknown>): Exports {
+function stubExports(name: string, real: object, seen: Set<unknown>): Exports {
   seen.add(real);
   const exports: Record<string, unknown> = {};
   for (const [key, value] of Object.entries(real)) {
     const what = `${name}.${key}`;
-    if (typeof value === 'function') exports[key] = refuse(what);
+    if (typeof value === 'function') exports[key] = notSimulated(what);
     // `Module._cache` holds all that the real process has loaded, whose getters must not run.
     else if (/^_\w*[cC]ache$/.test(key)) exports[key] = {};
     else if (typeof value !== 'object' || value === null || Array.isArray(value)) exports[key] = value;
-    else if (!seen.has(value)) exports[key] = refusalsOf(what, value, seen);
+    else if (!seen.has(value)) exports[key] = stubExports(what, value, seen);
     // All processes share what lies below the module itself.
     if (typeof exports[key] === 'object') watch(exports[key]);
   }
@@ -60,18 +60,18 @@ function refusalsOf(name: string, real: object, seen: Set<unknown>): Exports {
 }
 
 /** Returns a stub that throws `NotSimulated` for each method of this object. */
-export function refusalsOfMethods(what: string, real: object): Exports {
+export function stubMethods(what: string, real: object): Exports {
   const methods: Record<string, unknown> = {};
   for (let owner = real; owner !== Object.prototype && owner !== null; owner = Object.getPrototypeOf(owner)) {
     for (const [name, { value }] of Object.entries(Object.getOwnPropertyDescriptors(owner))) {
-      if (typeof value === 'function' && name !== 'constructor') methods[name] = refuse(`${what}.${name}`);
+      if (typeof value === 'function' && name !== 'constructor') methods[name] = notSimulated(`${what}.${name}`);
     }
   }
   return methods;
 }
 
 /** Returns a stub that throws `NotSimulated` when it is called or constructed. */
-export function refuse(what: string): () => never {
+export function notSimulated(what: string): () => never {
   return function refused(): never {
     throw new NotSimulated(what);
   };

@@ -4,7 +4,7 @@
 import real from 'node:perf_hooks';
 import type { Clock } from './clock.ts';
 import { nodeError, wrongType } from './errors.ts';
-import { type Exports, withRefusals } from './not-simulated.ts';
+import { type Exports, withStubs } from './not-simulated.ts';
 
 class PerformanceEntry {
   readonly name: string;
@@ -94,7 +94,7 @@ export function perfHooksOf(clock: Clock): Exports {
     clearResourceTimings: () => {},
     setResourceTimingBufferSize: () => {},
   });
-  return withRefusals('node:perf_hooks', {
+  return withStubs('node:perf_hooks', {
     ...{ PerformanceEntry, PerformanceMark, PerformanceMeasure, PerformanceObserverEntryList },
     ...{ eventLoopUtilization, performance, timerify },
     PerformanceObserver: observerClassOf(clock, timeline),

@@ -6,7 +6,7 @@ import type { Clock } from './clock.ts';
 import { modeOf, pathOf } from './files/arguments.ts';
 import type { Files } from './files/files.ts';
 import type { OwnFiles } from './files/own-files.ts';
-import { type Exports, NotSimulated, refusalsOfMethods, refuse } from './not-simulated.ts';
+import { type Exports, NotSimulated, notSimulated, stubMethods } from './not-simulated.ts';
 import type { Simulator } from './simulator-global.ts';
 import { reportOf, usageOf } from './statistics.ts';
 
@@ -31,19 +31,19 @@ const EXECUTABLE = '/usr/bin/node';
 const OF_CHILDREN = ['send', 'disconnect', '_send', '_disconnect'];
 
 /** The base of a simulated `process`. Each method throws `NotSimulated` unless `createProcess` overrides it. */
-class Refusing extends EventEmitter {
+class StubProcess extends EventEmitter {
   readonly [Symbol.toStringTag] = 'process';
 }
 for (const [name, { value }] of Object.entries(Object.getOwnPropertyDescriptors(process))) {
   if (typeof value !== 'function' || name in EventEmitter.prototype || OF_CHILDREN.includes(name)) continue;
-  Reflect.set(Refusing.prototype, name, refuse(`process.${name}`));
+  Reflect.set(StubProcess.prototype, name, notSimulated(`process.${name}`));
 }
-Object.assign(Refusing.prototype, {
-  finalization: refusalsOfMethods('process.finalization', process.finalization),
+Object.assign(StubProcess.prototype, {
+  finalization: stubMethods('process.finalization', process.finalization),
 });
 
 /** Returns the `process` of a member. Its machine adds `pid`, `exit` and `kill`. */
-export function processOf(clock: Clock, files: Files, { file, args, env, print }: Start): Process {
+export function createProcess(clock: Clock, files: Files, { file, args, env, print }: Start): Process {
   const outputOf = (fd: number): Writable => {
     const write = (chunk: Buffer, _encoding: unknown, done: () => void): void => {
       print(String(chunk).replace(/\n$/, ''));
@@ -52,7 +52,7 @@ export function processOf(clock: Clock, files: Files, { file, args, env, print }
     return Object.assign(new Writable({ write }), { fd });
   };
   const { kernel } = files;
-  const own = Object.assign(new Refusing(), factsOf(clock), {
+  const own = Object.assign(new StubProcess(), factsOf(clock), {
     argv: [EXECUTABLE, file, ...args],
     env: environmentOf(env),
     exitCode: undefined as number | string | undefined,

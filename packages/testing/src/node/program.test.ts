@@ -22,7 +22,7 @@ it('lets a program call a foreign API, and sends clients only to the members of 
         asked.add(member);
         return (await fetch('http://localhost/')).text();
       },
-      troubleUs: seconds(0.3),
+      faultPhaseUs: seconds(0.3),
     },
   );
   const answers = report.history.flatMap(({ type, value }) => (type === 'ok' ? [value] : []));
@@ -55,7 +55,7 @@ it('never crashes a reliable host', async () => {
     frail: { start: () => void starts.frail++ },
     reliable: { start: () => void starts.reliable++, reliable: true },
   };
-  await linesOf('', { hosts, faults: [crash(), restartAll()], troubleUs: seconds(5) });
+  await linesOf('', { hosts, faults: [crash(), restartAll()], faultPhaseUs: seconds(5) });
   expect(starts.frail).toBeGreaterThan(1);
   expect(starts.reliable).toBe(1);
 });
@@ -87,7 +87,7 @@ it('counts the responses that clients get by route and status, with one name for
         await fetch(`http://localhost/v2/orders/${++id}?page=${id}`);
         return (await fetch(new Request('http://localhost/carts', { method: 'DELETE' }))).status;
       },
-      troubleUs: seconds(0.1),
+      faultPhaseUs: seconds(0.1),
     },
   );
   const { ok } = report.operations;

@@ -12,7 +12,7 @@ import {
 } from './modules/application.ts';
 import type { Handle } from './network/context.ts';
 import { fetchOf } from './network/fetch.ts';
-import { isLoopback, Names } from './network/host-names.ts';
+import { HostNames, isLoopback } from './network/host-names.ts';
 import { Network } from './network/network.ts';
 import { firstLineOf } from './network/segment.ts';
 import { NotSimulated } from './not-simulated.ts';
@@ -120,7 +120,7 @@ export async function programWith<State>(
 ): Promise<AsyncProtocol<ProgramTypes>> {
   const { members, hosts = {} } = options;
   const numbers = Array.from({ length: members }, (_, at) => at + 1);
-  const names = new Names([...numbers.map((member) => options.hostname?.(member)), ...Object.keys(hosts)]);
+  const names = new HostNames([...numbers.map((member) => options.hostname?.(member)), ...Object.keys(hosts)]);
   const application = await loadApplication(file, options, harness);
   const roles: Role[] = [
     ...numbers.map((member) => ({
@@ -167,7 +167,7 @@ async function roleOf(
   return { application: await loadApplication(host.file, host), reliable, args: () => host.args, env: () => host.env };
 }
 
-function start<State>(given: Host, role: Role, names: Names, options: ProgramOptions<State>): Program {
+function start<State>(given: Host, role: Role, names: HostNames, options: ProgramOptions<State>): Program {
   const { member } = given;
   // The simulator calls from a promise. Node does not, so there `nextTick` comes before the promises of a callback.
   const host: Host = { ...given, setTimer: (afterUs, expired) => given.setTimer(afterUs, () => nextTick(expired)) };

@@ -1,7 +1,7 @@
 /** What a process can learn about its machine and its heap. The figures are constants, so that runs repeat. */
 import v8 from 'node:v8';
 import type { Clock } from './clock.ts';
-import { type Exports, refusalsOfMethods, withRefusals } from './not-simulated.ts';
+import { type Exports, stubMethods, withStubs } from './not-simulated.ts';
 
 const MIB = 2 ** 20;
 const TOTAL_MEMORY = 2_048 * MIB;
@@ -78,7 +78,7 @@ export function reportOf(clock: Clock, own: Pick<NodeJS.Process, 'argv' | 'cwd' 
     environmentVariables: { ...own.env },
     ...{ libuv: [], nativeStack: [], sharedObjects: [], workers: [] },
   });
-  return { ...refusalsOfMethods('process.report', process.report), excludeNetwork: false, getReport };
+  return { ...stubMethods('process.report', process.report), excludeNetwork: false, getReport };
 }
 
 export function v8Of(): Exports {
@@ -90,7 +90,7 @@ export function v8Of(): Exports {
     space_available_size: size - used,
     physical_space_size: size,
   });
-  return withRefusals('node:v8', {
+  return withStubs('node:v8', {
     ...{ DefaultDeserializer, DefaultSerializer, Deserializer, Serializer, deserialize, serialize },
     cachedDataVersionTag: () => 0,
     getHeapCodeStatistics: () => zeroed(v8.getHeapCodeStatistics()),

@@ -61,7 +61,7 @@ describe('time', () => {
         while (!isOver) await scheduler.yield();
         console.log('over');
       `,
-      { troubleUs: seconds(0.02) },
+      { faultPhaseUs: seconds(0.02) },
     );
     expect(lines).toEqual(['1: over']);
   });

@@ -17,9 +17,9 @@ import { interfacesOf } from './network/dns.ts';
 import { fetchOf } from './network/fetch.ts';
 import { networkModulesOf } from './network/modules.ts';
 import { webSocketOf } from './network/websocket.ts';
-import { type Exports, realModuleOf, refuse, withRefusals } from './not-simulated.ts';
+import { type Exports, notSimulated, realModuleOf, withStubs } from './not-simulated.ts';
 import { perfHooksOf } from './performance.ts';
-import { consoleOf, processOf, type Start, utilOf } from './process.ts';
+import { consoleOf, createProcess, type Start, utilOf } from './process.ts';
 import { GlobalScope } from './realm/global-object.ts';
 import { asyncHooksOf, diagnosticsChannelOf } from './realm/hooks.ts';
 import { INTRINSICS, interceptBuiltins, intrinsicsOf, overlayOf } from './realm/intrinsics.ts';
@@ -59,7 +59,7 @@ const OF_PERF_HOOKS = [
 const REFUSED_GLOBALS = ['BroadcastChannel', 'EventSource'];
 
 /** Waiting would block the simulator's own thread, or take real time. */
-const BLOCKING = { wait: refuse('Atomics.wait'), waitAsync: refuse('Atomics.waitAsync') };
+const BLOCKING = { wait: notSimulated('Atomics.wait'), waitAsync: notSimulated('Atomics.waitAsync') };
 
 /** The modules whose classes are watched for changes. */
 const watchedModules = new Set<string>();
@@ -124,7 +124,7 @@ export function systemOf(context: Context, start: Start, ofMachine: OfMachine): 
   const clock = new Clock(host);
   const realm = createRealm(context, clock);
   const files = new Files(host, start.own ?? new OwnFiles('/app', []), (bytes) => process.stdout.write(bytes));
-  const process = processOf(clock, files, start);
+  const process = createProcess(clock, files, start);
   const pool = new ThreadPool(host);
   const crypto = webCryptoOf(host, pool);
   const compressionStreams = compressionStreamsOf(pool);
@@ -139,9 +139,9 @@ export function systemOf(context: Context, start: Start, ofMachine: OfMachine): 
     fs: () => fsOf(context, files, load('fs/promises')),
     'fs/promises': () => promisesOf(context, files),
     // The module loader provides a whole one.
-    module: () => withRefusals('node:module', { builtinModules, isBuiltin }),
-    inspector: () => withRefusals('node:inspector', { url: () => undefined }),
-    os: () => withRefusals('node:os', { ...osOf(clock), ...interfacesOf(context) }),
+    module: () => withStubs('node:module', { builtinModules, isBuiltin }),
+    inspector: () => withStubs('node:inspector', { url: () => undefined }),
+    os: () => withStubs('node:os', { ...osOf(clock), ...interfacesOf(context) }),
     path: () => pathModuleOf(() => files.kernel.cwd()),
     'path/posix': () => load('path'),
     perf_hooks: () => perfHooksOf(clock),
@@ -151,7 +151,7 @@ export function systemOf(context: Context, start: Start, ofMachine: OfMachine): 
     sys: () => load('util'),
     timers: () => ({ ...timers, promises: load('timers/promises') }),
     'timers/promises': () => clock.promises(),
-    tty: () => withRefusals('node:tty', { isatty: () => false }),
+    tty: () => withStubs('node:tty', { isatty: () => false }),
     url: () => urlModuleOf(() => files.kernel.cwd()),
     util: () => utilOf(process),
     v8: v8Of,
@@ -166,7 +166,7 @@ export function systemOf(context: Context, start: Start, ofMachine: OfMachine): 
     ...compressionStreams,
     ...intrinsicsOf(host, realm, () => scope.bindings().byName),
     ...Object.fromEntries(OF_PERF_HOOKS.map((name) => [name, (load('perf_hooks') as Exports)[name]])),
-    ...Object.fromEntries(REFUSED_GLOBALS.map((name) => [name, refuse(name)])),
+    ...Object.fromEntries(REFUSED_GLOBALS.map((name) => [name, notSimulated(name)])),
     Atomics: overlayOf(Atomics, BLOCKING),
     WebAssembly: webAssemblyOf(pool),
     WebSocket: webSocketOf(context),
@@ -209,7 +209,7 @@ function loaderOf(simulated: Readonly<Record<string, () => unknown>>): System['l
     const short = name.replace(/^node:/, '');
     if (loaded.has(short)) return loaded.get(short);
     const real = (): object => realModuleOf(`node:${short}`);
-    const exports = PURE.has(short) ? real() : (simulated[short]?.() ?? withRefusals(`node:${short}`, {}));
+    const exports = PURE.has(short) ? real() : (simulated[short]?.() ?? withStubs(`node:${short}`, {}));
     loaded.set(short, exports);
     if (!watchedModules.has(short)) {
       watchedModules.add(short);

@@ -1,10 +1,10 @@
 /** Turns the trace of a violation into a minimal trace and a readable story. */
 import type { ProtocolTypes, RunReport, Scenario, ShrinkProgress, Trace } from '@polder/core/simulator';
 import { record, shrink } from './run.ts';
-import { type Told, tellRun } from './story.ts';
+import { type RunStory, tellRun } from './story.ts';
 
 /** A violation with its story. */
-export interface Finding extends Told {
+export interface Finding extends RunStory {
   readonly trace: Trace;
   /** The report from replaying the trace. */
   readonly report: RunReport;

@@ -1,13 +1,13 @@
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import {
-  Account,
+  causalSlice,
   check,
   direct,
-  essenceOf,
   generalRaft,
   type ProtocolTypes,
   type Run,
+  StoryRecorder,
   scenario,
 } from '@polder/core/simulation';
 import { describe, expect, test } from 'vitest';
@@ -78,15 +78,18 @@ describe('asynchronous members', () => {
       const found = history.some(({ f, type, value }) => f === 'read' && type === 'ok' && Number(value) >= 4);
       return found ? { result: 'invalid', sentence: 'there are four notes' } : { result: 'valid', sentence: '' };
     });
-    const counting = scenario({ replicas: nodes({ name: 'notes', members: 2, program: counter }), troubleUs: 100_000 })
+    const counting = scenario({
+      replicas: nodes({ name: 'notes', members: 2, program: counter }),
+      faultPhaseUs: 100_000,
+    })
       .workload(direct('notes', 'none', ({ draw }) => ({ f: draw(2) === 0 ? 'add' : 'read', key: '', value: null })))
       .check(few);
-    let account: Account<ProtocolTypes> | null = null;
-    const onBegin = (begun: unknown): void => void (account = new Account(begun as Run<ProtocolTypes>));
+    let recorder: StoryRecorder<ProtocolTypes> | null = null;
+    const onBegin = (begun: unknown): void => void (recorder = new StoryRecorder(begun as Run<ProtocolTypes>));
     expect((await play(counting, 1, { onBegin })).violation?.rule).toBe('Few');
-    const told = account as unknown as Account<ProtocolTypes>;
+    const told = recorder as unknown as StoryRecorder<ProtocolTypes>;
     told.observe();
-    const kinds = essenceOf(told.steps).flatMap(({ event }) => (event.type === 'received' ? event.message.kind : []));
+    const kinds = causalSlice(told.steps).flatMap(({ event }) => (event.type === 'received' ? event.message.kind : []));
     expect(kinds.filter((kind) => kind === 'note').length).toBeGreaterThan(1);
   });
 

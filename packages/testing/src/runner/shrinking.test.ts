@@ -33,7 +33,7 @@ test('shrinking leaves no operation unanswered that the original run answered', 
     members: 1,
     operation: async (_, { fetch }) => (await (await fetch('http://localhost/')).json()) as boolean,
   });
-  const toggles = scenario({ replicas, troubleUs: seconds(0.15) })
+  const toggles = scenario({ replicas, faultPhaseUs: seconds(0.15) })
     .workload(direct('toggles', 'none', () => ({ f: 'toggle', key: '', value: null })))
     .check(alternating);
   const found: RunReport[] = [];

@@ -3,18 +3,18 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
 import { PolderError } from '@polder/core/base';
 import {
-  type AccountStep,
-  accountText,
   type CampaignReport,
   describeViolation,
   doubts,
   type FoundViolation,
+  formatStory,
   formatTrace,
   idleFaults,
   type ProtocolTypes,
   parseTrace,
   type Run,
   type Scenario,
+  type StoryStep,
   type Trace,
   traceable,
   unseen,
@@ -118,7 +118,7 @@ export function simulate(first: object, second: SimulateBodyOptions = {}): TestF
 function scenarioStarter(options: object): (context: TestContext) => Promise<void> {
   const { scenario } = Object(options) as Settings;
   if (scenario?.spec === undefined) {
-    refuse(
+    throwInvalidOptions(
       '`simulate` needs a scenario or a function, as in simulate({ scenario: seats }) or simulate(async () => {})',
     );
   }
@@ -130,7 +130,7 @@ function bodyStarter(options: SimulateBodyOptions): (context: TestContext) => Pr
   const settings = settingsOf({ ...options, seeds: options.seeds ?? BODY_SEEDS }, BODY_OPTIONS);
   const { timeoutUs = 1 } = options;
   if (!Number.isSafeInteger(timeoutUs) || timeoutUs < 1)
-    refuse(`\`timeoutUs\` is ${timeoutUs}. Use a positive integer, such as seconds(60)`);
+    throwInvalidOptions(`\`timeoutUs\` is ${timeoutUs}. Use a positive integer, such as seconds(60)`);
   return async (context) => {
     const test = testOf(context, '');
     await perform({ ...settings, scenario: await bodyScenario(locationOf(context), options) }, test);
@@ -141,7 +141,7 @@ function locationOf({ task, name, fullName = name, filePath }: TestContext): Tes
   const titlesOf = (each?: VitestTask): string[] => (each === undefined ? [] : [...titlesOf(each.suite), each.name]);
   if (task !== undefined) return { path: task.file.filepath, fullName: titlesOf(task).join(' > '), isVitest: true };
   if (filePath !== undefined && fullName !== undefined) return { path: filePath, fullName, isVitest: false };
-  return refuse(
+  return throwInvalidOptions(
     '`simulate(body)` cannot identify its test. Pass it to Vitest or node:test: test(title, simulate(body))',
   );
 }
@@ -162,11 +162,12 @@ function settingsOf(options: object, otherNames: readonly string[]): Required<Se
   const { seeds, from, shrinkForMs, out } = settings;
   const names = [...otherNames, ...Object.keys(DEFAULTS)];
   const [unknown] = given.find(([name]) => !names.includes(name)) ?? [];
-  if (unknown !== undefined) refuse(`\`simulate\` has no option "${unknown}". It has ${names.join(', ')}`);
-  if (!Number.isSafeInteger(seeds) || seeds < 1) refuse(`\`seeds\` is ${seeds}. Use a positive integer`);
-  if (!Number.isSafeInteger(from) || from < 0) refuse(`\`from\` is ${from}. Use a non-negative integer`);
-  if (typeof shrinkForMs !== 'number' || !(shrinkForMs >= 0)) refuse('`shrinkForMs` must be a non-negative number');
-  if (typeof out !== 'string') refuse('`out` must be the path of a directory');
+  if (unknown !== undefined) throwInvalidOptions(`\`simulate\` has no option "${unknown}". It has ${names.join(', ')}`);
+  if (!Number.isSafeInteger(seeds) || seeds < 1) throwInvalidOptions(`\`seeds\` is ${seeds}. Use a positive integer`);
+  if (!Number.isSafeInteger(from) || from < 0) throwInvalidOptions(`\`from\` is ${from}. Use a non-negative integer`);
+  if (typeof shrinkForMs !== 'number' || !(shrinkForMs >= 0))
+    throwInvalidOptions('`shrinkForMs` must be a non-negative number');
+  if (typeof out !== 'string') throwInvalidOptions('`out` must be the path of a directory');
   return settings;
 }
 
@@ -180,10 +181,10 @@ function testOf({ signal = new AbortController().signal, task, name, filePath }:
   const [command, debugging] =
     task === undefined
       ? [
-          `node ${nodeFlags()}--test-name-pattern=${quoted(`^${pattern}$`)} ${quoted(file)}`,
+          `node ${nodeFlags()}--test-name-pattern=${shellQuote(`^${pattern}$`)} ${shellQuote(file)}`,
           '--inspect-brk after "node"',
         ]
-      : [`npx vitest run ${quoted(file)} -t ${quoted(`${pattern}$`)}`, '--inspect-brk --no-file-parallelism'];
+      : [`npx vitest run ${shellQuote(file)} -t ${shellQuote(`${pattern}$`)}`, '--inspect-brk --no-file-parallelism'];
   return {
     name: title,
     file,
@@ -200,13 +201,13 @@ function nodeFlags(): string {
   const takesNext = /^(?:--import|--require|-r|--loader|--env-file)$/;
   const { execArgv } = process;
   const flags = execArgv.filter((flag, i) => loads.test(flag) || takesNext.test(execArgv[i - 1] ?? ''));
-  return flags.map((flag) => `${quoted(flag)} `).join('');
+  return flags.map((flag) => `${shellQuote(flag)} `).join('');
 }
 
 async function perform(settings: Settings, test: Test): Promise<void> {
-  const seed = numberIn('POLDER_SEED', /^\d{1,15}$/, 'the number of a seed');
+  const seed = numberFromEnv('POLDER_SEED', /^\d{1,15}$/, 'the number of a seed');
   if (seed === null) return search(settings, test);
-  const stopMs = numberIn('POLDER_STOP', /^\d+(?:\.\d+)?$/, 'a time of the story in milliseconds, such as 2.5');
+  const stopMs = numberFromEnv('POLDER_STOP', /^\d+(?:\.\d+)?$/, 'a time of the story in milliseconds, such as 2.5');
   const finding = await findAgain(settings, test, seed);
   if (finding === null) return;
   const error = failureOf(finding, settings, test);
@@ -227,7 +228,7 @@ async function search(settings: Settings, test: Test): Promise<void> {
     // Printed now, because the runner may time out during shrinking and report only that.
     console.error(`${test.name}: ${headline(violation)}`);
     const { trace } = await record(scenario, violation.seed);
-    throw failureOf(await keep(settings, test, trace as Trace), settings, test);
+    throw failureOf(await saveAndShrink(settings, test, trace as Trace), settings, test);
   }
   if (report.violations.length > 0) throw new PolderError('RuleBroken', report.violations.map(headline).join('\n'));
   if (report.seeds < seeds) {
@@ -265,7 +266,7 @@ async function findAgain(settings: Settings, test: Test, seed: number): Promise<
   const saved = await stillFailing(scenario, pathOf(settings, test, seed));
   if (saved !== null) return investigate(scenario, saved, { forMs: 0 });
   const { trace, violation } = await record(scenario, seed);
-  return violation === null ? null : keep(settings, test, trace as Trace);
+  return violation === null ? null : saveAndShrink(settings, test, trace as Trace);
 }
 
 async function stillFailing(scenario: Settings['scenario'], path: string): Promise<Trace | null> {
@@ -280,7 +281,7 @@ async function stillFailing(scenario: Settings['scenario'], path: string): Promi
 }
 
 /** Saves the trace of a violation before it is shrunk, and then each smaller one. */
-async function keep(settings: Settings, test: Test, trace: Trace): Promise<Finding> {
+async function saveAndShrink(settings: Settings, test: Test, trace: Trace): Promise<Finding> {
   const path = pathOf(settings, test, trace.seed);
   let isWritable = true;
   const save = (best: Trace): void => {
@@ -309,7 +310,7 @@ function failureOf({ trace, report, story }: Finding, settings: Settings, test: 
   const message = [
     headline({ ...report.violation, seed } as FoundViolation),
     '',
-    accountText(story, { members, widthColumns: WIDTH_COLUMNS }),
+    formatStory(story, { members, widthColumns: WIDTH_COLUMNS }),
     '',
     `${existsSync(path) ? `The trace is ${path}. ` : ''}Repeat the run with:`,
     `  POLDER_SEED=${seed} ${test.command ?? 'and the command that runs this test'}`,
@@ -345,7 +346,7 @@ async function playForDebugger(
   await play(scenario, trace.seed, { onBegin, ...(size === 'whole' ? {} : { trace }) });
 }
 
-function stopBefore(_step: AccountStep, _story: string): void {
+function stopBefore(_step: StoryStep, _story: string): void {
   // The simulation is about to take `_step`. Set breakpoints in your code now, and continue.
   // biome-ignore lint/suspicious/noDebugger: this is the feature
   debugger; // oxlint-disable-line no-debugger
@@ -360,16 +361,16 @@ function pathOf({ out }: Settings, { file, name }: Test, seed: number): string {
   return join(out, `${words.join('-').slice(0, 60)}-${seed}.trace.json`);
 }
 
-function numberIn(variable: string, form: RegExp, meaning: string): number | null {
+function numberFromEnv(variable: string, form: RegExp, meaning: string): number | null {
   const text = process.env[variable] ?? '';
   if (text === '') return null;
-  return form.test(text) ? Number(text) : refuse(`${variable} is "${text}". Set it to ${meaning}`);
+  return form.test(text) ? Number(text) : throwInvalidOptions(`${variable} is "${text}". Set it to ${meaning}`);
 }
 
-function quoted(word: string): string {
+function shellQuote(word: string): string {
   return /^[\w./:@=-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
 }
 
-function refuse(sentence: string): never {
+function throwInvalidOptions(sentence: string): never {
   throw new PolderError('InvalidOptions', `${sentence}.`);
 }

@@ -1,11 +1,11 @@
 import {
-  Account,
-  type AccountStep,
-  essenceOf,
-  hasDeeds,
+  causalSlice,
+  hasProgramActions,
   type ProtocolTypes,
   type Run,
   type Scenario,
+  StoryRecorder,
+  type StoryStep,
   type Trace,
 } from '@polder/core/simulator';
 import { play } from './run.ts';
@@ -16,11 +16,11 @@ const MAX_STEPS = 2_000;
 const MAX_STEPS_ON_PAGE = 20_000;
 
 /** What happened in a run. */
-export interface Told {
+export interface RunStory {
   /** The steps that the violation depends on. Empty if there is no violation. */
-  readonly story: readonly AccountStep[];
+  readonly story: readonly StoryStep[];
   /** All steps of the run, or only the story if there are too many. */
-  readonly steps: readonly AccountStep[];
+  readonly steps: readonly StoryStep[];
 }
 
 /** Reruns a seed or a trace and returns its story. */
@@ -28,18 +28,21 @@ export async function tellRun<T extends ProtocolTypes>(
   scenario: Scenario<T>,
   seed: number,
   trace?: Trace,
-): Promise<Told> {
-  let account: Account<T> | null = null;
+): Promise<RunStory> {
+  let recorder: StoryRecorder<T> | null = null;
   const onBegin = (run: Run<T>): void => {
-    account = new Account(run);
+    recorder = new StoryRecorder(run);
   };
   const { violation } = await play(scenario, seed, { onBegin, ...(trace === undefined ? {} : { trace }) });
-  const told = account as Account<T> | null;
+  const told = recorder as StoryRecorder<T> | null;
   if (violation === null || told === null) return { story: [], steps: [] };
   told.observe();
   const { steps } = told;
   // Programs get a higher limit: their repeated steps are collapsed in print, and an endless loop has its cause at the
   // start.
-  const story = essenceOf(steps).slice(hasDeeds(steps) ? -MAX_STEPS_ON_PAGE : -MAX_STEPS);
+  const story = causalSlice(steps).slice(hasProgramActions(steps) ? -MAX_STEPS_ON_PAGE : -MAX_STEPS);
   return { story, steps: steps.length > MAX_STEPS_ON_PAGE ? story : steps };
 }
+
+/** @deprecated Use `RunStory`. */
+export type Told = RunStory;

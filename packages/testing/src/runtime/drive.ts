@@ -6,7 +6,7 @@ import { createHook } from 'node:async_hooks';
 import { PolderError } from '@polder/core/base';
 import type { ProtocolTypes, Run } from '@polder/core/simulator';
 import type { UncaughtEvent } from './host.ts';
-import type { Shared } from './incarnation.ts';
+import type { RunState } from './incarnation.ts';
 import type { AsyncRun } from './protocol.ts';
 
 const ADVICE = 'Replace it in the simulator, for example by `node.sleep` or `node.save`, or compute it synchronously.';
@@ -16,7 +16,7 @@ export const PRESENT = Symbol.for('polder.simulation');
 
 /** What `polder hunt` reads from that global with the debugger. Not for scenarios. */
 export type DrivenSimulation = Pick<Run<ProtocolTypes>['simulation'], 'present'> & {
-  readonly protocolRun: { readonly shared: Pick<Shared, 'whereOf'> };
+  readonly protocolRun: { readonly shared: Pick<RunState, 'whereOf'> };
 };
 
 type Settle = () => Promise<void>;
@@ -25,13 +25,13 @@ type Settle = () => Promise<void>;
 const { setImmediate: nextTurn } = globalThis;
 
 /** Waits for one event-loop iteration, which also surfaces unhandled errors. */
-const patiently: Settle = () => new Promise((settled) => void nextTurn(settled));
+const settleEventLoop: Settle = () => new Promise((settled) => void nextTurn(settled));
 
 /**
  * Waits only for promises to settle, which is five times faster. Unhandled errors surface only after an event-loop
  * iteration, so a run that has one is repeated with `settleEventLoop`.
  */
-const quickly: Settle = () => new Promise((settled) => process.nextTick(settled));
+const settlePromises: Settle = () => new Promise((settled) => process.nextTick(settled));
 
 /** Runs are serialized, because an unhandled rejection cannot be attributed to one of several concurrent runs. */
 let latest: Promise<unknown> = Promise.resolve();
@@ -47,24 +47,24 @@ export function drive<Types extends ProtocolTypes>({ begin, events }: Plan<Types
   const played = latest.then(async () => {
     const run = begin();
     if (!sharedOf(run).onlyPromises) return play(run, events);
-    return (await isDoneQuickly(run, events)) ? run : explain(begin(), events);
+    return (await tryFastPath(run, events)) ? run : explain(begin(), events);
   });
   latest = played.catch(() => {});
   return played;
 }
 
 /** The fast path. Returns false if something happened that only the slow path can locate or diagnose. */
-async function isDoneQuickly<Types extends ProtocolTypes>(run: Run<Types>, events?: number): Promise<boolean> {
+async function tryFastPath<Types extends ProtocolTypes>(run: Run<Types>, events?: number): Promise<boolean> {
   let unhandled = false;
   const release = catchErrors(() => {
     unhandled = true;
   });
   try {
-    await steps(run, quickly, events);
-    await patiently();
+    await steps(run, settlePromises, events);
+    await settleEventLoop();
     return !unhandled && sharedOf(run).stray === null && run.report().violation?.rule !== 'Liveness';
   } finally {
-    sharedOf(run).witness?.end();
+    sharedOf(run).tracer?.end();
     release();
   }
 }
@@ -90,9 +90,9 @@ async function play<Types extends ProtocolTypes>(run: Run<Types>, events?: numbe
   const shared = sharedOf(run);
   const release = catchErrors((error, event) => shared.active?.fail(error, event));
   try {
-    await steps(run, patiently, events);
+    await steps(run, settleEventLoop, events);
   } finally {
-    shared.witness?.end();
+    shared.tracer?.end();
     release();
   }
   if (shared.stray !== null) throw new PolderError('NotSimulated', `${shared.stray}. ${ADVICE}`);
@@ -108,26 +108,26 @@ async function steps<Types extends ProtocolTypes>(
   Reflect.set(globalThis, PRESENT, run.simulation);
   try {
     while (shared.stray === null && run.simulation.events < events && run.step()) {
-      for (let life = shared.waiting.shift(); life !== undefined; life = shared.waiting.shift()) {
-        shared.active = life;
-        while (life.next()) {
-          for (let quiet = 0; quiet < life.turns; quiet++) {
-            const { acts } = shared;
+      for (let incarnation = shared.waiting.shift(); incarnation !== undefined; incarnation = shared.waiting.shift()) {
+        shared.active = incarnation;
+        while (incarnation.next()) {
+          for (let quiet = 0; quiet < incarnation.turns; quiet++) {
+            const { hostCalls: acts } = shared;
             await settle();
-            if (shared.acts !== acts) quiet = 0;
+            if (shared.hostCalls !== acts) quiet = 0;
           }
-          if (!run.complete(() => life?.flush(run as unknown as Run<never>))) break;
+          if (!run.complete(() => incarnation?.flush(run as unknown as Run<never>))) break;
         }
         shared.active = null;
       }
     }
   } finally {
-    for (const life of shared.lives) life?.end();
+    for (const incarnation of shared.incarnations) incarnation?.end();
     Reflect.deleteProperty(globalThis, PRESENT);
   }
 }
 
-function sharedOf<Types extends ProtocolTypes>({ simulation }: Run<Types>): Shared {
+function sharedOf<Types extends ProtocolTypes>({ simulation }: Run<Types>): RunState {
   return (simulation.protocolRun as AsyncRun<Types>).shared;
 }
 

@@ -7,7 +7,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { syncBuiltinESMExports } from 'node:module';
 import { Clock } from '../node/clock.ts';
 import { cryptoOf } from '../node/crypto/module.ts';
-import { refuse } from '../node/not-simulated.ts';
+import { notSimulated } from '../node/not-simulated.ts';
 import { ThreadPool } from '../node/thread-pool.ts';
 import { PRESENT } from './drive.ts';
 import type { Host } from './host.ts';
@@ -22,7 +22,7 @@ let installed = false;
  * Returns a function that runs code with this member's timers, clocks and random numbers. Unless `fetch` is given,
  * calls to it throw.
  */
-export function globalsOf(host: Host, fetch: unknown = refuse('fetch')): (code: () => void) => void {
+export function globalsOf(host: Host, fetch: unknown = notSimulated('fetch')): (code: () => void) => void {
   routeGlobals();
   const run = (code: () => void): void => current.run(simulated, code);
   // The simulator calls back from outside of the member's code.
@@ -94,8 +94,8 @@ export function routeGlobals(): void {
   });
   RealDate.prototype.constructor = Date;
   route(globalThis, 'fetch', ({ fetch }) => fetch);
-  for (const name of REAL) refuseAll(name);
-  streamBlobsAtOnce();
+  for (const name of REAL) rejectAsyncCalls(name);
+  streamBlobsInOnePart();
   syncBuiltinESMExports();
 }
 
@@ -104,7 +104,7 @@ export function routeGlobals(): void {
  * replacement yields the same bytes as one part. It serves all blobs during a run, because Node creates them in many
  * places.
  */
-function streamBlobsAtOnce(): void {
+function streamBlobsInOnePart(): void {
   const { stream: real } = Object.getOwnPropertyDescriptors(Blob.prototype);
   function stream(this: Blob): ReadableStream {
     if (!(PRESENT in globalThis)) return Reflect.apply(real.value as () => ReadableStream, this, []);
@@ -119,13 +119,13 @@ function streamBlobsAtOnce(): void {
 }
 
 /** Makes a module's asynchronous functions throw inside members. Synchronous functions may still read files. */
-function refuseAll(module: string): void {
+function rejectAsyncCalls(module: string): void {
   const exports = process.getBuiltinModule(`node:${module}`) as object;
   for (const [name, value] of Object.entries(exports)) {
     // Classes, and functions such as `isIP` that only compute.
     const isHarmless = /^[A-Z]|^(?:get|is|set|validate)[A-Z]|Sync$/.test(name);
     if (typeof value !== 'function' || isHarmless) continue;
-    route(exports, name, () => refuse(`${module}.${name}`));
+    route(exports, name, () => notSimulated(`${module}.${name}`));
   }
 }
 

@@ -4,10 +4,10 @@
  * file.
  */
 import type { DiskOperation, DiskResult } from '@polder/core';
-import type { Activity, Answer, Control, Deed, Intent, Json, SimulatedDisk } from '@polder/core/simulator';
+import type { Activity, Answer, Control, Intent, Json, ProgramAction, SimulatedDisk } from '@polder/core/simulator';
 
 /** Adds an action to the story, attributed to the line that called `Host.here`. May be called later, and repeatedly. */
-export type Did = (deed: Deed<string | Uint8Array>) => void;
+export type ReportAction = (deed: ProgramAction<string | Uint8Array>) => void;
 
 /**
  * One incarnation of a simulated member, from a start to the next crash. After the crash, its calls have no effect and
@@ -59,7 +59,7 @@ export interface Host {
    * Returns null unless a story is being recorded, so it costs nothing during a search. It never changes the run.
    * Modules need not report HTTP/1 messages, printed lines or data lost in a crash: the tracer finds those itself.
    */
-  here(): Did | null;
+  here(): ReportAction | null;
   /** Counts that the code reached this situation. `sometimes(name, counted(name))` makes a search require it. */
   mark(name: string): void;
   /** Counts a call that the simulator has rejected, for the summary of a search. */

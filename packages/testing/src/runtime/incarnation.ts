@@ -12,9 +12,9 @@ import {
   type Run,
   Violation,
 } from '@polder/core/simulator';
-import { Witness, type Witnessed } from '../tracer/tracer.ts';
+import { type TracedIncarnation, Tracer } from '../tracer/tracer.ts';
 import type { Host, Program, ProgramsOptions, UncaughtEvent } from './host.ts';
-import { type Kinds } from './message-kinds.ts';
+import { type MessageKinds } from './message-kinds.ts';
 
 /** The status of a member that runs asynchronous code. */
 export interface ProgramStatus {
@@ -33,8 +33,8 @@ interface Timer {
 }
 
 /** State shared by all incarnations in one run. */
-export interface Shared {
-  readonly kinds: Kinds;
+export interface RunState {
+  readonly kinds: MessageKinds;
   /** Whether the members schedule nothing but promises. */
   readonly onlyPromises: boolean;
   /** The number of idle event-loop iterations after which an event is over. */
@@ -42,13 +42,13 @@ export interface Shared {
   /** Returns the file and line of the program from which an error came, or null. */
   readonly whereOf: (error: Error) => string | null;
   /** How many calls the code has made to its host. An iteration that adds none is idle. */
-  acts: number;
+  hostCalls: number;
   /** The latest incarnation of each member, by member number. */
-  readonly lives: Life<never, never>[];
+  readonly incarnations: Incarnation<never, never>[];
   /** Incarnations with pending tasks, in the order of their events. */
-  readonly waiting: Life<never, never>[];
+  readonly waiting: Incarnation<never, never>[];
   /** The incarnation whose code is running. */
-  active: Life<never, never> | null;
+  active: Incarnation<never, never> | null;
   /** Describes what a member did outside of any event. Once set, the run ends. */
   stray: string | null;
   /** How often the members have reached each situation that they mark. */
@@ -56,7 +56,7 @@ export interface Shared {
   /** The HTTP responses that clients got. Missing until there is one. */
   responses?: ResponseCounts;
   /** Traces the programs while a story is being recorded. The driver must end it. */
-  witness?: Witness;
+  tracer?: Tracer;
 }
 
 const DRAW = 1;
@@ -69,11 +69,11 @@ const MAX_MARKS = 200;
  * One incarnation of a member that runs asynchronous code. The simulation only queues events. The code itself runs
  * between two simulation steps, one event at a time, so that its promises can settle.
  */
-export class Life<Request, State> implements Process<ProgramStatus> {
+export class Incarnation<Request, State> implements Process<ProgramStatus> {
   readonly #environment: Environment<Answer>;
   readonly #options: ProgramsOptions<Request, State>;
-  readonly #shared: Shared;
-  readonly #witnessed: Witnessed;
+  readonly #shared: RunState;
+  readonly #traced: TracedIncarnation;
   #program: Program<Request> | null = null;
   #ended = false;
   #tasks: (() => void)[] = [];
@@ -89,12 +89,12 @@ export class Life<Request, State> implements Process<ProgramStatus> {
   /** Set together with `#stopped` if a fault, not the code, ended this incarnation. */
   #interruption: { readonly power: boolean } | null = null;
 
-  constructor(environment: Environment<Answer>, options: ProgramsOptions<Request, State>, shared: Shared) {
+  constructor(environment: Environment<Answer>, options: ProgramsOptions<Request, State>, shared: RunState) {
     this.#environment = environment;
     this.#options = options;
     this.#shared = shared;
     const hostname = options.hostname?.(environment.member);
-    this.#witnessed = {
+    this.#traced = {
       name: `member ${environment.member}${hostname === undefined ? '' : ` (${hostname})`}`,
       tell: (activity) => {
         if (!this.#ended && this.#stopped === null) environment.onActivity?.(activity);
@@ -149,8 +149,8 @@ export class Life<Request, State> implements Process<ProgramStatus> {
     this.#tasks.push(() => {
       const operation = JSON.parse(text(request));
       this.#environment.onActivity?.({ type: 'callback', name: 'onOperation', args: [id, operation] });
-      const { witness } = this.#shared;
-      witness?.strands.enterWith(witness.newStrand(id, true));
+      const { tracer } = this.#shared;
+      tracer?.tasks.enterWith(tracer.newTask(id, true));
       if (this.#program === null) this.#answers.push({ id, answer: { completion: 'fail', value: 'starting' } });
       else this.#program.onOperation(id, operation);
     });
@@ -198,10 +198,10 @@ export class Life<Request, State> implements Process<ProgramStatus> {
     if (task === undefined) return false;
     this.#steps = 0;
     const { whereOf } = this.#options;
-    if (whereOf !== undefined && this.#environment.isTold?.() === true) this.#shared.witness ??= new Witness(whereOf);
+    if (whereOf !== undefined && this.#environment.isTold?.() === true) this.#shared.tracer ??= new Tracer(whereOf);
     try {
-      if (this.#shared.witness === undefined) task();
-      else this.#shared.witness.onEvent(this.#witnessed, task);
+      if (this.#shared.tracer === undefined) task();
+      else this.#shared.tracer.onEvent(this.#traced, task);
     } catch (error) {
       this.fail(error);
     }
@@ -215,7 +215,7 @@ export class Life<Request, State> implements Process<ProgramStatus> {
   }
 
   #violate(error: unknown, rule: string): void {
-    if (this.#failure === null) this.#shared.witness?.onThrown(error);
+    if (this.#failure === null) this.#shared.tracer?.onThrown(error);
     this.#failure ??= { error, rule };
   }
 
@@ -223,7 +223,7 @@ export class Life<Request, State> implements Process<ProgramStatus> {
   flush(run: Run<never>): void {
     const { simulation } = run;
     const { member, answer, stop } = this.#environment;
-    this.#shared.witness?.onEventOver();
+    this.#shared.tracer?.onEventOver();
     if (this.#failure !== null) {
       const { error, rule } = this.#failure;
       const where = (error instanceof Error && this.#options.whereOf?.(error)) || null;
@@ -278,14 +278,14 @@ export class Life<Request, State> implements Process<ProgramStatus> {
   }
 
   #mark(name: string): void {
-    const { marks, witness } = this.#shared;
+    const { marks, tracer } = this.#shared;
     if (!marks.has(name) && marks.size === MAX_MARKS) {
       return this.fail(
         new RangeError(`a run marks at most ${MAX_MARKS} situations; leave values out of names such as "${name}"`),
       );
     }
     marks.set(name, (marks.get(name) ?? 0) + 1);
-    witness?.here()?.({ type: 'mark', name });
+    tracer?.here()?.({ type: 'mark', name });
   }
 
   #wantWake(): void {
@@ -299,8 +299,8 @@ export class Life<Request, State> implements Process<ProgramStatus> {
    */
   #mayAct(what: string): boolean {
     if (this.#ended || this.#stopped !== null) return false;
-    this.#shared.acts++;
-    if (this.#shared.active === (this as Life<never, never>)) return true;
+    this.#shared.hostCalls++;
+    if (this.#shared.active === (this as Incarnation<never, never>)) return true;
     const sentence = `Member ${this.#environment.member} ${what} while it had no event to handle`;
     this.#shared.stray ??= `${sentence}, so it waits for something real or shares a promise with another member`;
     return false;
@@ -335,7 +335,7 @@ export class Life<Request, State> implements Process<ProgramStatus> {
         new Promise((done) => {
           if (!this.#mayAct('used its disk')) return;
           if (operation.type === 'sync') {
-            this.#shared.witness?.here()?.({ type: 'file', action: 'begin to sync', path: operation.file });
+            this.#shared.tracer?.here()?.({ type: 'file', action: 'begin to sync', path: operation.file });
           }
           const token = ++this.#lastToken;
           this.#submitted.set(token, done);
@@ -355,7 +355,7 @@ export class Life<Request, State> implements Process<ProgramStatus> {
       note: (activity) => {
         if (this.#mayAct('did something')) this.#environment.onActivity?.(activity);
       },
-      here: () => this.#shared.witness?.here() ?? null,
+      here: () => this.#shared.tracer?.here() ?? null,
       mark: (name) => {
         if (!this.#ended && this.#interruption === null) this.#mark(name);
       },

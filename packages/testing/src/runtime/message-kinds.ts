@@ -4,7 +4,7 @@ const KINDS_MAX = 63;
  * Maps frame kinds to numbers. A name has the same number in every run and every version of a program, because a
  * frame's latency depends on it. If two kinds collide, traces use the first name for both.
  */
-export class Kinds {
+export class MessageKinds {
   readonly names: string[];
 
   constructor(names: readonly string[]) {

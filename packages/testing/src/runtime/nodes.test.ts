@@ -72,7 +72,7 @@ function threeNodes(
   workload: Workload<Intent | Body>,
   ...faults: FaultSource[]
 ): Scenario<ProtocolTypes> {
-  const three = scenario({ replicas: nodes({ name: 'three', members: 3, program }), troubleUs: seconds(6) });
+  const three = scenario({ replicas: nodes({ name: 'three', members: 3, program }), faultPhaseUs: seconds(6) });
   return three.workload(workload).faults(...faults) as unknown as Scenario<ProtocolTypes>;
 }
 

@@ -45,7 +45,7 @@ async function start(host: Host, program: NodeProgram): Promise<Program<Request>
     },
     setTimer: (afterMs, expired) => host.setTimer(Math.max(1, Math.round(afterMs * 1_000)), expired),
     failed: (_type, error) => {
-      if (error instanceof Error && MISTAKES.has(error.name)) host.fail(error);
+      if (error instanceof Error && PROGRAMMING_ERRORS.has(error.name)) host.fail(error);
     },
     nowMs: () => host.nowUs() / 1_000,
     wallMs: () => host.wallMs(),
@@ -71,7 +71,7 @@ async function start(host: Host, program: NodeProgram): Promise<Program<Request>
 const CLIENT = 'c1';
 
 /** Errors that indicate a bug in the program. Any other error from a handler gives the client an unknown outcome. */
-const MISTAKES: ReadonlySet<string> = new Set([
+const PROGRAMMING_ERRORS: ReadonlySet<string> = new Set([
   'AssertionError',
   'NotSimulated',
   'RangeError',

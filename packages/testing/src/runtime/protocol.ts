@@ -1,8 +1,8 @@
 import { argumentChecks, PolderError, utf8 } from '@polder/core/base';
 import type { Answer, Intent, Process, Protocol, ProtocolRun, ProtocolTypes } from '@polder/core/simulator';
 import type { ProgramsOptions, States } from './host.ts';
-import { Life, type ProgramStatus, type Shared } from './incarnation.ts';
-import { Kinds } from './message-kinds.ts';
+import { Incarnation, type ProgramStatus, type RunState } from './incarnation.ts';
+import { MessageKinds } from './message-kinds.ts';
 
 const { checkArgument, FUNCTION, openFields, POSITIVE } = argumentChecks;
 
@@ -26,7 +26,7 @@ export interface AsyncProtocol<Types extends ProtocolTypes> extends Protocol<Typ
 
 /** The state of one run, with what its members share. */
 export interface AsyncRun<Types extends ProtocolTypes> extends ProtocolRun<Types> {
-  readonly shared: Shared;
+  readonly shared: RunState;
 }
 
 /** Creates a protocol whose members run asynchronous code, for `scenario`. */
@@ -73,15 +73,15 @@ export function programs<Request = Intent, State = unknown>(
   return {
     ...protocol,
     asynchronous: (known) => {
-      const kinds = new Kinds(known);
+      const kinds = new MessageKinds(known);
       const { onlyPromises = false, turns = 1, whereOf = () => null } = options;
-      const shared: Shared = {
+      const shared: RunState = {
         kinds,
         onlyPromises,
         turns,
         whereOf,
-        acts: 0,
-        lives: [],
+        hostCalls: 0,
+        incarnations: [],
         waiting: [],
         active: null,
         stray: null,
@@ -100,30 +100,30 @@ function statesOf<State>(members: number, statuses: readonly (ProgramStatus | nu
 
 function newRun<Request, State>(
   options: ProgramsOptions<Request, State>,
-  shared: Shared,
+  shared: RunState,
 ): AsyncRun<ProgramTypes<Request>> {
   /** The kernel's frame handler for each member whose process is dead while its machine runs. */
-  const kernels: ReturnType<Life<never, never>['abandon']>[] = [];
+  const kernels: ReturnType<Incarnation<never, never>['abandon']>[] = [];
   return {
     shared,
     createProcess: (environment) => {
-      const life = new Life(environment, options, shared);
-      shared.lives[environment.member] = life as Life<never, never>;
-      return life;
+      const incarnation = new Incarnation(environment, options, shared);
+      shared.incarnations[environment.member] = incarnation as Incarnation<never, never>;
+      return incarnation;
     },
     // The member may have performed the operation before it died.
     lost: () => ({ completion: 'info', value: 'the member died' }),
     onAnswered: () => {},
     onCrashed: (member, power) => {
-      kernels[member] = power ? null : (shared.lives[member]?.abandon() ?? null);
-      shared.lives[member]?.end();
+      kernels[member] = power ? null : (shared.incarnations[member]?.abandon() ?? null);
+      shared.incarnations[member]?.end();
     },
     onUnreceived: (member, from, frame) => kernels[member]?.(from, frame),
     onWiped: () => {},
     responses: () => shared.responses,
     counts: () => Object.fromEntries(shared.marks),
     settled: (members) => options.settled?.(statesOf(options.members, members)) ?? null,
-    stateOf: (process: Process<ProgramStatus>) => (process instanceof Life ? process.stateBytes() : null),
+    stateOf: (process: Process<ProgramStatus>) => (process instanceof Incarnation ? process.stateBytes() : null),
     sweep: () => {},
     save: () => {},
     load: () => {},

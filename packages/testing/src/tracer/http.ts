@@ -3,13 +3,13 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import type { EventEmitter } from 'node:events';
 import type { ClientRequest, IncomingMessage, OutgoingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import type { Spot, Strand, Witness } from './tracer.ts';
+import type { CallSite, Task, Tracer } from './tracer.ts';
 
 /** A request that a member has started, and its response so far. */
 interface Exchange {
   /** The client's end of the connection, once it is open. A socket forgets that when the client gives up. */
   from: { readonly address: string | undefined; readonly port: number | undefined } | null;
-  readonly spot: Spot;
+  readonly callSite: CallSite;
   readonly line: string;
   readonly asked: Message;
   answer: Message | null;
@@ -23,18 +23,19 @@ interface Message {
 }
 
 /** Returns a function that stops watching. */
-export function watchHttp(witness: Witness): () => void {
+export function watchHttp(tracer: Tracer): () => void {
   /** The requests that no server has received yet. */
   const underway: Exchange[] = [];
   const listeners = {
     'http.client.request.created': (message: unknown) => {
-      const spot = witness.spot();
-      if (spot !== null) underway.push(onSending(witness, spot, (message as { request: ClientRequest }).request));
+      const callSite = tracer.callSite();
+      if (callSite !== null)
+        underway.push(onSending(tracer, callSite, (message as { request: ClientRequest }).request));
     },
     'http.server.request.start': (message: unknown) => {
       const { request, response } = message as { request: IncomingMessage; response: ServerResponse };
-      const spot = witness.spot();
-      if (spot !== null) onReceived(witness, spot, request, response, take(underway, request, spot));
+      const callSite = tracer.callSite();
+      if (callSite !== null) onReceived(tracer, callSite, request, response, take(underway, request, callSite));
     },
   };
   for (const [name, listener] of Object.entries(listeners)) subscribe(name, listener);
@@ -43,24 +44,24 @@ export function watchHttp(witness: Witness): () => void {
   };
 }
 
-function onSending(witness: Witness, spot: Spot, request: ClientRequest): Exchange {
+function onSending(tracer: Tracer, callSite: CallSite, request: ClientRequest): Exchange {
   const line = `${request.method} ${request.path}`;
   const peer = String(request.getHeader('host') ?? request.host);
   const asked = written(request, (data) =>
-    witness.tell(spot, { type: 'request', action: 'send', peer, line, data }, { isFollowed: true }),
+    tracer.tell(callSite, { type: 'request', action: 'send', peer, line, data }, { isFollowed: true }),
   );
-  const exchange: Exchange = { from: null, spot, line, asked, answer: null };
+  const exchange: Exchange = { from: null, callSite, line, asked, answer: null };
   const received = { type: 'response', action: 'receive', peer, line } as const;
   let isOver = false;
   const onError = ({ code, name }: { readonly code?: unknown; readonly name?: unknown }): void => {
     if (isOver) return;
     isOver = true;
     asked.tell();
-    witness.tell(spot, { ...received, status: 0, data: '', error: String(typeof code === 'string' ? code : name) });
+    tracer.tell(callSite, { ...received, status: 0, data: '', error: String(typeof code === 'string' ? code : name) });
   };
   const onResponse = ({ statusCode: status = 0 }: IncomingMessage, data: Uint8Array | string): void => {
     // If the server is not Node's own, only its answer shows that the request has arrived.
-    witness.tell(spot, { ...received, status, data }, { sent: (exchange.answer ?? asked).tell() });
+    tracer.tell(callSite, { ...received, status, data }, { sent: (exchange.answer ?? asked).tell() });
   };
   // The event `error` comes only after the program has gone on.
   before(request, 'destroy', (error) => error && onError(error));
@@ -73,38 +74,38 @@ function onSending(witness: Witness, spot: Spot, request: ClientRequest): Exchan
     else if (event === 'socket') onOpen();
     else if (event === 'error') onError(Object(value));
     else if (event === 'upgrade') onResponse(response, '');
-    else if (event === 'response') onArrival(response, spot.strand, (data) => onResponse(response, data));
+    else if (event === 'response') onArrival(response, callSite.task, (data) => onResponse(response, data));
     isOver ||= event === 'upgrade' || event === 'response';
-    return witness.strands.run(spot.strand, emit);
+    return tracer.tasks.run(callSite.task, emit);
   });
   return exchange;
 }
 
 function onReceived(
-  witness: Witness,
-  { life }: Spot,
+  tracer: Tracer,
+  { incarnation }: CallSite,
   request: IncomingMessage,
   response: ServerResponse,
   exchange: Exchange | undefined,
 ): void {
   const line = `${request.method} ${request.url}`;
-  const from = exchange?.spot;
+  const from = exchange?.callSite;
   const peer =
-    from?.strand.byClient === true ? 'the client' : (from?.life.name ?? String(request.socket.remoteAddress));
-  const strand = witness.newStrand(from?.strand.operation);
-  onArrival(request, strand, (body) => {
+    from?.task.byClient === true ? 'the client' : (from?.incarnation.name ?? String(request.socket.remoteAddress));
+  const task = tracer.newTask(from?.task.operation);
+  onArrival(request, task, (body) => {
     const deed = { type: 'request', action: 'receive', peer, line, data: exchange?.asked.body() ?? body } as const;
-    witness.tell({ life, strand, lines: [] }, deed, { sent: exchange?.asked.tell() });
+    tracer.tell({ incarnation, task, lines: [] }, deed, { sent: exchange?.asked.tell() });
   });
   // Node calls the program's handler next, and the listeners for the body later.
-  witness.strands.enterWith(strand);
-  around(request, (_event, _value, emit) => witness.strands.run(strand, emit));
+  tracer.tasks.enterWith(task);
+  around(request, (_event, _value, emit) => tracer.tasks.run(task, emit));
   const answer = written(response, (body) => {
     // The program may respond from another task's context.
-    const { lines = [] } = witness.spot() ?? {};
+    const { lines = [] } = tracer.callSite() ?? {};
     const status = response.statusCode;
-    return witness.tell(
-      { life, strand, lines },
+    return tracer.tell(
+      { incarnation, task, lines },
       { type: 'response', action: 'send', peer, line, status, data: body },
       { isFollowed: exchange !== undefined },
     );
@@ -113,17 +114,23 @@ function onReceived(
 }
 
 /** Finds the request that has arrived, by the port from which it came. */
-function take(underway: Exchange[], { method, url, socket }: IncomingMessage, { life }: Spot): Exchange | undefined {
+function take(
+  underway: Exchange[],
+  { method, url, socket }: IncomingMessage,
+  { incarnation }: CallSite,
+): Exchange | undefined {
   const isLocal = /^(?:::ffff:)?127\.|^::1$/.test(socket.remoteAddress ?? '');
-  const at = underway.findLastIndex(({ line, from, spot }) => {
-    const isFromThere = isLocal ? spot.life === life : socket.remoteAddress?.endsWith(String(from?.address));
+  const at = underway.findLastIndex(({ line, from, callSite }) => {
+    const isFromThere = isLocal
+      ? callSite.incarnation === incarnation
+      : socket.remoteAddress?.endsWith(String(from?.address));
     return line === `${method} ${url}` && from?.port === socket.remotePort && isFromThere === true;
   });
   return at < 0 ? undefined : underway.splice(at, 1)[0];
 }
 
 /** Calls `report` once: when the whole message has arrived, or before the task does anything else. */
-function onArrival(message: IncomingMessage, strand: Strand, tell: (body: Uint8Array) => void): void {
+function onArrival(message: IncomingMessage, task: Task, tell: (body: Uint8Array) => void): void {
   const chunks: Uint8Array[] = [];
   let isTold = false;
   const tellOnce = (rest = '…'): void => {
@@ -134,7 +141,7 @@ function onArrival(message: IncomingMessage, strand: Strand, tell: (body: Uint8A
   const { 'content-length': length, 'transfer-encoding': encoding } = message.headers;
   const isEmptyRequest = Boolean(message.method) && encoding === undefined && Number(length ?? 0) === 0;
   if (isEmptyRequest) return tellOnce('');
-  strand.arriving.push(tellOnce);
+  task.arriving.push(tellOnce);
   before(message, 'push', (chunk) => {
     if (chunk === null) tellOnce('');
     else if (!isTold) chunks.push(Uint8Array.from(chunk as Uint8Array));

@@ -13,7 +13,7 @@ const STATEMENT_WORDS = 8;
 const PACKAGE = /(?:^|[\\/])node_modules[\\/]/;
 
 /** The program's own lines on a stack, innermost first. */
-export interface Found {
+export interface StackInfo {
   readonly lines: readonly SourceLine[];
   /** Whether the program called the simulator itself, and not through a package or Node. */
   readonly isDirect: boolean;
@@ -24,7 +24,7 @@ export interface Found {
 /** A frame is a line of the program, or belongs to a package or Node, or to the simulator. */
 type Frame = SourceLine | 'foreign' | 'simulator';
 
-export class Lines {
+export class SourceLines {
   readonly #whereOf: (error: Error) => string | null;
   readonly #frames = new Map<string, Frame>();
   readonly #files = new Map<string, readonly string[]>();
@@ -35,7 +35,7 @@ export class Lines {
   }
 
   /** Inspects the current stack, including async frames. `callers` are appended below it. */
-  here(callers: readonly SourceLine[]): Found {
+  here(callers: readonly SourceLine[]): StackInfo {
     const { stackTraceLimit } = Error;
     const prepare = Object.getOwnPropertyDescriptor(Error, 'prepareStackTrace');
     // Programs and test runners install their own.
@@ -52,7 +52,7 @@ export class Lines {
   }
 
   /** Inspects the stack of an error. */
-  of({ stack }: Error): Found {
+  of({ stack }: Error): StackInfo {
     const frames = String(stack).matchAll(/^ +at (?:async )?(?:.*? \()?(.+:\d+:\d+)\)?$/gm);
     return this.#among([...frames].map(([, position = '']) => position));
   }
@@ -80,7 +80,7 @@ export class Lines {
     return only && others.length === 0 ? [only] : sent;
   }
 
-  #among(positions: readonly string[], running = positions.length, callers: readonly SourceLine[] = []): Found {
+  #among(positions: readonly string[], running = positions.length, callers: readonly SourceLine[] = []): StackInfo {
     const frames = positions.map((position) => this.#frameAt(position));
     const own = [...frames.filter((frame) => typeof frame === 'object'), ...callers];
     const lines = own.filter(({ file, line }, i) => own.findIndex((it) => it.file === file && it.line === line) === i);

@@ -2,7 +2,7 @@
 import { writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
-import { type AccountStep, check, direct, type Judgement, scenario, seconds } from '@polder/core/simulation';
+import { check, direct, type Judgement, type StoryStep, scenario, seconds } from '@polder/core/simulation';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { beforeAll, expect, it } from 'vitest';
 import { postgres } from '../databases/postgres/postgres.ts';
@@ -25,7 +25,7 @@ const SERVICE = `import { createServer } from 'node:http'; import { drizzle } fr
 
 let storyOf: (
   operations?: (history: readonly { index: number; type: string }[]) => Judgement['operations'],
-) => Promise<readonly AccountStep[]>;
+) => Promise<readonly StoryStep[]>;
 
 beforeAll(async () => {
   const file = join(temporaryDirectory(), 'service.mjs');
@@ -35,7 +35,7 @@ beforeAll(async () => {
     hosts: { db: postgres() },
     operation: async ({ value }, { fetch }) => (await fetch(`http://localhost/${Number(value)}`)).status,
   });
-  const busy = scenario({ replicas, clients: 4, thinkUs: 2_000, troubleUs: seconds(0.04) }).workload(
+  const busy = scenario({ replicas, clients: 4, thinkUs: 2_000, faultPhaseUs: seconds(0.04) }).workload(
     direct('adding', 'none', ({ fresh }) => ({ f: 'add', key: '', value: fresh() })),
   );
   storyOf = async (operations = () => []) => {
@@ -47,7 +47,7 @@ beforeAll(async () => {
   };
 }, 120_000);
 
-function statementsIn(story: readonly AccountStep[]) {
+function statementsIn(story: readonly StoryStep[]) {
   return story.flatMap(({ asked, event }) => {
     if (event.type !== 'did' || event.deed.type !== 'command') return [];
     const begun = story.find(({ id }) => id === asked)?.event;

@@ -3,16 +3,16 @@ import { execFileSync } from 'node:child_process';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import {
-  Account,
-  accountText,
+  causalSlice,
   check,
   counted,
   crash,
   direct,
-  essenceOf,
+  formatStory,
   network,
   type ProtocolTypes,
   type Scenario,
+  StoryRecorder,
   scenario,
   seconds,
   unseen,
@@ -22,7 +22,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { type ProgramOptions, program } from '../node/program.ts';
 import { play, run } from '../runner/run.ts';
 import { tellRun } from '../runner/story.ts';
-import { Lines } from './source-lines.ts';
+import { SourceLines } from './source-lines.ts';
 
 const folder = temporaryDirectory();
 let programs = 0;
@@ -32,7 +32,7 @@ async function scenarioOf<State>(source: string, options: Partial<ProgramOptions
   const file = join(folder, `${++programs}.mjs`);
   await writeFile(file, source);
   const replicas = await program<State>(file, { members: 1, operation: () => null, ...options });
-  const built = scenario({ replicas, clients: 1, troubleUs: seconds(0.2), thinkUs: 30_000 });
+  const built = scenario({ replicas, clients: 1, faultPhaseUs: seconds(0.2), thinkUs: 30_000 });
   const asking = direct('asking', 'none', ({ fresh }) => ({ f: 'ask', key: '', value: `needle-${fresh()}` }));
   return (options.operation === undefined ? built : built.workload(asking)) as unknown as Scenario<ProtocolTypes>;
 }
@@ -41,7 +41,7 @@ async function scenarioOf<State>(source: string, options: Partial<ProgramOptions
 async function storyOf(broken: Scenario<ProtocolTypes>, widthColumns = 2_000): Promise<string> {
   const [found] = (await run(broken, { seeds: 50, onSeed: ({ violation }) => violation === null })).violations;
   const { story } = await tellRun(broken, found?.seed ?? 0);
-  return `seed ${found?.seed}\n${accountText(story, { members: 2, widthColumns })}`.replace(/[^\s(]*\/\d+\.mjs/g, 'p');
+  return `seed ${found?.seed}\n${formatStory(story, { members: 2, widthColumns })}`.replace(/[^\s(]*\/\d+\.mjs/g, 'p');
 }
 
 const never = check('Never', (history) => ({
@@ -81,12 +81,12 @@ describe('the story of a program', () => {
 
   it('changes nothing in the run, and a run without a story looks at no stack', async () => {
     const troubled = (await tickets(2)).faults(crash(), network.any());
-    const looks = vi.spyOn(Lines.prototype, 'here');
+    const looks = vi.spyOn(SourceLines.prototype, 'here');
     for (const seed of [1, 2, 3]) {
       looks.mockClear();
       const plain = await play(troubled, seed);
       expect(looks, `seed ${seed}`).not.toHaveBeenCalled();
-      const told = await play(troubled, seed, { onBegin: (begun) => new Account(begun) });
+      const told = await play(troubled, seed, { onBegin: (begun) => new StoryRecorder(begun) });
       expect(looks, `seed ${seed}`).toHaveBeenCalled();
       expect(told, `seed ${seed}`).toEqual(plain);
     }
@@ -171,12 +171,12 @@ describe('the story of a program', () => {
       hosts: { idle: join(folder, `${programs + 1}.mjs`) },
       operation: async (_, { fetch }) => (await fetch('http://localhost/')).status,
     });
-    let account: Account<ProtocolTypes> | undefined;
-    await play(broken.check(never), 1, { onBegin: (begun) => (account = new Account(begun)) });
-    account?.observe();
-    const [all, story] = [account?.steps ?? [], essenceOf(account?.steps ?? [])];
-    expect(accountText(all, { members: 2 })).toContain('Member 2 (idle) prints `I am 2`');
-    expect(accountText(story, { members: 2 }).match(/I am \d/g)).toEqual(['I am 1']);
+    let recorder: StoryRecorder<ProtocolTypes> | undefined;
+    await play(broken.check(never), 1, { onBegin: (begun) => (recorder = new StoryRecorder(begun)) });
+    recorder?.observe();
+    const [all, story] = [recorder?.steps ?? [], causalSlice(recorder?.steps ?? [])];
+    expect(formatStory(all, { members: 2 })).toContain('Member 2 (idle) prints `I am 2`');
+    expect(formatStory(story, { members: 2 }).match(/I am \d/g)).toEqual(['I am 1']);
   });
 });
 

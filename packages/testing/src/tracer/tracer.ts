@@ -4,16 +4,16 @@
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { promiseHooks } from 'node:v8';
-import type { Activity, Deed, SourceLine } from '@polder/core/simulator';
+import type { Activity, ProgramAction, SourceLine } from '@polder/core/simulator';
 import { RedisTalk } from '../databases/redis/story.ts';
-import type { Did } from '../runtime/host.ts';
+import type { ReportAction } from '../runtime/host.ts';
 import { watchHttp } from './http.ts';
-import { type Found, Lines } from './source-lines.ts';
+import { SourceLines, type StackInfo } from './source-lines.ts';
 
-type AnyDeed = Deed<string | Uint8Array>;
+type RawAction = ProgramAction<string | Uint8Array>;
 
 /** A logical task that spans `await`s and timers, such as a client operation, a request or startup. */
-export interface Strand {
+export interface Task {
   /** The ID of the operation for which the work is done, or -1. */
   readonly operation: number;
   /** Whether it is the code of a client, and not that of the program. */
@@ -33,27 +33,27 @@ export interface Strand {
 }
 
 /** The tracer's view of an incarnation. */
-export interface Witnessed {
+export interface TracedIncarnation {
   /** The member's name in stories. */
   readonly name: string;
   readonly tell: (activity: Activity) => void;
 }
 
 /** The incarnation, task and source lines at which something began. */
-export interface Spot {
-  readonly life: Witnessed;
-  readonly strand: Strand;
+export interface CallSite {
+  readonly incarnation: TracedIncarnation;
+  readonly task: Task;
   readonly lines: readonly SourceLine[];
 }
 
 /** Where the program was when a promise was created, and when it settled. */
-interface Promised {
-  readonly strand: Strand;
+interface PromiseInfo {
+  readonly task: Task;
   readonly lines: readonly SourceLine[];
   /** The callers of the function that chained this promise. They are no longer on the stack when it continues. */
   readonly callers: readonly SourceLine[];
   /** The promise that this one is chained to, unless the program itself chained it. */
-  readonly parent: Promised | undefined;
+  readonly parent: PromiseInfo | undefined;
   settledAt?: readonly SourceLine[];
 }
 
@@ -73,17 +73,17 @@ interface Orphan {
   readonly statement: string;
 }
 
-export class Witness {
-  readonly strands = new AsyncLocalStorage<Strand>();
-  readonly #lines: Lines;
+export class Tracer {
+  readonly tasks = new AsyncLocalStorage<Task>();
+  readonly #lines: SourceLines;
   readonly #stops: (() => void)[];
   /** The incarnation that is handling an event. */
-  #life: Witnessed | null = null;
+  #incarnation: TracedIncarnation | null = null;
   /** The fallback task for code that has none during the current event. */
-  #loose = this.newStrand();
-  #deeds = 0;
+  #fallbackTask = this.newTask();
+  #actionCount = 0;
   /** Reports the package's timer that started the current event. Called only if the program then acts. */
-  #tellTimer: (() => void) | null = null;
+  #reportTimer: (() => void) | null = null;
   /** The writes on each route, oldest first. Datagrams are keyed by their content. */
   readonly #written = new Map<string, Written[]>();
   /** Both routes of each PostgreSQL connection. The server reports statements, so the raw bytes are not reported. */
@@ -92,21 +92,21 @@ export class Witness {
    * For each incarnation, the action that caused the last unreported bytes it received. Its next action follows that
    * one.
    */
-  readonly #heard = new Map<Witnessed, number>();
-  /** The last deed of each life. */
-  readonly #latest = new Map<Witnessed, number>();
+  readonly #heard = new Map<TracedIncarnation, number>();
+  /** The last deed of each incarnation. */
+  readonly #latest = new Map<TracedIncarnation, number>();
   readonly #redis = new RedisTalk();
-  readonly #promises = new WeakMap<object, Promised>();
+  readonly #promises = new WeakMap<object, PromiseInfo>();
   /** The source lines from before the running promise reaction; null outside of reactions. */
   #continued: readonly SourceLine[] | null = null;
   #callers: readonly SourceLine[] = [];
   /** Statements with unknown senders, by the route on which their responses arrive. */
   readonly #orphans = new Map<string, Orphan[]>();
   /** The response being read, its unattributed statements, and the last promise that it settled. */
-  #answer: { readonly strand: Strand; readonly orphans: Orphan[]; waiter?: Promised } | null = null;
+  #answer: { readonly task: Task; readonly orphans: Orphan[]; waiter?: PromiseInfo } | null = null;
 
   constructor(whereOf: (error: Error) => string | null) {
-    this.#lines = new Lines(whereOf);
+    this.#lines = new SourceLines(whereOf);
     this.#stops = [watchHttp(this), this.#watchPromises()];
   }
 
@@ -117,26 +117,26 @@ export class Witness {
   #watchPromises(): () => void {
     return promiseHooks.createHook({
       init: (promise, parent) => {
-        const spot = this.spot();
-        if (spot === null) return;
-        const { strand, lines, isRunning } = spot;
+        const callSite = this.callSite();
+        if (callSite === null) return;
+        const { task, lines, isRunning } = callSite;
         const callers = isRunning ? lines.slice(1) : [];
         this.#promises.set(promise, {
-          strand,
+          task,
           lines,
           callers,
           parent: isRunning ? undefined : this.#promises.get(parent),
         });
       },
       settled: (promise) => {
-        const [spot, promised] = [this.spot(), this.#promises.get(promise)];
-        if (promised !== undefined && spot?.isRunning === true) promised.settledAt = spot.lines;
+        const [callSite, promised] = [this.callSite(), this.#promises.get(promise)];
+        if (promised !== undefined && callSite?.isRunning === true) promised.settledAt = callSite.lines;
         const answer = this.#answer;
         if (
           promised !== undefined &&
           answer !== null &&
-          spot?.strand === answer.strand &&
-          promised.strand !== answer.strand
+          callSite?.task === answer.task &&
+          promised.task !== answer.task
         )
           answer.waiter = promised;
       },
@@ -154,29 +154,29 @@ export class Witness {
     this.#callers = [];
   }
 
-  newStrand(operation = -1, byClient = false): Strand {
+  newTask(operation = -1, byClient = false): Task {
     return { operation, byClient, last: -1, lines: [], arriving: [] };
   }
 
   /** Removes all hooks. Call it when the run is over. */
   end(): void {
     for (const stop of this.#stops.splice(0)) stop();
-    this.strands.disable();
+    this.tasks.disable();
   }
 
   /** Runs the task with which an event begins. The event lasts until `onEventOver`. */
-  onEvent(life: Witnessed, task: () => void): void {
-    this.#life = life;
+  onEvent(incarnation: TracedIncarnation, task: () => void): void {
+    this.#incarnation = incarnation;
     // The driver's own promise has brought the event here.
     this.#leaveReaction();
-    this.#loose = this.newStrand();
-    this.strands.run(this.#loose, task);
+    this.#fallbackTask = this.newTask();
+    this.tasks.run(this.#fallbackTask, task);
   }
 
   onEventOver(): void {
     this.#attributeAnswer();
-    this.#life = null;
-    this.#tellTimer = null;
+    this.#incarnation = null;
+    this.#reportTimer = null;
   }
 
   /**
@@ -190,83 +190,83 @@ export class Witness {
     // Earlier ones were pipelined, or had callbacks. They stay with whoever sent them.
     for (const { number, statement } of orphans.splice(0).slice(-1)) {
       const lines = this.#lines.ofStatement(statement, waiter.lines);
-      this.#life?.tell({ type: 'attributed', number, operation: waiter.strand.operation, lines });
+      this.#incarnation?.tell({ type: 'attributed', number, operation: waiter.task.operation, lines });
     }
   }
 
   /** Returns the program's current call site, or null outside of an event. */
-  spot(): (Spot & Found) | null {
-    if (this.#life === null) return null;
-    const strand = this.strands.getStore() ?? this.#loose;
+  callSite(): (CallSite & StackInfo) | null {
+    if (this.#incarnation === null) return null;
+    const task = this.tasks.getStore() ?? this.#fallbackTask;
     const found = this.#lines.here(this.#callers);
-    if (found.isRunning) strand.lines = found.lines;
+    if (found.isRunning) task.lines = found.lines;
     if (found.isRunning && this.#continued !== null) this.#continued = found.lines;
-    const lines = [this.#continued ?? [], found.lines].find(({ length }) => length > 0) ?? strand.lines;
-    return { ...found, life: this.#life, strand, lines };
+    const lines = [this.#continued ?? [], found.lines].find(({ length }) => length > 0) ?? task.lines;
+    return { ...found, incarnation: this.#incarnation, task, lines };
   }
 
   /** See `Host.here`. */
-  here(): Did | null {
-    const spot = this.spot();
-    if (spot === null) return null;
+  here(): ReportAction | null {
+    const callSite = this.callSite();
+    if (callSite === null) return null;
     return (deed) => {
-      if (deed.type === 'timer') this.#onTimer(spot, spot.isDirect, deed);
-      else if (deed.type === 'socket') this.#onSocket(spot, deed);
-      else if (deed.type !== 'command') this.tell(spot, deed);
-      else this.#onStatement(spot, deed);
+      if (deed.type === 'timer') this.#onTimer(callSite, callSite.isDirect, deed);
+      else if (deed.type === 'socket') this.#onSocket(callSite, deed);
+      else if (deed.type !== 'command') this.tell(callSite, deed);
+      else this.#onStatement(callSite, deed);
     };
   }
 
-  #onStatement(spot: Spot, deed: Extract<AnyDeed, { type: 'command' }>): void {
+  #onStatement(callSite: CallSite, deed: Extract<RawAction, { type: 'command' }>): void {
     const statement = Buffer.from(deed.data).toString();
-    const number = this.tell({ ...spot, lines: this.#lines.ofStatement(statement, spot.lines) }, deed);
-    spot.strand.orphans?.push({ number, statement });
+    const number = this.tell({ ...callSite, lines: this.#lines.ofStatement(statement, callSite.lines) }, deed);
+    callSite.task.orphans?.push({ number, statement });
   }
 
   /** Reports an uncaught error. */
   onThrown(error: unknown): void {
-    const spot = this.spot();
+    const callSite = this.callSite();
     const lines = error instanceof Error ? this.#lines.of(error).lines : [];
     const data = error instanceof Error ? `${error.name}: ${error.message}` : String(error);
-    if (spot !== null) this.tell(lines.length > 0 ? { ...spot, lines } : spot, { type: 'throw', data });
+    if (callSite !== null) this.tell(lines.length > 0 ? { ...callSite, lines } : callSite, { type: 'throw', data });
   }
 
   /** Adds an action to the story and returns its number. Core's `ActionReport` explains the options. */
-  tell({ life, strand, lines }: Spot, deed: AnyDeed, { sent = -1, isFollowed = false } = {}): number {
-    const tellTimer = this.#tellTimer;
-    this.#tellTimer = null;
+  tell({ incarnation, task, lines }: CallSite, deed: RawAction, { sent = -1, isFollowed = false } = {}): number {
+    const tellTimer = this.#reportTimer;
+    this.#reportTimer = null;
     tellTimer?.();
-    for (const tellArrival of strand.arriving.splice(0)) tellArrival();
-    const { operation, byClient } = strand;
-    const after = this.#heard.get(life) ?? strand.last;
-    this.#heard.delete(life);
-    strand.last = this.#deeds++;
-    this.#latest.set(life, strand.last);
-    life.tell({
+    for (const tellArrival of task.arriving.splice(0)) tellArrival();
+    const { operation, byClient } = task;
+    const after = this.#heard.get(incarnation) ?? task.last;
+    this.#heard.delete(incarnation);
+    task.last = this.#actionCount++;
+    this.#latest.set(incarnation, task.last);
+    incarnation.tell({
       type: 'did',
-      name: life.name,
+      name: incarnation.name,
       deed,
       lines,
-      number: strand.last,
+      number: task.last,
       after,
       sent,
       isFollowed,
       operation,
       byClient,
     });
-    return strand.last;
+    return task.last;
   }
 
-  #onTimer(spot: Spot, isDirect: boolean, deed: Extract<AnyDeed, { type: 'timer' }>): void {
+  #onTimer(callSite: CallSite, isDirect: boolean, deed: Extract<RawAction, { type: 'timer' }>): void {
     if (deed.action === 'expire') {
-      spot.strand.lines = spot.lines;
-      this.strands.enterWith(spot.strand);
+      callSite.task.lines = callSite.lines;
+      this.tasks.enterWith(callSite.task);
     }
-    if (isDirect && deed.isLimit !== true) this.tell(spot, deed);
-    else if (deed.action === 'expire' && spot.lines.length > 0) this.#tellTimer = () => this.tell(spot, deed);
+    if (isDirect && deed.isLimit !== true) this.tell(callSite, deed);
+    else if (deed.action === 'expire' && callSite.lines.length > 0) this.#reportTimer = () => this.tell(callSite, deed);
   }
 
-  #onSocket(spot: Spot, deed: Extract<AnyDeed, { type: 'socket' }>): void {
+  #onSocket(callSite: CallSite, deed: Extract<RawAction, { type: 'socket' }>): void {
     const data = Buffer.from(deed.data ?? '');
     const { action, route, offset = 0 } = deed;
     const key = route ?? data.toString('latin1');
@@ -278,27 +278,28 @@ export class Witness {
     const silent = action === 'close' ? undefined : this.#silent.get(key);
     const told = silent === undefined ? this.#redis.told(deed) : null;
     if (action !== 'receive') {
-      const { strand, lines, life } = spot;
-      const number = told === null ? (this.#latest.get(life) ?? -1) : this.tell(spot, told);
+      const { task, lines, incarnation } = callSite;
+      const number = told === null ? (this.#latest.get(incarnation) ?? -1) : this.tell(callSite, told);
       if (action !== 'send') return;
-      const { operation, isBorrowed = false } = strand;
+      const { operation, isBorrowed = false } = task;
       all.push({ from: offset, to: offset + Math.max(data.length, 1), number, operation, lines, isBorrowed });
       this.#written.set(key, all);
       return;
     }
     const written = all.findLast(({ from, to }) => from <= offset && offset < to);
     // The code that reads a socket works for whoever wrote the data, not for whoever opened the socket.
-    const strand = this.newStrand(written?.operation, spot.strand.byClient);
-    this.strands.enterWith(strand);
-    if (told !== null) this.tell({ life: spot.life, strand, lines: [] }, told, { sent: written?.number });
+    const task = this.newTask(written?.operation, callSite.task.byClient);
+    this.tasks.enterWith(task);
+    if (told !== null)
+      this.tell({ incarnation: callSite.incarnation, task, lines: [] }, told, { sent: written?.number });
     else if (silent === 'from server') {
-      this.#heard.set(spot.life, written?.number ?? -1);
+      this.#heard.set(callSite.incarnation, written?.number ?? -1);
       this.#attributeAnswer();
-      this.#answer = { strand, orphans: this.#orphans.get(key) ?? [] };
-      strand.isBorrowed = true;
+      this.#answer = { task, orphans: this.#orphans.get(key) ?? [] };
+      task.isBorrowed = true;
     } else if (silent === 'to server') {
-      Object.assign(strand, { last: written?.number ?? -1, lines: written?.lines ?? [] });
-      if (written?.isBorrowed === true) strand.orphans = this.#orphans.get(reversed(key)) as Orphan[];
+      Object.assign(task, { last: written?.number ?? -1, lines: written?.lines ?? [] });
+      if (written?.isBorrowed === true) task.orphans = this.#orphans.get(reversed(key)) as Orphan[];
     }
   }
 }

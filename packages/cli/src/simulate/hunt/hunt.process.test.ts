@@ -14,7 +14,7 @@ const SCENARIOS = `
 import { check, direct, leaderChurn, linearizable, participants, scenario } from '@polder/core/simulation';
 const of = (onOperation) => participants({ name: 'own', members: 1, messages: [],
   create: (self) => ({ state: {}, onStart() {}, onMessage() {}, onOperation: (id, asked) => onOperation(self, id, asked) }) });
-const echo = scenario({ replicas: of((self, id) => self.ok(id, 1)), troubleUs: 200_000 })
+const echo = scenario({ replicas: of((self, id) => self.ok(id, 1)), faultPhaseUs: 200_000 })
   .workload(direct('asks', 'none', () => ({ f: 'ask', key: '', value: null })));
 const wrong = { result: 'invalid', sentence: 'it is wrong' };
 const whenShort = (act) => echo.check(check('Never', (history) => (history.length < 12 && act(), wrong)));
@@ -29,7 +29,7 @@ export const spinsWhenShort = whenShort(spin);
 export const throwsLater = atSeed(3, fail);
 export const spinsLater = atSeed(3, spin);
 export const idle = echo.faults(leaderChurn()).check(check('Anything', () => ({ result: 'valid' })));
-export const hard = scenario({ clients: 1, thinkUs: 1_000, troubleUs: 1_000_000,
+export const hard = scenario({ clients: 1, thinkUs: 1_000, faultPhaseUs: 1_000_000,
   replicas: of((self, id, { f }) => (f === 'add' ? self.answer(id, { completion: 'info', value: null }) : self.ok(id, 300))) })
   .workload(direct('counter', 'counter', ({ draw, fresh }) =>
     fresh() <= 400 ? { f: 'add', key: 'x', value: 1 + draw(3) } : { f: 'read', key: 'x', value: null }))

@@ -2,13 +2,13 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { deflateSync } from 'node:zlib';
-import type { AccountStep, RunReport, Trace } from '@polder/core/simulation';
+import type { RunReport, StoryStep, Trace } from '@polder/core/simulation';
 import { builtPage } from '../../lab/built-page.ts';
 
 export interface Reported {
   readonly trace: Trace;
   readonly report: RunReport;
-  readonly steps: readonly AccountStep[];
+  readonly steps: readonly StoryStep[];
   /** Where one can go on, such as commands. */
   readonly hints: readonly string[];
 }

@@ -48,7 +48,7 @@ async function run(request: ProbeRequest): Promise<ProbeResult> {
   const probe = scenario({
     replicas,
     clients: 1,
-    troubleUs: seconds(0.1),
+    faultPhaseUs: seconds(0.1),
     paceUs: EXPLORATION_US / 60,
     timeoutUs: EXPLORATION_US,
   }).workload(direct('explore', 'none', () => ({ f: 'explore', key: '', value: null })));

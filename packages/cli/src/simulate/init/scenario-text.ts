@@ -64,7 +64,7 @@ const noServerError = check('No server error', (history) => {
 });
 
 // With more members, add the faults partition() and network.any().
-export default scenario({ replicas, troubleUs: seconds(${1 + Math.floor(exploration.startupMs / 500)}) })
+export default scenario({ replicas, faultPhaseUs: seconds(${1 + Math.floor(exploration.startupMs / 500)}) })
   .workload(requests)
   .faults(swarm(crash(), pause(), disk.slow()))
   .check(noServerError);

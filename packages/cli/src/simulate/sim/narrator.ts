@@ -57,7 +57,7 @@ function scenarioOf(protocol: BuiltIn, members: number, forUs: number): Scenario
     typeof replicas === 'function'
       ? (seed: number, _?: number, edition?: number) => replicas(seed, members, edition)
       : replicas;
-  return new Scenario({ ...spec, options: { ...spec.options, replicas: chosen, troubleUs: forUs } });
+  return new Scenario({ ...spec, options: { ...spec.options, replicas: chosen, faultPhaseUs: forUs } });
 }
 
 function healing({ violation, simulatedUs }: RunReport, forUs: number): SimEvent[] {

@@ -1,9 +1,9 @@
 /** The messages to and from worker threads. They are plain records, because they are copied between threads. */
 import type {
-  AccountStep,
   CampaignReport,
   RunReport,
   ShrinkProgress,
+  StoryStep,
   Trace,
   TracedViolation,
 } from '@polder/core/simulation';
@@ -86,7 +86,7 @@ export type Result<Type extends JobType> = Jobs[Type]['result'];
 export interface Replayed {
   readonly report: RunReport;
   /** What happened, as far as the violation depends on it. Empty if there is none. */
-  readonly story: readonly AccountStep[];
+  readonly story: readonly StoryStep[];
   /** Whether the trace itself breaks no rule, but does so with its steps at slightly other times. */
   readonly varied: boolean;
   readonly divergence: Divergence | null;
@@ -113,7 +113,7 @@ export interface Detected {
 
 export type Explained =
   | ({ readonly type: 'search' } & Omit<Finding, 'steps'>)
-  | { readonly type: 'schedule'; readonly story: readonly AccountStep[] };
+  | { readonly type: 'schedule'; readonly story: readonly StoryStep[] };
 
 /** Messages between threads. An error is sent as text: its message, or its stack if it is a bug. */
 export type ToWorker = { readonly id: number; readonly job: Job };

@@ -1,4 +1,4 @@
-import type { AccountStep } from '@polder/core/simulation';
+import type { StoryStep } from '@polder/core/simulation';
 import { expect, test } from 'vitest';
 import { startPolder } from '../../processes.test-support.ts';
 
@@ -45,5 +45,5 @@ test.each([
 test('--json has the seed and the story', async () => {
   const [row] = JSON.parse(await zoo('b8-joins-nobody', '--json')).bugs;
   expect(row).toMatchObject({ caught: true, seed: 1 });
-  expect((row.story as AccountStep[]).at(-1)?.event).toMatchObject({ type: 'violation', sentence: row.violation });
+  expect((row.story as StoryStep[]).at(-1)?.event).toMatchObject({ type: 'violation', sentence: row.violation });
 });

@@ -1,6 +1,6 @@
 /** Options and result of `Scenario.explore`, which tries every order of events within small bounds. */
 
-import { definedOf } from '../simulation/optional-fields.ts';
+import { omitUndefined } from '../simulation/optional-fields.ts';
 import type { Intent } from '../simulation/workloads/workload.ts';
 import { type ExploreProgress, Explorer } from './explorer.ts';
 import type { Model } from './model.ts';
@@ -51,7 +51,7 @@ export function exploreModel<State, Action>(
   { depth, maxStates, onProgress }: ExplorationBounds,
   skipped: ReadonlySet<string> = new Set(),
 ): ExplorationReport {
-  const explorer = new Explorer(model, definedOf({ maxDepth: depth, maxStates }));
+  const explorer = new Explorer(model, omitUndefined({ maxDepth: depth, maxStates }));
   let stopped = false;
   while (!stopped && !explorer.advance(PROGRESS_STATES)) stopped = onProgress?.(explorer.progress()) === false;
   const { violation, stoppedBy, ...found } = explorer.result();

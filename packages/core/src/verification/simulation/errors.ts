@@ -30,17 +30,17 @@ export function describeViolation(rule: string, seed?: number): string {
 }
 
 /** A function of the scenario misbehaved. That says nothing about the protocol, so it ends the whole campaign. */
-export class Refusal extends PolderError {}
+export class ScenarioError extends PolderError {}
 
 /** Throws because a function of the scenario returned an invalid value. `wanted` describes a valid one. */
-export function refuseReturned(name: string, returned: unknown, wanted: string): never {
+export function rejectReturnValue(name: string, returned: unknown, wanted: string): never {
   const must = isPromise(returned) ? 'it cannot be asynchronous, and must return' : 'it must return';
-  throw new Refusal('NotAnAnswer', `${name} returned ${described(returned)}: ${must} ${wanted}`);
+  throw new ScenarioError('NotAnAnswer', `${name} returned ${describeValue(returned)}: ${must} ${wanted}`);
 }
 
 /** Returns the result of a scenario's predicate. Throws unless it is a boolean. */
-export function booleanOf(name: string, returned: unknown): boolean {
-  return typeof returned === 'boolean' ? returned : refuseReturned(name, returned, 'true or false');
+export function requireBoolean(name: string, returned: unknown): boolean {
+  return typeof returned === 'boolean' ? returned : rejectReturnValue(name, returned, 'true or false');
 }
 
 export function isPromise(value: unknown): boolean {
@@ -50,24 +50,24 @@ export function isPromise(value: unknown): boolean {
 /**
  * Throws if a value would not survive a JSON round trip. `name` is the root of the path, and `who` describes the use.
  */
-export function requirePlain(value: unknown, name: string, who: string): void {
-  const found = findOdd(value);
+export function requirePlainJson(value: unknown, name: string, who: string): void {
+  const found = findNonJson(value);
   if (found === null) return;
   const path = name + found.path.slice(0, PATH_MAX).join('') + (found.path.length > PATH_MAX ? ' …' : '');
   const why = `${who} it, but it would not survive JSON serialization`;
-  throw new Refusal('NotPlainJson', `${path}: ${found.what}. ${why}: use ${found.instead}`);
+  throw new ScenarioError('NotPlainJson', `${path}: ${found.what}. ${why}: use ${found.instead}`);
 }
 
-function described(value: unknown): string {
+function describeValue(value: unknown): string {
   if (isPromise(value)) return 'a promise';
-  const odd = findOdd(value);
+  const odd = findNonJson(value);
   if (odd !== null && odd.path.length === 0) return odd.what;
   const text = odd === null ? JSON.stringify(value) : 'an object';
   return text.length > 80 ? `${text.slice(0, 80)} …` : text;
 }
 
 /** The first part of a value that is not plain JSON. */
-interface Odd {
+interface NonJsonPart {
   readonly path: string[];
   readonly what: string;
   readonly instead: string;
@@ -77,28 +77,28 @@ const PATH_MAX = 8;
 const DEPTH_MAX = 1_000;
 
 /** Finds the first part of a value that would not survive a JSON round trip. Paths are built only on failure. */
-function findOdd(value: unknown, depth = 0): Odd | null {
+function findNonJson(value: unknown, depth = 0): NonJsonPart | null {
   switch (typeof value) {
     case 'string':
     case 'boolean':
       return null;
     case 'number':
-      if (Object.is(value, -0)) return odd('-0', '0');
-      return Number.isFinite(value) ? null : odd(String(value), 'null or a finite number');
+      if (Object.is(value, -0)) return nonJson('-0', '0');
+      return Number.isFinite(value) ? null : nonJson(String(value), 'null or a finite number');
     case 'object':
-      return value === null ? null : findOddIn(value, depth);
+      return value === null ? null : findNonJsonInObject(value, depth);
     case 'undefined':
-      return odd('undefined', 'null, or leave the field out');
+      return nonJson('undefined', 'null, or leave the field out');
     default:
-      return odd(`a ${typeof value}`, 'a number or a string that represents it');
+      return nonJson(`a ${typeof value}`, 'a number or a string that represents it');
   }
 }
 
-function findOddIn(value: object, depth: number): Odd | null {
-  if (depth > DEPTH_MAX) return odd('a cycle', 'a name or a number that refers to the object');
+function findNonJsonInObject(value: object, depth: number): NonJsonPart | null {
+  if (depth > DEPTH_MAX) return nonJson('a cycle', 'a name or a number that refers to the object');
   if (Array.isArray(value)) {
     for (let i = 0; i < value.length; i++) {
-      const found = findOdd(value[i], depth + 1);
+      const found = findNonJson(value[i], depth + 1);
       if (found !== null) return within(`[${i}]`, found);
     }
     return null;
@@ -107,10 +107,10 @@ function findOddIn(value: object, depth: number): Odd | null {
   // Not compared with `Object.prototype`, because test runners have several.
   if (prototype !== null && Object.getPrototypeOf(prototype) !== null) {
     const name = value.constructor?.name || 'class instance';
-    return odd(/^[AEIOU]/.test(name) ? `an ${name}` : `a ${name}`, INSTEAD[name] ?? 'a plain object');
+    return nonJson(/^[AEIOU]/.test(name) ? `an ${name}` : `a ${name}`, INSTEAD[name] ?? 'a plain object');
   }
   for (const name of Object.keys(value)) {
-    const found = findOdd((value as Readonly<Record<string, unknown>>)[name], depth + 1);
+    const found = findNonJson((value as Readonly<Record<string, unknown>>)[name], depth + 1);
     if (found !== null) return within(`.${name}`, found);
   }
   return null;
@@ -122,11 +122,11 @@ const INSTEAD: Readonly<Record<string, string>> = {
   Date: 'its number of milliseconds',
 };
 
-function odd(what: string, instead: string): Odd {
+function nonJson(what: string, instead: string): NonJsonPart {
   return { path: [], what, instead };
 }
 
-function within(name: string, found: Odd): Odd {
+function within(name: string, found: NonJsonPart): NonJsonPart {
   found.path.unshift(name);
   return found;
 }
@@ -139,7 +139,7 @@ const MAX_ARGUMENT_LENGTH = 200;
  */
 export function describeCrash(error: unknown, callback: string): string {
   const what = error instanceof Error ? `${error.name}: ${error.message}` : String(error);
-  const place = error instanceof Error ? placeOf(error.stack ?? '', new Error('here').stack ?? '') : null;
+  const place = error instanceof Error ? findUserLocation(error.stack ?? '', new Error('here').stack ?? '') : null;
   const running = callback === '' ? '' : `, in ${callback}`;
   return `${what}${place === null ? '' : ` at ${place}`}${running}`;
 }
@@ -158,16 +158,16 @@ export function describeCallback({ name, args }: Extract<Activity, { type: 'call
  * Polder's own protocols have no such frame, so it falls back to the top one. Directories are left out, because traces
  * store the sentence and must not depend on the machine.
  */
-function placeOf(stack: string, ownStack: string): string | null {
-  const places = placesIn(stack);
-  const here = placesIn(ownStack)[0]?.file ?? '';
+function findUserLocation(stack: string, ownStack: string): string | null {
+  const places = parseStack(stack);
+  const here = parseStack(ownStack)[0]?.file ?? '';
   const root = here.slice(0, Math.max(0, here.lastIndexOf('/verification/simulation/')));
   const foreign = places.find(({ file }) => !file.startsWith('node:') && (root === '' || !file.startsWith(`${root}/`)));
   const place = foreign ?? places[0];
   return place === undefined ? null : `${place.file.slice(place.file.lastIndexOf('/') + 1)}:${place.position}`;
 }
 
-function placesIn(stack: string): { readonly file: string; readonly position: string }[] {
+function parseStack(stack: string): { readonly file: string; readonly position: string }[] {
   return stack.split('\n').flatMap((line) => {
     // V8 writes `at name (file:1:2)` or `at file:1:2`, other engines `name@file:1:2`.
     const [, file, position] = /^(?:\s*at (?:.*\()?|[^@]*@)(.+?):(\d+:\d+)\)?$/.exec(line) ?? [];

@@ -4,12 +4,13 @@
  */
 
 export type { ExplorationBounds, ExplorationReport } from '../explore/exploration.ts';
+export * from './deprecated.ts';
 export { type Divergence, divergentStretch, firstDivergence, type Strand } from './divergence.ts';
 export { describeViolation, TEST_BODY_RULE, Violation } from './errors.ts';
 export * from './faults/index.ts';
 export { SimulatedMember } from './member.ts';
 export * from './participants/index.ts';
-export type { Deed, SourceLine } from './program-action.ts';
+export type { ProgramAction, SourceLine } from './program-action.ts';
 export type {
   Activity,
   Answer,
@@ -77,6 +78,12 @@ export { type DiskFile, SimulatedDisk } from './world/disk.ts';
 export { EventQueue, type QueuedEvent, type QueuedFrame, type WorldEvent } from './world/event-queue.ts';
 export { knownRoundTripMs, type Latency, type MixturePart, REGIONS, type Region } from './world/latency.ts';
 export { type DiskSpeed, MemberWorld, type SharedWorld } from './world/member-world.ts';
-export { CALM, type FrameVerdict, LOCAL_LATENCY, SimulatedNetwork, type Weather } from './world/network.ts';
+export {
+  type FrameVerdict,
+  LOCAL_LATENCY,
+  type NetworkConditions,
+  NORMAL_NETWORK,
+  SimulatedNetwork,
+} from './world/network.ts';
 export { CONCERN, RandomStreams } from './world/random-streams.ts';
 export { hashOf, RollingHash } from './world/rolling-hash.ts';

@@ -10,10 +10,10 @@ export interface SourceLine {
 }
 
 /** An action as a process reports it. The actions of a run are numbered; -1 means none. */
-export interface Report {
+export interface ActionReport {
   /** What stories call the member, such as `member 4 (redis)`. */
   readonly name: string;
-  readonly deed: Deed<string | Uint8Array>;
+  readonly deed: ProgramAction<string | Uint8Array>;
   /** The line that caused the action, and its callers. Empty if only packages were on the stack. */
   readonly lines: readonly SourceLine[];
   readonly number: number;
@@ -33,7 +33,7 @@ export interface Report {
  * Something that a program does. `Data` is what it reads or writes: modules report bytes or strings, stories keep
  * strings.
  */
-export type Deed<Data = string> =
+export type ProgramAction<Data = string> =
   /** A call on a file has taken effect, or has failed with the code `error`. The path of a directory ends in `/`. */
   | {
       readonly type: 'file';

@@ -6,7 +6,7 @@ import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import type { DiskResult, World } from '../../world/world.ts';
 import type { ExplorationBounds, ExplorationReport } from '../explore/exploration.ts';
 import type { Fault } from './faults/fault.ts';
-import type { Report } from './program-action.ts';
+import type { ActionReport } from './program-action.ts';
 import type { ResponseCounts } from './search/responses.ts';
 import type { SimulatedDisk } from './world/disk.ts';
 
@@ -46,9 +46,9 @@ export type Activity =
   /** The process starts to write a value, which is not durable yet. */
   | { readonly type: 'storing'; readonly name: string; readonly value: Json }
   /** The process's program has performed an action. */
-  | ({ readonly type: 'did' } & Report)
+  | ({ readonly type: 'did' } & ActionReport)
   /** Reattributes an earlier action to this operation and these lines, such as a statement that waited in a pool. */
-  | ({ readonly type: 'attributed' } & Pick<Report, 'number' | 'operation' | 'lines'>);
+  | ({ readonly type: 'attributed' } & Pick<ActionReport, 'number' | 'operation' | 'lines'>);
 
 /** What the world gives to a process. */
 export interface Environment<Outcome> {

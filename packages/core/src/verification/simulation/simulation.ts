@@ -31,7 +31,7 @@ import {
 } from '../../consensus/codecs.ts';
 import type { Codec } from '../../consensus/replica.ts';
 import { MEMBER_COUNT, MICROSECONDS, PROTOCOL } from './argument-kinds.ts';
-import { describeCallback, describeCrash, Refusal, Violation } from './errors.ts';
+import { describeCallback, describeCrash, ScenarioError, Violation } from './errors.ts';
 import type { Ending } from './faults/fault.ts';
 import { betweenGroups, randomSplit } from './faults/partitions.ts';
 import { SimulatedMember } from './member.ts';
@@ -40,12 +40,12 @@ import { EVENT_KINDS, EventQueue, type QueuedEvent } from './world/event-queue.t
 import type { Latency } from './world/latency.ts';
 import type { DiskSpeed, SharedWorld } from './world/member-world.ts';
 import {
-  CALM,
   damageFrame,
   LOCAL_LATENCY,
+  type NetworkConditions,
   type NetworkObserver,
+  NORMAL_NETWORK,
   SimulatedNetwork,
-  type Weather,
 } from './world/network.ts';
 import { CONCERN, RandomStreams } from './world/random-streams.ts';
 import { RollingHash } from './world/rolling-hash.ts';
@@ -88,7 +88,10 @@ type Callback = Extract<Activity, { type: 'callback' }>;
 
 const DISK_SPEED: DiskSpeed = { minLatencyUs: 20, maxLatencyUs: 400 };
 const OPTIONS = openFields({ protocol: PROTOCOL, seed: INTEGER }, 'protocol', 'seed');
-const WEATHER = openFields(Object.fromEntries(Object.keys(CALM).map((name) => [name, ANYTHING])), ...Object.keys(CALM));
+const WEATHER = openFields(
+  Object.fromEntries(Object.keys(NORMAL_NETWORK).map((name) => [name, ANYTHING])),
+  ...Object.keys(NORMAL_NETWORK),
+);
 /** Far more than members ever have in flight, unless each message leads to several others. */
 const QUEUED_MAX = 200_000;
 
@@ -96,7 +99,7 @@ const QUEUED_MAX = 200_000;
  * A shared-memory step counter, by which a watchdog thread detects hangs. It has a global name, because the scenario
  * may use another copy of this package.
  */
-const PULSE = Symbol.for('polder.pulse');
+const STEP_COUNTER = Symbol.for('polder.pulse');
 
 interface Asked {
   readonly member: number;
@@ -135,7 +138,7 @@ export class Simulation<Types extends ProtocolTypes> {
   #stopped = new Map<number, Error>();
   /** Members whose disk a fault has damaged. They may stop or refuse to start. */
   #excused = new Set<number>();
-  readonly #pulse = (globalThis as { readonly [PULSE]?: Int32Array })[PULSE] ?? null;
+  readonly #pulse = (globalThis as { readonly [STEP_COUNTER]?: Int32Array })[STEP_COUNTER] ?? null;
   #nowUs = 0;
   #steps = 0;
   #events = 0;
@@ -276,7 +279,7 @@ export class Simulation<Types extends ProtocolTypes> {
       if (this.member(event.member).handle(event) && event.type !== 'turn') this.#events++;
       if (this.#stopped.size > 0 && this.member(event.member).alive) this.#endIfStopped(event.member);
     } catch (error) {
-      if (error instanceof Violation || error instanceof Refusal) throw error;
+      if (error instanceof Violation || error instanceof ScenarioError) throw error;
       const what = describeCrash(error, this.present.callback);
       throw new Violation('No crash', `member ${event.member}: ${what}`, timeUs, error);
     }
@@ -392,14 +395,14 @@ export class Simulation<Types extends ProtocolTypes> {
     this.network.unblockAll();
   }
 
-  setWeather(weather: Weather): void {
-    checkArgument(WEATHER, weather, 'weather', 'simulation.setWeather({ ...CALM, lossPerMillion: 100_000 })');
+  setWeather(weather: NetworkConditions): void {
+    checkArgument(WEATHER, weather, 'weather', 'simulation.setWeather({ ...NORMAL_NETWORK, lossPerMillion: 100_000 })');
     this.network.setWeather(weather);
   }
 
   /** Ends the effects of all faults on links, disks and clocks. Members that are down or paused stay so. */
   repair(): void {
-    this.setWeather(CALM);
+    this.setWeather(NORMAL_NETWORK);
     this.heal();
     if (this.protocol.faultRules === 2) this.network.hasten(this.#nowUs);
     for (const id of this.ids) this.member(id).world.repair();

@@ -59,7 +59,7 @@ function pings(leak = false): Scenario<ParticipantTypes> {
       messages: ['ping'],
       create: (self) => new Member(self),
     }),
-    troubleUs: seconds(1),
+    faultPhaseUs: seconds(1),
   })
     .workload(direct('rounds', 'none', () => ({ f: 'read', key: '', value: null })))
     .faults(swarm(crash()))

@@ -1,5 +1,5 @@
 /** Runs a trace, a seed or what people did on the page again, and notes what happens. */
-import { Account, type AccountStep, type ProtocolTypes, type Run, Timeline } from '@polder/core/simulation';
+import { type ProtocolTypes, type Run, StoryRecorder, type StoryStep, Timeline } from '@polder/core/simulation';
 import { beginning, engineOf } from '../../engine/beginning.ts';
 import { Lane, type Listening, repeat } from '../../engine/lane.ts';
 import type { TimedChange } from '../../run/changes.ts';
@@ -34,7 +34,7 @@ export async function replay(
     lane.change(atUs, change);
   }
   const run = begin();
-  const account = new Account(run);
+  const account = new StoryRecorder(run);
   for (const deed of lane.deeds) {
     advance(run, tell, ({ simulation }) => simulation.events >= deed.event);
     repeat(run, deed);
@@ -42,7 +42,7 @@ export async function replay(
   advance(run, tell, ({ simulation }) => untilUs !== null && simulation.nowUs >= untilUs);
   account.observe();
   const { violation, clients, simulation } = run;
-  const steps: readonly AccountStep[] = account.steps;
+  const steps: readonly StoryStep[] = account.steps;
   return {
     members: simulation.size,
     steps,

@@ -1,7 +1,7 @@
 /** What is known of a run that was played again, and what the view shows of it. */
 
 import { checkLinearizable, type HistoryEvent, pairOperations } from '@polder/core/checkers';
-import { type AccountStep, essenceOf, type TracedViolation } from '@polder/core/simulation';
+import { causalSlice, type StoryStep, type TracedViolation } from '@polder/core/simulation';
 import { nameOf, withNames } from '../../run/scene.ts';
 import { brokenBy } from './history-finding.ts';
 import type { Finding, Opened, Step } from './opened.ts';
@@ -11,7 +11,7 @@ const SHOWN_MOMENTS = 5;
 /** The title of what a finding tells if no order of the clients' operations explains more. */
 export const LAST_MOMENTS = 'What happened last';
 
-type Steps = readonly AccountStep[];
+type Steps = readonly StoryStep[];
 
 /** Plain data, because files contain it. `polder hunt` writes the same. */
 export interface Told {
@@ -27,7 +27,7 @@ export interface Told {
 }
 
 /** Steps name each other by their places, which are others if some were left out. */
-export function numbered(steps: readonly AccountStep[]): readonly AccountStep[] {
+export function numbered(steps: readonly StoryStep[]): readonly StoryStep[] {
   if (steps.every(({ id }, i) => id === i)) return steps;
   const places = new Map(steps.map(({ id }, i) => [id, i]));
   return steps.map((step, id) => ({
@@ -40,7 +40,7 @@ export function numbered(steps: readonly AccountStep[]): readonly AccountStep[] 
 
 export function openedOf(told: Told): Opened {
   const { name, members, steps } = told;
-  const essence = essenceOf(steps);
+  const essence = causalSlice(steps);
   const all = { name: 'Everything', chart: traceChart(steps, members) };
   const isShorter = essence.length < steps.length;
   const views = isShorter ? [{ name: 'What it depends on', chart: traceChart(essence, members) }, all] : [all];
@@ -83,7 +83,7 @@ function historyFinding(history: readonly HistoryEvent[], steps: Steps, members:
       return 'client' in event ? [[`${event.client} ${event.type === 'asked'} ${atUs}`, step] as const] : [];
     }),
   );
-  const endOf = (position: number | null): AccountStep | undefined => {
+  const endOf = (position: number | null): StoryStep | undefined => {
     const event = history[position ?? -1];
     return event && ends.get(`${event.process} ${event.type === 'invoke'} ${event.time}`);
   };
@@ -101,7 +101,7 @@ function historyFinding(history: readonly HistoryEvent[], steps: Steps, members:
 }
 
 function lastMoments(essence: Steps): Finding['order'] {
-  const groups: AccountStep[][] = [];
+  const groups: StoryStep[][] = [];
   for (const step of essence) {
     if (step.event.type === 'violation') continue;
     const group = groups.at(-1);
@@ -110,7 +110,7 @@ function lastMoments(essence: Steps): Finding['order'] {
   }
   const shown = groups.slice(-SHOWN_MOMENTS);
   const steps = shown.map((group): Step => {
-    const [first] = group as [AccountStep];
+    const [first] = group as [StoryStep];
     // What happens to the network has no place of its own.
     const place = essence.find(({ id, member }) => id >= first.id && member > 0) ?? first;
     return { id: momentId(place), text: storyText(group), after: `${(first.atUs / 1_000).toFixed(1)} ms` };
@@ -123,7 +123,7 @@ function capital(text: string): string {
 }
 
 /** Returns one to three sentences about the replica that gave this answer. Empty if nothing is remarkable. */
-function whyAnswered(steps: readonly AccountStep[], answer: AccountStep, members: number): string {
+function whyAnswered(steps: readonly StoryStep[], answer: StoryStep, members: number): string {
   const { member, atUs, asked } = answer;
   const begunUs = steps[asked]?.atUs ?? atUs;
   const spans = spansOf(steps, members).filter(({ fromUs, toUs }) => fromUs <= atUs && (toUs === null || atUs < toUs));

@@ -1,7 +1,7 @@
 /** Turns the account of a run into a chart: clients above, replicas below, and what they said to each other. */
 
 import { type Chart, ChartBuilder, type ChartSpan, type ChartTone } from '@polder/core/clocks';
-import { type AccountStep, type Fault, type ToldMoment, tell } from '@polder/core/simulation';
+import { type Fault, type StoryMoment, type StoryStep, tell } from '@polder/core/simulation';
 import { nameOf, withNames } from '../../run/scene.ts';
 import { Axis } from './axis.ts';
 import { type ClientLanes, clientLanes } from './file-charts.ts';
@@ -11,18 +11,18 @@ import { deedText, shortened, valueText } from './words.ts';
 const ASIDE = 3.4;
 
 /** The ID of everything that a replica did at this moment, whether all of it is drawn or not. */
-export function momentId({ atUs, member }: Pick<AccountStep, 'atUs' | 'member'>): number {
+export function momentId({ atUs, member }: Pick<StoryStep, 'atUs' | 'member'>): number {
   return atUs * MOST_MEMBERS + member;
 }
 
 const MOST_MEMBERS = 64;
 
-export function traceChart(steps: readonly AccountStep[], members: number): Chart {
+export function traceChart(steps: readonly StoryStep[], members: number): Chart {
   return new TraceChart(steps, members).build();
 }
 
 class TraceChart {
-  readonly #steps: readonly AccountStep[];
+  readonly #steps: readonly StoryStep[];
   readonly #members: number;
   readonly #axis: Axis;
   readonly #builder = new ChartBuilder();
@@ -31,9 +31,9 @@ class TraceChart {
   readonly #marks = new Map<number, number>();
   readonly #memberOf = new Map<number, number>();
   /** The client's mark of each operation in progress, by client. */
-  readonly #asked = new Map<number, { readonly mark: number; readonly step: AccountStep }>();
+  readonly #asked = new Map<number, { readonly mark: number; readonly step: StoryStep }>();
 
-  constructor(steps: readonly AccountStep[], members: number) {
+  constructor(steps: readonly StoryStep[], members: number) {
     this.#steps = steps;
     this.#members = members;
     const ofClients = steps.filter(({ event }) => 'client' in event);
@@ -70,7 +70,7 @@ class TraceChart {
 
   /** What a replica does in one go becomes one mark. */
   #addMarks(): void {
-    const groups = new Map<string, AccountStep[]>();
+    const groups = new Map<string, StoryStep[]>();
     for (const step of this.#steps) {
       if (step.member === 0 || step.event.type === 'unanswered') continue;
       const name = `${step.member} ${step.atUs}`;
@@ -79,7 +79,7 @@ class TraceChart {
       else group.push(step);
     }
     for (const group of groups.values()) {
-      const [first] = group as [AccountStep, ...AccountStep[]];
+      const [first] = group as [StoryStep, ...StoryStep[]];
       const text = storyText(group);
       const labels = group.map(labelOf).filter((label) => label !== '');
       const mark = this.#builder.mark({
@@ -97,7 +97,7 @@ class TraceChart {
     }
   }
 
-  #connect(step: AccountStep): void {
+  #connect(step: StoryStep): void {
     const { id, atUs, member, event, causes } = step;
     const mark = this.#marks.get(id) ?? -1;
     const x = this.#axis.at(atUs);
@@ -169,14 +169,14 @@ export function answerId(step: number): number {
   return -2 - step;
 }
 
-export function storyText(steps: readonly AccountStep[]): string {
+export function storyText(steps: readonly StoryStep[]): string {
   return storyOf(steps)
     .map(({ text }) => text)
     .join(' ');
 }
 
 /** Tells the steps with the names that members and clients have in pictures. */
-export function storyOf(steps: readonly AccountStep[], maxMoments?: number): ToldMoment[] {
+export function storyOf(steps: readonly StoryStep[], maxMoments?: number): StoryMoment[] {
   return tell(steps, maxMoments).map(({ atUs, text }) => ({
     atUs,
     text: withNames(text)
@@ -185,7 +185,7 @@ export function storyOf(steps: readonly AccountStep[], maxMoments?: number): Tol
   }));
 }
 
-function labelOf({ member, event }: AccountStep): string {
+function labelOf({ member, event }: StoryStep): string {
   switch (event.type) {
     case 'leads':
       return `${nameOf(member)} ${event.leads ? 'leads' : 'stops leading'}`;
@@ -201,7 +201,7 @@ function labelOf({ member, event }: AccountStep): string {
   }
 }
 
-function toneOf({ event }: AccountStep): ChartTone {
+function toneOf({ event }: StoryStep): ChartTone {
   if (event.type === 'leads') return 'lead';
   if (event.type === 'answered') return 'good';
   return event.type === 'fault' || event.type === 'stopped' || event.type === 'missed' || event.type === 'lost'
@@ -221,7 +221,7 @@ export interface TraceSpan {
 
 type State = 'up' | 'down' | 'paused';
 
-export function spansOf(steps: readonly AccountStep[], members: number): TraceSpan[] {
+export function spansOf(steps: readonly StoryStep[], members: number): TraceSpan[] {
   const ids = Array.from({ length: members }, (_, i) => i + 1);
   const spans: TraceSpan[] = [];
   const open = new Map<

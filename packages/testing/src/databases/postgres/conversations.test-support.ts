@@ -1,4 +1,4 @@
-import { accountText, type FaultSource, scenario, seconds } from '@polder/core/simulation';
+import { type FaultSource, formatStory, scenario, seconds } from '@polder/core/simulation';
 import { program } from '../../node/program.ts';
 import { play } from '../../runner/run.ts';
 import { tellRun } from '../../runner/story.ts';
@@ -30,10 +30,10 @@ export async function talking(db: Postgres): Promise<(title: string, talk?: Talk
     lines = [];
     env = { CONVERSATION: title, SQL: sql };
     const budget = { damagedMembers: 1, driftPpm: 500 };
-    const talked = scenario({ replicas, budget, troubleUs: seconds(10) }).faults(...faults);
+    const talked = scenario({ replicas, budget, faultPhaseUs: seconds(10) }).faults(...faults);
     if (isTold) {
       const { story } = await tellRun(talked, seed);
-      return accountText(story, { members: 2, widthColumns: 2_000 }).split('\n');
+      return formatStory(story, { members: 2, widthColumns: 2_000 }).split('\n');
     }
     const { violation } = await play(talked, seed);
     return violation === null ? lines : [...lines, `${violation.rule}: ${violation.sentence}`];

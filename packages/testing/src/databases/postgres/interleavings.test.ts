@@ -7,7 +7,7 @@ import { scenario, seconds } from '@polder/core/simulation';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { program } from '../../node/program.ts';
 import { play } from '../../runner/run.ts';
-import type { Did } from '../../runtime/host.ts';
+import type { ReportAction } from '../../runtime/host.ts';
 import { postgres } from './postgres.ts';
 import { hasRealServer, type RealServer, startRealServer } from './real-server.test-support.ts';
 
@@ -94,7 +94,7 @@ function planOf(seed: number): Statement[][] {
 async function simulating() {
   const db = postgres({ schema: SCHEMA });
   let run = { plan: '', waits: 0, order: new Set<string>(), lines: [] as string[] };
-  const did: Did = (deed) => {
+  const did: ReportAction = (deed) => {
     const id = /^\/\* (\S+)/.exec('data' in deed ? String(deed.data) : '')?.[1];
     if (JSON.stringify(deed).includes('the lock is taken')) {
       run.waits++;
@@ -110,7 +110,7 @@ async function simulating() {
   });
   return async (plan: readonly Statement[][], seed: number) => {
     run = { plan: JSON.stringify(plan), waits: 0, order: new Set(), lines: [] };
-    const { violation } = await play(scenario({ replicas, troubleUs: seconds(20) }), seed);
+    const { violation } = await play(scenario({ replicas, faultPhaseUs: seconds(20) }), seed);
     const outcomes = new Map(run.lines.map((line) => [line.replace(/ .*/, ''), line.replace(/^\S* /, '')]));
     return { order: [...run.order], waits: run.waits, outcomes, violation };
   };

@@ -206,7 +206,7 @@ it('tells which line waits for a lock', async () => {
 
 it('has the report of a search name the races that it cannot find', async () => {
   const replicas = await program(CONVERSATIONS, { members: 1, hosts: { db }, operation: () => null });
-  const { evidence } = await run(scenario({ replicas, troubleUs: seconds(0.1) }), { seeds: 2 });
+  const { evidence } = await run(scenario({ replicas, faultPhaseUs: seconds(0.1) }), { seeds: 2 });
   expect(evidence?.blindSpots).toEqual([expect.stringContaining('races under SERIALIZABLE')]);
 });
 

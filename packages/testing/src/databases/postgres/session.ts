@@ -1,6 +1,6 @@
 /** One connection: its socket, the messages that wait for the engine, and what PostgreSQL keeps for a session. */
 import type { Socket } from 'node:net';
-import type { Did } from '../../runtime/host.ts';
+import type { ReportAction } from '../../runtime/host.ts';
 import { bytesOf, fieldsOf, type Message, message, messagesIn, textIn, valuesIn } from './messages.ts';
 import type { Settings } from './settings.ts';
 
@@ -12,7 +12,7 @@ export interface Statement {
 
 /** A message of the client. `did` tells deeds with the line of the program that sent it. */
 export interface Received extends Message {
-  readonly did: Did | null;
+  readonly did: ReportAction | null;
 }
 
 /** An advisory lock that a connection holds or wants. */
@@ -66,7 +66,7 @@ export class Session {
     this.settings = settings;
   }
 
-  receive(bytes: Buffer, did: Did | null): void {
+  receive(bytes: Buffer, did: ReportAction | null): void {
     const { messages, rest } = messagesIn(Buffer.concat([this.#unread, bytes]));
     this.#unread = rest;
     this.inbox = this.inbox.concat(messages.map((each) => ({ ...each, did })));

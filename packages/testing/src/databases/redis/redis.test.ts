@@ -23,7 +23,7 @@ test('ioredis gets expiry, waits and messages by the simulated clock', async () 
     const other = connect().on('message', (_channel, text) => console.log(text));
     await other.subscribe('news');
     await client.eval("redis.call('PUBLISH', 'news', cjson.encode({ARGV[1]}))", 0, 'é');`;
-  const { lines, report } = await linesOf(source, { hosts: { redis: redis() }, troubleUs: seconds(70) });
+  const { lines, report } = await linesOf(source, { hosts: { redis: redis() }, faultPhaseUs: seconds(70) });
   expect(report.violation).toBeNull();
   expect(lines).toEqual(['1: null 59 1', '1: null', '1: ["é"]']);
 });
@@ -58,7 +58,7 @@ describe('a crash of the server', () => {
       hosts: { redis: redis({ keeps }) },
       faults: [fault],
       seed,
-      troubleUs: seconds(5),
+      faultPhaseUs: seconds(5),
     });
     expect(report.violation).toBeNull();
     return lines.map((line) => line.slice('1: '.length));

@@ -1,8 +1,8 @@
 /** Turns what programs and Redis write to each other into commands and replies that a story can quote. */
-import type { Deed } from '@polder/core/simulator';
+import type { ProgramAction } from '@polder/core/simulator';
 import { decode, type Message, wordsOf } from './resp.ts';
 
-type SocketDeed = Extract<Deed<string | Uint8Array>, { type: 'socket' }>;
+type SocketDeed = Extract<ProgramAction<string | Uint8Array>, { type: 'socket' }>;
 
 /** What clients send by themselves when they connect. */
 const HANDSHAKE = /^(?:hello|auth|client|info)$/i;

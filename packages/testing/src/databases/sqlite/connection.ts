@@ -3,7 +3,7 @@ import { posix } from 'node:path';
 import type { Kernel } from '../../node/files/kernel.ts';
 import type { Context } from '../../node/network/context.ts';
 import { NotSimulated } from '../../node/not-simulated.ts';
-import type { Did, Host } from '../../runtime/host.ts';
+import type { Host, ReportAction } from '../../runtime/host.ts';
 import type { Engine } from './engine.ts';
 import { type Caller, type User, Vfs } from './vfs.ts';
 
@@ -534,7 +534,7 @@ function put(engine: Engine, to: 'bind' | 'result', place: readonly number[], va
 }
 
 /** Stories tell statements instead of SQLite's pages. They mention its files only if a crash changes them. */
-function internal(host: Host): Did {
+function internal(host: Host): ReportAction {
   return (deed) => {
     if (deed.type !== 'file' || deed.action === 'read') return;
     const { data: _, ...rest } = deed;

@@ -42,7 +42,7 @@ function everyStep(power: boolean, steps: number): FaultSource {
 
 /** Returns for each start after the first how many transfers it finds beyond those that were done. */
 async function surplusAfterCrashes(source: string, faults: FaultSource): Promise<number[]> {
-  const { lines, report } = await linesOf(source, { faults: [faults], troubleUs: seconds(6) });
+  const { lines, report } = await linesOf(source, { faults: [faults], faultPhaseUs: seconds(6) });
   expect(report.violation).toBeNull();
   expect(lines.filter((line) => !/^1: (?:done \d+|finds \d+ 0 ok)$/.test(line))).toEqual([]);
   const counts = lines.map((line) => Number(line.split(' ')[2]));
@@ -71,14 +71,14 @@ describe('a crash inside of a call leaves whole transactions', () => {
   it('but not without a journal', async () => {
     const { lines } = await linesOf(bank(NODE, 'pragma journal_mode = memory'), {
       faults: [everyStep(false, 4)],
-      troubleUs: seconds(5),
+      faultPhaseUs: seconds(5),
     });
     expect(lines).toContainEqual(expect.stringMatching(/finds \d+ 1 ok/));
   });
 });
 
 it('`crash` interrupts calls only of programs that use SQLite', async () => {
-  const options = { faults: [crash()], troubleUs: seconds(5) };
+  const options = { faults: [crash()], faultPhaseUs: seconds(5) };
   expect((await linesOf(bank(NODE, ''), options)).report.faults).toHaveProperty('crashInCall');
   expect((await linesOf('setInterval(() => {}, 100)', options)).report.faults).not.toHaveProperty('crashInCall');
 });
@@ -101,7 +101,7 @@ it('takes time and random numbers from the simulation', async () => {
 it('reports a full disk as SQLite does', async () => {
   const act = { type: 'diskFull', member: 1, full: true } as const;
   const full: FaultSource = { name: 'full', weight: 1, plan: () => [{ afterUs: 0, act }] };
-  const { lines } = await linesOf(bank(NODE, ''), { members: 3, faults: [full], troubleUs: seconds(3) });
+  const { lines } = await linesOf(bank(NODE, ''), { members: 3, faults: [full], faultPhaseUs: seconds(3) });
   expect(lines).toContain('1: catches database or disk is full');
 });
 

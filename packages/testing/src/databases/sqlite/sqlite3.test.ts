@@ -9,7 +9,7 @@ const sqlite3 = JSON.stringify(createRequire(import.meta.url).resolve('sqlite3')
 it.each([1, 2, 3])('answers as the real addon of sqlite3 does, with seed %i', async (seed) => {
   const recorded = readFileSync(new URL('sqlite3.fixture.txt', import.meta.url), 'utf8');
   const source = `import ${JSON.stringify(`${import.meta.dirname}/sqlite3.fixture.mjs`)};`;
-  const { lines, report } = await linesOf(source, { seed, troubleUs: seconds(2) });
+  const { lines, report } = await linesOf(source, { seed, faultPhaseUs: seconds(2) });
   expect(report.violation).toBeNull();
   expect(lines.map((line) => `${line.slice('1: '.length)}\n`).join('')).toBe(recorded);
 });

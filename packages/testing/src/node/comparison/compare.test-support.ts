@@ -116,7 +116,7 @@ async function simulatorOf(folder: string, virtualSeconds: number) {
     env: () => ({ PROGRAM: String(chosen) }),
     print: (line) => void lines.push(line.replace(/^[\d.]+ ms, member 1: /, '')),
   });
-  const calm = scenario({ replicas, troubleUs: seconds(virtualSeconds) });
+  const calm = scenario({ replicas, faultPhaseUs: seconds(virtualSeconds) });
   return async (number: number): Promise<readonly string[]> => {
     lines = [];
     chosen = number;

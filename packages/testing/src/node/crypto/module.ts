@@ -4,7 +4,7 @@ import { Writable } from 'node:stream';
 import { promisify } from 'node:util';
 import type { Host } from '../../runtime/host.ts';
 import { integerOf } from '../files/arguments.ts';
-import { type Exports, withRefusals } from '../not-simulated.ts';
+import { type Exports, withStubs } from '../not-simulated.ts';
 import type { ThreadPool, WorkKind } from '../thread-pool.ts';
 import { generatePoint, generatePrivateKey, type KeyPairOptions, publicEncrypt, sign } from './asymmetric.ts';
 import { fillRandom, formatUuid, randomBuffer } from './random.ts';
@@ -59,7 +59,7 @@ export function cryptoOf(host: Host, pool: ThreadPool, webcrypto = webCryptoOf(h
     name,
     withCallback(pool, exports[sync] as Compute, kind),
   ]);
-  return withRefusals('node:crypto', {
+  return withStubs('node:crypto', {
     ...Object.fromEntries([...pure, ...pooled]),
     ...randomFunctionsOf(host, pool),
     ...keyFunctionsOf(host, pool),

@@ -3,7 +3,7 @@ import crypto, { KeyObject, type webcrypto } from 'node:crypto';
 import { types } from 'node:util';
 import type { Host } from '../../runtime/host.ts';
 import { wrongType } from '../errors.ts';
-import { type Exports, NotSimulated, refusalsOfMethods } from '../not-simulated.ts';
+import { type Exports, NotSimulated, stubMethods } from '../not-simulated.ts';
 import type { ThreadPool } from '../thread-pool.ts';
 import { digest, generatePrivateKey, publicEncrypt, sign, toBigInt, toBytes } from './asymmetric.ts';
 import { randomBuffer } from './random.ts';
@@ -38,7 +38,7 @@ const { RSA_PKCS1_PSS_PADDING } = crypto.constants;
 const REAL: Readonly<Record<'importKey' | 'exportKey', (...args: unknown[]) => Promise<Key>>> = Object.getPrototypeOf(
   crypto.subtle,
 );
-const REFUSALS = refusalsOfMethods('crypto.subtle', REAL);
+const REFUSALS = stubMethods('crypto.subtle', REAL);
 const exportKey = (...args: unknown[]): Promise<unknown> => Reflect.apply(REAL.exportKey, crypto.subtle, args);
 
 /** The material of imported keys. Node deprecates `KeyObject.from` for keys that are not extractable. */

@@ -4,7 +4,7 @@ import { constants, ReadStream, WriteStream } from 'node:fs';
 import { createInterface, type Interface } from 'node:readline';
 import { Readable } from 'node:stream';
 import type { Context } from '../network/context.ts';
-import { type Exports, withRefusals } from '../not-simulated.ts';
+import { type Exports, withStubs } from '../not-simulated.ts';
 import { checkSignal, optionsOf } from './arguments.ts';
 import { BY_PATH } from './calls.ts';
 import type { Files } from './files.ts';
@@ -16,7 +16,7 @@ type Callback = (error: unknown, ...results: unknown[]) => void;
 
 export function promisesOf(context: Context, files: Files): Exports {
   const calls = Object.keys(BY_PATH).map((name) => [name, async (...args: unknown[]) => files.later(name, args)]);
-  return withRefusals('node:fs/promises', {
+  return withStubs('node:fs/promises', {
     ...Object.fromEntries(calls),
     constants,
     async *glob(...args: unknown[]) {

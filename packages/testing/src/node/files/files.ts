@@ -1,5 +1,5 @@
 import type { DiskOperation, DiskResult } from '@polder/core';
-import type { Did, Host } from '../../runtime/host.ts';
+import type { Host, ReportAction } from '../../runtime/host.ts';
 import { CALLS, type Call, type Steps } from './calls.ts';
 import { Kernel } from './kernel.ts';
 import type { OwnFiles } from './own-files.ts';
@@ -45,7 +45,11 @@ export class Files {
     }
   }
 
-  async #finish(steps: Steps<unknown>, first: ReturnType<Steps<unknown>['next']>, did: Did | null): Promise<unknown> {
+  async #finish(
+    steps: Steps<unknown>,
+    first: ReturnType<Steps<unknown>['next']>,
+    did: ReportAction | null,
+  ): Promise<unknown> {
     let step = first;
     while (!step.done) {
       const result = await (step.value === undefined ? this.#turn() : this.host.submit(step.value));
@@ -54,7 +58,7 @@ export class Files {
     return step.value;
   }
 
-  #next(steps: Steps<unknown>, did: Did | null, result?: DiskResult): ReturnType<Steps<unknown>['next']> {
+  #next(steps: Steps<unknown>, did: ReportAction | null, result?: DiskResult): ReturnType<Steps<unknown>['next']> {
     this.kernel.did = did;
     return steps.next(result);
   }

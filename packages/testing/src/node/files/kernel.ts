@@ -2,7 +2,7 @@ import { constants } from 'node:fs';
 import { posix } from 'node:path';
 import type { DiskOperation, DiskResult } from '@polder/core';
 import type { SimulatedDisk } from '@polder/core/simulator';
-import type { Did, Host } from '../../runtime/host.ts';
+import type { Host, ReportAction } from '../../runtime/host.ts';
 import { fileError } from '../errors.ts';
 import { NotSimulated } from '../not-simulated.ts';
 import { isInside, type OwnFiles } from './own-files.ts';
@@ -13,7 +13,7 @@ const FILE_BYTES_MAX = 2 ** 30;
 const NAME_BYTES_MAX = 255;
 const DEVICES = ['/dev/null', '/dev/stdout', '/dev/stderr'];
 
-type FileDeed = Extract<Parameters<Did>[0], { type: 'file' }>;
+type FileDeed = Extract<Parameters<ReportAction>[0], { type: 'file' }>;
 
 /** A path as the program gave it, or a file descriptor. */
 export type Target = string | number;
@@ -42,7 +42,7 @@ interface Opened {
  */
 export class Kernel {
   /** Where the calls are told. Whoever calls for the program sets it first. */
-  did: Did | null = null;
+  did: ReportAction | null = null;
   umask = 0o022;
   readonly #host: Host;
   readonly #tree: Tree;

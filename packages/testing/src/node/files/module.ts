@@ -3,7 +3,7 @@ import * as real from 'node:fs';
 import { promisify } from 'node:util';
 import { nodeError, wrongType } from '../errors.ts';
 import type { Context } from '../network/context.ts';
-import { type Exports, withRefusals } from '../not-simulated.ts';
+import { type Exports, withStubs } from '../not-simulated.ts';
 import { optionsOf, pathOf } from './arguments.ts';
 import { CALLS } from './calls.ts';
 import { FileHandle, withBuffer } from './file-handle.ts';
@@ -47,7 +47,7 @@ export function fsOf(context: Context, files: Files, promises: unknown): Exports
       () => true,
       () => false,
     );
-  const fs: Record<string, unknown> = withRefusals('node:fs', {
+  const fs: Record<string, unknown> = withStubs('node:fs', {
     ...calls,
     ...watchFunctionsOf(context, files.kernel),
     ...{ constants: real.constants, Dir, Dirent: real.Dirent, Stats: real.Stats, promises, existsSync },

@@ -20,7 +20,7 @@ async function outputOf(files: Record<string, string>, options = (_folder: strin
   const print = (line: string) => void lines.push(line.replace(/^.*? ms, member 1: /, ''));
   const main = join(folder, Object.keys(files)[0] ?? '');
   const replicas = await program(main, { members: 1, operation: () => null, print, ...options(folder) });
-  const calm = scenario({ replicas, troubleUs: seconds(1), mayStop: true });
+  const calm = scenario({ replicas, faultPhaseUs: seconds(1), mayStop: true });
   await play(calm, 1);
   const first = lines.splice(0);
   const { violation } = await play(calm, 1);

@@ -4,7 +4,7 @@
  */
 import { builtinModules, isBuiltin } from 'node:module';
 import { dirname, join } from 'node:path';
-import { refuse, withRefusals } from '../not-simulated.ts';
+import { notSimulated, withStubs } from '../not-simulated.ts';
 
 /** The `module` of CommonJS. */
 export interface Module {
@@ -53,10 +53,10 @@ export function moduleClassOf(defaults: Defaults): ModuleClass {
     require(this: Module, specifier: string): unknown {
       return self._load(specifier, this);
     },
-    load: refuse('module.load'),
-    _compile: refuse('module._compile'),
+    load: notSimulated('module.load'),
+    _compile: notSimulated('module._compile'),
   });
-  const self = Object.assign(Module, withRefusals('node:module', { builtinModules, isBuiltin, ...defaults }), {
+  const self = Object.assign(Module, withStubs('node:module', { builtinModules, isBuiltin, ...defaults }), {
     Module,
     _cache: Object.create(null),
     _extensions: {},

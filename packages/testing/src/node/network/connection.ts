@@ -3,15 +3,15 @@ import type { Endpoint } from './host-names.ts';
 import type { Segment } from './segment.ts';
 
 /** The initial retransmission timeout (RTO) and the delayed-ACK timeout, as on Linux. */
-const REPEAT_US = 200_000;
-const ACKNOWLEDGE_US = 40_000;
+const INITIAL_RTO_US = 200_000;
+const DELAYED_ACK_US = 40_000;
 /** Linux's `tcp_syn_retries` and `tcp_retries2`. The RTO doubles with each retransmission (RFC 6298 §5.5). */
-const REPEATS_MAX = { opening: 6, open: 15 };
+const RETRANSMISSIONS_MAX = { opening: 6, open: 15 };
 /** Node's keep-alive sends ten probes, one per second. Zero-window probes go on for much longer. */
 const PROBE_US = 1_000_000;
 const PROBES_MAX = { idle: 10, blocked: 900 };
 /** The receive window: the most bytes that may be sent but unread. It models the buffers of both kernels. */
-const WINDOW_BYTES = 256 * 1_024;
+const RECEIVE_WINDOW_BYTES = 256 * 1_024;
 /** The maximum size of one read in Node. */
 const CHUNK_BYTES = 64 * 1_024;
 
@@ -23,7 +23,7 @@ export interface Wire {
   nowUs(): number;
   setTimer(afterUs: number, expired: () => void): () => void;
   /** Called when the connection is closed for good. */
-  forget(connection: Connection): void;
+  onClosed(connection: Connection): void;
 }
 
 /** The callbacks from a connection to its socket. */
@@ -36,7 +36,7 @@ export interface ConnectionEvents {
   onError(error: Error): void;
 }
 
-export interface Ends {
+export interface ConnectionAddress {
   readonly id: number;
   readonly peer: number;
   /** 0 on the side that does the active open. */
@@ -63,42 +63,42 @@ export class Connection {
   isReading = true;
   readonly #wire: Wire;
   #peerId: number;
-  #sent = 0;
+  #nextSequence = 0;
   #unacknowledged: Unacknowledged[] = [];
-  #repeats = 0;
-  #cancelRepeat: (() => void) | null = null;
+  #retransmissions = 0;
+  #cancelRetransmit: (() => void) | null = null;
   /** Writes that do not fit into the peer's receive window yet. */
   #unsent: { bytes: Uint8Array; readonly done: () => void }[] = [];
   #sentBytes = 0;
   /** The right edge of the peer's receive window, in terms of `#sentBytes`. */
-  #limit = WINDOW_BYTES;
-  #received = 0;
+  #peerWindowEdge = RECEIVE_WINDOW_BYTES;
+  #expectedSequence = 0;
   /** The reassembly queue: out-of-order segments by sequence number. */
-  readonly #early = new Map<number, Segment>();
+  readonly #outOfOrder = new Map<number, Segment>();
   #unread: Uint8Array[] = [];
   #readBytes = 0;
   /** The value of `#readBytes` when the receive window was last advertised. */
-  #toldBytes = 0;
-  #cancelAcknowledgement: (() => void) | null = null;
-  #heardUs = 0;
+  #advertisedBytes = 0;
+  #cancelDelayedAck: (() => void) | null = null;
+  #lastReceivedUs = 0;
   #keepAliveUs = 0;
   #probes = 0;
   #cancelProbe: (() => void) | null = null;
-  #hasEnded = false;
-  #peerHasEnded = false;
-  #isEndRead = false;
-  #isHandingOver = false;
-  #isForgotten = false;
+  #finSent = false;
+  #finReceived = false;
+  #finDelivered = false;
+  #isDelivering = false;
+  #isClosed = false;
 
   /** `opening` is the payload of the SYN. The side that does the passive open has none, and sends a SYN-ACK. */
-  constructor(wire: Wire, { id, peer, peerId, local, remote }: Ends, opening?: Uint8Array) {
+  constructor(wire: Wire, { id, peer, peerId, local, remote }: ConnectionAddress, opening?: Uint8Array) {
     this.id = id;
     this.peer = peer;
     this.local = local;
     this.remote = remote;
     this.#wire = wire;
     this.#peerId = peerId;
-    if (opening === undefined) this.#received = 1;
+    if (opening === undefined) this.#expectedSequence = 1;
     this.#send(opening === undefined ? 'accept' : 'open', opening);
   }
 
@@ -109,29 +109,29 @@ export class Connection {
 
   /** Calls `done` once all bytes fit into the peer's receive window, which may be immediately or never. */
   write(bytes: Uint8Array, done: () => void): void {
-    if (this.#isForgotten) return this.events?.onError(systemError('write', 'EPIPE'));
+    if (this.#isClosed) return this.events?.onError(systemError('write', 'EPIPE'));
     // A process that has exited may still run.
-    if (this.#hasEnded) return;
+    if (this.#finSent) return;
     this.#unsent.push({ bytes, done });
-    this.#sendWhatFits();
+    this.#sendWithinWindow();
   }
 
   resume(): void {
     this.isReading = true;
-    this.#handOver();
+    this.#deliver();
   }
 
   /** Sends keep-alive probes after this much idle time. 0 disables them. */
   keepAlive(afterUs: number): void {
     if (afterUs === this.#keepAliveUs) return;
     this.#keepAliveUs = afterUs;
-    this.#probeLater(afterUs);
+    this.#scheduleProbe(afterUs);
   }
 
   /** Half-closes the connection with a FIN. Call it when all writes are done; they are still delivered. */
   end(): void {
-    if (this.#hasEnded || this.#isForgotten) return;
-    this.#hasEnded = true;
+    if (this.#finSent || this.#isClosed) return;
+    this.#finSent = true;
     this.#send('end');
   }
 
@@ -141,53 +141,57 @@ export class Connection {
     this.#unsent = [];
     if (!this.isOpen || this.#unread.length > 0) return this.reset();
     this.end();
-    this.#forgetIfDone();
+    this.#closeIfDone();
   }
 
   reset(): void {
-    if (this.#isForgotten) return;
-    this.#signal('reset');
-    this.#forget();
+    if (this.#isClosed) return;
+    this.#sendControl('reset');
+    this.#enterClosed();
   }
 
   onSegment(segment: Segment): void {
     if (segment.kind === 'reset') return this.#onReset();
     this.#peerId = segment.from;
-    this.#heardUs = this.#wire.nowUs();
+    this.#lastReceivedUs = this.#wire.nowUs();
     this.#probes = 0;
-    this.#limit = Math.max(this.#limit, segment.limit);
-    this.#onAcknowledged(segment.acknowledged);
+    this.#peerWindowEdge = Math.max(this.#peerWindowEdge, segment.windowEdge);
+    this.#onAck(segment.acknowledged);
     const isNumbered = segment.kind === 'accept' || segment.kind === 'data' || segment.kind === 'end';
-    if (isNumbered) this.#order(segment);
-    if (segment.kind === 'probe') this.#signal('window');
+    if (isNumbered) this.#reassemble(segment);
+    if (segment.kind === 'probe') this.#sendControl('window');
     // The program runs from here on, and may throw.
     try {
       if (!this.isOpen) {
         this.isOpen = true;
         this.events?.onOpen();
       }
-      this.#handOver();
-      this.#sendWhatFits();
+      this.#deliver();
+      this.#sendWithinWindow();
     } finally {
-      if (segment.kind === 'accept') this.#signal('ack');
-      else if (isNumbered) this.#acknowledgeLater();
-      this.#forgetIfDone();
+      if (segment.kind === 'accept') this.#sendControl('ack');
+      else if (isNumbered) this.#scheduleAck();
+      this.#closeIfDone();
     }
   }
 
-  #order(segment: Segment): void {
-    if (segment.sequence >= this.#received) this.#early.set(segment.sequence, segment);
-    for (let next = this.#early.get(this.#received); next !== undefined; next = this.#early.get(this.#received)) {
-      this.#early.delete(this.#received++);
-      if (next.kind === 'end') this.#peerHasEnded = true;
+  #reassemble(segment: Segment): void {
+    if (segment.sequence >= this.#expectedSequence) this.#outOfOrder.set(segment.sequence, segment);
+    for (
+      let next = this.#outOfOrder.get(this.#expectedSequence);
+      next !== undefined;
+      next = this.#outOfOrder.get(this.#expectedSequence)
+    ) {
+      this.#outOfOrder.delete(this.#expectedSequence++);
+      if (next.kind === 'end') this.#finReceived = true;
       if (next.kind === 'data') this.#unread.push(next.payload);
     }
   }
 
-  #handOver(): void {
+  #deliver(): void {
     if (this.events === null && this.#unread.length > 0) return this.reset();
-    if (this.#isHandingOver || !this.isOpen) return;
-    this.#isHandingOver = true;
+    if (this.#isDelivering || !this.isOpen) return;
+    this.#isDelivering = true;
     try {
       while (this.isReading && this.events !== null && this.#unread.length > 0) {
         // The socket may call `resume` from within, and that must not be overwritten.
@@ -198,11 +202,11 @@ export class Connection {
       this.isReading = true;
       throw error;
     } finally {
-      this.#isHandingOver = false;
+      this.#isDelivering = false;
     }
-    if (this.#readBytes - this.#toldBytes >= WINDOW_BYTES / 2) this.#signal('window');
-    if (!this.#peerHasEnded || this.#unread.length > 0 || this.#isEndRead) return;
-    this.#isEndRead = true;
+    if (this.#readBytes - this.#advertisedBytes >= RECEIVE_WINDOW_BYTES / 2) this.#sendControl('window');
+    if (!this.#finReceived || this.#unread.length > 0 || this.#finDelivered) return;
+    this.#finDelivered = true;
     this.events?.onEnd();
   }
 
@@ -215,10 +219,10 @@ export class Connection {
     return chunk;
   }
 
-  #sendWhatFits(): void {
+  #sendWithinWindow(): void {
     for (let first = this.#unsent[0]; first !== undefined && this.isOpen; first = this.#unsent[0]) {
-      const length = Math.min(first.bytes.length, CHUNK_BYTES, this.#limit - this.#sentBytes);
-      if (length === 0 && first.bytes.length > 0) return this.#probeLater(PROBE_US);
+      const length = Math.min(first.bytes.length, CHUNK_BYTES, this.#peerWindowEdge - this.#sentBytes);
+      if (length === 0 && first.bytes.length > 0) return this.#scheduleProbe(PROBE_US);
       if (length > 0) this.#send('data', new Uint8Array(first.bytes.subarray(0, length)));
       this.#sentBytes += length;
       first.bytes = first.bytes.subarray(length);
@@ -226,77 +230,77 @@ export class Connection {
     }
   }
 
-  #onAcknowledged(count: number): void {
+  #onAck(count: number): void {
     const left = this.#unacknowledged.filter(({ sequence }) => sequence >= count);
     if (left.length === this.#unacknowledged.length) return;
     this.#unacknowledged = left;
-    this.#repeats = 0;
-    this.#cancelRepeat?.();
-    this.#cancelRepeat = null;
-    if (left.length > 0) this.#repeatLater();
+    this.#retransmissions = 0;
+    this.#cancelRetransmit?.();
+    this.#cancelRetransmit = null;
+    if (left.length > 0) this.#startRetransmitTimer();
   }
 
   #onReset(): void {
     if (!this.isOpen) return this.#fail(systemError('connect', 'ECONNREFUSED', this.remote));
-    if (!this.#peerHasEnded) return this.#fail(systemError('read', 'ECONNRESET'));
+    if (!this.#finReceived) return this.#fail(systemError('read', 'ECONNRESET'));
     if (this.#unsent.length > 0) return this.#fail(systemError('write', 'EPIPE'));
     // Node stops reading after a FIN, so only the next write notices the RST.
-    this.#forget();
+    this.#enterClosed();
   }
 
   #send(kind: Segment['kind'], payload: Uint8Array = NOTHING): void {
-    const segment = { kind, sequence: this.#sent++, payload };
+    const segment = { kind, sequence: this.#nextSequence++, payload };
     this.#unacknowledged.push(segment);
     this.#transmit(segment);
-    if (this.#cancelRepeat === null) this.#repeatLater();
+    if (this.#cancelRetransmit === null) this.#startRetransmitTimer();
   }
 
   /** Sends a segment that is never retransmitted: an ACK, RST, probe or window update. */
-  #signal(kind: Segment['kind']): void {
-    if (!this.#isForgotten) this.#transmit({ kind, sequence: 0, payload: NOTHING });
+  #sendControl(kind: Segment['kind']): void {
+    if (!this.#isClosed) this.#transmit({ kind, sequence: 0, payload: NOTHING });
   }
 
   #transmit(segment: Unacknowledged): void {
-    this.#cancelAcknowledgement?.();
-    this.#cancelAcknowledgement = null;
-    this.#toldBytes = this.#readBytes;
-    const state = { acknowledged: this.#received, limit: this.#readBytes + WINDOW_BYTES };
+    this.#cancelDelayedAck?.();
+    this.#cancelDelayedAck = null;
+    this.#advertisedBytes = this.#readBytes;
+    const state = { acknowledged: this.#expectedSequence, windowEdge: this.#readBytes + RECEIVE_WINDOW_BYTES };
     this.#wire.send(this.peer, { ...segment, ...state, from: this.id, to: this.#peerId });
   }
 
-  #acknowledgeLater(): void {
-    if (this.#isForgotten) return;
-    this.#cancelAcknowledgement ??= this.#wire.setTimer(ACKNOWLEDGE_US, () => this.#signal('ack'));
+  #scheduleAck(): void {
+    if (this.#isClosed) return;
+    this.#cancelDelayedAck ??= this.#wire.setTimer(DELAYED_ACK_US, () => this.#sendControl('ack'));
   }
 
-  #repeatLater(): void {
-    this.#cancelRepeat = this.#wire.setTimer(REPEAT_US * 2 ** this.#repeats, () => {
-      if (this.#repeats++ === REPEATS_MAX[this.isOpen ? 'open' : 'opening']) return this.#timeOut();
-      this.repeat();
-      this.#repeatLater();
+  #startRetransmitTimer(): void {
+    this.#cancelRetransmit = this.#wire.setTimer(INITIAL_RTO_US * 2 ** this.#retransmissions, () => {
+      if (this.#retransmissions++ === RETRANSMISSIONS_MAX[this.isOpen ? 'open' : 'opening']) return this.#timeOut();
+      this.retransmit();
+      this.#startRetransmitTimer();
     });
   }
 
   /** Retransmits all unacknowledged segments. */
-  repeat(): void {
+  retransmit(): void {
     for (const segment of this.#unacknowledged) this.#transmit(segment);
   }
 
-  #probeLater(afterUs: number): void {
+  #scheduleProbe(afterUs: number): void {
     this.#cancelProbe?.();
-    this.#cancelProbe = afterUs === 0 || this.#isForgotten ? null : this.#wire.setTimer(afterUs, () => this.#probe());
+    this.#cancelProbe = afterUs === 0 || this.#isClosed ? null : this.#wire.setTimer(afterUs, () => this.#probe());
   }
 
   #probe(): void {
     const isBlocked = this.#unsent.length > 0;
     const silenceUs = isBlocked ? PROBE_US : this.#keepAliveUs;
     // Pending retransmissions already detect a dead peer.
-    if (silenceUs === 0 || this.#unacknowledged.length > 0) return this.#probeLater(silenceUs);
-    const leftUs = this.#heardUs + silenceUs - this.#wire.nowUs();
-    if (leftUs > 0) return this.#probeLater(leftUs);
+    if (silenceUs === 0 || this.#unacknowledged.length > 0) return this.#scheduleProbe(silenceUs);
+    const leftUs = this.#lastReceivedUs + silenceUs - this.#wire.nowUs();
+    if (leftUs > 0) return this.#scheduleProbe(leftUs);
     if (this.#probes++ >= PROBES_MAX[isBlocked ? 'blocked' : 'idle']) return this.#timeOut();
-    this.#signal('probe');
-    this.#probeLater(PROBE_US);
+    this.#sendControl('probe');
+    this.#scheduleProbe(PROBE_US);
   }
 
   #timeOut(): void {
@@ -304,21 +308,21 @@ export class Connection {
   }
 
   #fail(error: Error): void {
-    this.#forget();
+    this.#enterClosed();
     this.events?.onError(error);
   }
 
-  #forgetIfDone(): void {
-    if (!this.#hasEnded || this.#unacknowledged.length > 0) return;
-    if (!this.#peerHasEnded && this.events !== null) return;
-    if (this.#cancelAcknowledgement !== null) this.#signal('ack');
-    this.#forget();
+  #closeIfDone(): void {
+    if (!this.#finSent || this.#unacknowledged.length > 0) return;
+    if (!this.#finReceived && this.events !== null) return;
+    if (this.#cancelDelayedAck !== null) this.#sendControl('ack');
+    this.#enterClosed();
   }
 
-  #forget(): void {
-    if (this.#isForgotten) return;
-    this.#isForgotten = true;
-    for (const cancel of [this.#cancelRepeat, this.#cancelAcknowledgement, this.#cancelProbe]) cancel?.();
-    this.#wire.forget(this);
+  #enterClosed(): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    for (const cancel of [this.#cancelRetransmit, this.#cancelDelayedAck, this.#cancelProbe]) cancel?.();
+    this.#wire.onClosed(this);
   }
 }

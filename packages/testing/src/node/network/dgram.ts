@@ -4,7 +4,7 @@ import { nodeError } from '../errors.ts';
 import { NotSimulated } from '../not-simulated.ts';
 import { type Context, callbackIn, type Handle, wakeOf } from './context.ts';
 import { soon } from './dns.ts';
-import { checkedPort, lookupError, refuseOptions, systemError } from './error.ts';
+import { checkedPort, lookupError, rejectOptions, systemError } from './error.ts';
 import { described, type Endpoint } from './host-names.ts';
 import { isBroadcast, isMulticast, type Receiver } from './network.ts';
 import { standsFor } from './server.ts';
@@ -53,7 +53,7 @@ class Socket extends EventEmitter {
   constructor(context: Context, given: string | Options, onMessage?: () => void) {
     super();
     const options = typeof given === 'object' && given !== null ? given : { type: given };
-    refuseOptions('`dgram.createSocket`', options, REFUSED);
+    rejectOptions('`dgram.createSocket`', options, REFUSED);
     if (options.type !== 'udp4' && options.type !== 'udp6') {
       throw nodeError('ERR_SOCKET_BAD_TYPE', 'Bad socket type specified. Valid types are: udp4, udp6', TypeError);
     }
@@ -73,7 +73,7 @@ class Socket extends EventEmitter {
     if (this.#state !== 'unbound') throw nodeError('ERR_SOCKET_ALREADY_BOUND', 'Socket is already bound');
     const [first, second] = args.filter((argument) => typeof argument !== 'function');
     const options = typeof first === 'object' && first !== null ? first : { port: first, address: second };
-    refuseOptions('`bind`', options, REFUSED);
+    rejectOptions('`bind`', options, REFUSED);
     const { port, address, exclusive } = options as { port?: unknown; address?: string; exclusive?: boolean };
     const onListening = callbackIn(args);
     if (onListening !== undefined) this.once('listening', onListening);

@@ -2,22 +2,22 @@
 import { isIP } from 'node:net';
 import { promisify } from 'node:util';
 import { nodeError } from '../errors.ts';
-import { type Exports, withRefusals } from '../not-simulated.ts';
+import { type Exports, withStubs } from '../not-simulated.ts';
 import { type Context, callbackIn, wakeOf } from './context.ts';
 import { lookupError } from './error.ts';
 
-const ANSWER_US = 100;
+const LOOKUP_US = 100;
 /** Members have only IPv4 addresses, so queries for other records return no data. */
 const RECORDS = { 4: 'A', 6: 'Aaaa', Cname: 'Cname', Mx: 'Mx', Ns: 'Ns', Srv: 'Srv', Txt: 'Txt' };
 
 type Callback = (error: unknown, ...results: unknown[]) => void;
-type Question = (...args: never[]) => unknown;
+type Query = (...args: never[]) => unknown;
 interface Found {
   readonly address: string | null;
   readonly family: number;
 }
 
-function questionsOf({ network }: Context): { lookup: Question; records: Record<string, Question> } {
+function createQueries({ network }: Context): { lookup: Query; records: Record<string, Query> } {
   const lookup = (hostname: string, given?: number | { family?: number | string; all?: boolean }): Found | Found[] => {
     const { family = 0, all = false } = typeof given === 'number' ? { family: given } : (given ?? {});
     const addresses = network.lookup(hostname, Number(String(family).replace('IPv', '')));
@@ -47,7 +47,7 @@ function questionsOf({ network }: Context): { lookup: Question; records: Record<
 /** Returns the simulated `node:dns`. Its `promises` are `node:dns/promises`. */
 export function dnsOf(context: Context): Exports {
   const withCallback =
-    (question: Question, spread = (answer: unknown): unknown[] => [answer]) =>
+    (question: Query, spread = (answer: unknown): unknown[] => [answer]) =>
     (...args: unknown[]): void => {
       const callback = callbackIn<Callback>(args);
       if (callback === undefined || typeof args[0] !== 'string') {
@@ -65,18 +65,18 @@ export function dnsOf(context: Context): Exports {
       }
       soon(context, () => callback(...outcome));
     };
-  const { lookup, records } = questionsOf(context);
+  const { lookup, records } = createQueries(context);
   const spread = (answer: unknown): unknown[] => (Array.isArray(answer) ? [answer] : Object.values(answer as Found));
-  const moduleOf = (name: string, adapt: (question: Question) => unknown, own: Exports): Exports => {
+  const moduleOf = (name: string, adapt: (question: Query) => unknown, own: Exports): Exports => {
     const methods = Object.fromEntries(Object.entries(records).map(([key, question]) => [key, adapt(question)]));
     // Every name server knows the same names, and each name has one family.
     const settings = { getServers: () => ['127.0.0.53'], setServers: () => {} };
     const order = { getDefaultResultOrder: () => 'verbatim', setDefaultResultOrder: () => {} };
     class Resolver {}
     Object.assign(Resolver.prototype, methods, settings, { cancel: () => {}, setLocalAddress: () => {} });
-    return withRefusals(name, { ...methods, ...settings, ...order, Resolver, ...own });
+    return withStubs(name, { ...methods, ...settings, ...order, Resolver, ...own });
   };
-  const promised = (question: Question): unknown => promisify(withCallback(question));
+  const promised = (question: Query): unknown => promisify(withCallback(question));
   return moduleOf('node:dns', (question) => withCallback(question), {
     lookup: Object.assign(withCallback(lookup, spread), { [promisify.custom]: promised(lookup) }),
     promises: moduleOf('node:dns/promises', promised, { lookup: promised(lookup) }),
@@ -86,7 +86,7 @@ export function dnsOf(context: Context): Exports {
 /** Calls back after the latency of a lookup. */
 export function soon(context: Context, callback: () => void): void {
   const wake = wakeOf(context);
-  context.host.setTimer(ANSWER_US, () => wake(callback));
+  context.host.setTimer(LOOKUP_US, () => wake(callback));
 }
 
 /** Returns the functions of `node:os` that know the network. */

@@ -44,17 +44,17 @@ export function lookupError(hostname: string): Error {
 }
 
 /** Returns the port as a number. Throws `ERR_SOCKET_BAD_PORT`. */
-export function checkedPort(port: unknown, name = 'Port', least = 0): number {
+export function checkedPort(port: unknown, name = 'Port', min = 0): number {
   const number = typeof port === 'string' && port.trim() !== '' ? Number(port) : port;
-  if (Number.isInteger(number) && Number(number) >= least && Number(number) < 65_536) return Number(number);
+  if (Number.isInteger(number) && Number(number) >= min && Number(number) < 65_536) return Number(number);
   const shown = typeof port === 'string' ? `'${port}'` : String(port);
   const received = port === undefined || port === null ? shown : `type ${typeof port} (${shown})`;
-  const message = `${name} should be ${least === 0 ? '>=' : '>'} 0 and < 65536. Received ${received}.`;
+  const message = `${name} should be ${min === 0 ? '>=' : '>'} 0 and < 65536. Received ${received}.`;
   throw nodeError('ERR_SOCKET_BAD_PORT', message, RangeError);
 }
 
 /** Throws `NotSimulated` if one of the options is set. `reasons` says for each name why it cannot be. */
-export function refuseOptions(what: string, options: object, reasons: Readonly<Record<string, string>>): void {
+export function rejectOptions(what: string, options: object, reasons: Readonly<Record<string, string>>): void {
   for (const [name, why] of Object.entries(reasons)) {
     const value: unknown = Reflect.get(options, name);
     if (value !== undefined && value !== null && value !== false) {

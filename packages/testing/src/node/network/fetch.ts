@@ -5,9 +5,9 @@ import * as zlib from 'node:zlib';
 import { nodeError } from '../errors.ts';
 import { NotSimulated } from '../not-simulated.ts';
 import type { Context } from './context.ts';
-import { refuseOptions } from './error.ts';
+import { rejectOptions } from './error.ts';
 import { agentClassOf, type Scheme } from './http.ts';
-import { Answer } from './response.ts';
+import { SimulatedResponse } from './response.ts';
 
 const REDIRECTS = [301, 302, 303, 307, 308];
 const REDIRECTS_MAX = 20;
@@ -46,7 +46,7 @@ export function fetchOf(context: Context): typeof fetch {
     return exchange(call, agents[scheme], context);
   };
   return async function fetch(input, init) {
-    refuseOptions('`fetch`', init ?? {}, REFUSED);
+    rejectOptions('`fetch`', init ?? {}, REFUSED);
     // `Request` checks the arguments. The signal is left out, as only the connection needs it.
     const { signal = input instanceof Request ? input.signal : null, ...rest } = init ?? {};
     // `Request` would turn a string into a stream.
@@ -202,7 +202,12 @@ function responseOf(incoming: http.IncomingMessage, call: Call, isRedirected: bo
   let body: Uint8Array | ReadableStream<Uint8Array> | null = null;
   if (hasBody) body = isWhole ? new Uint8Array(incoming.read() ?? 0) : bodyOf(incoming, call.signal);
   if (!hasBody || isWhole) incoming.on('error', () => {}).resume();
-  const answer = new Answer(body, { status, statusText, url: call.url.href.replace(/#.*/, ''), isRedirected });
+  const answer = new SimulatedResponse(body, {
+    status,
+    statusText,
+    url: call.url.href.replace(/#.*/, ''),
+    isRedirected,
+  });
   for (let at = 0; at < rawHeaders.length; at += 2)
     answer.headers.append(rawHeaders[at] ?? '', rawHeaders[at + 1] ?? '');
   return answer as unknown as Response;

@@ -3,9 +3,9 @@ import * as http from 'node:http';
 import type { Server as NetServer } from 'node:net';
 import { urlToHttpOptions } from 'node:url';
 import { nodeError } from '../errors.ts';
-import { type Exports, withRefusals } from '../not-simulated.ts';
+import { type Exports, withStubs } from '../not-simulated.ts';
 import { type Context, callbackIn, optionsIn } from './context.ts';
-import { refuseOptions } from './error.ts';
+import { rejectOptions } from './error.ts';
 import { serverClassOf, standsFor } from './server.ts';
 import { connected, Socket } from './socket.ts';
 import { connectSecurely, secure, type TlsOptions } from './tls.ts';
@@ -17,7 +17,7 @@ type OnResponse = (response: http.IncomingMessage) => void;
 /** Returns the class of agents that open simulated connections. Older packages inherit from it without `class`. */
 export function agentClassOf(context: Context, scheme: Scheme): AgentClass {
   function Agent(this: object | undefined, options: http.AgentOptions = {}): object {
-    refuseOptions('an agent', options, { proxyEnv: 'the simulated network has no proxies' });
+    rejectOptions('an agent', options, { proxyEnv: 'the simulated network has no proxies' });
     const agent = this instanceof http.Agent ? this : Object.create(Agent.prototype);
     Reflect.apply(http.Agent, agent, [options]);
     return Object.assign(agent, scheme === 'https' && { defaultPort: 443, protocol: 'https:' });
@@ -56,7 +56,7 @@ export function httpOf(context: Context, scheme: Scheme): Exports {
     server.on('tlsClientError', (error, socket) => server.emit('clientError', error, socket) || socket.destroy());
   });
   const { IncomingMessage, OutgoingMessage, ServerResponse, validateHeaderName, validateHeaderValue } = http;
-  const exports = withRefusals(`node:${scheme}`, {
+  const exports = withStubs(`node:${scheme}`, {
     ...(scheme === 'http' && {
       IncomingMessage,
       OutgoingMessage,

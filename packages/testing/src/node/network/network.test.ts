@@ -4,10 +4,10 @@ import { describe, expect, it } from 'vitest';
 import type { Host } from '../../runtime/host.ts';
 import { linesOf } from '../lines.test-support.ts';
 import type { Connection } from './connection.ts';
-import { Names } from './host-names.ts';
+import { HostNames } from './host-names.ts';
 import { Network } from './network.ts';
 
-const stormy = { members: 2, troubleUs: seconds(12), faults: [network.any(), partition()] };
+const stormy = { members: 2, faultPhaseUs: seconds(12), faults: [network.any(), partition()] };
 
 describe('a connection', () => {
   const echo = `
@@ -72,7 +72,7 @@ describe('a connection', () => {
         socket.on('error', ({ code }) => console.log(code)).on('close', () => clearInterval(writing));
         const writing = setInterval(() => socket.write('x'), 10);
       }`,
-      { members: 2, troubleUs: seconds(6), faults: [crashOnce] },
+      { members: 2, faultPhaseUs: seconds(6), faults: [crashOnce] },
     );
     expect(lines).toEqual(['2: ECONNRESET']);
   });
@@ -104,7 +104,7 @@ it('accepts a connection once, although the frame that opens it comes again', ()
     let draws = 0;
     const send = (_to: number, frame: Uint8Array): void => void frames.push({ from: member, frame });
     const host = { member, members: [1, 2], draw: () => draws++, nowUs: () => 0, setTimer: () => () => {}, send };
-    return new Network(host as unknown as Host, new Names([undefined, undefined]));
+    return new Network(host as unknown as Host, new HostNames([undefined, undefined]));
   };
   const [client, server] = [networkOf(1), networkOf(2)];
   const deliver = (): void => {
@@ -156,7 +156,7 @@ describe('HTTP', () => {
       `require('http').createServer((_, response) => response.writeHead(303, { location: 'http://localhost:81' }).end()).listen(80);`,
       {
         operation: async (_, { fetch }) => (performance.now() < 50 ? (await fetch('http://localhost')).status : 0),
-        troubleUs: 50_000,
+        faultPhaseUs: 50_000,
       },
     );
     expect([report.operations.fail, report.operations.info > 0]).toEqual([0, true]);
@@ -250,7 +250,7 @@ describe('other members', () => {
          for await (const part of socket) await new Promise((done) => setTimeout(done, 150, parts.push(part)));
          console.log('the same', sent.equals(Buffer.concat(parts)));
        }).listen(7);`,
-      { ...stormy, troubleUs: seconds(60), faults: [network.lossy()], seed },
+      { ...stormy, faultPhaseUs: seconds(60), faults: [network.lossy()], seed },
     );
     expect(lines).toEqual(['2: waited true', '1: the same true']);
   });

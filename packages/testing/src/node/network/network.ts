@@ -1,16 +1,16 @@
 import { isIP } from 'node:net';
 import type { Host } from '../../runtime/host.ts';
-import { Connection, type Ends, type Wire } from './connection.ts';
+import { Connection, type ConnectionAddress, type Wire } from './connection.ts';
 import { systemError } from './error.ts';
-import { addressOf, type Endpoint, isLoopback, type Names, NO_PORT } from './host-names.ts';
+import { addressOf, type Endpoint, type HostNames, isLoopback, NO_PORT } from './host-names.ts';
 import { decodeSegment, encodeSegment, type Segment } from './segment.ts';
 
 export const LOOPBACK_US = 10;
 /** The first port for servers that listen on port 0. Ephemeral client ports are below it. */
 const FIRST_FREE_PORT = 49_152;
-const FIRST_CLIENT_PORT = 32_768;
+const FIRST_EPHEMERAL_PORT = 32_768;
 
-const EMPTY = { sequence: 0, acknowledged: 0, limit: 0, payload: new Uint8Array() };
+const EMPTY = { sequence: 0, acknowledged: 0, windowEdge: 0, payload: new Uint8Array() };
 
 /** What a program has bound to a port. */
 export interface Binding extends Endpoint {
@@ -32,7 +32,7 @@ export interface Receiver extends Binding {
 
 /** The network stack of a member's kernel: connections and ports. All processes of the member share it. */
 export class Network {
-  readonly names: Names;
+  readonly names: HostNames;
   /** The address under which other members reach this one. */
   readonly address: string;
   /** Whether a process has loaded `node:http2`. */
@@ -45,7 +45,7 @@ export class Network {
   readonly #listeners = new Set<Listener>();
   readonly #receivers = new Set<Receiver>();
 
-  constructor(host: Host, names: Names) {
+  constructor(host: Host, names: HostNames) {
     this.names = names;
     this.address = addressOf(host.member);
     this.#host = host;
@@ -53,7 +53,7 @@ export class Network {
       send: (peer, segment) => this.#send(peer, segment),
       nowUs: () => this.#host.nowUs(),
       setTimer: (afterUs, expired) => this.#host.setTimer(afterUs, expired),
-      forget: (connection) => {
+      onClosed: (connection) => {
         const key = keyOf(connection.peer, connection.peerId);
         this.#connections.delete(connection.id);
         if (this.#incoming.get(key)?.connection === connection) this.#incoming.delete(key);
@@ -105,7 +105,7 @@ export class Network {
       throw systemError('connect', 'EADDRINUSE', remote);
     }
     const id = this.#newId();
-    const port = isPath ? NO_PORT : localPort || this.#clientPort(id);
+    const port = isPath ? NO_PORT : localPort || this.#ephemeralPort(id);
     const local = { address: sourceOf(this.#host.member, remote.address), port };
     const opening = Buffer.from(`....${remote.address}`);
     opening.writeUInt16BE(Math.max(0, remote.port));
@@ -136,7 +136,7 @@ export class Network {
     this.#listeners.clear();
     this.#receivers.clear();
     for (const connection of [...this.#connections.values()]) {
-      if (connection.isOpen) connection.repeat();
+      if (connection.isOpen) connection.retransmit();
       connection.close();
     }
   }
@@ -144,10 +144,10 @@ export class Network {
   onFrame(from: number, frame: Uint8Array): void {
     const segment = decodeSegment(frame);
     if (segment.kind === 'datagram') return this.#onDatagram(from, segment);
-    if (segment.kind === 'open') return this.#onOpen(from, segment);
+    if (segment.kind === 'open') return this.#onSyn(from, segment);
     const connection = this.#connections.get(segment.to);
     const isKnown = connection?.peerId === 0 || connection?.peerId === segment.from;
-    if (connection === undefined || !isKnown) return this.#refuse(from, segment);
+    if (connection === undefined || !isKnown) return this.#sendReset(from, segment);
     const incoming = connection.isOpen ? undefined : this.#incoming.get(keyOf(from, segment.from));
     if (incoming?.connection === connection && segment.kind !== 'reset') {
       const listener = [...this.#listeners].find((each) => reaches(incoming.target, each));
@@ -161,12 +161,12 @@ export class Network {
     connection.onSegment(segment);
   }
 
-  #onOpen(from: number, segment: Segment): void {
+  #onSyn(from: number, segment: Segment): void {
     const opening = Buffer.from(segment.payload);
     const [port, peerPort] = [opening.readUInt16BE(0), opening.readUInt16BE(2) || NO_PORT];
     const target = { address: opening.toString('utf8', 4), port: peerPort === NO_PORT ? NO_PORT : port };
     const listener = [...this.#listeners].find((each) => reaches(target, each));
-    if (listener === undefined) return this.#refuse(from, segment);
+    if (listener === undefined) return this.#sendReset(from, segment);
     const key = keyOf(from, segment.from);
     // An old duplicate SYN may open a connection that its sender has closed. The sender answers the SYN-ACK with an
     // RST.
@@ -205,7 +205,7 @@ export class Network {
     return bound;
   }
 
-  #refuse(peer: number, { kind, from, to }: Segment): void {
+  #sendReset(peer: number, { kind, from, to }: Segment): void {
     if (kind !== 'reset') this.#send(peer, { ...EMPTY, kind: 'reset', from: to, to: from });
   }
 
@@ -213,17 +213,17 @@ export class Network {
     return 1 + this.#host.draw(2 ** 30);
   }
 
-  #clientPort(id: number): number {
+  #ephemeralPort(id: number): number {
     const used = new Set([...this.#connections.values()].map(({ local }) => local.port));
-    const count = FIRST_FREE_PORT - FIRST_CLIENT_PORT;
+    const count = FIRST_FREE_PORT - FIRST_EPHEMERAL_PORT;
     for (let tried = 0; tried < count; tried++) {
-      const port = FIRST_CLIENT_PORT + ((id + tried) % count);
+      const port = FIRST_EPHEMERAL_PORT + ((id + tried) % count);
       if (!used.has(port)) return port;
     }
     throw systemError('connect', 'EADDRNOTAVAIL');
   }
 
-  #add(ends: Ends, opening?: Uint8Array): Connection {
+  #add(ends: ConnectionAddress, opening?: Uint8Array): Connection {
     const connection = new Connection(this.#wire, ends, opening);
     this.#connections.set(ends.id, connection);
     return connection;

@@ -13,7 +13,7 @@ const UTF8 = new TextDecoder();
 /** Node's types call the methods of `Response` fields, which a class could not override. */
 const Base: new (body: null, init: ResponseInit) => Pick<Response, 'headers'> = Response;
 
-export class Answer extends Base {
+export class SimulatedResponse extends Base {
   readonly #head: Head;
   /** The whole body, or a real response that has it. */
   #content: Uint8Array | Response;
@@ -71,8 +71,8 @@ export class Answer extends Base {
     return this.#real().formData();
   }
 
-  clone(): Answer {
-    const copy = new Answer(this.#real().clone(), this.#head);
+  clone(): SimulatedResponse {
+    const copy = new SimulatedResponse(this.#real().clone(), this.#head);
     for (const [name, value] of this.headers) copy.headers.append(name, value);
     return copy;
   }
@@ -88,4 +88,4 @@ export class Answer extends Base {
   }
 }
 
-Object.defineProperty(Answer, 'name', { value: 'Response' });
+Object.defineProperty(SimulatedResponse, 'name', { value: 'Response' });

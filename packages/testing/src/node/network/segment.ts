@@ -18,7 +18,7 @@ export interface Segment {
   /** The cumulative ACK: the number of segments that the sender has received in order. */
   readonly acknowledged: number;
   /** The right edge of the sender's receive window, in bytes since the connection began. */
-  readonly limit: number;
+  readonly windowEdge: number;
   readonly payload: Uint8Array;
 }
 
@@ -28,7 +28,15 @@ const NOTHING = new Uint8Array();
 const header = new Uint8Array(HEADER);
 const view = new DataView(header.buffer);
 
-export function encodeSegment({ kind, from, to, sequence, acknowledged, limit, payload }: Segment): Uint8Array {
+export function encodeSegment({
+  kind,
+  from,
+  to,
+  sequence,
+  acknowledged,
+  windowEdge: limit,
+  payload,
+}: Segment): Uint8Array {
   const frame = new Uint8Array(HEADER + payload.length);
   view.setUint8(0, KINDS.indexOf(kind));
   for (const [at, number] of [from, to, sequence, acknowledged].entries()) view.setUint32(1 + 4 * at, number);
@@ -46,7 +54,7 @@ export function decodeSegment(frame: Uint8Array): Segment {
     to: view.getUint32(5),
     sequence: view.getUint32(9),
     acknowledged: view.getUint32(13),
-    limit: view.getFloat64(17),
+    windowEdge: view.getFloat64(17),
     payload: frame.length > HEADER ? frame.subarray(HEADER) : NOTHING,
   };
 }

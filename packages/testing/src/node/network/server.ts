@@ -6,7 +6,7 @@ import * as net from 'node:net';
 import { nodeError } from '../errors.ts';
 import type { Connection } from './connection.ts';
 import { type Context, callable, callbackIn, type Handle, wakeOf } from './context.ts';
-import { checkedPort, lookupError, refuseOptions } from './error.ts';
+import { checkedPort, lookupError, rejectOptions } from './error.ts';
 import { described, type Endpoint, NO_PORT } from './host-names.ts';
 import { type ConnectOptions, connected, Socket, type SocketOptions, targetIn } from './socket.ts';
 
@@ -43,8 +43,8 @@ export function listenOf(context: Context): (this: net.Server, ...args: readonly
   return function listen(...args) {
     const server = this as Server;
     const options = targetIn<ListenOptions>(args);
-    refuseOptions('`listen`', options, REFUSED);
-    refuseOptions('a server', server, { blockList: 'the simulated network blocks no addresses' });
+    rejectOptions('`listen`', options, REFUSED);
+    rejectOptions('a server', server, { blockList: 'the simulated network blocks no addresses' });
     if (server._handle) {
       throw nodeError('ERR_SERVER_ALREADY_LISTEN', 'Listen method has been called more than once without closing.');
     }

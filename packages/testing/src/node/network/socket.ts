@@ -4,7 +4,7 @@ import { nodeError } from '../errors.ts';
 import { NotSimulated } from '../not-simulated.ts';
 import type { Connection } from './connection.ts';
 import { type Context, callbackIn, type Handle, type Wake, wakeOf } from './context.ts';
-import { checkedPort, lookupError, refuseOptions, systemError } from './error.ts';
+import { checkedPort, lookupError, rejectOptions, systemError } from './error.ts';
 import { described, type Endpoint, NO_PORT } from './host-names.ts';
 import { LOOPBACK_US } from './network.ts';
 
@@ -73,7 +73,7 @@ export class Socket extends Duplex {
   #isReferenced = true;
   #hasReceivedEnd = false;
   /** Whether this socket has appeared in a story. */
-  #isTold = false;
+  #isReported = false;
   #activeUs = 0;
   #cancelIdle: (() => void) | null = null;
   #cancelAttempt: (() => void) | null = null;
@@ -88,7 +88,7 @@ export class Socket extends Duplex {
   };
 
   constructor(context: Context, options: SocketOptions = {}) {
-    refuseOptions('a socket', options, REFUSED);
+    rejectOptions('a socket', options, REFUSED);
     const { allowHalfOpen = false, keepAlive, keepAliveInitialDelay } = options;
     const names = ['highWaterMark', 'readableHighWaterMark', 'writableHighWaterMark'];
     const ofStream = Object.fromEntries(names.map((name) => [name, Reflect.get(options, name)]));
@@ -233,7 +233,7 @@ export class Socket extends Duplex {
   // ── What TLS changes ────────────────────────────────────────────────────────────────────────────────────────────
 
   protected receive(bytes: Buffer): boolean {
-    this.#tell('receive', { data: bytes, offset: this.bytesRead });
+    this.#report('receive', { data: bytes, offset: this.bytesRead });
     this.bytesRead += bytes.length;
     return this.push(bytes);
   }
@@ -299,7 +299,7 @@ export class Socket extends Duplex {
 
   override _write(chunk: Buffer, encoding: BufferEncoding, done: Done): void {
     if (!this.#context.handles.has(this.#handle)) return done(nodeError('ERR_SOCKET_CLOSED', 'Socket is closed'));
-    if (this.#writing === null) this.#tell('send', { data: chunk, offset: this.#sentBytes });
+    if (this.#writing === null) this.#report('send', { data: chunk, offset: this.#sentBytes });
     this.#writing = done;
     if (!this.isReady()) {
       this.#held = () => this._write(chunk, encoding, done);
@@ -332,7 +332,7 @@ export class Socket extends Duplex {
       'ERR_SOCKET_CLOSED_BEFORE_CONNECTION',
       'Socket closed before the connection was established',
     ] as const;
-    if (this.#isTold || error) this.#tell('close', error ? { error: Object(error).code ?? error.name } : {});
+    if (this.#isReported || error) this.#report('close', error ? { error: Object(error).code ?? error.name } : {});
     const [writing, wasConnecting] = [this.#writing, this.connecting];
     this.connecting = false;
     this.#writing = null;
@@ -353,14 +353,14 @@ export class Socket extends Duplex {
   }
 
   /** Reports socket actions to the tracer, unless Node's HTTP uses the socket: those messages are reported whole. */
-  #tell(
+  #report(
     action: 'send' | 'receive' | 'close',
     details: { readonly data?: Buffer; readonly offset?: number; readonly error?: string },
   ): void {
     if (this.#connection === null || Reflect.get(this, 'parser') || Reflect.get(this, '_httpMessage')) return;
     const did = this.#context.host.here();
     if (did === null) return;
-    this.#isTold = true;
+    this.#isReported = true;
     const { peer, local, remote } = this.#connection;
     const ends = [`${this.#context.host.member}:${local.port}`, `${peer}:${remote.port}`];
     const route = (action === 'receive' ? ends.reverse() : ends).join(' ');

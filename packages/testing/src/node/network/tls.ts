@@ -8,7 +8,7 @@ import * as net from 'node:net';
 import { nodeError } from '../errors.ts';
 import { NotSimulated } from '../not-simulated.ts';
 import { type Context, callbackIn, optionsIn } from './context.ts';
-import { refuseOptions } from './error.ts';
+import { rejectOptions } from './error.ts';
 import { serverClassOf, standsFor } from './server.ts';
 import { type ConnectOptions, connected, Socket, targetIn } from './socket.ts';
 
@@ -197,7 +197,7 @@ for (const name of [...OF_CERTIFICATES, ...OF_KEYS]) {
 
 function checkOptions(options: TlsOptions): void {
   const isDefault = options.checkServerIdentity === checkServerIdentity;
-  refuseOptions('TLS', isDefault ? { ...options, checkServerIdentity: null } : options, REFUSED);
+  rejectOptions('TLS', isDefault ? { ...options, checkServerIdentity: null } : options, REFUSED);
 }
 
 function protocolsOf({ ALPNProtocols = [] }: TlsOptions): string[] {

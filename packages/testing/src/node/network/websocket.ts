@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import * as http from 'node:http';
 import type { Duplex } from 'node:stream';
 import type { Context } from './context.ts';
-import { refuseOptions } from './error.ts';
+import { rejectOptions } from './error.ts';
 import { agentClassOf } from './http.ts';
 
 const STATES = { CONNECTING: 0, OPEN: 1, CLOSING: 2, CLOSED: 3 };
@@ -36,7 +36,7 @@ class Client extends EventTarget {
     super();
     const options =
       typeof init === 'string' || Array.isArray(init) ? { protocols: init } : (init as Exclude<Init, Protocols>);
-    refuseOptions('`WebSocket`', options, { dispatcher: "it would use undici's connections" });
+    rejectOptions('`WebSocket`', options, { dispatcher: "it would use undici's connections" });
     const url = URL.parse(String(address).replace(/^http/, 'ws'));
     if (url === null || !/^wss?:$/.test(url.protocol))
       throw new DOMException('expected a ws: or wss: url', 'SyntaxError');

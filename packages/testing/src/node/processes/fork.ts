@@ -5,8 +5,8 @@ import { posix } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { nodeError } from '../errors.ts';
 import { callbackIn, type Handle, optionsIn, wakeOf } from '../network/context.ts';
-import { refuseOptions } from '../network/error.ts';
-import { type Exports, NotSimulated, withRefusals } from '../not-simulated.ts';
+import { rejectOptions } from '../network/error.ts';
+import { type Exports, NotSimulated, withStubs } from '../not-simulated.ts';
 import type { Code, Exit, Running } from './machine.ts';
 
 const STOPPING = ['SIGSTOP', 'SIGTSTP', 'SIGTTIN', 'SIGTTOU'];
@@ -46,7 +46,7 @@ export function envOf(parent: Running, given?: object): Record<string, string> {
 }
 
 export function refuseFlags(what: string, { execArgv = [] }: Pick<ForkOptions, 'execArgv'>): void {
-  refuseOptions(what, { execArgv: execArgv[0] }, { execArgv: 'all simulated processes share one real Node' });
+  rejectOptions(what, { execArgv: execArgv[0] }, { execArgv: 'all simulated processes share one real Node' });
 }
 
 /** Gives one side of a channel its `send`, `disconnect` and `connected`. `face` is `process` or the child's object. */
@@ -142,8 +142,8 @@ export class ChildProcess extends EventEmitter {
   ) {
     super();
     const streams = [options.stdio ?? []].flat();
-    refuseOptions('`fork`', options, REFUSED);
-    refuseOptions(
+    rejectOptions('`fork`', options, REFUSED);
+    rejectOptions(
       '`fork`',
       { stdio: streams.some((each) => !/^(?:inherit|ignore|ipc|[012])$/.test(`${each}`)) },
       { stdio: NO_PIPES },
@@ -218,7 +218,7 @@ export function childProcessOf(parent: Running): Exports {
     const args = Array.isArray(rest[0]) ? rest[0] : [];
     return new ChildProcess(parent, file, args, optionsIn(rest.filter((each) => each !== args)));
   };
-  return withRefusals('node:child_process', { fork });
+  return withStubs('node:child_process', { fork });
 }
 
 /** Returns the name of a signal, or null for 0, which only asks whether a process exists. */

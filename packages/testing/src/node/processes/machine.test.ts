@@ -20,7 +20,7 @@ describe('the peer of a member', () => {
     });`;
   const afterCrash = async (power: boolean, options = ''): Promise<readonly string[]> => {
     const faults = [once({ type: 'crash', member: 1, power })];
-    return (await linesOf(peers(options), { members: 2, faults, troubleUs: seconds(3) })).lines;
+    return (await linesOf(peers(options), { members: 2, faults, faultPhaseUs: seconds(3) })).lines;
   };
 
   it('sees a killed process close its connections and refuse new ones', async () => {
@@ -28,7 +28,7 @@ describe('the peer of a member', () => {
   });
 
   it('sees the same of a process that exits', async () => {
-    const { lines } = await linesOf(peers('', 'process.exit(1);'), { members: 2, mayStop: true, troubleUs: 10_000 });
+    const { lines } = await linesOf(peers('', 'process.exit(1);'), { members: 2, mayStop: true, faultPhaseUs: 10_000 });
     expect(lines).toEqual(['2: closed', '2: ECONNREFUSED']);
   });
 
@@ -88,7 +88,7 @@ it('replaces a worker that exits within a request, in the same way for the same 
     else createServer((_, response) => (Math.random() < 0.3 ? process.exit(1) : response.end(String(process.pid)))).listen(80);`;
   const run = async () => {
     const operation: ProgramOptions['operation'] = async (_, { fetch }) => (await fetch('http://localhost/')).text();
-    const { hash, violation, history } = (await linesOf(source, { operation, troubleUs: seconds(0.2) })).report;
+    const { hash, violation, history } = (await linesOf(source, { operation, faultPhaseUs: seconds(0.2) })).report;
     return { hash, violation, pids: new Set(history.flatMap(({ type, value }) => (type === 'ok' ? [value] : []))) };
   };
   const first = await run();
@@ -100,7 +100,7 @@ it('starts a program again that has failed, and not one that has finished', asyn
   const { lines } = await linesOf(`console.log('starts'); process.exit(process.env.MEMBER - 1);`, {
     members: 2,
     mayStop: true,
-    troubleUs: seconds(3),
+    faultPhaseUs: seconds(3),
   });
   expect(lines.filter((line) => line === '1: starts')).toHaveLength(1);
   expect(lines.filter((line) => line === '2: starts').length).toBeGreaterThan(1);

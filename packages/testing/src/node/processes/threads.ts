@@ -4,8 +4,8 @@
  */
 import { EventEmitter } from 'node:events';
 import { type Handle, wakeOf } from '../network/context.ts';
-import { refuseOptions } from '../network/error.ts';
-import { type Exports, withRefusals } from '../not-simulated.ts';
+import { rejectOptions } from '../network/error.ts';
+import { type Exports, withStubs } from '../not-simulated.ts';
 import { codeAt, envOf, refuseFlags } from './fork.ts';
 import type { Running } from './machine.ts';
 
@@ -197,7 +197,7 @@ class Worker extends EventEmitter {
 
   constructor(owner: Running, file: string | URL, options: WorkerOptions = {}) {
     super();
-    refuseOptions('`Worker`', options, REFUSED);
+    rejectOptions('`Worker`', options, REFUSED);
     refuseFlags('`Worker`', options);
     const wake = wakeOf(owner.context);
     const handle: Handle = { keepsAlive: () => this.#isReferenced, release: () => {} };
@@ -280,7 +280,7 @@ export function workerThreadsOf(running: Running, { MessageChannel }: Exports): 
       super(running, file, options);
     }
   };
-  return withRefusals('node:worker_threads', {
+  return withStubs('node:worker_threads', {
     ...{ MessageChannel, MessagePort, SHARE_ENV, Worker: Object.defineProperty(Own, 'name', { value: 'Worker' }) },
     ...{ isMainThread: true, parentPort: null, threadId: 0, workerData: null, resourceLimits: {} },
     markAsUncloneable: () => {},

@@ -47,11 +47,11 @@ async function viewsOf(change: string, look: string, { prelude = '', isLate = fa
     if (isFirst) ${isLate ? 'setTimeout(change, 100)' : 'change()'};
     setTimeout(() => console.log(JSON.stringify([name, ${look}])), 200);
     if (isFirst) setTimeout(() => process.exit(1), 400);`;
-  const run = async (member: string, troubleUs: number) => {
+  const run = async (member: string, faultPhaseUs: number) => {
     const { lines, report } = await linesOf(source, {
       members: 2,
       mayStop: true,
-      troubleUs,
+      faultPhaseUs,
       env: () => ({ CHANGES: member }),
     });
     expect(report.violation).toBeNull();

@@ -55,7 +55,7 @@ export async function bodyScenario(test: TestLocation, options: BodyOptions): Pr
   });
   // The harness reports a body that takes too long before this limit does.
   const ends = { withinUs: timeoutUs + 2 * GRACE_US, holds: counted(ENDED) };
-  const built = scenario({ replicas, troubleUs: delayUs }).eventually('the test ends', ends);
+  const built = scenario({ replicas, faultPhaseUs: delayUs }).eventually('the test ends', ends);
   await harness.verify(() => play(built, 1));
   return built as never;
 }

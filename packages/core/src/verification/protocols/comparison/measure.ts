@@ -3,7 +3,7 @@ import { assert } from '../../../base/assert.ts';
 import type { ProtocolTypes } from '../../simulation/protocol.ts';
 import { Simulation } from '../../simulation/simulation.ts';
 import type { Latency, Region } from '../../simulation/world/latency.ts';
-import { CALM, LOCAL_LATENCY } from '../../simulation/world/network.ts';
+import { LOCAL_LATENCY, NORMAL_NETWORK } from '../../simulation/world/network.ts';
 import { quantileOf } from '../plan/quantile.ts';
 import type { Contestant } from './contestant.ts';
 import { Meter, type Traffic } from './meter.ts';
@@ -88,7 +88,7 @@ function slow(simulation: Simulation<ProtocolTypes>, victim: number): void {
     [LOCAL_LATENCY, late],
     [late, late],
   ];
-  simulation.setWeather({ ...CALM, latency: { type: 'links', placeOf, between } });
+  simulation.setWeather({ ...NORMAL_NETWORK, latency: { type: 'links', placeOf, between } });
 }
 
 function tookUs({ askedUs, answeredUs }: Write): number {

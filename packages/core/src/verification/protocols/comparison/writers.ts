@@ -4,7 +4,7 @@ import type { Simulation } from '../../simulation/simulation.ts';
 import type { Contestant } from './contestant.ts';
 
 /** The timeout after which a client retries. */
-const PATIENCE_US = 1_000_000;
+const RETRY_TIMEOUT_US = 1_000_000;
 const PAUSE_US = 10_000;
 
 export interface Write {
@@ -50,12 +50,12 @@ export class Writers {
     const { nowUs } = this.#simulation;
     for (const [id, asked] of this.#asked) {
       if (asked.member !== member) continue;
-      if (nowUs < asked.atUs + PATIENCE_US) return;
+      if (nowUs < asked.atUs + RETRY_TIMEOUT_US) return;
       this.#asked.delete(id);
     }
     const id = this.#simulation.ask(member, this.#contestant.write(++this.#writes));
     if (id !== 0) this.#asked.set(id, { member, atUs: nowUs });
-    this.#simulation.timer(this.#owner, nowUs + PATIENCE_US, member);
+    this.#simulation.timer(this.#owner, nowUs + RETRY_TIMEOUT_US, member);
   }
 
   #onOutcome(id: number, outcome: unknown): void {

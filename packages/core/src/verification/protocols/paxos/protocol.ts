@@ -2,8 +2,8 @@
 import type { PaxosMessage, PaxosRules } from '../../../consensus/paxos/index.ts';
 import { PAXOS } from '../../../consensus/paxos/protocol.ts';
 import type { Protocol } from '../../simulation/protocol.ts';
-import { type ClusterOptions, StudiedCluster } from '../store/cluster.ts';
-import { type StoreStudy, storeProtocol } from '../store/protocol.ts';
+import { CheckedCluster, type ClusterOptions } from '../store/cluster.ts';
+import { type StoreProtocolDefinition, storeProtocol } from '../store/protocol.ts';
 import type { Sabotage } from '../store/sabotage.ts';
 import type { StoreOptions, StoreTypes } from '../store/types.ts';
 import { PaxosInvariants } from './invariants.ts';
@@ -14,7 +14,7 @@ export type PaxosSimulationOptions = StoreOptions<PaxosMessage, PaxosRules>;
 /** What a mistake changes in members that run Paxos. */
 export type PaxosSabotage = Sabotage<PaxosMessage, PaxosRules>;
 
-export const PAXOS_STUDY: StoreStudy<PaxosMessage, PaxosRules, PaxosInvariants> = {
+export const PAXOS_DEFINITION: StoreProtocolDefinition<PaxosMessage, PaxosRules, PaxosInvariants> = {
   name: 'paxos',
   protocol: PAXOS,
   fields: ['ballot', 'fromIndex', 'accepted', 'chosenIndex', 'throughIndex', 'index', 'leader'],
@@ -23,15 +23,15 @@ export const PAXOS_STUDY: StoreStudy<PaxosMessage, PaxosRules, PaxosInvariants> 
 
 /** Returns Multi-Paxos with the key-value store, as a protocol for `scenario`. */
 export function paxos(members: number, options: PaxosSimulationOptions = {}): Protocol<StoreTypes> {
-  return storeProtocol(PAXOS_STUDY, members, options);
+  return storeProtocol(PAXOS_DEFINITION, members, options);
 }
 
 /** Options of a simulated Paxos cluster. */
 export type PaxosClusterOptions = ClusterOptions<PaxosMessage, PaxosRules>;
 
 /** A simulated Paxos cluster for tests that control each step. */
-export class PaxosCluster extends StudiedCluster<PaxosMessage, PaxosRules, PaxosInvariants> {
+export class PaxosCluster extends CheckedCluster<PaxosMessage, PaxosRules, PaxosInvariants> {
   constructor(options: PaxosClusterOptions) {
-    super(PAXOS_STUDY, options);
+    super(PAXOS_DEFINITION, options);
   }
 }

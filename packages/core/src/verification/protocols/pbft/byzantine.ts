@@ -11,9 +11,9 @@ import { PBFT_MESSAGE_TYPES, type Suspicion, type Unsigned } from '../../../cons
 import { Proofs } from '../../../consensus/pbft/proofs.ts';
 import { PBFT_RULES } from '../../../consensus/pbft/rules.ts';
 import { json } from '../../simulation/json-codecs.ts';
-import { decoded, encodedMessage, readableIn, scribble, sealsOf } from './frames.ts';
+import { decoded, encodedMessage, invalidSignature, readableIn, sealsOf } from './frames.ts';
 
-export const LIES = [
+export const BEHAVIOURS = [
   'honest',
   'silent',
   'heard by half',
@@ -28,14 +28,14 @@ export const LIES = [
   'slow',
 ] as const;
 
-export type Lie = (typeof LIES)[number];
-type Said = PbftMessage | Reply;
+export type Behaviour = (typeof BEHAVIOURS)[number];
+type Outgoing = PbftMessage | Reply;
 
-export interface LiarOptions {
+export interface ByzantineOptions {
   readonly member: number;
   readonly members: readonly number[];
-  readonly liars: readonly number[];
-  readonly plot: number;
+  readonly byzantine: readonly number[];
+  readonly collusionSeed: number;
   readonly window: number;
   /** How long a slow primary delays its proposals, in microseconds. */
   readonly delayUs: number;
@@ -57,8 +57,8 @@ const REMEMBERED = 24;
 const SUSPICION = PBFT_MESSAGE_TYPES.indexOf('suspicion');
 const CONCERN = { lie: 1, chance: 2 } as const;
 
-export class Liar extends Archived {
-  readonly #options: LiarOptions;
+export class ByzantineMember extends Archived {
+  readonly #options: ByzantineOptions;
   readonly #proofs: Proofs;
   #draws = 0;
   #lies = 0;
@@ -68,9 +68,9 @@ export class Liar extends Archived {
   #twins: (readonly [string, string])[] = [];
   #held: Held[] = [];
   /** The frame that it decoded last, because most frames go to all other members. Not part of the saved state. */
-  #newest: { readonly frame: Uint8Array; readonly message: Said } | null = null;
+  #newest: { readonly frame: Uint8Array; readonly message: Outgoing } | null = null;
 
-  constructor(options: LiarOptions) {
+  constructor(options: ByzantineOptions) {
     super();
     const { member, members, window } = options;
     this.#options = options;
@@ -86,16 +86,16 @@ export class Liar extends Archived {
   }
 
   /** The current behaviour, which all Byzantine members share and which changes from time to time. */
-  get lie(): Lie {
-    const { plot, nowUs } = this.#options;
+  get lie(): Behaviour {
+    const { collusionSeed, nowUs } = this.#options;
     const epoch = Math.floor(nowUs() / CHANGES_EVERY_US);
-    return LIES[scaled(draw(plot, CONCERN.lie, 0, epoch), LIES.length)] ?? 'honest';
+    return BEHAVIOURS[scaled(draw(collusionSeed, CONCERN.lie, 0, epoch), BEHAVIOURS.length)] ?? 'honest';
   }
 
   hear(frame: Uint8Array): void {
     if (this.#chance(4)) this.#heard = [...this.#heard.slice(1 - REMEMBERED), frame];
     const message = frame[0] === SUSPICION ? readableIn(frame) : null;
-    if (message?.type === 'suspicion' && !this.#options.liars.includes(message.member)) this.#second(message);
+    if (message?.type === 'suspicion' && !this.#options.byzantine.includes(message.member)) this.#second(message);
   }
 
   /** Tells only the member that suspects the primary that it does so too, or that everybody does. */
@@ -116,9 +116,9 @@ export class Liar extends Archived {
   }
 
   send(to: number, frame: Uint8Array): void {
-    const { liars, send, nowUs, delayUs } = this.#options;
+    const { byzantine, send, nowUs, delayUs } = this.#options;
     const { lie } = this;
-    if (lie === 'honest' || liars.includes(to)) return send(to, frame);
+    if (lie === 'honest' || byzantine.includes(to)) return send(to, frame);
     if (this.#newest?.frame !== frame) this.#newest = { frame, message: decoded(frame) };
     const { message } = this.#newest;
     if (lie === 'slow' && (message.type === 'proposal' || message.type === 'newView')) {
@@ -133,21 +133,21 @@ export class Liar extends Archived {
     for (const each of said) send(to, each === message ? frame : encodedMessage(each));
   }
 
-  #say(lie: Lie, to: number, message: Said): readonly Said[] {
+  #say(behaviour: Behaviour, to: number, message: Outgoing): readonly Outgoing[] {
     // View changes are rare, so it tampers with them regardless of its current behaviour.
-    if (message.type === 'newView' && lie !== 'silent' && this.#chance(2)) return [this.#falseNewView(message)];
-    if (message.type === 'viewChange' && lie !== 'silent' && this.#chance(2))
+    if (message.type === 'newView' && behaviour !== 'silent' && this.#chance(2)) return [this.#falseNewView(message)];
+    if (message.type === 'viewChange' && behaviour !== 'silent' && this.#chance(2))
       return [this.#chance(2) ? this.#forgetful(message.view) : this.#forgedChange(message.view, message.stable)];
-    switch (lie) {
+    switch (behaviour) {
       case 'silent':
         return [];
       case 'heard by half':
         return to % 2 === 0 ? [] : [message];
       case 'two proposals':
         return to % 2 === 0
-          ? [this.#otherwise(message)]
+          ? [this.#equivocate(message)]
           : this.#chance(8)
-            ? [message, this.#otherwise(message)]
+            ? [message, this.#equivocate(message)]
             : [message];
       case 'other digests':
         return this.#chance(2) ? [this.#misquoted(message)] : [message];
@@ -166,12 +166,12 @@ export class Liar extends Archived {
       case 'slow':
         return [message];
       default:
-        return lie satisfies never;
+        return behaviour satisfies never;
     }
   }
 
   /** Equivocates: each batch has two versions, and Byzantine members vote for both. The receiver's ID selects one. */
-  #otherwise(message: Said): Said {
+  #equivocate(message: Outgoing): Outgoing {
     if (message.type === 'prepare' || message.type === 'commit') {
       const twin = this.#twins.find(([digest]) => digest === message.digest);
       return twin === undefined ? message : this.#sign({ ...message, digest: twin[1] });
@@ -183,7 +183,7 @@ export class Liar extends Archived {
     return { ...message, prePrepare: this.#sign({ ...message.prePrepare, digest }), batch };
   }
 
-  #misquoted(message: Said): Said {
+  #misquoted(message: Outgoing): Outgoing {
     if (message.type !== 'prepare' && message.type !== 'commit' && message.type !== 'checkpoint') return message;
     return this.#sign({ ...message, digest: this.#proofs.nothing });
   }
@@ -210,7 +210,7 @@ export class Liar extends Archived {
     return this.#proofs.sign<ViewChange>({ type: 'viewChange', member, view, stable: 0, proof: [], prepared });
   }
 
-  #forgedCommits({ view, executed }: Extract<Said, { type: 'status' }>): Said {
+  #forgedCommits({ view, executed }: Extract<Outgoing, { type: 'status' }>): Outgoing {
     const isInvented = this.#chance(2);
     const commits = this.#options.members.map((by) => this.#vote('commit', by, view, executed + 1, isInvented));
     return { type: 'committed', commits, batch: [] };
@@ -221,11 +221,11 @@ export class Liar extends Archived {
     const { member } = this.#options;
     const vote = { type, member, view, sequence, digest: this.#proofs.nothing } as const;
     if (by === member || !isInvented) return this.#proofs.sign<Vote>(vote);
-    return { ...vote, member: by, signature: scribble(by) };
+    return { ...vote, member: by, signature: invalidSignature(by) };
   }
 
   /** Returns a new view that replaces everything that was prepared. */
-  #falseNewView(message: Extract<Said, { type: 'newView' }>): Said {
+  #falseNewView(message: Extract<Outgoing, { type: 'newView' }>): Outgoing {
     const { member } = this.#options;
     const { view, prePrepares, viewChanges } = message;
     const others = prePrepares.map(({ sequence }) => {
@@ -242,7 +242,7 @@ export class Liar extends Archived {
   }
 
   /** Returns the same batch again, with a sequence number that is too early or outside the window. */
-  #farAhead(message: Extract<Said, { type: 'proposal' }>): Said {
+  #farAhead(message: Extract<Outgoing, { type: 'proposal' }>): Outgoing {
     const sequence = message.prePrepare.sequence + 1 + this.#below(4 * this.#options.window);
     return { ...message, prePrepare: this.#sign({ ...message.prePrepare, sequence }) };
   }
@@ -273,8 +273,8 @@ export class Liar extends Archived {
   }
 
   #below(bound: number): number {
-    const { plot, member } = this.#options;
-    return scaled(draw(plot, CONCERN.chance, member, this.#draws++), bound);
+    const { collusionSeed, member } = this.#options;
+    return scaled(draw(collusionSeed, CONCERN.chance, member, this.#draws++), bound);
   }
 
   archive(field: Archive): void {
@@ -320,7 +320,7 @@ export class Equivocator extends Archived {
   }
 
   /** Returns the frames to send to a member or client instead of this one. */
-  retold(to: number, frame: Uint8Array): readonly Uint8Array[] {
+  rewrite(to: number, frame: Uint8Array): readonly Uint8Array[] {
     const { members, isCorrect } = this.#options;
     const message = decoded(frame);
     if (message.type === 'request' || message.type === 'viewChange') return [];

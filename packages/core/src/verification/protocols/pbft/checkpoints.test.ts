@@ -11,7 +11,7 @@ function writes(four: PbftCluster, from: number, to: number): void {
 
 describe('PBFT, checkpoints (§4.3)', () => {
   it('a checkpoint is stable when three of four members have the same state, and not before (B6, PB17)', () => {
-    const four = new PbftCluster(4, { liars: [1] });
+    const four = new PbftCluster(4, { byzantine: [1] });
     four.cut = () => true;
     for (let sequence = 1; sequence <= 4; sequence++) {
       const batch = [four.request(CLIENT, sequence, 'x', sequence)];
@@ -69,7 +69,7 @@ describe('PBFT, checkpoints (§4.3)', () => {
   });
 
   it('the state includes the last replies, so an earlier request is not executed again (B7, PB7)', () => {
-    const four = new PbftCluster(4, { liars: [1] });
+    const four = new PbftCluster(4, { byzantine: [1] });
     const proofs = four.proofs(1);
     const propose = (sequence: number, timestamp: number, to: readonly number[]) => {
       const batch = [four.request(CLIENT, timestamp, 'x', timestamp)];

@@ -11,9 +11,9 @@ export type Below = (bound: number) => number;
 /** Of the latest proposals; older ones have been decided. */
 const REMEMBERED = 12;
 
-export class Accomplices {
+export class Colluders {
   readonly #cluster: PbftCluster;
-  readonly #liars: readonly number[];
+  readonly #byzantine: readonly number[];
   readonly #below: Below;
   /** By what they say: a digest for a number in a view. */
   #proposed = new Map<string, Vote>();
@@ -22,24 +22,24 @@ export class Accomplices {
   #heard = 0;
   #requests = 0;
 
-  constructor(cluster: PbftCluster, liars: readonly number[], below: Below) {
+  constructor(cluster: PbftCluster, byzantine: readonly number[], below: Below) {
     this.#cluster = cluster;
-    this.#liars = liars;
+    this.#byzantine = byzantine;
     this.#below = below;
   }
 
   act(): void {
     this.#listen();
-    for (const liar of this.#liars) {
-      this.#voteForAll(liar);
-      for (const [view, changes] of [...this.#changes].slice(-3)) this.#beginTwice(liar, view, changes);
-      this.#proposeTwice(liar);
+    for (const faulty of this.#byzantine) {
+      this.#voteForAll(faulty);
+      for (const [view, changes] of [...this.#changes].slice(-3)) this.#beginTwice(faulty, view, changes);
+      this.#proposeTwice(faulty);
     }
   }
 
   /** Some of the correct members. */
   some(): number[] {
-    return this.#cluster.ids.filter((id) => !this.#liars.includes(id) && this.#below(3) > 0);
+    return this.#cluster.ids.filter((id) => !this.#byzantine.includes(id) && this.#below(3) > 0);
   }
 
   #listen(): void {
@@ -72,7 +72,9 @@ export class Accomplices {
     const proofs = this.#cluster.proofs(member);
     if (proofs.primaryOf(view) !== member) return;
     const nothing = { type: 'viewChange', view, stable: 0, proof: [], prepared: [] } as const;
-    const own = this.#liars.map((liar) => this.#cluster.proofs(liar).sign<ViewChange>({ ...nothing, member: liar }));
+    const own = this.#byzantine.map((faulty) =>
+      this.#cluster.proofs(faulty).sign<ViewChange>({ ...nothing, member: faulty }),
+    );
     for (let times = 0; times < 2; times++) {
       const viewChanges = [...changes.values(), ...own];
       while (viewChanges.length > proofs.quorum) viewChanges.splice(this.#below(viewChanges.length), 1);

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { draw, scaled } from '../../../base/random.ts';
 import type { PbftRules } from '../../../consensus/pbft/index.ts';
-import { Accomplices, type Below } from './collusion.test-support.ts';
+import { type Below, Colluders } from './collusion.test-support.ts';
 import { CLIENT, MS, PbftCluster } from './manual-cluster.ts';
 
 /** More of them by hand: POLDER_SCHEDULES=1000. */
@@ -44,10 +44,10 @@ function schedule(seed: number, size: number, rules: Partial<PbftRules> = {}): s
   let draws = 0;
   const below: Below = (bound) => scaled(draw(seed, 1, 0, draws++), bound);
   const first = below(size);
-  const liars = Array.from({ length: Math.floor((size - 1) / 3) }, (_, i) => 1 + ((first + 2 * i) % size));
-  const cluster = new PbftCluster(size, { rules, liars });
-  const correct = cluster.ids.filter((id) => !liars.includes(id));
-  const accomplices = new Accomplices(cluster, liars, below);
+  const byzantine = Array.from({ length: Math.floor((size - 1) / 3) }, (_, i) => 1 + ((first + 2 * i) % size));
+  const cluster = new PbftCluster(size, { rules, byzantine });
+  const correct = cluster.ids.filter((id) => !byzantine.includes(id));
+  const colluders = new Colluders(cluster, byzantine, below);
   const agreed = new Map<number, string>();
   const parting = (): string | null => {
     for (const id of correct) {
@@ -59,8 +59,8 @@ function schedule(seed: number, size: number, rules: Partial<PbftRules> = {}): s
     return null;
   };
   for (let step = 0; step < STEPS; step++) {
-    disturb(cluster, correct, () => accomplices.some(), below);
-    accomplices.act();
+    disturb(cluster, correct, () => colluders.some(), below);
+    colluders.act();
     cluster.run(([1, 20, 100, 500][below(4)] as number) * MS);
     const parted = parting();
     if (parted !== null) return parted;

@@ -22,9 +22,9 @@ import { byteKey, Interned } from '../../explore/interned.ts';
 import { sealsOf } from './frames.ts';
 import { operationOf, RegisterStore } from './register-store.ts';
 
-const LIAR = 1;
+const BYZANTINE = 1;
 const CORRECT = [2, 3, 4];
-const MEMBERS = [LIAR, ...CORRECT];
+const MEMBERS = [BYZANTINE, ...CORRECT];
 const CLIENT = 1_000;
 /** The only sequence number that is explored. */
 const SEQUENCE = 1;
@@ -78,7 +78,7 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
   readonly #locals = new Interned<Local>();
   readonly #messages = new Interned<PbftMessage>();
   /** The messages that the Byzantine member can always send. */
-  readonly #lies: readonly number[];
+  readonly #byzantineMessages: readonly number[];
   readonly #steps = new Map<string, Step>();
   readonly #viewChanges = new Map<string, readonly number[]>();
 
@@ -86,13 +86,15 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
     this.#options = options;
     this.#rules = { ...PBFT_RULES, ...options.rules };
     this.#liar = new Proofs({
-      member: LIAR,
+      member: BYZANTINE,
       members: MEMBERS,
-      seals: sealsOf(LIAR),
+      seals: sealsOf(BYZANTINE),
       window: WINDOW,
       rules: this.#rules,
     });
-    this.#lies = [[request()], []].flatMap((batch) => this.#liesAbout(batch)).map((lie) => this.#numberOf(lie));
+    this.#byzantineMessages = [[request()], []]
+      .flatMap((batch) => this.#byzantineMessagesFor(batch))
+      .map((lie) => this.#numberOf(lie));
     this.always = [
       {
         name: 'Agreement',
@@ -127,7 +129,7 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
   }
 
   actions({ locals, said }: EquivocationState): readonly EquivocationAction[] {
-    const all = [...this.#lies, ...said, ...this.#viewChangesOfLiar(said)];
+    const all = [...this.#byzantineMessages, ...said, ...this.#byzantineViewChanges(said)];
     return CORRECT.flatMap((member, i) => {
       const arrivals = this.#arrivals(all.filter((message) => this.#senderOf(message) !== member));
       const { view } = this.#locals.at(defined(locals[i], 'each member has a state'));
@@ -182,33 +184,33 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
 
   #senderOf(message: number): number {
     const said = this.#messages.at(message);
-    return 'member' in said ? said.member : LIAR;
+    return 'member' in said ? said.member : BYZANTINE;
   }
 
-  #liesAbout(batch: readonly Request[]): PbftMessage[] {
+  #byzantineMessagesFor(batch: readonly Request[]): PbftMessage[] {
     const digest = this.#liar.digestOf(batch);
     const vote = (type: Vote['type'], view: number): Vote =>
-      this.#liar.sign<Vote>({ type, member: LIAR, view, sequence: SEQUENCE, digest });
+      this.#liar.sign<Vote>({ type, member: BYZANTINE, view, sequence: SEQUENCE, digest });
     const later = this.#options.viewChange === false ? [] : [vote('prepare', 1), vote('commit', 1)];
     return [{ type: 'proposal', prePrepare: vote('prePrepare', 0), batch }, vote('commit', 0), ...later];
   }
 
   /** The Byzantine member claims to have prepared nothing, or either batch if it has a certificate for it. */
-  #viewChangesOfLiar(said: readonly number[]): readonly number[] {
+  #byzantineViewChanges(said: readonly number[]): readonly number[] {
     if (this.#options.viewChange === false) return [];
     const heard = said.map((message) => this.#messages.at(message));
     const prepares = heard.filter((message): message is Vote => message.type === 'prepare' && message.view === 0);
     const key = prepares.map(({ member, digest }) => `${member} ${digest}`).join();
     const known = this.#viewChanges.get(key);
     if (known !== undefined) return known;
-    const proposals = this.#lies.flatMap((lie) => {
+    const proposals = this.#byzantineMessages.flatMap((lie) => {
       const message = this.#messages.at(lie);
       return message.type === 'proposal' ? [message.prePrepare] : [];
     });
     const certificates = proposals.flatMap((proposal) => this.#liar.prepared(proposal, prepares) ?? []);
     const changes = [[], ...certificates.map((certificate) => [certificate])].map((prepared) => {
       const account = { view: 1, stable: 0, proof: [], prepared };
-      return this.#numberOf(this.#liar.sign<ViewChange>({ type: 'viewChange', member: LIAR, ...account }));
+      return this.#numberOf(this.#liar.sign<ViewChange>({ type: 'viewChange', member: BYZANTINE, ...account }));
     });
     this.#viewChanges.set(key, changes);
     return changes;

@@ -11,7 +11,7 @@ describe('members that an operator tells to lie', () => {
   let answers: Map<number, unknown>;
 
   beforeEach(() => {
-    four = new Simulation({ protocol: pbft(4, { liars: [] }), seed: 1 });
+    four = new Simulation({ protocol: pbft(4, { byzantine: [] }), seed: 1 });
     answers = new Map();
     const onOutcome = (id: number, { value }: PbftTypes['outcome']): void => void answers.set(id, value);
     four.attach({ onTimer: () => {}, onOutcome, save: () => {}, load: () => {} });

@@ -79,7 +79,7 @@ function hashBy(signer: number, bytes: Uint8Array): RollingHash {
 }
 
 /** Returns an invalid signature. */
-export function scribble(word: number): Uint8Array {
+export function invalidSignature(word: number): Uint8Array {
   const writer = new ByteWriter(8);
   writer.u32(word);
   writer.u32(word ^ 0x5ea1);

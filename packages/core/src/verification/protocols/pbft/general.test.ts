@@ -10,10 +10,10 @@ const SEEDS = 5;
 /** A failing seed names the command that sets this. */
 const only = process.env['POLDER_SEED'];
 
-describe('PBFT among liars, under random faults', () => {
+describe('PBFT with Byzantine members, under random faults', () => {
   it('correct members agree, each request is executed once, and clients see a single order (PB1, PB2, PB7, PB16, PB20)', () => {
     const range = only === undefined ? { seeds: SEEDS } : { seeds: 1, from: Number(only) };
-    const report = generalPbft({}, { troubleUs: 1_500_000 }).run(range);
+    const report = generalPbft({}, { faultPhaseUs: 1_500_000 }).run(range);
     const [violation] = report.violations;
     const replay = `POLDER_SEED=${violation?.seed} npx vitest run packages/core/src/verification/protocols/pbft/general.test.ts`;
     expect(violation, `replay with: ${replay}`).toBeUndefined();
@@ -25,7 +25,7 @@ describe('PBFT among liars, under random faults', () => {
   });
 
   it('gives the same run from the same seed, and from a checkpoint in the middle (PB21)', () => {
-    const scenario = generalPbft({}, { troubleUs: 500_000 });
+    const scenario = generalPbft({}, { faultPhaseUs: 500_000 });
     const whole = runOnce(scenario.spec, 10);
     const timeline = scenario.timeline(10);
     timeline.seek(1_500);

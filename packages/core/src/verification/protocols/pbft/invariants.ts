@@ -13,7 +13,13 @@ type Executed = Parameters<NonNullable<PbftHostOptions['onExecuted']>>[0];
 const COUNTED = ['executed', 'views', 'checkpoints', 'transfers', 'lies', 'answers', 'malformedFrames'] as const;
 type Counted = (typeof COUNTED)[number];
 /** What a member counts by itself in each life. */
-const PER_LIFE = ['views', 'checkpoints', 'transfers', 'malformedFrames', 'lies'] as const satisfies readonly Counted[];
+const PER_INCARNATION = [
+  'views',
+  'checkpoints',
+  'transfers',
+  'malformedFrames',
+  'lies',
+] as const satisfies readonly Counted[];
 /** The first bytes of frames that contain votes. */
 const VOTES: ReadonlySet<number> = new Set(
   (['proposal', 'prepare', 'commit', 'newView'] as const).map((type) => PBFT_MESSAGE_TYPES.indexOf(type)),
@@ -34,12 +40,12 @@ export class PbftInvariants extends Archived {
   /** The frame that was checked last, because most frames go to all other members. */
   #checked: Uint8Array | null = null;
   /** What each member's present life has counted. */
-  #lives = new Map<number, Partial<Record<Counted, number>>>();
+  #incarnationCounts = new Map<number, Partial<Record<Counted, number>>>();
 
-  constructor(violated: RunContext['violated'], liars: readonly number[], window: number) {
+  constructor(violated: RunContext['violated'], byzantine: readonly number[], window: number) {
     super();
     this.#violated = violated;
-    this.#faulty = new Set(liars);
+    this.#faulty = new Set(byzantine);
     this.#window = window;
   }
 
@@ -105,7 +111,7 @@ export class PbftInvariants extends Archived {
   /** Called after each turn of a member, so it does little while nothing changes. */
   onStatus(member: number, status: PbftHostStatus, lies: number): void {
     const { view, stable, transfers, malformedFrames, highest, executed } = status;
-    const before = this.#lives.get(member) ?? {};
+    const before = this.#incarnationCounts.get(member) ?? {};
     const isSame =
       view === before.views &&
       stable === before.checkpoints &&
@@ -114,15 +120,15 @@ export class PbftInvariants extends Archived {
       lies === before.lies;
     if (!isSame) {
       const counted = { views: view, checkpoints: stable, transfers, malformedFrames, lies };
-      for (const name of PER_LIFE) this.#count(name, counted[name] - (before[name] ?? 0));
-      this.#lives.set(member, counted);
+      for (const name of PER_INCARNATION) this.#count(name, counted[name] - (before[name] ?? 0));
+      this.#incarnationCounts.set(member, counted);
     }
     if (this.isCorrect(member) && highest > Math.max(stable, executed) + this.#window)
       this.#violated('Window', `member ${member} keeps number ${highest}, where ${stable} is stable`);
   }
 
   onDied(member: number): void {
-    this.#lives.delete(member);
+    this.#incarnationCounts.delete(member);
   }
 
   #count(name: Counted, more: number): void {
@@ -134,7 +140,7 @@ export class PbftInvariants extends Archived {
     this.#batches = field(jsonMap(), this.#batches);
     this.#requests = field(jsonMap(), this.#requests);
     this.#said = field(jsonMap(), this.#said);
-    this.#lives = field(jsonMap(), this.#lives);
+    this.#incarnationCounts = field(jsonMap(), this.#incarnationCounts);
     this.#faulty = field(jsonSet(), this.#faulty);
   }
 }

@@ -48,7 +48,7 @@ interface Member {
 export interface PbftClusterSettings extends Partial<Omit<PbftOptions, 'rules' | 'member' | 'members'>> {
   readonly rules?: Partial<PbftRules>;
   /** Members that run none of our code. The test speaks for them. */
-  readonly liars?: readonly number[];
+  readonly byzantine?: readonly number[];
   /** The list of all members that this one is started with. */
   readonly listOf?: (id: number) => readonly number[];
 }
@@ -70,7 +70,7 @@ export class PbftCluster {
   /** Return true to hold a message in `kept` until the test releases it. */
   keep: (from: number, to: number, message: PbftMessage) => boolean = () => false;
   kept: Flight[] = [];
-  /** Messages that reached the members in `liars`. */
+  /** Messages that reached the members in `byzantine`. */
   heard: Flight[] = [];
   /** Members whose disks do not complete any write. */
   readonly slow = new Set<number>();
@@ -83,7 +83,7 @@ export class PbftCluster {
   constructor(size: number, settings: PbftClusterSettings = {}) {
     this.#settings = settings;
     this.ids = Array.from({ length: size }, (_, i) => i + 1);
-    for (const id of this.ids) if (!this.#isLiar(id)) this.start(id);
+    for (const id of this.ids) if (!this.#isByzantine(id)) this.start(id);
     this.run(1);
   }
 
@@ -114,7 +114,7 @@ export class PbftCluster {
   /** Starts a member with what its disk holds. */
   start(id: number): void {
     const log = this.members.get(id)?.log ?? [];
-    const { rules, liars: _, listOf = () => this.ids, shape, timing, ...settings } = this.#settings;
+    const { rules, byzantine: _, listOf = () => this.ids, shape, timing, ...settings } = this.#settings;
     const pbft = new Pbft(
       {
         seals: sealsOf(id),
@@ -221,13 +221,13 @@ export class PbftCluster {
     this.deliver();
   }
 
-  #isLiar(id: number): boolean {
-    return this.#settings.liars?.includes(id) === true;
+  #isByzantine(id: number): boolean {
+    return this.#settings.byzantine?.includes(id) === true;
   }
 
   #arrive(flight: Flight): void {
     const { from, to, message } = flight;
-    if (this.#isLiar(to)) this.heard.push(flight);
+    if (this.#isByzantine(to)) this.heard.push(flight);
     else this.hand(to, message, from);
   }
 

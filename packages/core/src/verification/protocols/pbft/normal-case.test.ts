@@ -26,7 +26,7 @@ describe('PBFT, the normal case (§4.2)', () => {
   });
 
   it('a primary that proposes two batches for one number cannot make two members execute different ones (B1, PB2)', () => {
-    const four = new PbftCluster(4, { liars: [1] });
+    const four = new PbftCluster(4, { byzantine: [1] });
     const [one, other] = [proposal(four, 1, 0, 1, [1]), proposal(four, 1, 0, 1, [2])];
     four.hand(2, one);
     four.hand(3, other);
@@ -41,7 +41,7 @@ describe('PBFT, the normal case (§4.2)', () => {
   });
 
   it('a member accepts only the first of two proposals for one number, even after a loss of power (B1, PB2)', () => {
-    const four = new PbftCluster(4, { liars: [1] });
+    const four = new PbftCluster(4, { byzantine: [1] });
     const [one, other] = [proposal(four, 1, 0, 1, [1]), proposal(four, 1, 0, 1, [2])];
     four.hand(2, one);
     four.hand(2, other);
@@ -68,7 +68,7 @@ describe('PBFT, the normal case (§4.2)', () => {
   });
 
   it('a member counts its own commit only once its disk has the certificate (PB3)', () => {
-    const four = new PbftCluster(4, { liars: [1] });
+    const four = new PbftCluster(4, { byzantine: [1] });
     four.cut = () => true;
     const { prePrepare, batch } = proposal(four, 1, 0, 1, [1]);
     four.hand(2, { type: 'proposal', prePrepare, batch });
@@ -81,7 +81,7 @@ describe('PBFT, the normal case (§4.2)', () => {
   });
 
   it('repeated votes of one member count once, and votes for other digests do not count (B4, PB4)', () => {
-    const four = new PbftCluster(4, { liars: [1] });
+    const four = new PbftCluster(4, { byzantine: [1] });
     four.cut = () => true;
     const { prePrepare, batch } = proposal(four, 1, 0, 1, [1]);
     four.hand(2, { type: 'proposal', prePrepare, batch });
@@ -97,7 +97,7 @@ describe('PBFT, the normal case (§4.2)', () => {
   });
 
   it('a proof that three members have committed is believed in any view (PB4)', () => {
-    const four = new PbftCluster(4, { liars: [1] });
+    const four = new PbftCluster(4, { byzantine: [1] });
     const { prePrepare, batch } = proposal(four, 1, 0, 1, [1]);
     four.cut = () => true;
     const commits = [1, 3, 4].map((member) => vote(four, member, 'commit', prePrepare));
@@ -108,7 +108,7 @@ describe('PBFT, the normal case (§4.2)', () => {
   });
 
   it('a primary cannot use up the sequence numbers: members accept and keep nothing beyond the window (B5, PB5)', () => {
-    const four = new PbftCluster(4, { liars: [1] });
+    const four = new PbftCluster(4, { byzantine: [1] });
     for (const sequence of [17, 18, 1_000_000]) four.tell(proposal(four, 1, 0, sequence, [1]));
     expect([2, 3, 4].map((id) => four.status(id).highest)).toEqual([0, 0, 0]);
     // The last one within it: the next view fills what lies before with nothing, and goes on behind.
@@ -120,7 +120,7 @@ describe('PBFT, the normal case (§4.2)', () => {
   });
 
   it('a batch is refused as a whole if it contains a request that no client has signed (PB6)', () => {
-    const four = new PbftCluster(4, { liars: [1] });
+    const four = new PbftCluster(4, { byzantine: [1] });
     const proofs = four.proofs(1);
     const asked = four.request(CLIENT, 1, 'x', 1);
     const batch = [asked, { ...asked, client: CLIENT + 1 }];
@@ -130,7 +130,7 @@ describe('PBFT, the normal case (§4.2)', () => {
   });
 
   it('a repeated request is answered again, but executed once (B7, PB7)', () => {
-    const four = new PbftCluster(4, { liars: [1] });
+    const four = new PbftCluster(4, { byzantine: [1] });
     const request = four.request(CLIENT, 1, 'x', 1);
     const proofs = four.proofs(1);
     for (const sequence of [1, 2]) {

@@ -33,7 +33,7 @@ describe('PBFT, messages in an unlikely order', () => {
   });
 
   it("the next primary loses power between the other members' view changes and its own (PB14)", () => {
-    const four = new PbftCluster(4, { liars: [1] });
+    const four = new PbftCluster(4, { byzantine: [1] });
     four.tell(four.request(CLIENT, 1, 'x', 1));
     four.slow.add(2);
     four.run(420 * MS);

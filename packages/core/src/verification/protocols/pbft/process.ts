@@ -6,7 +6,7 @@ import type { DiskResult, World } from '../../../world/world.ts';
 import type { Answer, Control, Environment, Process } from '../../simulation/protocol.ts';
 import type { Intent } from '../../simulation/workloads/workload.ts';
 import type { DiskPath } from '../store/sabotage.ts';
-import { Equivocator, Liar } from './byzantine.ts';
+import { ByzantineMember, Equivocator } from './byzantine.ts';
 import { encodedMessage, replyIn, sealsOf } from './frames.ts';
 import type { PbftInvariants } from './invariants.ts';
 import { answerOf, intentOf, operationOf, RegisterStore } from './register-store.ts';
@@ -21,7 +21,7 @@ const MEMBERS = 32;
 
 const REPLY = PBFT_MESSAGE_TYPES.indexOf('reply');
 
-interface Seat {
+interface ClientSlot {
   readonly client: PbftClient;
   /** ID of the request that the client is working on, or 0. */
   asked: number;
@@ -39,15 +39,15 @@ export class PbftProcess extends Archived implements Process<PbftStatusOfMember>
   readonly #store = new RegisterStore();
   readonly #host: PbftHost;
   readonly #disk: DiskPath;
-  readonly #liar: Liar | null;
+  readonly #byzantine: ByzantineMember | null;
   /** Rewrites the member's messages once an operator has told it to equivocate. */
   #equivocator: Equivocator | null = null;
-  #seats: Seat[] = [];
+  #clients: ClientSlot[] = [];
 
   constructor(environment: Environment<Answer>, options: PbftSimulationOptions, invariants: PbftInvariants) {
     super();
     const { member, members, world, stop } = environment;
-    const { timing = QUICK_PBFT, shape = SMALL_PBFT, liars = [], plot = 0 } = options;
+    const { timing = QUICK_PBFT, shape = SMALL_PBFT, byzantine = [], collusionSeed = 0 } = options;
     this.#environment = environment;
     this.#options = options;
     this.#invariants = invariants;
@@ -59,8 +59,10 @@ export class PbftProcess extends Archived implements Process<PbftStatusOfMember>
     const send = (to: number, frame: Uint8Array): void => this.#carry(to, frame);
     const nowUs = (): number => world.clock.monotonicUs();
     const delayUs = Math.floor((timing.viewTimeoutUs * 4) / 5);
-    const isLiar = liars.includes(member);
-    this.#liar = isLiar ? new Liar({ member, members, liars, plot, window, delayUs, nowUs, send }) : null;
+    const isByzantine = byzantine.includes(member);
+    this.#byzantine = isByzantine
+      ? new ByzantineMember({ member, members, byzantine, collusionSeed, window, delayUs, nowUs, send })
+      : null;
     this.#host = new PbftHost({
       member,
       members,
@@ -90,11 +92,11 @@ export class PbftProcess extends Archived implements Process<PbftStatusOfMember>
   }
 
   onFrame(from: number, frame: Uint8Array): void {
-    this.#liar?.hear(frame);
+    this.#byzantine?.hear(frame);
     this.#equivocator?.hear(frame);
     const reply = frame[0] === REPLY ? replyIn(frame) : null;
     if (reply === null) this.#host.onFrame(from, frame);
-    else this.#seats[reply.client % SLOTS]?.client.onReply(reply);
+    else this.#clients[reply.client % SLOTS]?.client.onReply(reply);
   }
 
   onDisk(token: number, result: DiskResult): void {
@@ -109,10 +111,10 @@ export class PbftProcess extends Archived implements Process<PbftStatusOfMember>
     assert(intent !== null, 'simulated clients send well-formed operations');
     if (boot === 0) return this.#environment.answer(id, { completion: 'fail', value: 'starting' });
     if (this.#options.readsUnordered === true && intent.f === 'read') return this.#readHere(id, intent);
-    const seat = this.#seats.find(({ client }) => client.idle) ?? this.#newSeat(boot);
-    if (seat === null) return this.#environment.answer(id, { completion: 'fail', value: 'busy' });
-    seat.asked = id;
-    seat.client.ask(this.#nowUs(), bytes);
+    const slot = this.#clients.find(({ client }) => client.idle) ?? this.#newClient(boot);
+    if (slot === null) return this.#environment.answer(id, { completion: 'fail', value: 'busy' });
+    slot.asked = id;
+    slot.client.ask(this.#nowUs(), bytes);
   }
 
   replicatedState(): Uint8Array {
@@ -122,7 +124,7 @@ export class PbftProcess extends Archived implements Process<PbftStatusOfMember>
   /** After the command `equivocate`, this incarnation tells each other member something different. */
   onControl({ type, peer }: Control): void {
     if (type === 'unreachable') return this.#host.onUnreachable(Number(peer));
-    if (type !== 'equivocate' || this.#liar !== null) return;
+    if (type !== 'equivocate' || this.#byzantine !== null) return;
     this.#invariants.onDamaged(this.#environment.member);
     this.#equivocator ??= this.#newEquivocator();
   }
@@ -134,12 +136,12 @@ export class PbftProcess extends Archived implements Process<PbftStatusOfMember>
 
   turn(): void {
     const nowUs = this.#nowUs();
-    for (const { client } of this.#seats) client.onTick(nowUs);
-    this.#liar?.onTick();
+    for (const { client } of this.#clients) client.onTick(nowUs);
+    this.#byzantine?.onTick();
     this.#host.turn();
-    this.#invariants.onStatus(this.#environment.member, this.#host.status(), this.#liar?.lies ?? 0);
-    let nextUs = Math.min(this.#host.deadlineUs(), this.#liar?.deadlineUs ?? Number.POSITIVE_INFINITY);
-    for (const { client } of this.#seats) nextUs = Math.min(nextUs, client.deadlineUs);
+    this.#invariants.onStatus(this.#environment.member, this.#host.status(), this.#byzantine?.lies ?? 0);
+    let nextUs = Math.min(this.#host.deadlineUs(), this.#byzantine?.deadlineUs ?? Number.POSITIVE_INFINITY);
+    for (const { client } of this.#clients) nextUs = Math.min(nextUs, client.deadlineUs);
     this.#environment.world.clock.wakeAt(nextUs);
   }
 
@@ -152,24 +154,24 @@ export class PbftProcess extends Archived implements Process<PbftStatusOfMember>
 
   archive(field: Archive): void {
     archivePart(field, this.#host);
-    this.#liar?.archive(field);
+    this.#byzantine?.archive(field);
     this.#equivocator = field(orNull(part(() => this.#newEquivocator())), this.#equivocator);
     for (const [i, asked] of field(
       list(varint),
-      this.#seats.map((seat) => seat.asked),
+      this.#clients.map((slot) => slot.asked),
     ).entries()) {
-      const seat = this.#seats[i] ?? this.#newSeat(1);
-      assert(seat !== null, 'a loaded process has as many clients as the saved one');
-      seat.asked = asked;
-      seat.client.archive(field);
+      const slot = this.#clients[i] ?? this.#newClient(1);
+      assert(slot !== null, 'a loaded process has as many clients as the saved one');
+      slot.asked = asked;
+      slot.client.archive(field);
     }
   }
 
   /** Adds a client. Each has one request at a time, so there are as many as needed. */
-  #newSeat(boot: number): Seat | null {
+  #newClient(boot: number): ClientSlot | null {
     const { member, members, directory, answer } = this.#environment;
-    if (this.#seats.length === SLOTS) return null;
-    const number = (directory * MEMBERS + member) * SLOTS + this.#seats.length;
+    if (this.#clients.length === SLOTS) return null;
+    const number = (directory * MEMBERS + member) * SLOTS + this.#clients.length;
     const client = new PbftClient({
       client: number,
       members,
@@ -180,12 +182,12 @@ export class PbftProcess extends Archived implements Process<PbftStatusOfMember>
       send: (to, request) => this.#carry(to, encodedMessage(request)),
       onResult: (result, timestamp) => {
         this.#invariants.onBelieved(number, timestamp, result);
-        answer(seat.asked, answerOf(result));
+        answer(slot.asked, answerOf(result));
       },
     });
-    const seat: Seat = { client, asked: 0 };
-    this.#seats.push(seat);
-    return seat;
+    const slot: ClientSlot = { client, asked: 0 };
+    this.#clients.push(slot);
+    return slot;
   }
 
   #readHere(id: number, intent: Intent): void {
@@ -194,9 +196,9 @@ export class PbftProcess extends Archived implements Process<PbftStatusOfMember>
 
   /** Sends a message of the member, after any Byzantine tampering. */
   #onSaid(to: number, frame: Uint8Array): void {
-    if (this.#liar !== null) return this.#liar.send(to, frame);
+    if (this.#byzantine !== null) return this.#byzantine.send(to, frame);
     if (this.#equivocator !== null) {
-      for (const retold of this.#equivocator.retold(to, frame)) this.#carry(to, retold);
+      for (const retold of this.#equivocator.rewrite(to, frame)) this.#carry(to, retold);
       return;
     }
     this.#invariants.onSaid(this.#environment.member, frame);

@@ -5,6 +5,7 @@ import type { Archived } from '../../../consensus/codecs.ts';
 import { PBFT_RULES, type Request } from '../../../consensus/pbft/index.ts';
 import { checkProtocolArguments } from '../../simulation/argument-kinds.ts';
 import { shortMessage } from '../../simulation/json-codecs.ts';
+import { resolveAliases } from '../../simulation/option-aliases.ts';
 import type {
   Environment,
   Json,
@@ -22,15 +23,16 @@ import { intentOf, operationOf } from './register-store.ts';
 import { type PbftSimulationOptions, type PbftStatusOfMember, type PbftTypes, SMALL_PBFT } from './types.ts';
 
 /** Returns PBFT as a protocol for `scenario`. */
-export function pbft(members: number, options: PbftSimulationOptions = {}): Protocol<PbftTypes> {
-  checkProtocolArguments('pbft', members, options);
+export function pbft(members: number, given: PbftSimulationOptions = {}): Protocol<PbftTypes> {
+  checkProtocolArguments('pbft', members, given);
+  const options = resolveAliases(given);
   const faults = PBFT_RULES.faults(members);
-  const { liars = Array.from({ length: faults }, (_, i) => members - i) } = options;
+  const { byzantine = Array.from({ length: faults }, (_, i) => members - i) } = options;
   return {
     name: 'pbft',
     members,
     // A member with a damaged disk may behave arbitrarily, so it counts against the same limit as a Byzantine one.
-    damagedMembers: Math.max(0, faults - liars.length),
+    damagedMembers: Math.max(0, faults - byzantine.length),
     ...PBFT_FRAMES,
     encodeRequest: operationOf,
     answerOf: (answer) => answer,
@@ -38,10 +40,10 @@ export function pbft(members: number, options: PbftSimulationOptions = {}): Prot
     begin: (context) =>
       new PbftRun<PbftTypes>(
         {
-          create: (environment, invariants) => new PbftProcess(environment, { ...options, liars }, invariants),
+          create: (environment, invariants) => new PbftProcess(environment, { ...options, byzantine }, invariants),
           lost: () => ({ completion: 'info', value: 'the client died' }),
         },
-        { ...options, liars },
+        { ...options, byzantine },
         members,
         context,
       ),
@@ -73,10 +75,10 @@ export class PbftRun<Types extends ProtocolTypes & { readonly status: PbftStatus
   readonly #invariants: PbftInvariants;
 
   constructor(parts: Parts<Types>, options: PbftSimulationOptions, members: number, context: RunContext) {
-    const { shape = SMALL_PBFT, liars = [] } = options;
+    const { shape = SMALL_PBFT, byzantine = [] } = options;
     this.#parts = parts;
     this.#quorum = PBFT_RULES.quorum(members, PBFT_RULES.faults(members));
-    this.#invariants = new PbftInvariants(context.violated, liars, shape.window);
+    this.#invariants = new PbftInvariants(context.violated, byzantine, shape.window);
   }
 
   createProcess(environment: Environment<Types['outcome']>): Process<PbftStatusOfMember> {

@@ -15,12 +15,13 @@ import {
 } from '../../../kv/index.ts';
 import type { DiskResult, World } from '../../../world/world.ts';
 import { checkProtocolArguments } from '../../simulation/argument-kinds.ts';
+import { resolveAliases } from '../../simulation/option-aliases.ts';
 import type { Control, Environment, Process, Protocol } from '../../simulation/protocol.ts';
-import { LeasePromises } from '../store/lease-invariants.ts';
+import { LeaseSafety } from '../store/lease-invariants.ts';
 import { WrappedStateMachine } from '../store/observed.ts';
 import { answerOf, encodeStoreRequest, lost, StoreRequests } from '../store/requests.ts';
 import type { StoreOutcome, StoreRequest } from '../store/types.ts';
-import { Liar } from './byzantine.ts';
+import { ByzantineMember } from './byzantine.ts';
 import { PBFT_FRAMES, sealsOf } from './frames.ts';
 import type { PbftInvariants } from './invariants.ts';
 import { PbftRun, readablePbft } from './protocol.ts';
@@ -34,20 +35,21 @@ export interface PbftStoreTypes {
 }
 
 /** Returns PBFT with the key-value store, as a protocol for `scenario`. */
-export function pbftStore(members: number, options: PbftSimulationOptions = {}): Protocol<PbftStoreTypes> {
-  checkProtocolArguments('pbftStore', members, options);
+export function pbftStore(members: number, given: PbftSimulationOptions = {}): Protocol<PbftStoreTypes> {
+  checkProtocolArguments('pbftStore', members, given);
+  const options = resolveAliases(given);
   const faults = PBFT_RULES.faults(members);
-  const { liars = [] } = options;
+  const { byzantine = [] } = options;
   return {
     name: 'pbft-store',
     members,
-    damagedMembers: Math.max(0, faults - liars.length),
+    damagedMembers: Math.max(0, faults - byzantine.length),
     ...PBFT_FRAMES,
     encodeRequest: encodeStoreRequest,
     answerOf,
     readable: readablePbft,
     begin: (context) => {
-      const promises = new LeasePromises(context);
+      const promises = new LeaseSafety(context);
       const parts = {
         create: (environment: Environment<StoreOutcome>, invariants: PbftInvariants) =>
           new PbftStoreProcess(environment, options, { invariants, promises }),
@@ -63,9 +65,9 @@ export function pbftStore(members: number, options: PbftSimulationOptions = {}):
 const TIMING = { electionTimeoutUs: 100_000, heartbeatUs: 15_000, proposalTimeoutUs: 2_000_000 };
 
 /** The invariant checkers of a run. */
-interface Judges {
+interface Checkers {
   readonly invariants: PbftInvariants;
-  readonly promises: LeasePromises;
+  readonly promises: LeaseSafety;
 }
 
 export class PbftStoreProcess extends Archived implements Process<PbftStatusOfMember> {
@@ -73,25 +75,25 @@ export class PbftStoreProcess extends Archived implements Process<PbftStatusOfMe
   readonly #invariants: PbftInvariants;
   readonly #machine = new KvStateMachine();
   readonly #lessor = new Lessor();
-  readonly #liar: Liar | null;
+  readonly #byzantine: ByzantineMember | null;
   readonly #driver: PbftDriver<KvResult, KvRequest, KvResult>;
   readonly #requests: StoreRequests;
 
   constructor(
     environment: Environment<StoreOutcome>,
     options: PbftSimulationOptions,
-    { invariants, promises }: Judges,
+    { invariants, promises }: Checkers,
   ) {
     super();
     const { member, members, directory, world, stop } = environment;
-    const { storeTiming = TIMING, shape = SMALL_PBFT, liars = [], plot = 0, rules } = options;
+    const { storeTiming = TIMING, shape = SMALL_PBFT, byzantine = [], collusionSeed = 0, rules } = options;
     this.#environment = environment;
     this.#invariants = invariants;
     const send = (to: number, frame: Uint8Array): void => world.network.send(to, frame);
     const nowUs = (): number => world.clock.monotonicUs();
     const delayUs = Math.floor((storeTiming.electionTimeoutUs * 4) / 5);
-    const plans = { member, members, liars, plot, window: shape.window, delayUs, nowUs, send };
-    this.#liar = liars.includes(member) ? new Liar(plans) : null;
+    const plans = { member, members, byzantine, collusionSeed, window: shape.window, delayUs, nowUs, send };
+    this.#byzantine = byzantine.includes(member) ? new ByzantineMember(plans) : null;
     const network: World['network'] = { send: (to, frame) => this.#say(to, frame) };
     this.#requests = new StoreRequests({ environment, promises, lessor: this.#lessor });
     const answer = (driverId: number, outcome: StoreOutcome): void => this.#requests.answer(driverId, outcome);
@@ -122,7 +124,7 @@ export class PbftStoreProcess extends Archived implements Process<PbftStatusOfMe
   }
 
   onFrame(from: number, frame: Uint8Array): void {
-    this.#liar?.hear(frame);
+    this.#byzantine?.hear(frame);
     this.#driver.onFrame(from, frame);
   }
 
@@ -145,9 +147,9 @@ export class PbftStoreProcess extends Archived implements Process<PbftStatusOfMe
   }
 
   turn(): void {
-    this.#liar?.onTick();
+    this.#byzantine?.onTick();
     this.#driver.turn();
-    this.#invariants.onStatus(this.#environment.member, this.#driver.pbftStatus(), this.#liar?.lies ?? 0);
+    this.#invariants.onStatus(this.#environment.member, this.#driver.pbftStatus(), this.#byzantine?.lies ?? 0);
   }
 
   status(): PbftStatusOfMember {
@@ -165,13 +167,13 @@ export class PbftStoreProcess extends Archived implements Process<PbftStatusOfMe
 
   archive(field: Archive): void {
     this.#requests.archive(field);
-    this.#liar?.archive(field);
+    this.#byzantine?.archive(field);
     archivePart(field, this.#driver);
   }
 
   #say(to: number, frame: Uint8Array): void {
     const { member, world } = this.#environment;
-    if (this.#liar !== null) return this.#liar.send(to, frame);
+    if (this.#byzantine !== null) return this.#byzantine.send(to, frame);
     this.#invariants.onSaid(member, frame);
     world.network.send(to, frame);
   }
@@ -179,9 +181,9 @@ export class PbftStoreProcess extends Archived implements Process<PbftStatusOfMe
 
 /** Tells the run what each member applies. */
 class Watched extends WrappedStateMachine<KvResult, KvRequest, KvResult> {
-  readonly #promises: LeasePromises;
+  readonly #promises: LeaseSafety;
 
-  constructor(machine: KvStateMachine, promises: LeasePromises) {
+  constructor(machine: KvStateMachine, promises: LeaseSafety) {
     super(machine);
     this.#promises = promises;
   }

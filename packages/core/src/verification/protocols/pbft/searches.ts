@@ -1,7 +1,9 @@
 /** The general campaign of PBFT, with all faults and with Byzantine members. It is the same for every injected bug. */
+
 import { PBFT_RULES } from '../../../consensus/pbft/index.ts';
 import { blackout, clock, crash, disk, freeze, network, partition, pause } from '../../simulation/faults/index.ts';
 import { anyOf, type FaultSource, type PlannedStep, source } from '../../simulation/faults/source.ts';
+import { resolveAliases } from '../../simulation/option-aliases.ts';
 import { consistent, linearizable } from '../../simulation/search/check.ts';
 import { type Scenario, type Swarm, scenario, swarm } from '../../simulation/search/scenario.ts';
 import { counted, milliseconds, type ScenarioOptions, seconds } from '../../simulation/search/spec.ts';
@@ -28,13 +30,13 @@ export function generalPbft(
   return scenario<PbftTypes>({
     name: 'pbft',
     replicas: (seed, members = seed % SEVEN_MEMBERS_SEEDS === 3 ? 7 : 4) =>
-      pbft(members, { ...plotOf(seed, members), ...options }),
+      pbft(members, { ...chooseByzantine(seed, members), ...resolveAliases(options) }),
     clients: 4,
-    troubleUs: (seed) => (seed % LONG_SEEDS === 0 ? seconds(3) : milliseconds(500)),
-    ...settings,
+    faultPhaseUs: (seed) => (seed % LONG_SEEDS === 0 ? seconds(3) : milliseconds(500)),
+    ...resolveAliases(settings),
   })
     .workload(registers())
-    .faults(everythingBreaks())
+    .faults(allFaults())
     .sometimes('a view changes', counted('views'))
     .sometimes('a checkpoint is stable', counted('checkpoints'))
     .sometimes('a state is transferred', counted('transfers'))
@@ -51,8 +53,8 @@ export function longPbft(): Scenario<PbftTypes> {
   return generalPbft(
     {},
     {
-      replicas: (seed, members = seed % 4 === 3 ? 7 : 4) => pbft(members, plotOf(seed, members)),
-      troubleUs: seconds(3),
+      replicas: (seed, members = seed % 4 === 3 ? 7 : 4) => pbft(members, chooseByzantine(seed, members)),
+      faultPhaseUs: seconds(3),
     },
   );
 }
@@ -64,12 +66,12 @@ export function longPbft(): Scenario<PbftTypes> {
 export function pbftFarApart(options: PbftSimulationOptions = {}): Scenario<PbftTypes> {
   return scenario<PbftTypes>({
     name: 'pbft-far-apart',
-    replicas: (_, members = 4) => pbft(members, { liars: [], ...options }),
+    replicas: (_, members = 4) => pbft(members, { byzantine: [], ...resolveAliases(options) }),
     clients: 2,
     latency: { type: 'uniform', minUs: 110_000, maxUs: 130_000 },
     timeoutUs: seconds(3),
     paceUs: 200_000,
-    troubleUs: seconds(1),
+    faultPhaseUs: seconds(1),
   })
     .workload(registers())
     .eventually('all correct members come to rest and are equal', { withinUs: seconds(10) })
@@ -77,7 +79,7 @@ export function pbftFarApart(options: PbftSimulationOptions = {}): Scenario<Pbft
 }
 
 /** Returns all faults for PBFT, except Byzantine ones. */
-function everythingBreaks(...more: readonly FaultSource[]): Swarm {
+function allFaults(...more: readonly FaultSource[]): Swarm {
   return swarm(
     partition(),
     network.any(),
@@ -124,22 +126,23 @@ function registers(): Workload<Intent> {
  * Chooses the Byzantine members for a seed. One of four seeds has none, and may lose disks instead. Any member may be
  * Byzantine, even the first primary.
  */
-function plotOf(seed: number, members: number): PbftSimulationOptions {
+function chooseByzantine(seed: number, members: number): PbftSimulationOptions {
   const faults = seed % 8 < 2 ? 0 : PBFT_RULES.faults(members);
-  const liars = Array.from({ length: faults }, (_, i) => 1 + ((Math.floor(seed / 8) + i * 3) % members));
-  return { liars, plot: seed };
+  const byzantine = Array.from({ length: faults }, (_, i) => 1 + ((Math.floor(seed / 8) + i * 3) % members));
+  return { byzantine, collusionSeed: seed };
 }
 
 /** Returns the campaign that `polder hunt --protocol pbft-store` runs. */
 export function generalPbftStore(options: PbftSimulationOptions = {}): Scenario<PbftStoreTypes> {
   return scenario<PbftStoreTypes>({
     name: 'pbft-store',
-    replicas: (seed, members = seed % 4 === 3 ? 7 : 4) => pbftStore(members, { ...plotOf(seed, members), ...options }),
+    replicas: (seed, members = seed % 4 === 3 ? 7 : 4) =>
+      pbftStore(members, { ...chooseByzantine(seed, members), ...resolveAliases(options) }),
     clients: 4,
-    troubleUs: seconds(3),
+    faultPhaseUs: seconds(3),
   })
     .workload(withLeases(kv.registers({ keys: 3 })))
-    .faults(everythingBreaks(closedConnections({ dies: true })))
+    .faults(allFaults(closedConnections({ dies: true })))
     .sometimes('a view changes', counted('views'))
     .sometimes('a checkpoint is stable', counted('checkpoints'))
     .sometimes('a state is transferred', counted('transfers'))

@@ -62,7 +62,7 @@ describe('PBFT, a connection to the primary closes', () => {
   });
 
   it('nobody suspects a primary that is still heard, not even if it pauses later (PB28)', () => {
-    const four = new PbftCluster(4, { liars: [4] });
+    const four = new PbftCluster(4, { byzantine: [4] });
     four.close(1, [2, 3]);
     four.run(2 * SOON);
     four.cut = (from) => from === 1;
@@ -71,7 +71,7 @@ describe('PBFT, a connection to the primary closes', () => {
   });
 
   it('members that were paused after a hint listen before they suspect the primary (PB28)', () => {
-    const four = new PbftCluster(4, { liars: [4] });
+    const four = new PbftCluster(4, { byzantine: [4] });
     four.close(1, [2, 3]);
     four.nowUs += LONG;
     four.run(SOON);
@@ -79,7 +79,7 @@ describe('PBFT, a connection to the primary closes', () => {
   });
 
   it('a liar that closes its own connections and falls silent makes nobody suspect the primary (PB28)', () => {
-    const four = new PbftCluster(4, { liars: [4] });
+    const four = new PbftCluster(4, { byzantine: [4] });
     four.cut = (from) => from === 1;
     four.close(4, [1, 2, 3]);
     four.run(LONG);
@@ -87,7 +87,7 @@ describe('PBFT, a connection to the primary closes', () => {
   });
 
   it('one member that has lost the primary stays in the view, whatever a liar tells it (PB28)', () => {
-    const four = new PbftCluster(4, { liars: [4] });
+    const four = new PbftCluster(4, { byzantine: [4] });
     cutOff(four, [2]);
     const [honest] = heardSuspicions(four) as [Suspicion];
     const own = suspicionOf(four, 4);
@@ -100,7 +100,7 @@ describe('PBFT, a connection to the primary closes', () => {
   });
 
   it('a liar cannot collect suspicions while the primary does its work (PB28)', () => {
-    const four = new PbftCluster(4, { liars: [4] });
+    const four = new PbftCluster(4, { byzantine: [4] });
     cutOff(four, [2]);
     four.tell(four.request(CLIENT, 1, 'x', 1), [1]);
     four.run(SOON);
@@ -119,7 +119,7 @@ describe('PBFT, a connection to the primary closes', () => {
     ['at once', false],
     ['later, if the proof is lost', true],
   ])('if a liar completes the quorum for only one member, the others follow %s (PB29)', (_, isLost) => {
-    const four = new PbftCluster(4, { liars: [4] });
+    const four = new PbftCluster(4, { byzantine: [4] });
     cutOff(four, [2, 3]);
     four.cut = (_from, _to, message) => isLost && isAboutSuspicions(message);
     four.hand(3, suspicionOf(four, 4), 4);
@@ -166,7 +166,7 @@ describe('simulated members with the key-value store, whose time-out is longer t
       name: 'pbft-closed',
       replicas: pbftStore(4, { storeTiming }),
       clients: 2,
-      troubleUs: seconds(0.5),
+      faultPhaseUs: seconds(0.5),
     })
       .workload(kv.registers())
       .faults(closedConnections({ dies }))

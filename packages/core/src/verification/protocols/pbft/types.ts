@@ -12,9 +12,13 @@ export interface PbftSimulationOptions {
   /** Timing for members with the key-value store. Default: short timeouts. */
   readonly storeTiming?: Timing;
   readonly rules?: Partial<PbftRules>;
-  /** IDs of the members that lie. Default: as many as the cluster can tolerate. */
+  /** IDs of the Byzantine members. Default: as many as the cluster can tolerate. */
+  readonly byzantine?: readonly number[];
+  /** Seed for the behaviour that all Byzantine members share. */
+  readonly collusionSeed?: number;
+  /** @deprecated Use `byzantine`. */
   readonly liars?: readonly number[];
-  /** Seed for the liars' common plan. */
+  /** @deprecated Use `collusionSeed`. */
   readonly plot?: number;
   /** For the zoo: replaces the member's access to its disk. */
   readonly disk?: RaftSabotage['disk'];

@@ -7,7 +7,7 @@ import {
   type ViewChange,
   type Vote,
 } from '../../../consensus/pbft/index.ts';
-import { scribble } from './frames.ts';
+import { invalidSignature } from './frames.ts';
 import { CLIENT, MS, PbftCluster } from './manual-cluster.ts';
 
 /** What members have told liar `to` of leaving for a view, one of each. */
@@ -54,7 +54,7 @@ describe('PBFT, view changes (§4.4)', () => {
   });
 
   it('a new view that leaves out what was prepared, or invents something, is refused (B2, PB10)', () => {
-    const four = new PbftCluster(4, { liars: [2] });
+    const four = new PbftCluster(4, { byzantine: [2] });
     four.cut = isCommit;
     four.tell(four.request(CLIENT, 1, 'x', 1), [1]);
     four.run(450 * MS);
@@ -75,13 +75,13 @@ describe('PBFT, view changes (§4.4)', () => {
   });
 
   it('each member checks the proofs in a view change itself (B3, PB11)', () => {
-    const four = new PbftCluster(4, { liars: [4] });
+    const four = new PbftCluster(4, { byzantine: [4] });
     four.tell(four.request(CLIENT, 1, 'x', 1), [1]);
     four.run(MS);
     const [before] = [four.digestAt(2, 1)];
     const proofs = four.proofs(4);
     const vote = (type: Vote['type'], member: number): Vote => {
-      return { type, member, view: 0, sequence: 1, digest: proofs.nothing, signature: scribble(member) };
+      return { type, member, view: 0, sequence: 1, digest: proofs.nothing, signature: invalidSignature(member) };
     };
     const prepared = [{ prePrepare: vote('prePrepare', 1), prepares: [vote('prepare', 2), vote('prepare', 3)] }];
     const account = { type: 'viewChange', member: 4, view: 1 } as const;
@@ -103,7 +103,7 @@ describe('PBFT, view changes (§4.4)', () => {
   });
 
   it('each view without progress has twice the time of the previous one (B8, PB12)', () => {
-    const seven = new PbftCluster(7, { liars: [1, 2] });
+    const seven = new PbftCluster(7, { byzantine: [1, 2] });
     seven.tell(seven.request(CLIENT, 1, 'x', 1));
     const left = [0, 0, 0];
     while (seven.nowUs < 3_000 * MS && seven.status(3).executed === 0) {
@@ -126,7 +126,7 @@ describe('PBFT, view changes (§4.4)', () => {
   });
 
   it('members that have left for different views meet again (B8, PB23)', () => {
-    const four = new PbftCluster(4, { liars: [1] });
+    const four = new PbftCluster(4, { byzantine: [1] });
     four.cut = () => true;
     four.tell(four.request(CLIENT, 1, 'x', 1));
     for (const member of [1, 2]) four.hand(4, forgetful(four, member, 10));
@@ -141,7 +141,7 @@ describe('PBFT, view changes (§4.4)', () => {
   });
 
   it('a primary that ignores one client is replaced, however well it serves the others (B10, PB13)', () => {
-    const four = new PbftCluster(4, { liars: [1] });
+    const four = new PbftCluster(4, { byzantine: [1] });
     const proofs = four.proofs(1);
     four.tell(four.request(CLIENT, 1, 'starved', 1));
     for (let sequence = 1; four.status(2).view === 0 && sequence <= 30; sequence++) {
@@ -157,7 +157,7 @@ describe('PBFT, view changes (§4.4)', () => {
   });
 
   it('a member that has left a view sends nothing in it any more, even after a restart (PB14)', () => {
-    const four = new PbftCluster(4, { liars: [1] });
+    const four = new PbftCluster(4, { byzantine: [1] });
     four.cut = (_, __, { type }) => type === 'viewChange';
     four.tell(four.request(CLIENT, 1, 'x', 1));
     four.run(450 * MS);
@@ -191,7 +191,7 @@ describe('PBFT, view changes (§4.4)', () => {
   });
 
   it('a primary that sends two valid new views cannot make two members execute different batches (PB2)', () => {
-    const four = new PbftCluster(4, { liars: [2] });
+    const four = new PbftCluster(4, { byzantine: [2] });
     // Only member 4 hears that the others agree: it alone has prepared.
     four.cut = (_, to, { type }) => type === 'commit' || (type === 'prepare' && to !== 4);
     four.tell(four.request(CLIENT, 1, 'x', 1), [1]);

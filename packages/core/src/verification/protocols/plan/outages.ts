@@ -1,7 +1,7 @@
 import type { Simulation } from '../../simulation/simulation.ts';
 import { Agent } from './agent.ts';
 import type { PlanTypes } from './member.ts';
-import { Chance } from './random.ts';
+import { PlanRandom } from './random.ts';
 import { type PlanSpec, placesOf } from './spec.ts';
 
 type Due =
@@ -15,17 +15,17 @@ const MILLION = 1_000_000;
 /** Crashes and restarts members, and partitions regions, independently and at random times. */
 export class Outages extends Agent<Due> {
   readonly #spec: PlanSpec;
-  readonly #chance: Chance;
+  readonly #random: PlanRandom;
   readonly #members: readonly (readonly number[])[];
   #active = false;
   /** Number of outages that have begun. */
   memberOutages = 0;
   cuts = 0;
 
-  constructor(simulation: Simulation<PlanTypes>, spec: PlanSpec, chance: Chance) {
+  constructor(simulation: Simulation<PlanTypes>, spec: PlanSpec, chance: PlanRandom) {
     super(simulation);
     this.#spec = spec;
-    this.#chance = chance;
+    this.#random = chance;
     const places = placesOf(spec);
     this.#members = spec.regions.map((_, region) => simulation.ids.filter((id) => places[id - 1] === region));
   }
@@ -54,7 +54,7 @@ export class Outages extends Agent<Due> {
         if (!this.#active) return;
         this.memberOutages++;
         this.simulation.crash(due.member, false);
-        return this.after(this.#chance.intervalUs(faults.memberOutageUs), { type: 'recovers', member: due.member });
+        return this.after(this.#random.intervalUs(faults.memberOutageUs), { type: 'recovers', member: due.member });
       case 'recovers':
         this.simulation.restart(due.member);
         return this.#awaitFailure(due.member);
@@ -62,7 +62,7 @@ export class Outages extends Agent<Due> {
         if (!this.#active) return;
         this.cuts++;
         this.#eachLink(due.regions, (from, to) => this.simulation.network.block(from, to));
-        return this.after(this.#chance.intervalUs(faults.cutUs), { type: 'meets', regions: due.regions });
+        return this.after(this.#random.intervalUs(faults.cutUs), { type: 'meets', regions: due.regions });
       case 'meets':
         this.#eachLink(due.regions, (from, to) => this.simulation.network.unblock(from, to));
         return this.#awaitCut(due.regions);
@@ -73,12 +73,12 @@ export class Outages extends Agent<Due> {
 
   #awaitFailure(member: number): void {
     const { memberDownPerMillion, memberOutageUs } = this.#spec.faults;
-    this.after(this.#chance.intervalUs(betweenUs(memberDownPerMillion, memberOutageUs)), { type: 'fails', member });
+    this.after(this.#random.intervalUs(betweenUs(memberDownPerMillion, memberOutageUs)), { type: 'fails', member });
   }
 
   #awaitCut(regions: readonly [number, number]): void {
     const { regionsCutPerMillion, cutUs } = this.#spec.faults;
-    this.after(this.#chance.intervalUs(betweenUs(regionsCutPerMillion, cutUs)), { type: 'parts', regions });
+    this.after(this.#random.intervalUs(betweenUs(regionsCutPerMillion, cutUs)), { type: 'parts', regions });
   }
 
   #eachLink([a, b]: readonly [number, number], change: (from: number, to: number) => void): void {

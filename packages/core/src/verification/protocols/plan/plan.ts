@@ -5,11 +5,11 @@
 import { assert } from '../../../base/assert.ts';
 import { Simulation } from '../../simulation/simulation.ts';
 import { checkLatency, type Latency } from '../../simulation/world/latency.ts';
-import { CALM } from '../../simulation/world/network.ts';
+import { NORMAL_NETWORK } from '../../simulation/world/network.ts';
 import type { PlannedRequests } from './measurements.ts';
 import { type PlanTypes, plannedRegisters } from './member.ts';
 import { Outages } from './outages.ts';
-import { Chance } from './random.ts';
+import { PlanRandom } from './random.ts';
 import { memberCount, type PlanSpec, placesOf } from './spec.ts';
 import { Traffic } from './traffic.ts';
 import { type PlannedVisibility, PROBED_US, Visibility } from './visibility.ts';
@@ -55,8 +55,12 @@ export class Plan {
       diskSpeed: spec.disk,
     });
     this.#traffic = new Traffic(this.#simulation, spec);
-    this.#outages = new Outages(this.#simulation, spec, new Chance(this.#simulation.decisions, STREAMS.outages));
-    this.#visibility = new Visibility(this.#simulation, spec, new Chance(this.#simulation.decisions, STREAMS.probes));
+    this.#outages = new Outages(this.#simulation, spec, new PlanRandom(this.#simulation.decisions, STREAMS.outages));
+    this.#visibility = new Visibility(
+      this.#simulation,
+      spec,
+      new PlanRandom(this.#simulation.decisions, STREAMS.probes),
+    );
     this.#traffic.onWritten = (key, { tag, level }, region) => this.#visibility.onWritten(key, tag, level, region);
   }
 
@@ -96,7 +100,12 @@ export class Plan {
     assert(this.#simulation.runUntil(ready, START_LIMIT_US), 'members that all run come to know each other');
     this.#startedUs = this.#simulation.nowUs;
     const { lossPerMillion, stallPerMillion, stallUs } = this.#spec.faults;
-    this.#simulation.setWeather({ ...CALM, lossPerMillion, spikePerMillion: stallPerMillion, spikeUs: stallUs });
+    this.#simulation.setWeather({
+      ...NORMAL_NETWORK,
+      lossPerMillion,
+      spikePerMillion: stallPerMillion,
+      spikeUs: stallUs,
+    });
     this.#outages.begin();
     this.#traffic.begin();
   }

@@ -7,7 +7,7 @@ const WORDS = 0x100000000;
 const LN_2_TO_32 = 22.18070977791825;
 
 /** Random numbers for a plan's clients and faults. Each has its own stream. */
-export class Chance {
+export class PlanRandom {
   readonly #streams: RandomStreams;
   readonly #key: number;
 
@@ -35,7 +35,7 @@ export class Chance {
 }
 
 /** Chooses an index by weight. */
-export class Choice {
+export class WeightedChoice {
   readonly #sums: number[] = [];
 
   constructor(weights: readonly number[]) {
@@ -44,7 +44,7 @@ export class Choice {
     assert(sum > 0, 'there is something to choose from');
   }
 
-  draw(chance: Chance): number {
+  draw(chance: PlanRandom): number {
     const sums = this.#sums;
     const drawn = (chance.below(WORDS) / WORDS) * (sums.at(-1) as number);
     let [low, high] = [0, sums.length - 1];

@@ -10,7 +10,7 @@ import { Acknowledged } from './acknowledged.ts';
 import { Agent } from './agent.ts';
 import { BEHIND_MAX, type Kind, Measurements } from './measurements.ts';
 import type { PlanTypes } from './member.ts';
-import { Chance, Choice, zipfWeights } from './random.ts';
+import { PlanRandom, WeightedChoice, zipfWeights } from './random.ts';
 import { type PlanSpec, placesOf } from './spec.ts';
 
 interface Session {
@@ -50,14 +50,14 @@ export class Traffic extends Agent<Due> {
     null;
   readonly #spec: PlanSpec;
   readonly #acknowledged = new Acknowledged();
-  readonly #arrivals: Chance;
-  readonly #choices: Chance;
-  readonly #ways: Chance;
-  readonly #keys: Choice;
-  readonly #readLevels: Choice;
-  readonly #writeLevels: Choice;
+  readonly #arrivals: PlanRandom;
+  readonly #choices: PlanRandom;
+  readonly #ways: PlanRandom;
+  readonly #keys: WeightedChoice;
+  readonly #readLevels: WeightedChoice;
+  readonly #writeLevels: WeightedChoice;
   readonly #sessions: readonly (readonly Session[])[];
-  readonly #places: readonly number[];
+  readonly #memberRegions: readonly number[];
   /** For each region: its own members, and all others from the nearest on. */
   readonly #near: readonly { readonly own: readonly number[]; readonly others: readonly number[] }[];
   readonly #open = new Map<number, Operation>();
@@ -68,14 +68,14 @@ export class Traffic extends Agent<Due> {
     super(simulation);
     this.#spec = spec;
     this.measurements = new Measurements(spec.regions.map(({ name }) => name));
-    this.#arrivals = new Chance(simulation.decisions, STREAMS.arrivals);
-    this.#choices = new Chance(simulation.decisions, STREAMS.choices);
-    this.#ways = new Chance(simulation.decisions, STREAMS.ways);
-    this.#keys = new Choice(zipfWeights(spec.keys, spec.keySkewThousandths));
-    this.#readLevels = new Choice(LEVELS.map((level) => spec.readLevels[level]));
-    this.#writeLevels = new Choice(LEVELS.map((level) => spec.writeLevels[level]));
+    this.#arrivals = new PlanRandom(simulation.decisions, STREAMS.arrivals);
+    this.#choices = new PlanRandom(simulation.decisions, STREAMS.choices);
+    this.#ways = new PlanRandom(simulation.decisions, STREAMS.ways);
+    this.#keys = new WeightedChoice(zipfWeights(spec.keys, spec.keySkewThousandths));
+    this.#readLevels = new WeightedChoice(LEVELS.map((level) => spec.readLevels[level]));
+    this.#writeLevels = new WeightedChoice(LEVELS.map((level) => spec.writeLevels[level]));
     this.#sessions = spec.regions.map(({ sessions }) => Array.from({ length: sessions }, () => ({ token: EMPTY })));
-    this.#places = placesOf(spec);
+    this.#memberRegions = placesOf(spec);
     this.#near = spec.regions.map((_, region) => this.#nearest(region));
   }
 
@@ -201,7 +201,7 @@ export class Traffic extends Agent<Due> {
   }
 
   #placeOf(member: number): number {
-    return defined(this.#places[member - 1], 'every member has a place');
+    return defined(this.#memberRegions[member - 1], 'every member has a place');
   }
 
   #wayUs(region: number, member: number): number {

@@ -4,7 +4,7 @@ import { compareTags, LEVELS, type Level, type RegisterOutcome, type Tag } from 
 import type { Simulation } from '../../simulation/simulation.ts';
 import { Agent } from './agent.ts';
 import type { PlanTypes } from './member.ts';
-import { type Chance, Choice } from './random.ts';
+import { type PlanRandom, WeightedChoice } from './random.ts';
 import { type PlanSpec, placesOf } from './spec.ts';
 
 /**
@@ -63,18 +63,18 @@ export interface PlannedVisibility {
  */
 export class Visibility extends Agent<Probe> {
   readonly #spec: PlanSpec;
-  readonly #chance: Chance;
-  readonly #readers: Choice;
+  readonly #random: PlanRandom;
+  readonly #readers: WeightedChoice;
   readonly #members: readonly (readonly number[])[];
   readonly #pairs: readonly Pair[];
   readonly #open = new Map<number, Probe>();
 
-  constructor(simulation: Simulation<PlanTypes>, spec: PlanSpec, chance: Chance) {
+  constructor(simulation: Simulation<PlanTypes>, spec: PlanSpec, chance: PlanRandom) {
     super(simulation);
     this.#spec = spec;
-    this.#chance = chance;
+    this.#random = chance;
     const { regions, writeLevels, readLevels } = spec;
-    this.#readers = new Choice(regions.map(({ load }) => load));
+    this.#readers = new WeightedChoice(regions.map(({ load }) => load));
     const places = placesOf(spec);
     this.#members = regions.map((_, region) => simulation.ids.filter((id) => places[id - 1] === region));
     const size = regions.length * regions.length * PROBED_US.length;
@@ -98,13 +98,13 @@ export class Visibility extends Agent<Probe> {
     const [first] = waiting;
     if (first === undefined) return;
     const pair = waiting.reduce((least, each) => (each.begun < least.begun ? each : least), first);
-    const reader = this.#readers.draw(this.#chance);
+    const reader = this.#readers.draw(this.#random);
     const alive = (this.#members[reader] ?? []).filter((id) => this.simulation.member(id).alive);
     if (alive.length === 0) return;
-    const member = defined(alive[this.#chance.below(alive.length)], 'one of those that are up');
+    const member = defined(alive[this.#random.below(alive.length)], 'one of those that are up');
     pair.begun++;
     const landmarks = pair.read === 'strong' ? LANDMARKS_US.length : 1;
-    const atUs = defined(LANDMARKS_US[this.#chance.below(landmarks)], 'a landmark is drawn');
+    const atUs = defined(LANDMARKS_US[this.#random.below(landmarks)], 'a landmark is drawn');
     const step = PROBED_US.indexOf(atUs);
     this.after(atUs, { key, tag, member, pair, writer, reader, step });
   }

@@ -2,11 +2,11 @@
 import type { RaftMessage, RaftRules } from '../../../consensus/raft/index.ts';
 import { RAFT } from '../../../consensus/raft/protocol.ts';
 import type { Protocol } from '../../simulation/protocol.ts';
-import { type StoreStudy, storeProtocol } from '../store/protocol.ts';
+import { type StoreProtocolDefinition, storeProtocol } from '../store/protocol.ts';
 import type { StoreOptions, StoreTypes } from '../store/types.ts';
 import { Invariants } from './invariants.ts';
 
-export const RAFT_STUDY: StoreStudy<RaftMessage, RaftRules, Invariants> = {
+export const RAFT_DEFINITION: StoreProtocolDefinition<RaftMessage, RaftRules, Invariants> = {
   name: 'raft',
   protocol: RAFT,
   fields: [
@@ -31,5 +31,5 @@ export function raftWithoutExplorer(
   members: number,
   options: StoreOptions<RaftMessage, RaftRules> = {},
 ): Protocol<StoreTypes> {
-  return storeProtocol(RAFT_STUDY, members, options);
+  return storeProtocol(RAFT_DEFINITION, members, options);
 }

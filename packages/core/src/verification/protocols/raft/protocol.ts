@@ -6,10 +6,10 @@ import { type ExplorationBounds, type ExplorationReport, exploreModel } from '..
 import { SystemModel } from '../../explore/system-model.ts';
 import { MEMBER_COUNT } from '../../simulation/argument-kinds.ts';
 import type { Protocol } from '../../simulation/protocol.ts';
-import { type ClusterOptions as AnyClusterOptions, StudiedCluster } from '../store/cluster.ts';
+import { type ClusterOptions as AnyClusterOptions, CheckedCluster } from '../store/cluster.ts';
 import type { Sabotage } from '../store/sabotage.ts';
 import type { StoreOptions, StoreOutcome, StoreRequest, StoreTypes } from '../store/types.ts';
-import { RAFT_STUDY, raftWithoutExplorer } from './definition.ts';
+import { RAFT_DEFINITION, raftWithoutExplorer } from './definition.ts';
 import { raftSystem } from './explorable-system.ts';
 import type { Invariants } from './invariants.ts';
 
@@ -60,9 +60,9 @@ function protocol(members: number, options: RaftSimulationOptions = {}): Protoco
 export type ClusterOptions = AnyClusterOptions<RaftMessage, RaftRules>;
 
 /** A simulated Raft cluster for tests that control each step. */
-export class SimulatedCluster extends StudiedCluster<RaftMessage, RaftRules, Invariants> {
+export class SimulatedCluster extends CheckedCluster<RaftMessage, RaftRules, Invariants> {
   constructor(options: ClusterOptions) {
-    super(RAFT_STUDY, options);
+    super(RAFT_DEFINITION, options);
   }
 }
 

@@ -43,7 +43,7 @@ export function raftLeases(options: RaftSimulationOptions = {}): Scenario<RaftTy
     name: 'raft-leases',
     replicas: (_, members = 3) => raft(members, options),
     clients: 6,
-    troubleUs: seconds(6),
+    faultPhaseUs: seconds(6),
   })
     .workload(withLeases(kv.registers(), 95))
     .faults(partition(), crash(), pause(), leaderChurn(), leaderReturns(), clock.drift(500), clock.jump(60_000))

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { equalBytes, text, utf8 } from '../../../base/bytes.ts';
 import type { DiskOperation, World } from '../../../world/world.ts';
-import { CALM } from '../../simulation/world/network.ts';
+import { NORMAL_NETWORK } from '../../simulation/world/network.ts';
 import type { DiskPath } from '../store/sabotage.ts';
 import { noSabotage } from '../store/sabotage.ts';
 import type { RaftSabotage } from './protocol.ts';
@@ -178,7 +178,7 @@ describe.each(STORAGES)('a member with its state %s', (_, durable) => {
 
   it('needs only one snapshot on a slow link, while new writes compact the log (R18, DS4)', () => {
     const cluster = withOneBehind({ seed: 1, durable });
-    cluster.setWeather({ ...CALM, bytesPerSecond: 100_000 });
+    cluster.setWeather({ ...NORMAL_NETWORK, bytesPerSecond: 100_000 });
     cluster.restart(3);
     write(cluster, 45, 200, 20);
     expectEqualStates(cluster, 'after the writes');

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { equalBytes, utf8 } from '../../../base/bytes.ts';
-import { CALM } from '../../simulation/world/network.ts';
+import { NORMAL_NETWORK } from '../../simulation/world/network.ts';
 import { SimulatedCluster } from './protocol.ts';
 
 const put = (key: string, bytes = 1) => ({ type: 'put', key: utf8(key), value: new Uint8Array(bytes) }) as const;
@@ -87,7 +87,7 @@ describe('a snapshot of several chunks', () => {
         cluster.run(20_000);
       }
       cluster.setWeather({
-        ...CALM,
+        ...NORMAL_NETWORK,
         lossPerMillion: 100_000,
         duplicatePerMillion: 100_000,
         spikePerMillion: 50_000,

@@ -28,16 +28,16 @@ describe('the registers under random faults', () => {
   });
 
   it('replay a trace in which the members change', () => {
-    const search = generalRegisters({}, { troubleUs: 800_000 });
+    const search = generalRegisters({}, { faultPhaseUs: 800_000 });
     const { hash, trace } = search.record(5);
     expect(trace && search.replay(trace).hash).toBe(hash);
   });
 
   it('repeat a run from the same seed, and from a checkpoint in the middle', () => {
-    const spec = generalRegisters({}, { troubleUs: 800_000 }).spec;
+    const spec = generalRegisters({}, { faultPhaseUs: 800_000 }).spec;
     const whole = runOnce(spec, 5);
     expect(runOnce(spec, 5).hash).toBe(whole.hash);
-    const timeline = generalRegisters({}, { troubleUs: 800_000 }).timeline(5);
+    const timeline = generalRegisters({}, { faultPhaseUs: 800_000 }).timeline(5);
     timeline.seek(2_000);
     const fork = timeline.fork();
     expect(fork.end().hash).toBe(whole.hash);

@@ -57,7 +57,7 @@ export class RegistersInvariants extends Archived {
   /** The highest acknowledged tag of each key, separately for each member and for majorities. */
   #promised = new Map<string, Promised>();
   /** What each member's present life has counted. */
-  #lives = new Map<number, Partial<Record<Counted, number>>>();
+  #incarnationCounts = new Map<number, Partial<Record<Counted, number>>>();
 
   /** What each member knew when it died. It must still know this after a restart. */
   #memories = new Map<number, Memory>();
@@ -120,15 +120,15 @@ export class RegistersInvariants extends Archived {
       superseded,
       checkpoints,
     };
-    const before = this.#lives.get(member) ?? {};
+    const before = this.#incarnationCounts.get(member) ?? {};
     for (const name of Object.keys(counted) as (keyof typeof counted)[])
       if (counted[name] !== before[name]) this.#count(name, counted[name] - (before[name] ?? 0));
-    this.#lives.set(member, counted);
+    this.#incarnationCounts.set(member, counted);
   }
 
   /** `memory` is null if the member was still reading its log. */
   onDied(member: number, memory: Memory | null): void {
-    this.#lives.delete(member);
+    this.#incarnationCounts.delete(member);
     if (memory !== null) this.#memories.set(member, memory);
   }
 
@@ -173,7 +173,7 @@ export class RegistersInvariants extends Archived {
   archive(field: Archive): void {
     this.#siblings.archive(field);
     this.#counts = field(jsonMap(), this.#counts);
-    this.#lives = field(jsonMap(), this.#lives);
+    this.#incarnationCounts = field(jsonMap(), this.#incarnationCounts);
     this.#memories = field(map(varint, MEMORY), this.#memories);
     this.#promised = field(jsonMap(), this.#promised);
   }

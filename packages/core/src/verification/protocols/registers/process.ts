@@ -10,7 +10,7 @@ import {
   writeRegisterRequest,
 } from '../../../registers/index.ts';
 import { REGISTER_RULES } from '../../../registers/rules.ts';
-import { definedOf } from '../../simulation/optional-fields.ts';
+import { omitUndefined } from '../../simulation/optional-fields.ts';
 import type { Environment, Process } from '../../simulation/protocol.ts';
 import type { AgreedMembers } from './agreed-members.ts';
 import { Hosted } from './hosted.ts';
@@ -33,7 +33,7 @@ const requestCodec: Codec<RegisterRequest> = { encode: writeRegisterRequest, dec
 const ASKED = record<Asked>({ id: varint, request: requestCodec, repeats: bool });
 
 /** How often a process polls whether it has become a member. */
-const LOOK_US = 20_000;
+const POLL_US = 20_000;
 
 /** One life of a member, with the replica, host and log that real members run. */
 export class RegistersProcess extends Hosted implements Process<RegistersStatusOfMember> {
@@ -71,7 +71,7 @@ export class RegistersProcess extends Hosted implements Process<RegistersStatusO
       world,
       timing,
       rules: { ...REGISTER_RULES, ...rules },
-      ...definedOf({ limits, buckets, initial }),
+      ...omitUndefined({ limits, buckets, initial }),
       segmentBytes: 6 * 1_024,
       checkpoint,
       onAnswer: (id, outcome) => this.#onAnswer(id, outcome),
@@ -88,7 +88,7 @@ export class RegistersProcess extends Hosted implements Process<RegistersStatusO
     const known = this.#agreed.knownTo(this.#environment.member);
     if (known === null) {
       const { clock } = this.#environment.world;
-      return clock.wakeAt(clock.monotonicUs() + LOOK_US);
+      return clock.wakeAt(clock.monotonicUs() + POLL_US);
     }
     if (!this.#isMember) this.host.start();
     this.#isMember = true;

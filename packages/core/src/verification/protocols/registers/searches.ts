@@ -1,6 +1,8 @@
 /** The general campaign of the registers, with all faults. It is the same for every injected bug. */
+
 import { utf8 } from '../../../base/bytes.ts';
 import { blackout, clock, crash, disk, freeze, network, partition, pause } from '../../simulation/faults/index.ts';
+import { resolveAliases } from '../../simulation/option-aliases.ts';
 import { type Scenario, scenario, swarm } from '../../simulation/search/scenario.ts';
 import { counted, type ScenarioOptions, seconds } from '../../simulation/search/spec.ts';
 import { beginsWith, causalSessions, honestAnswers, strongLinearizable } from './checks.ts';
@@ -33,8 +35,8 @@ export function generalRegisters(
       return registers(members ?? first, { ...SMALL, ...options });
     },
     clients: 5,
-    troubleUs: seconds(3),
-    ...settings,
+    faultPhaseUs: seconds(3),
+    ...resolveAliases(settings),
   })
     .workload(levels({ siblings: true, ranges: true }))
     .faults(

@@ -17,13 +17,13 @@ import type { Codec } from '../../../consensus/replica.ts';
 import { decodeFrame } from '../../../driver/index.ts';
 import type { KvRequest } from '../../../kv/index.ts';
 import { MEMBER_COUNT } from '../../simulation/argument-kinds.ts';
-import { definedOf } from '../../simulation/optional-fields.ts';
+import { omitUndefined } from '../../simulation/optional-fields.ts';
 import { Simulation, type SimulationOptions } from '../../simulation/simulation.ts';
 import type { DiskSpeed } from '../../simulation/world/member-world.ts';
 import type { FrameVerdict } from '../../simulation/world/network.ts';
 import type { StoreInvariants } from './invariants.ts';
 import { exactly, voters } from './membership.ts';
-import { type StoreRun, type StoreStudy, storeProtocol } from './protocol.ts';
+import { type StoreProtocolDefinition, type StoreRun, storeProtocol } from './protocol.ts';
 import type { StoreOptions, StoreOutcome, StoreTypes } from './types.ts';
 
 const REQUEST = openFields({ type: STRING, key: BYTES, value: BYTES, rangeEnd: BYTES }, 'type');
@@ -162,16 +162,16 @@ export interface ClusterOptions<Message, Rules> extends StoreOptions<Message, Ru
 }
 
 /** A simulated store whose members are watched by the invariants of its protocol. */
-export class StudiedCluster<
+export class CheckedCluster<
   Message extends object,
   Rules,
   Invariants extends StoreInvariants<Message>,
 > extends StoreCluster<Message> {
-  constructor(study: StoreStudy<Message, Rules, Invariants>, options: ClusterOptions<Message, Rules>) {
+  constructor(study: StoreProtocolDefinition<Message, Rules, Invariants>, options: ClusterOptions<Message, Rules>) {
     checkArgument(OPTIONS, options, 'options', 'cluster(5, { seed: 1 }), or new PaxosCluster({ members: 5, seed: 1 })');
     const { seed, members, diskSpeed, mayStop = false, ...others } = options;
     const protocol = storeProtocol(study, members, others);
-    super({ protocol, seed, mayStop, ...definedOf({ diskSpeed }) }, study.protocol.codec);
+    super({ protocol, seed, mayStop, ...omitUndefined({ diskSpeed }) }, study.protocol.codec);
   }
 
   get invariants(): Invariants {

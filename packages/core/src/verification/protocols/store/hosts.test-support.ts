@@ -4,15 +4,15 @@ import type { PaxosMessage } from '../../../consensus/paxos/index.ts';
 import type { RaftMessage } from '../../../consensus/raft/index.ts';
 import { KvStateMachine } from '../../../kv/index.ts';
 import type { Protocol, RunContext } from '../../simulation/protocol.ts';
-import { PAXOS_STUDY } from '../paxos/protocol.ts';
-import { RAFT_STUDY } from '../raft/definition.ts';
+import { PAXOS_DEFINITION } from '../paxos/protocol.ts';
+import { RAFT_DEFINITION } from '../raft/definition.ts';
 import { StoreCluster } from './cluster.ts';
 import type { StoreInvariants } from './invariants.ts';
-import { LeasePromises } from './lease-invariants.ts';
+import { LeaseSafety } from './lease-invariants.ts';
 import { exactly } from './membership.ts';
 import type { Observer } from './observed.ts';
 import { StoreProcess } from './process.ts';
-import { type StoreStudy, storeProtocol } from './protocol.ts';
+import { type StoreProtocolDefinition, storeProtocol } from './protocol.ts';
 import { lost } from './requests.ts';
 import type { StoreOptions, StoreStatus, StoreTypes } from './types.ts';
 import { WatchHistory } from './watched.ts';
@@ -43,8 +43,8 @@ export class Hosts {
     const startedWith = (member: number): readonly number[] => this.#lists.get(member) ?? [member];
     const options = { ...others, initial: hosts, trailingEntries: 5, startedWith };
     const clusters = {
-      raft: () => this.#unwatched(seed, hosts, RAFT_STUDY, options),
-      paxos: () => this.#unwatched(seed, hosts, PAXOS_STUDY, options),
+      raft: () => this.#unwatched(seed, hosts, RAFT_DEFINITION, options),
+      paxos: () => this.#unwatched(seed, hosts, PAXOS_DEFINITION, options),
     };
     this.made = clusters[name]();
     this.ids = this.made.ids;
@@ -55,7 +55,7 @@ export class Hosts {
   #unwatched<Message extends object, Rules, Invariants extends StoreInvariants<Message>>(
     seed: number,
     hosts: number,
-    study: StoreStudy<Message, Rules, Invariants>,
+    study: StoreProtocolDefinition<Message, Rules, Invariants>,
     options: StoreOptions<Message, Rules>,
   ): StoreCluster<Message> {
     const directories = new Map<number, number>();
@@ -65,7 +65,7 @@ export class Hosts {
         directories.set(member, directory);
         const judges = {
           invariants: this.#observer<Message>(),
-          promises: new LeasePromises(context),
+          promises: new LeaseSafety(context),
           onResult: () => {},
         };
         return new StoreProcess(environment, study.protocol, options, judges, (id) => directories.get(id) ?? 0);

@@ -20,7 +20,7 @@ interface Promised {
   isGivenUp: boolean;
 }
 
-export class LeasePromises extends Archived {
+export class LeaseSafety extends Archived {
   readonly #context: RunContext;
   /** Keyed by lease ID, in decimal. */
   #promised = new Map<string, Promised>();

@@ -21,11 +21,11 @@ import { INTEGRITY_RULES } from '../../../kv/integrity/rules.ts';
 import { WATCH_RULES } from '../../../kv/watch/index.ts';
 import { LOG_RULES } from '../../../log/index.ts';
 import type { DiskResult } from '../../../world/world.ts';
-import { definedOf } from '../../simulation/optional-fields.ts';
+import { omitUndefined } from '../../simulation/optional-fields.ts';
 import type { Control, Environment, Process } from '../../simulation/protocol.ts';
 import { FileStorage } from './file-storage.ts';
 import { LeaseHolder } from './held-lease.ts';
-import type { LeasePromises } from './lease-invariants.ts';
+import type { LeaseSafety } from './lease-invariants.ts';
 import { changesFor } from './membership.ts';
 import { intercept, ObservedDurableKv, ObservedStateMachine, type Observer, observed } from './observed.ts';
 import { StoreRequests } from './requests.ts';
@@ -37,9 +37,9 @@ const MAINTAIN_EVERY_US = 50_000;
 const MAINTAINED_BYTES = 4 * 1024;
 
 /** The invariant checkers of a run. */
-export interface Judges<Message> {
+export interface Checkers<Message> {
   readonly invariants: Observer<Message>;
-  readonly promises: LeasePromises;
+  readonly promises: LeaseSafety;
   /** Called with the result of every entry that a member applies. */
   onResult(result: KvResult): void;
 }
@@ -52,7 +52,7 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
   readonly #directoryOf: (member: number) => number;
   readonly #sabotage: Sabotage<Message, Rules>;
   readonly #invariants: Observer<Message>;
-  readonly #judges: Judges<Message>;
+  readonly #judges: Checkers<Message>;
   readonly #holder: LeaseHolder | null;
   readonly #lessor: Lessor;
   readonly #machine: StateMachine<KvResult, KvRequest, KvResult>;
@@ -72,7 +72,7 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
     environment: Environment<StoreOutcome>,
     protocol: LogProtocol<Message, Rules>,
     options: StoreOptions<Message, Rules>,
-    judges: Judges<Message>,
+    judges: Checkers<Message>,
     directoryOf: (member: number) => number,
   ) {
     super();
@@ -229,7 +229,7 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
   #newDurable(storage: FileStorage): ObservedDurableKv {
     const { maxOverlayBytes } = this.#options;
     const integrityRules = { ...INTEGRITY_RULES, ...this.#sabotage.integrityRules };
-    const more = definedOf({ maxOverlayBytes, supportedRules: this.#supportedRules });
+    const more = omitUndefined({ maxOverlayBytes, supportedRules: this.#supportedRules });
     return new ObservedDurableKv(this.#environment.member, this.#invariants, { storage, integrityRules, ...more });
   }
 
@@ -283,7 +283,7 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
       clients,
       snapshotEntries,
       trailingEntries,
-      ...definedOf({
+      ...omitUndefined({
         snapshotPieceBytes: this.#options.snapshotChunkBytes,
         snapshotBytes,
         trailingBytes,
@@ -308,7 +308,9 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
     });
     const made = this.#protocol.newReplica(
       {
-        ...definedOf({ snapshots: snapshotChunkBytes === undefined ? undefined : { chunkBytes: snapshotChunkBytes } }),
+        ...omitUndefined({
+          snapshots: snapshotChunkBytes === undefined ? undefined : { chunkBytes: snapshotChunkBytes },
+        }),
         member,
         members: startedWith?.(member) ?? (member > initial ? [] : members.slice(0, initial)),
         directory: this.#sabotage.directory(directory),

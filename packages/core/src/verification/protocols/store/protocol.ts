@@ -29,7 +29,7 @@ import { LeaseLiveness } from './held-lease.ts';
 import { Identities } from './identities.ts';
 import type { StoreInvariants } from './invariants.ts';
 import { withLargeValues } from './large-values.ts';
-import { LeasePromises } from './lease-invariants.ts';
+import { LeaseSafety } from './lease-invariants.ts';
 import { hasWalked, takesPart, voters } from './membership.ts';
 import { StoreProcess } from './process.ts';
 import { MAX_MEMBER, ReplacingProcess, recoveryAfter } from './replacing-process.ts';
@@ -37,7 +37,7 @@ import { answerOf, encodeStoreRequest, lost } from './requests.ts';
 import type { StoreOptions, StoreOutcome, StoreStatus, StoreTypes } from './types.ts';
 
 /** What the simulator needs to know about a log protocol. */
-export interface StoreStudy<Message extends object, Rules, Invariants extends StoreInvariants<Message>> {
+export interface StoreProtocolDefinition<Message extends object, Rules, Invariants extends StoreInvariants<Message>> {
   readonly name: string;
   readonly protocol: LogProtocol<Message, Rules>;
   /** The fields of messages that reports show, besides the entries. */
@@ -48,12 +48,12 @@ export interface StoreStudy<Message extends object, Rules, Invariants extends St
 
 /** Returns the store, replicated by a protocol, for `scenario`. */
 export function storeProtocol<Message extends object, Rules, Invariants extends StoreInvariants<Message>>(
-  study: StoreStudy<Message, Rules, Invariants>,
+  definition: StoreProtocolDefinition<Message, Rules, Invariants>,
   members: number,
   options: StoreOptions<Message, Rules>,
 ): Protocol<StoreTypes> {
-  checkProtocolArguments(study.name, members, options);
-  const { name, protocol, fields } = study;
+  checkProtocolArguments(definition.name, members, options);
+  const { name, protocol, fields } = definition;
   return {
     name,
     members,
@@ -65,7 +65,7 @@ export function storeProtocol<Message extends object, Rules, Invariants extends 
     answerOf,
     readable: readableStore(protocol.codec, fields),
     ...(options.sabotage?.readsDamagedFrames === true ? { damage: flipBit } : {}),
-    begin: (context) => new StoreRun(study, members, options, context),
+    begin: (context) => new StoreRun(definition, members, options, context),
   };
 }
 
@@ -75,7 +75,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
   implements ProtocolRun<StoreTypes>
 {
   readonly invariants: Invariants;
-  readonly promises: LeasePromises;
+  readonly promises: LeaseSafety;
   readonly #leaseLiveness: LeaseLiveness;
   readonly #protocol: LogProtocol<Message, Rules>;
   readonly #options: StoreOptions<Message, Rules>;
@@ -87,7 +87,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
   readonly #identities = new Identities();
 
   constructor(
-    { protocol, newInvariants }: StoreStudy<Message, Rules, Invariants>,
+    { protocol, newInvariants }: StoreProtocolDefinition<Message, Rules, Invariants>,
     members: number,
     options: StoreOptions<Message, Rules>,
     context: RunContext,
@@ -95,7 +95,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
     super();
     const { initial = members } = options;
     this.invariants = newInvariants(options.autoReplace === true ? MAX_MEMBER : members, context.violated, initial);
-    this.promises = new LeasePromises(context);
+    this.promises = new LeaseSafety(context);
     this.#leaseLiveness = new LeaseLiveness(context);
     this.#protocol = protocol;
     this.#options = options;

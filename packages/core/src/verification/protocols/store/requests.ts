@@ -3,7 +3,7 @@ import { ByteWriter, text } from '../../../base/bytes.ts';
 import { type Archive, Archived, map, record, varint } from '../../../consensus/codecs.ts';
 import { encodeKvRequest, type KvRequest, type KvResponse, type Lessor } from '../../../kv/index.ts';
 import type { Answer, Environment, Json } from '../../simulation/protocol.ts';
-import type { LeasePromises } from './lease-invariants.ts';
+import type { LeaseSafety } from './lease-invariants.ts';
 import type { StoreOutcome, StoreRequest } from './types.ts';
 
 export function answerOf(outcome: StoreOutcome): Answer {
@@ -61,7 +61,7 @@ const ASKED = record<Asked>({ id: varint, atUs: varint });
 
 export interface StoreRequestsOptions {
   readonly environment: Environment<StoreOutcome>;
-  readonly promises: LeasePromises;
+  readonly promises: LeaseSafety;
   readonly lessor: Lessor;
   /** For the zoo: changes what clients are told. */
   readonly outcome?: (outcome: StoreOutcome) => StoreOutcome;

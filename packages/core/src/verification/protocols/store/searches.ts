@@ -126,7 +126,7 @@ export function membershipStorm(name: string, create: Create): Scenario<StoreTyp
  */
 export function membershipReplaced(name: string, create: Create): Scenario<StoreTypes> {
   const replicas = (_: number, members = 10): Protocol<StoreTypes> => create(members, { initial: 1 });
-  return scenario<StoreTypes>({ name, replicas, clients: 3, troubleUs: seconds(6) })
+  return scenario<StoreTypes>({ name, replicas, clients: 3, faultPhaseUs: seconds(6) })
     .workload(kv.registers({ keys: 3 }))
     .faults(partition(), network.any(), crash(), pause(), leaderChurn(), clock.drift(500), membershipWalk())
     .sometimes('the membership changes', counted('membershipChanges'))

@@ -134,7 +134,7 @@ export class RewrittenStateMachine extends WrappedStateMachine<KvResult, KvReque
 }
 
 /** Makes a replica treat each write as durable immediately. The outbox records what was written. */
-export function impatient(): Pick<RaftSabotage, 'outbox' | 'replica'> {
+export function assumeDurable(): Pick<RaftSabotage, 'outbox' | 'replica'> {
   const written = new WeakMap<Outbox<RaftMessage>, { mark: number }>();
   return {
     outbox: (inner) => {

@@ -5,7 +5,7 @@ import type { ProtocolTypes } from '../../simulation/protocol.ts';
 import { runOnce } from '../../simulation/search/run.ts';
 import type { Scenario } from '../../simulation/search/scenario.ts';
 import type { TracedViolation } from '../../simulation/search/trace.ts';
-import type { AccountStep } from '../../simulation/story/step.ts';
+import type { StoryStep } from '../../simulation/story/step.ts';
 import type { RaftSabotage } from '../raft/protocol.ts';
 import { Recording } from './recording.ts';
 
@@ -48,13 +48,13 @@ export type Reproduction =
   /** A search with the mistake switched on. Its runs can be recorded and shrunk like any other. */
   | { readonly type: 'search'; readonly scenario: Scenario<ProtocolTypes> }
   /** A hand-written schedule. `tell` runs a seed and returns its story, which is empty if there is no violation. */
-  | { readonly type: 'schedule'; readonly tell: (seed: number) => readonly AccountStep[] };
+  | { readonly type: 'schedule'; readonly tell: (seed: number) => readonly StoryStep[] };
 
 /** Runs one seed with the mistake switched on. Returns the violation that it causes, or null. */
 export type SeedRunner = (seed: number) => TracedViolation | null;
 
 /** How the bugs of a protocol are injected and searched for. */
-export interface Cage<Change, Broken, Types extends ProtocolTypes> {
+export interface BugInjector<Change, Broken, Types extends ProtocolTypes> {
   /** Returns the complete set of a member's hooks, with this change applied. */
   readonly breakWith: (change: Change) => Broken;
   /** The general search. Its faults are the same for all mistakes. */
@@ -62,7 +62,7 @@ export interface Cage<Change, Broken, Types extends ProtocolTypes> {
 }
 
 /** The definition of an injected bug. Its ID begins with the rule that it violates; `also` names further ones. */
-export interface Known<Change, Broken, Types extends ProtocolTypes> extends Pick<Bug, 'breaks' | 'source'> {
+export interface BugDefinition<Change, Broken, Types extends ProtocolTypes> extends Pick<Bug, 'breaks' | 'source'> {
   readonly also?: readonly string[];
   /** What the mistake changes in every member. */
   readonly change: Change;
@@ -74,9 +74,9 @@ export interface Known<Change, Broken, Types extends ProtocolTypes> extends Pick
 }
 
 /** Turns a table of definitions into injected bugs. */
-export function mistakesOf<Change, Broken, Types extends ProtocolTypes>(
-  { breakWith, search }: Cage<Change, Broken, Types>,
-  table: Readonly<Record<string, Known<Change, Broken, Types>>>,
+export function defineBugs<Change, Broken, Types extends ProtocolTypes>(
+  { breakWith, search }: BugInjector<Change, Broken, Types>,
+  table: Readonly<Record<string, BugDefinition<Change, Broken, Types>>>,
 ): readonly (Bug & { readonly change: Change })[] {
   return Object.entries(table).map(([id, { also = [], breaks, source, change, needs }]) => {
     const broken = breakWith(change);
@@ -117,7 +117,7 @@ function bySchedule(play: (seed: number, recording?: Recording) => void): Runner
     }
     return null;
   };
-  const tell = (seed: number): readonly AccountStep[] => {
+  const tell = (seed: number): readonly StoryStep[] => {
     const recording = new Recording();
     const violation = violationOf(seed, recording);
     return violation === null ? [] : recording.finish(violation);
@@ -126,7 +126,7 @@ function bySchedule(play: (seed: number, recording?: Recording) => void): Runner
 }
 
 /** Turns a schedule that returns a description of a violation, or null, into one that throws. */
-export function showing<Broken>(
+export function throwingSchedule<Broken>(
   rule: string,
   schedule: (broken: Broken, recording?: Recording) => string | null,
 ): (broken: Broken, seed: number, recording?: Recording) => void {

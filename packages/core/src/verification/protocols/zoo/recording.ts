@@ -2,18 +2,18 @@
 
 import type { Json } from '../../simulation/protocol.ts';
 import type { TracedViolation } from '../../simulation/search/trace.ts';
-import { type AccountEvent, type AccountMessage, type AccountStep, stateChanges } from '../../simulation/story/step.ts';
+import { type StoryEvent, type StoryMessage, type StoryStep, stateChanges } from '../../simulation/story/step.ts';
 
 /** The steps of one run of a schedule. Clusters without a `Simulation` add them one by one. */
 export class Recording {
-  steps: AccountStep[] = [];
+  steps: StoryStep[] = [];
   /** Adds what the cluster did in the event that a violation has interrupted. */
   flush: () => void = () => {};
   /** The last state of each member, in its readable form. */
   readonly #states = new Map<number, Json>();
 
   /** Returns the ID of the new step. `cause`: the ID of the step that led to it, or -1. */
-  add(atUs: number, member: number, event: AccountEvent, cause = -1): number {
+  add(atUs: number, member: number, event: StoryEvent, cause = -1): number {
     const id = this.steps.length;
     const asked = event.type === 'asked' ? id : (this.steps[cause]?.asked ?? -1);
     this.steps.push({ id, atUs, member, causes: cause < 0 ? [] : [cause], asked, event });
@@ -29,7 +29,7 @@ export class Recording {
   }
 
   /** Ends the recording, and returns the steps that its story consists of. */
-  finish({ rule, sentence, atUs }: TracedViolation): readonly AccountStep[] {
+  finish({ rule, sentence, atUs }: TracedViolation): readonly StoryStep[] {
     this.flush();
     this.add(Math.max(atUs, this.steps.at(-1)?.atUs ?? 0), 0, { type: 'violation', rule, sentence });
     return milestonesOf(this.steps);
@@ -46,16 +46,16 @@ const LAST_DELIVERIES = 2;
  * of state, and drops the routine messages instead. A message stays if it changes a state or completes a request, or if it is
  * the first of its shape to be lost or late since the last fault, request or election.
  */
-function milestonesOf(steps: readonly AccountStep[]): readonly AccountStep[] {
+function milestonesOf(steps: readonly StoryStep[]): readonly StoryStep[] {
   const kept = new Set<number>();
   const shapes = new Set<string>();
-  const isFirst = (from: number, to: number, message: AccountMessage, fate: 'lost' | 'late'): boolean => {
+  const isFirst = (from: number, to: number, message: StoryMessage, fate: 'lost' | 'late'): boolean => {
     const shape = `${fate} ${from} ${to} ${JSON.stringify(message).replace(/\d+/g, '')}`;
     if (shapes.has(shape)) return false;
     shapes.add(shape);
     return true;
   };
-  const keepDelivery = (step: AccountStep | undefined): void => {
+  const keepDelivery = (step: StoryStep | undefined): void => {
     if (step?.event.type !== 'received') return;
     kept.add(step.id);
     for (const cause of step.causes) if (steps[cause]?.event.type === 'sent') kept.add(cause);

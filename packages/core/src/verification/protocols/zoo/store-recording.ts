@@ -4,7 +4,7 @@ import type { HistoryEvent } from '../../checkers/index.ts';
 import type { Fault } from '../../simulation/faults/index.ts';
 import { betweenGroups } from '../../simulation/faults/partitions.ts';
 import type { Simulation } from '../../simulation/simulation.ts';
-import { Account } from '../../simulation/story/recorder.ts';
+import { StoryRecorder } from '../../simulation/story/recorder.ts';
 import type { Intent } from '../../simulation/workloads/index.ts';
 import { answerOf, type KvAnswer } from '../store/requests.ts';
 import type { StoreOutcome, StoreRequest, StoreTypes } from '../store/types.ts';
@@ -18,7 +18,7 @@ export function recorded<C extends Cluster>(cluster: C, recording: Recording | u
   const faultTimes: { atUs: number; fault: Fault }[] = [];
   const clients = new ScheduleClients(cluster);
   const run = { simulation: cluster, faultTimes, clients, isHealed: false, violation: null, spec: { checks: [] } };
-  const account = new Account<StoreTypes>(run);
+  const account = new StoryRecorder<StoreTypes>(run);
   const flush = (): void => account.observe();
   recording.steps = account.steps;
   recording.flush = flush;

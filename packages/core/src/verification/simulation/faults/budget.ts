@@ -18,14 +18,14 @@ export function budgetFor(members: number, damagedMembers = Math.floor((members 
 }
 
 /** The damage that a run has done so far. */
-export interface Toll {
+export interface DamageSoFar {
   readonly damaged: ReadonlySet<number>;
   /** Whether every member has been ready once. Until then, no disk may be damaged (see `MemberStatus.ready`). */
   readonly complete: boolean;
 }
 
 /** Whether a fault stays within the budget. */
-export function withinBudget(budget: FaultBudget, { damaged, complete }: Toll, fault: Fault): boolean {
+export function withinBudget(budget: FaultBudget, { damaged, complete }: DamageSoFar, fault: Fault): boolean {
   if (fault.type === 'clock') return Math.abs(fault.driftPpm) <= budget.driftPpm;
   if (FAULTS[fault.type].costs === 'nothing' || !('member' in fault)) return true;
   return complete && (damaged.has(fault.member) || damaged.size < budget.damagedMembers);

@@ -6,7 +6,7 @@ import { type Scenario, scenario } from '../search/scenario.ts';
 import { direct } from '../workloads/index.ts';
 import type { Fault } from './fault.ts';
 import { blackout, crash } from './processes.ts';
-import { type FaultSource, type Moment, now, source } from './source.ts';
+import { type CrashPoint, type FaultSource, now, source } from './source.ts';
 
 const MS = 1_000;
 
@@ -34,13 +34,13 @@ function busy(...faults: readonly FaultSource[]): Scenario<ParticipantTypes> {
     create,
     leads: ({ asked }) => asked % 16 > 7,
   });
-  return scenario({ replicas, paceUs: 20 * MS, timeoutUs: 5 * MS, troubleUs: 1_000 * MS })
+  return scenario({ replicas, paceUs: 20 * MS, timeoutUs: 5 * MS, faultPhaseUs: 1_000 * MS })
     .workload(direct('asks', 'none', () => ({ f: 'ask', key: '', value: null })))
     .faults(...faults);
 }
 
 /** Crashes the member at each such moment. */
-function atEach(moment: Moment): FaultSource {
+function atEach(moment: CrashPoint): FaultSource {
   const steps = [
     { afterUs: 0, act: { type: 'crash', member: 0, power: true } },
     { afterUs: 2 * MS, act: { type: 'restart', member: 0 } },
@@ -64,7 +64,7 @@ function crashesOf(faults: FaultSource, seeds = 10): { readonly unsaved: number;
 }
 
 describe('a fault that waits for a moment', () => {
-  it.each<[Moment, (crash: { readonly unsaved: number; readonly leads: boolean }) => boolean]>([
+  it.each<[CrashPoint, (crash: { readonly unsaved: number; readonly leads: boolean }) => boolean]>([
     ['sent', ({ unsaved }) => unsaved > 0],
     ['stored', ({ unsaved }) => unsaved > 0],
     ['answered', ({ unsaved }) => unsaved > 0],

@@ -7,31 +7,31 @@ import { json } from '../json-codecs.ts';
 import type { ProtocolTypes } from '../protocol.ts';
 import type { Simulation } from '../simulation.ts';
 import { between } from './partitions.ts';
-import type { Moment, PlannedStep } from './source.ts';
+import type { CrashPoint, PlannedStep } from './source.ts';
 
-const OTHERS = ['stored', 'answered', 'elected', 'restarted'] as const satisfies readonly Moment[];
+const OTHERS = ['stored', 'answered', 'elected', 'restarted'] as const satisfies readonly CrashPoint[];
 
 interface Awaited {
-  readonly moment: Moment;
+  readonly moment: CrashPoint;
   /** With `sent`: the kind of message. */
   readonly kind: number;
   readonly steps: readonly PlannedStep[];
 }
 
 /** A snapshot of a member after its last turn. */
-interface Look {
+interface MemberSnapshot {
   /** Number of the member's crashes, or -1 while it is down. */
-  readonly life: number;
+  readonly incarnation: number;
   readonly unsaved: number;
   readonly leads: boolean;
 }
 
 /** Planned steps that wait for a crash point. */
-export class Moments<Types extends ProtocolTypes> extends Archived {
+export class CrashPoints<Types extends ProtocolTypes> extends Archived {
   readonly #simulation: Simulation<Types>;
   readonly #begin: (steps: readonly PlannedStep[]) => void;
   #awaited: Awaited[] = [];
-  #looks: Look[];
+  #looks: MemberSnapshot[];
   /** The last receiver of each kind of message that was sent in this turn. */
   readonly #sent = new Map<number, number>();
   #answered = false;
@@ -48,7 +48,7 @@ export class Moments<Types extends ProtocolTypes> extends Archived {
    * Starts the steps at the next crash point of this kind. With `any`, it picks a kind that nothing else waits for, so
    * rare kinds are hit as often as frequent ones. Half of the picks are sent messages, which may acknowledge something.
    */
-  await(wanted: Moment | 'any', steps: readonly PlannedStep[], draw: (bound: number) => number): void {
+  await(wanted: CrashPoint | 'any', steps: readonly PlannedStep[], draw: (bound: number) => number): void {
     const kinds = this.#simulation.protocol.frameKinds.map((_, kind) => ({ moment: 'sent' as const, kind }));
     const others = wanted === 'any' && draw(2) === 0 ? [] : OTHERS.map((moment) => ({ moment, kind: 0 }));
     const free = [...kinds, ...others].filter(
@@ -86,15 +86,15 @@ export class Moments<Types extends ProtocolTypes> extends Archived {
   }
 
   #onTurn(member: number): void {
-    const before = this.#looks[member - 1] as Look;
+    const before = this.#looks[member - 1] as MemberSnapshot;
     const after = this.#look(member);
     this.#looks[member - 1] = after;
-    const has: { readonly [moment in Moment]: boolean } = {
+    const has: { readonly [moment in CrashPoint]: boolean } = {
       sent: after.unsaved > 0 && this.#sent.size > 0,
       stored: after.unsaved > 0 && after.unsaved < before.unsaved,
       answered: this.#answered,
       elected: after.leads && !before.leads,
-      restarted: after.life !== before.life,
+      restarted: after.incarnation !== before.incarnation,
     };
     const come = this.#awaited.find(({ moment, kind }) => has[moment] && (moment !== 'sent' || this.#sent.has(kind)));
     const peer = come?.moment === 'sent' ? (this.#sent.get(come.kind) ?? 0) : 0;
@@ -116,9 +116,9 @@ export class Moments<Types extends ProtocolTypes> extends Archived {
     return { afterUs: later, act: { type: 'partition', shape: 'isolate', links: between([peer], others) } };
   }
 
-  #look(id: number): Look {
+  #look(id: number): MemberSnapshot {
     const member = this.#simulation.member(id);
     const life = member.alive ? member.world.epoch : -1;
-    return { life, unsaved: member.world.unsaved, leads: member.status()?.leads === true };
+    return { incarnation: life, unsaved: member.world.unsaved, leads: member.status()?.leads === true };
   }
 }

@@ -7,7 +7,7 @@ import { anyOf, type Draw, type FaultSource, now, type Scene, source } from './s
  * Only files of at least this size rot, and only in their first quarter. A member can tell rot from a torn write only
  * if intact batches follow.
  */
-const ROT_LEAST_BYTES = 8_192;
+const ROT_MIN_BYTES = 8_192;
 const STORE_PREFIX = 'store-';
 const OVERLAP_ONE_IN = 16;
 
@@ -96,7 +96,7 @@ export const disk = {
   /** Bit rot: a durable bit flips. */
   rot(): FaultSource {
     return source('bit rot', 1, (scene, draw) => {
-      const place = placeOf(scene, draw);
+      const place = pickDurableByte(scene, draw);
       return place === null ? [] : now({ type: 'rot', ...place, bit: draw(8) });
     });
   },
@@ -125,7 +125,7 @@ export const disk = {
   /** A misdirected write: the next write lands at the wrong offset of its file. */
   misdirect(): FaultSource {
     return source('misdirected write', 1, (scene, draw) => {
-      const place = placeOf(scene, draw);
+      const place = pickDurableByte(scene, draw);
       return place === null ? [] : now({ type: 'misdirect', ...place });
     });
   },
@@ -135,9 +135,9 @@ function hasStore(scene: Scene, member: number): boolean {
   return [...scene.durableSizes(member).keys()].some((file) => file.startsWith(STORE_PREFIX));
 }
 
-function placeOf(scene: Scene, draw: Draw): { member: number; file: string; offset: number } | null {
+function pickDurableByte(scene: Scene, draw: Draw): { member: number; file: string; offset: number } | null {
   const member = anyOf(scene.ids, draw);
-  const files = [...scene.durableSizes(member)].filter(([, bytes]) => bytes >= ROT_LEAST_BYTES);
+  const files = [...scene.durableSizes(member)].filter(([, bytes]) => bytes >= ROT_MIN_BYTES);
   const found = files[draw(Math.max(1, files.length))];
   return found === undefined ? null : { member, file: found[0], offset: draw(found[1] >> 2) };
 }

@@ -8,7 +8,7 @@ import type { DiskOperation } from '../../../world/world.ts';
 import type { FaultKind } from '../../checkers/index.ts';
 import type { Control, ProtocolTypes } from '../protocol.ts';
 import type { Simulation } from '../simulation.ts';
-import { CALM, type Weather } from '../world/network.ts';
+import { type NetworkConditions, NORMAL_NETWORK } from '../world/network.ts';
 
 /** How a process ends. With `stop`, everything that it wrote reaches the disk; otherwise see `crash`. */
 export type Ending = 'stop' | 'kill' | 'power';
@@ -58,7 +58,7 @@ function row<const F extends Fields>(fields: F, about: Row<Values<F>>): Row<Valu
   return { ...about, fields };
 }
 
-function whole(from: number, to: number, standard?: number): FaultField<number> {
+function integer(from: number, to: number, standard?: number): FaultField<number> {
   return {
     read: (given) =>
       Number.isSafeInteger(given) && (given as number) >= from && (given as number) <= to
@@ -82,9 +82,9 @@ function name<Name extends string>(text: string, standard?: Name): FaultField<Na
 const MEMBERS_MAX = 1_000;
 const LONGEST_MS = 30 * 24 * 3_600_000;
 
-const member = whole(1, MEMBERS_MAX);
+const member = integer(1, MEMBERS_MAX);
 const file = name<string>('the name of a file');
-const offset = whole(0, Number.MAX_SAFE_INTEGER);
+const offset = integer(0, Number.MAX_SAFE_INTEGER);
 const endings: Readonly<Record<Ending, string>> = { stop: 'stop', kill: 'are killed', power: 'lose power' };
 const how: FaultField<Ending> = {
   read: (given) => (typeof given === 'string' && Object.hasOwn(endings, given) ? (given as Ending) : undefined),
@@ -96,8 +96,8 @@ const links: FaultField<readonly (readonly [number, number])[]> = {
   read: (given) => (isLinks(given) ? given : undefined),
   text: 'the links to cut, each as [from, to], such as [[1, 2], [2, 1]]',
 };
-const weather: FaultField<Weather> = {
-  read: (given) => (typeof given === 'object' && given !== null ? { ...CALM, ...given } : undefined),
+const weather: FaultField<NetworkConditions> = {
+  read: (given) => (typeof given === 'object' && given !== null ? { ...NORMAL_NETWORK, ...given } : undefined),
   text: 'an object such as {"lossPerMillion": 100000}',
 };
 const command: FaultField<Control> = {
@@ -149,9 +149,9 @@ export const FAULTS = {
       costs: 'nothing',
       kind: 'network',
       until: 'weather',
-      repairs: (fault) => describeWeather(fault.weather) === describeWeather(CALM),
+      repairs: (fault) => describeConditions(fault.weather) === describeConditions(NORMAL_NETWORK),
       happens: (simulation, fault) => simulation.setWeather(fault.weather),
-      sentence: (fault) => describeWeather(fault.weather),
+      sentence: (fault) => describeConditions(fault.weather),
     },
   ),
   /**
@@ -175,7 +175,7 @@ export const FAULTS = {
    * therefore stays at its statement when shrinking removes other operations.
    */
   crashInCall: row(
-    { member, step: whole(1, 1_000_000), power: { ...flag, default: false } },
+    { member, step: integer(1, 1_000_000), power: { ...flag, default: false } },
     {
       strains: 'that a call which has begun also ends',
       costs: 'nothing',
@@ -201,7 +201,7 @@ export const FAULTS = {
    * without `stopsGracefully` exits immediately and keeps everything that it has written.
    */
   terminate: row(
-    { member, graceMs: whole(0, LONGEST_MS, 10_000) },
+    { member, graceMs: integer(0, LONGEST_MS, 10_000) },
     {
       strains: 'that a process which is asked to stop finishes its work first',
       costs: 'nothing',
@@ -277,7 +277,7 @@ export const FAULTS = {
     },
   ),
   clock: row(
-    { member, driftPpm: whole(-100_000, 100_000, 0), stepMs: whole(-LONGEST_MS, LONGEST_MS, 0) },
+    { member, driftPpm: integer(-100_000, 100_000, 0), stepMs: integer(-LONGEST_MS, LONGEST_MS, 0) },
     {
       strains: 'that clocks run at one pace and show one time',
       costs: 'nothing',
@@ -326,7 +326,7 @@ export const FAULTS = {
     },
   ),
   diskSlow: row(
-    { member, times: whole(1, 10_000) },
+    { member, times: integer(1, 10_000) },
     {
       strains: 'that a disk answers soon',
       costs: 'nothing',
@@ -354,7 +354,7 @@ export const FAULTS = {
   ),
   /** A bit flips in a record of a running member's store. `pick` chooses both. The member must repair it, not stop. */
   storeRot: row(
-    { member, pick: whole(0, 2 ** 32 - 1, 0) },
+    { member, pick: integer(0, 2 ** 32 - 1, 0) },
     {
       strains: 'that a store returns what was written to it',
       costs: 'damage',
@@ -364,7 +364,7 @@ export const FAULTS = {
     },
   ),
   rot: row(
-    { member, file, offset, bit: whole(0, 7) },
+    { member, file, offset, bit: integer(0, 7) },
     {
       strains: 'that what was synced can be read back',
       costs: 'damage',
@@ -393,7 +393,7 @@ export const FAULTS = {
   ),
   /** Removes the last bytes of a file, although they were synced. It only works on a member that is down. */
   truncate: row(
-    { member, file, bytes: whole(0, Number.MAX_SAFE_INTEGER) },
+    { member, file, bytes: integer(0, Number.MAX_SAFE_INTEGER) },
     {
       strains: 'that what was synced is still there at the next start',
       costs: 'damage',
@@ -473,7 +473,7 @@ function describeLinks(links: readonly (readonly [number, number])[]): string {
   return [...from].map(([source, targets]) => `${source} ⊘ ${targets.join(',')}`).join('; ');
 }
 
-function describeWeather(weather: Weather): string {
+function describeConditions(weather: NetworkConditions): string {
   const parts: string[] = [];
   const percent = (perMillion: number, what: string) => {
     if (perMillion > 0) parts.push(`${Math.round(perMillion / 1_000) / 10} % of frames ${what}`);
@@ -482,7 +482,7 @@ function describeWeather(weather: Weather): string {
   percent(weather.duplicatePerMillion, 'arrive twice');
   percent(weather.corruptPerMillion, 'are damaged');
   percent(weather.spikePerMillion, `come ${Math.round(weather.spikeUs / 1_000)} ms late`);
-  if (JSON.stringify(weather.latency) !== JSON.stringify(CALM.latency)) parts.push('frames are slow');
+  if (JSON.stringify(weather.latency) !== JSON.stringify(NORMAL_NETWORK.latency)) parts.push('frames are slow');
   if (weather.bytesPerSecond > 0) parts.push(`links carry ${weather.bytesPerSecond} bytes a second`);
   return parts.length === 0 ? 'the network is back to normal' : parts.join(', ');
 }

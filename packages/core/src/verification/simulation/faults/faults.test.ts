@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { RecorderWorld } from '../participants/recorder.test-support.ts';
-import { CALM, type Weather } from '../world/network.ts';
+import { type NetworkConditions, NORMAL_NETWORK } from '../world/network.ts';
 import { applyFault, describeFault, FAULTS, type Fault, type FaultType } from './fault.ts';
 import { recoverAll } from './nemesis.ts';
 
@@ -10,7 +10,7 @@ const MEMBERS = 3;
 
 const member = fc.integer({ min: 1, max: MEMBERS });
 const perMillion = fc.nat(1_000_000);
-const weather: fc.Arbitrary<Weather> = fc.record({
+const weather: fc.Arbitrary<NetworkConditions> = fc.record({
   latency: fc.oneof(
     fc.constant(null),
     fc.record({ type: fc.constant('exponential' as const), minUs: fc.nat(1_000), meanUs: fc.nat(50_000) }),
@@ -103,7 +103,7 @@ function work(world: RecorderWorld, round: number): void {
 
 /** As a run does when its faults end. */
 function mend({ simulation }: RecorderWorld): void {
-  simulation.setWeather(CALM);
+  simulation.setWeather(NORMAL_NETWORK);
   simulation.heal();
   for (const id of simulation.ids) {
     simulation.member(id).world.files.calm();
@@ -183,10 +183,10 @@ describe('faults', () => {
     simulation.run(10 * MS);
     expect([world.heard(2), world.heard(3)]).toEqual([[], ['heard 1: "cut"']]);
     applyFault(simulation, { type: 'heal' });
-    applyFault(simulation, { type: 'weather', weather: { ...CALM, lossPerMillion: 1_000_000 } });
+    applyFault(simulation, { type: 'weather', weather: { ...NORMAL_NETWORK, lossPerMillion: 1_000_000 } });
     world.ask(1, 'tell', 'lost');
     simulation.run(10 * MS);
-    applyFault(simulation, { type: 'weather', weather: CALM });
+    applyFault(simulation, { type: 'weather', weather: NORMAL_NETWORK });
     applyFault(simulation, { type: 'pause', member: 2 });
     world.ask(1, 'tell', 'late');
     simulation.run(10 * MS);

@@ -10,7 +10,7 @@ import type { ProtocolTypes } from '../protocol.ts';
 import type { Actor, Simulation } from '../simulation.ts';
 import { CONCERN } from '../world/random-streams.ts';
 import { type FaultBudget, withinBudget } from './budget.ts';
-import { Moments } from './crash-points.ts';
+import { CrashPoints } from './crash-points.ts';
 import { applyFault, FAULTS, type Fault, isRepair } from './fault.ts';
 import { between } from './partitions.ts';
 import type { Act, Draw, FaultSource, PlannedStep, Scene } from './source.ts';
@@ -50,7 +50,7 @@ export class Nemesis<Types extends ProtocolTypes> extends Archived implements Ac
   /** Members that have taken part in the protocol at least once. */
   #seen = new Set<number>();
   #active = true;
-  readonly #moments: Moments<Types>;
+  readonly #moments: CrashPoints<Types>;
 
   constructor(simulation: Simulation<Types>, options: NemesisOptions) {
     super();
@@ -62,7 +62,7 @@ export class Nemesis<Types extends ProtocolTypes> extends Archived implements Ac
       return simulation.decisions.below(CONCERN.nemesis, 0, Math.floor(bound));
     };
     this.#scene = { ...sceneOf(simulation, options.paceUs), aims: simulation.protocol.faultRules === 2 };
-    this.#moments = new Moments(simulation, (steps) => {
+    this.#moments = new CrashPoints(simulation, (steps) => {
       if (simulation.nowUs < options.untilUs) for (const step of steps) this.#schedule(step);
     });
     this.#sources = this.#choose();

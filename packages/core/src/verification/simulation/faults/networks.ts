@@ -1,37 +1,45 @@
 import type { Latency } from '../world/latency.ts';
-import { CALM, type Weather } from '../world/network.ts';
+import { type NetworkConditions, NORMAL_NETWORK } from '../world/network.ts';
 import { type Draw, type FaultSource, type Scene, source } from './source.ts';
 
 /** Fault sources that degrade the whole network for a while: loss, duplication, delay, corruption and low bandwidth. */
 export const network = {
   /** A random mixture of everything below. */
-  any: (): FaultSource => weather('bad weather', 3, mixture),
+  any: (): FaultSource => networkFault('bad weather', 3, mixture),
   /** Up to 30 % of the frames are lost. */
-  lossy: (): FaultSource => weather('loss', 1, (_, draw) => ({ lossPerMillion: draw(300_000) })),
+  lossy: (): FaultSource => networkFault('loss', 1, (_, draw) => ({ lossPerMillion: draw(300_000) })),
   /** Up to 30 % of the frames arrive twice. */
-  duplicating: (): FaultSource => weather('duplication', 1, (_, draw) => ({ duplicatePerMillion: draw(300_000) })),
+  duplicating: (): FaultSource => networkFault('duplication', 1, (_, draw) => ({ duplicatePerMillion: draw(300_000) })),
   /** Up to 10 % of the frames are corrupted. */
-  corrupting: (): FaultSource => weather('damage', 1, (_, draw) => ({ corruptPerMillion: draw(100_000) })),
+  corrupting: (): FaultSource => networkFault('damage', 1, (_, draw) => ({ corruptPerMillion: draw(100_000) })),
   /** Some frames arrive long after frames that were sent later. */
   reordering: (): FaultSource =>
-    weather('reordering', 1, (scene, draw) => ({ spikePerMillion: draw(200_000), spikeUs: draw(scene.paceUs * 2) })),
+    networkFault('reordering', 1, (scene, draw) => ({
+      spikePerMillion: draw(200_000),
+      spikeUs: draw(scene.paceUs * 2),
+    })),
   /** The mean latency rises to at most about half of `paceUs`. */
   slow: (): FaultSource =>
-    weather('slow network', 1, (scene, draw) => ({
+    networkFault('slow network', 1, (scene, draw) => ({
       latency: { type: 'exponential', minUs: 100, meanUs: 1 + draw(scene.paceUs / 2) },
     })),
   /** Each link carries only 20 to 220 kB per second. */
-  narrow: (): FaultSource => weather('narrow network', 1, (_, draw) => ({ bytesPerSecond: 20_000 + draw(200_000) })),
+  narrow: (): FaultSource =>
+    networkFault('narrow network', 1, (_, draw) => ({ bytesPerSecond: 20_000 + draw(200_000) })),
 };
 
-function weather(name: string, weight: number, draw: (scene: Scene, draw: Draw) => Partial<Weather>): FaultSource {
+function networkFault(
+  name: string,
+  weight: number,
+  draw: (scene: Scene, draw: Draw) => Partial<NetworkConditions>,
+): FaultSource {
   return source(name, weight, (scene, choose) => [
-    { afterUs: 0, act: { type: 'weather', weather: { ...CALM, ...draw(scene, choose) } } },
-    { afterUs: scene.paceUs + choose(scene.paceUs * 8), act: { type: 'weather', weather: CALM } },
+    { afterUs: 0, act: { type: 'weather', weather: { ...NORMAL_NETWORK, ...draw(scene, choose) } } },
+    { afterUs: scene.paceUs + choose(scene.paceUs * 8), act: { type: 'weather', weather: NORMAL_NETWORK } },
   ]);
 }
 
-function mixture(scene: Scene, draw: Draw): Partial<Weather> {
+function mixture(scene: Scene, draw: Draw): Partial<NetworkConditions> {
   const sometimes = (bound: number): number => (draw(3) === 0 ? draw(bound) : 0);
   return {
     latency: anyLatency(scene, draw),

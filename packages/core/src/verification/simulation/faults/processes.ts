@@ -5,7 +5,7 @@ import { type Ending, FAULTS } from './fault.ts';
 import { type Act, anyOf, type Draw, type FaultSource, now, type PlannedStep, type Scene, source } from './source.ts';
 
 /** Shorter than a write takes. */
-const ALMOST_AT_ONCE_US = 20;
+const NEAR_ZERO_US = 20;
 
 /** Returns a duration of any order of magnitude up to `longestUs`. */
 function anyDelay(longestUs: number, draw: Draw): number {
@@ -61,7 +61,7 @@ export function blackout(): FaultSource {
   return source('blackout', 1, (scene, draw) => {
     const aims = scene.aims === true && draw(3) > 0;
     const crashes: PlannedStep[] = scene.ids.map((member) => ({
-      afterUs: draw(aims ? ALMOST_AT_ONCE_US : scene.paceUs / 100),
+      afterUs: draw(aims ? NEAR_ZERO_US : scene.paceUs / 100),
       act: { type: 'crash', member, power: true },
     }));
     const steps = [

@@ -42,10 +42,10 @@ export type Act =
   /** Only after `await`: cuts off the member to which the message was sent, or the leader if there was no message. */
   | { readonly type: 'isolatePeer' }
   /** Starts the steps at the next crash point of this kind. In them, member 0 means the member that reached it. */
-  | { readonly type: 'await'; readonly moment: Moment | 'any'; readonly steps: readonly PlannedStep[] };
+  | { readonly type: 'await'; readonly moment: CrashPoint | 'any'; readonly steps: readonly PlannedStep[] };
 
 /** A crash point: a moment at which a crash exposes bugs that otherwise stay hidden. */
-export type Moment =
+export type CrashPoint =
   /** The member has sent a message while data was not durable. All message kinds are covered in turn. */
   | 'sent'
   /** One of the member's writes is durable, and the next is not. */

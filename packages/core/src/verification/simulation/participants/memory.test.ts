@@ -80,7 +80,7 @@ function voters(mistake: Mistake, remembers: Remembers): Scenario<ParticipantTyp
     create: (self) => new Voter(self, mistake),
     remembers,
   });
-  return scenario({ replicas, troubleUs: 1_000_000 })
+  return scenario({ replicas, faultPhaseUs: 1_000_000 })
     .workload(direct('asks', 'none', () => ({ f: 'take', key: '', value: null })))
     .always({ rule: 'Memory' })
     .faults(crash(), blackout(), network.any());

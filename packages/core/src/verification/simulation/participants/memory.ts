@@ -1,6 +1,6 @@
 /** Checks that, after a crash, members still remember what they have told others; see `remembers`. */
 import { type Archive, Archived } from '../../../consensus/codecs.ts';
-import { booleanOf } from '../errors.ts';
+import { requireBoolean } from '../errors.ts';
 import { json, jsonMap } from '../json-codecs.ts';
 import type { Completion, Json, RunContext } from '../protocol.ts';
 import type { Intent } from '../workloads/workload.ts';
@@ -10,9 +10,9 @@ export class Memory<M extends Message, State> extends Archived {
   readonly #options: ParticipantsOptions<M, State>;
   readonly #context: RunContext;
   /** The present or last life of each member. */
-  readonly #lives = new Map<number, Participant<M>>();
+  readonly #incarnations = new Map<number, Participant<M>>();
   /** What each member has told and must remember. */
-  #promises = new Map<number, Told<M>[]>();
+  #obligations = new Map<number, Told<M>[]>();
   /** Operations without an answer, by ID. */
   #asked = new Map<number, Intent>();
   /** Members that have read their disk since their last crash. */
@@ -67,7 +67,7 @@ export class Memory<M extends Message, State> extends Archived {
       this.#asked.set(id, operation);
       return onOperation(id, operation);
     };
-    this.#lives.set(member, participant);
+    this.#incarnations.set(member, participant);
     return participant;
   }
 
@@ -77,9 +77,9 @@ export class Memory<M extends Message, State> extends Archived {
   onCrashed(member: number): void {
     if (!this.#started.includes(member)) return;
     this.#started = this.#started.filter((each) => each !== member);
-    const state = this.#lives.get(member)?.state as State;
-    const promises = this.#promises.get(member) ?? [];
-    this.#promises.set(
+    const state = this.#incarnations.get(member)?.state as State;
+    const promises = this.#obligations.get(member) ?? [];
+    this.#obligations.set(
       member,
       promises.filter((told) => this.#knows(state, told)),
     );
@@ -90,7 +90,7 @@ export class Memory<M extends Message, State> extends Archived {
   }
 
   archive(field: Archive): void {
-    this.#promises = field(jsonMap(), this.#promises);
+    this.#obligations = field(jsonMap(), this.#obligations);
     this.#asked = field(jsonMap(), this.#asked);
     this.#started = field(json(), this.#started);
     this.#damaged = field(json(), this.#damaged);
@@ -99,21 +99,21 @@ export class Memory<M extends Message, State> extends Archived {
   #onTold(member: number, told: Told<M>, blank: State): void {
     // What even a fresh member knows need not be persisted.
     if (this.#knows(blank, told)) return;
-    const promises = this.#promises.get(member) ?? [];
+    const promises = this.#obligations.get(member) ?? [];
     promises.push(copied(told));
-    this.#promises.set(member, promises);
+    this.#obligations.set(member, promises);
   }
 
   #onStarted(member: number, state: State): void {
     this.#started.push(member);
     if (this.#damaged.includes(member)) return;
-    const forgotten = this.#promises.get(member)?.find((told) => !this.#knows(state, told));
+    const forgotten = this.#obligations.get(member)?.find((told) => !this.#knows(state, told));
     if (forgotten === undefined) return;
     this.#context.violated('Memory', `member ${member} ${describe(forgotten)}, crashed, and has forgotten it`);
   }
 
   #knows(state: State, told: Told<M>): boolean {
-    return booleanOf('`remembers`', this.#options.remembers?.(told, state));
+    return requireBoolean('`remembers`', this.#options.remembers?.(told, state));
   }
 }
 

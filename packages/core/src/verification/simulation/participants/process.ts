@@ -3,7 +3,7 @@ import { utf8 } from '../../../base/bytes.ts';
 import { PolderError } from '../../../base/error.ts';
 import { type Archive, Archived, varint } from '../../../consensus/codecs.ts';
 import type { DiskResult } from '../../../world/world.ts';
-import { booleanOf, isPromise, Refusal, refuseReturned, requirePlain } from '../errors.ts';
+import { isPromise, rejectReturnValue, requireBoolean, requirePlainJson, ScenarioError } from '../errors.ts';
 import { copyOf, json, jsonMap } from '../json-codecs.ts';
 import type { Answer, Completion, Environment, Json, Process } from '../protocol.ts';
 import type { Intent } from '../workloads/workload.ts';
@@ -42,7 +42,7 @@ export class ParticipantProcess<M extends Message, State> extends Archived imple
     this.#options = options;
     const participant = options.create(this.#self());
     if (typeof participant !== 'object' || participant === null || isPromise(participant)) {
-      refuseReturned(
+      rejectReturnValue(
         '`create`',
         participant,
         'a participant: an object with `state`, `onStart` and the other callbacks',
@@ -107,12 +107,13 @@ export class ParticipantProcess<M extends Message, State> extends Archived imple
   /** Throws if the state would not survive a JSON round trip, because a saved run would then continue differently. */
   requirePlainState(): void {
     const { state } = this.#participant;
-    if (state !== undefined) requirePlain(state, 'state', `Member ${this.#environment.member} keeps`);
+    if (state !== undefined) requirePlainJson(state, 'state', `Member ${this.#environment.member} keeps`);
   }
 
   status(): ParticipantStatus {
     const { state } = this.#participant;
-    const leads = this.#options.leads === undefined ? false : booleanOf('`leads`', this.#options.leads(state as State));
+    const leads =
+      this.#options.leads === undefined ? false : requireBoolean('`leads`', this.#options.leads(state as State));
     return { member: this.#environment.member, leads, state };
   }
 
@@ -136,7 +137,7 @@ export class ParticipantProcess<M extends Message, State> extends Archived imple
     if (!isPromise(returned)) return;
     const why = 'the callbacks of a participant must be synchronous';
     const advice = 'Simulate asynchronous code with the package @polder/testing';
-    throw new Refusal('AsyncCallback', `${name} of member ${member} returned a promise: ${why}. ${advice}`);
+    throw new ScenarioError('AsyncCallback', `${name} of member ${member} returned a promise: ${why}. ${advice}`);
   }
 
   #self(): Self<M> {
@@ -161,7 +162,7 @@ export class ParticipantProcess<M extends Message, State> extends Archived imple
       answer: (id, given) => {
         if (!COMPLETIONS.includes(given.completion)) {
           const what = `member ${member} gave an answer with the completion ${String(given.completion)}`;
-          throw new Refusal('NotAnAnswer', `${what}: it must be "ok", "fail" or "info"`);
+          throw new ScenarioError('NotAnAnswer', `${what}: it must be "ok", "fail" or "info"`);
         }
         answer(id, given);
       },
@@ -171,7 +172,7 @@ export class ParticipantProcess<M extends Message, State> extends Archived imple
         answer(id, { completion: 'fail', value, ...(ask === 0 ? {} : { ask }) });
       },
       store: (name, value) => {
-        requirePlain(value, `stored value "${name}"`, `Member ${member} stores`);
+        requirePlainJson(value, `stored value "${name}"`, `Member ${member} stores`);
         this.#environment.onActivity?.({ type: 'storing', name, value });
         this.#storage.store(name, value);
       },
@@ -187,7 +188,7 @@ export class ParticipantProcess<M extends Message, State> extends Archived imple
    */
   #copied(value: Json | undefined): Json {
     if (value === undefined || value === null) return null;
-    requirePlain(value, 'answer', `Member ${this.#environment.member} gives`);
+    requirePlainJson(value, 'answer', `Member ${this.#environment.member} gives`);
     return copyOf(value);
   }
 
@@ -195,7 +196,7 @@ export class ParticipantProcess<M extends Message, State> extends Archived imple
   #encode(message: M): Uint8Array {
     const kind = this.#options.messages.indexOf(message.type);
     assert(kind >= 0, 'every type of message is listed in `messages`');
-    requirePlain(message, 'message', `Member ${this.#environment.member} sends`);
+    requirePlainJson(message, 'message', `Member ${this.#environment.member} sends`);
     return encodeJson(message, kind);
   }
 }

@@ -33,7 +33,7 @@ function member(
     }
   }
   const replicas = recorders(2, { create: (self) => new Acting(self) });
-  return scenario({ replicas, troubleUs: milliseconds(200), paceUs: milliseconds(10) })
+  return scenario({ replicas, faultPhaseUs: milliseconds(200), paceUs: milliseconds(10) })
     .workload(direct('writes', 'none', () => ({ f: 'write', key: '', value: value() as Json })))
     .check(check('Anything', () => ({ result: 'valid', sentence: '' })));
 }

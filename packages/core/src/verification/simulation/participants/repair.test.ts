@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { applyFault } from '../faults/index.ts';
-import { CALM } from '../world/network.ts';
+import { NORMAL_NETWORK } from '../world/network.ts';
 import { RecorderWorld } from './recorder.test-support.ts';
 
 const MS = 1_000;
@@ -25,7 +25,7 @@ describe('when the faults end', () => {
   ] as const)('messages that %s holds back arrive as in calm weather, and so do later ones', (_, weather) => {
     const world = new RecorderWorld(2);
     world.simulation.run(10 * MS);
-    world.simulation.setWeather({ ...CALM, ...weather });
+    world.simulation.setWeather({ ...NORMAL_NETWORK, ...weather });
     world.ask(1, 'tell', 'old');
     world.simulation.run(10 * MS);
     expect(world.heard(2)).toEqual([]);

@@ -22,7 +22,9 @@ function starting(onStart: (recorder: Recorder) => void = () => {}): Scenario<Pa
       return Object.assign(recorder, { onStart: () => onStart(recorder) });
     },
   });
-  return scenario({ name: 'quick', replicas, paceUs: milliseconds(10), troubleUs: milliseconds(100) }).workload(tells);
+  return scenario({ name: 'quick', replicas, paceUs: milliseconds(10), faultPhaseUs: milliseconds(100) }).workload(
+    tells,
+  );
 }
 
 describe('a campaign whose seeds give another run each time', () => {
@@ -93,7 +95,7 @@ describe('a campaign that checks nothing', () => {
       .run({ seeds: 1 });
     expect(judged.evidence?.judged).toEqual(['One', 'Two', 'three', 'Anything']);
     expect(judged.violations).toEqual([]);
-    const own = scenario({ replicas: raft(1), troubleUs: 1_000 });
+    const own = scenario({ replicas: raft(1), faultPhaseUs: 1_000 });
     expect(own.run({ seeds: 1 }).evidence?.judged).toEqual(['invariants of raft']);
     expect(judgedBy(own.always(raft.logMatching).spec, raft(1))).toEqual([raft.logMatching.rule]);
   });
@@ -116,7 +118,7 @@ describe('checks that are tested with altered answers', () => {
         });
       },
     });
-    return scenario({ replicas, troubleUs: milliseconds(300) })
+    return scenario({ replicas, faultPhaseUs: milliseconds(300) })
       .workload(register)
       .check(...checks)
       .run({ seeds: 4 });

@@ -5,7 +5,7 @@
 
 import { checkArgument, OBJECT } from '../../../base/argument-checks.ts';
 import { mix } from '../../../base/random.ts';
-import { definedOf } from '../optional-fields.ts';
+import { omitUndefined } from '../optional-fields.ts';
 import type { Protocol, ProtocolTypes } from '../protocol.ts';
 import { EVENT_KINDS, type QueuedEvent } from '../world/event-queue.ts';
 import type { Alterations } from './history-checks.ts';
@@ -46,7 +46,7 @@ export function judgedBy<Types extends ProtocolTypes>(spec: Spec<Types>, protoco
 
 export function mergeEvidence(a: Evidence, b: Evidence): Evidence {
   return {
-    ...definedOf({ blindSpots: a.blindSpots ?? b.blindSpots }),
+    ...omitUndefined({ blindSpots: a.blindSpots ?? b.blindSpots }),
     judged: [...new Set([...a.judged, ...b.judged])],
     alterations: {
       tried: a.alterations.tried + b.alterations.tried,

@@ -88,7 +88,7 @@ function flaw(seed: number, rule: string, sentence: string): FoundViolation {
 /** Repeating the beginning of a long run is enough, because differences soon change what happens. */
 const REPEATED_EVENTS = 2 * HASH_EVERY;
 
-const OTHER_COURSE = 'it diverged';
+const DIVERGED = 'it diverged';
 /** For asynchronous members, whose clocks and random numbers are simulated. */
 const CAUSES = 'Usual causes are variables that members or seeds share, and promises that real I/O resolves';
 
@@ -103,7 +103,7 @@ export function* differenceOf<Types extends ProtocolTypes>(
   const same = run.over ? second.hash === first.hash : second.hashes.every((hash, i) => hash === first.hashes[i]);
   if (same && change === null) return null;
   const { canBeSaved = true } = run.simulation.protocol;
-  const explanation = canBeSaved ? explanationOf(spec, first.seed, change) : `${change ?? OTHER_COURSE}\n  ${CAUSES}`;
+  const explanation = canBeSaved ? explanationOf(spec, first.seed, change) : `${change ?? DIVERGED}\n  ${CAUSES}`;
   return `the same seed gave a different run: ${explanation}`;
 }
 
@@ -121,8 +121,8 @@ function changedEvent({ history }: RunReport, second: RunReport): string | null 
 /** Runs the seed twice more, to find the first event that differs and what the code calls meanwhile. */
 function explanationOf<Types extends ProtocolTypes>(spec: Spec<Types>, seed: number, change: string | null): string {
   const [a, b] = [0, 1].map(() => new Timeline(() => new Run(spec, seed))) as [Timeline<Types>, Timeline<Types>];
-  let difference = change ?? OTHER_COURSE;
-  const calls = outsideCallsOf(() => {
+  let difference = change ?? DIVERGED;
+  const calls = findNondeterministicCalls(() => {
     difference = firstDivergence(a, b)?.sentence ?? difference;
   });
   const causes =
@@ -136,7 +136,7 @@ type Callable = (...args: never[]) => unknown;
 type Scope = Record<string, unknown>;
 
 /** Nondeterministic functions, by the object that has them. `''` is the global scope. */
-const OUTSIDE: readonly (readonly [object: string, names: readonly string[]])[] = [
+const NONDETERMINISTIC: readonly (readonly [object: string, names: readonly string[]])[] = [
   ['Math', ['random']],
   ['Date', ['now']],
   ['performance', ['now']],
@@ -148,13 +148,13 @@ const OUTSIDE: readonly (readonly [object: string, names: readonly string[]])[] 
  * Runs `body` and returns the nondeterministic functions that it calls, each with its first call site. It patches them
  * temporarily, which is safe because `body` is synchronous.
  */
-export function outsideCallsOf(body: () => void): readonly string[] {
+export function findNondeterministicCalls(body: () => void): readonly string[] {
   const places = new Map<string, string>();
   const note = (name: string): void => {
-    if (!places.has(name)) places.set(name, placeOf(new Error().stack ?? ''));
+    if (!places.has(name)) places.set(name, findCallSite(new Error().stack ?? ''));
   };
   const restore: (() => void)[] = [];
-  for (const [object, names] of OUTSIDE) {
+  for (const [object, names] of NONDETERMINISTIC) {
     const scope = (object === '' ? globalThis : (globalThis as unknown as Scope)[object]) as Scope | undefined;
     for (const name of names) {
       const original = scope?.[name];
@@ -196,7 +196,7 @@ function noting(original: Callable, note: () => void): Callable {
 }
 
 /** Returns the innermost stack frame outside this file, as ` at Store.onStart (store.ts:7:3)`. */
-function placeOf(stack: string): string {
+function findCallSite(stack: string): string {
   const frames = stack.split('\n').filter((line) => /:\d+:\d+\)?$/.test(line));
   const fileOf = (frame = ''): string => frame.replace(/^.*?\(?([^\s(]+):\d+:\d+\)?$/, '$1');
   const own = fileOf(frames[0]);

@@ -18,7 +18,7 @@ import type { ScriptStep, Trace, TracedViolation } from './trace.ts';
 
 export type Stage = 'trouble' | 'probing' | 'answering' | 'settling' | 'over';
 
-export interface Course {
+export interface StageProgress {
   stage: Stage;
   /** When the stage must end, in virtual microseconds. */
   endUs: number;
@@ -33,7 +33,10 @@ export interface Course {
 }
 
 /** Returns the next stage, in a scenario with this number of `eventually` properties. */
-export function next({ stage, owed }: Course, promises: number): { readonly stage: Stage; readonly owed: number } {
+export function next(
+  { stage, owed }: StageProgress,
+  promises: number,
+): { readonly stage: Stage; readonly owed: number } {
   switch (stage) {
     case 'trouble':
       return { stage: 'probing', owed: 0 };
@@ -53,9 +56,16 @@ export function next({ stage, owed }: Course, promises: number): { readonly stag
 export type Notes = ReturnType<typeof newNotes>;
 
 /** Creates a run's bookkeeping, which is saved as JSON along with the simulation. */
-export function newNotes(troubleUs: number) {
+export function newNotes(faultPhaseUs: number) {
   return {
-    course: { stage: 'trouble', owed: 0, okBefore: 0, limitUs: troubleUs, endUs: troubleUs, again: false } as Course,
+    course: {
+      stage: 'trouble',
+      owed: 0,
+      okBefore: 0,
+      limitUs: faultPhaseUs,
+      endUs: faultPhaseUs,
+      again: false,
+    } as StageProgress,
     hashes: [] as number[],
     faultTimes: [] as { atUs: number; fault: Fault }[],
     faults: {} as Partial<Record<FaultType, number>>,
@@ -146,7 +156,7 @@ export function silentMembers<Types extends ProtocolTypes>(
 }
 
 /** Says who did not answer, and what to do. */
-export function silenceOf({ member, f, key }: Begun): string {
+export function describeMissingResponse({ member, f, key }: Begun): string {
   const operation = key === '' ? f : `${f} ${key}`;
   const advice = 'Answer every operation, even if another member does the work';
   return `member ${member} never answered the operation "${operation}". ${advice}`;

@@ -11,11 +11,11 @@ import { ByteReader, ByteWriter } from '../../../base/bytes.ts';
 import { scaled } from '../../../base/random.ts';
 import type { HistoryEvent } from '../../checkers/index.ts';
 import { SPEC } from '../argument-kinds.ts';
-import { booleanOf, Violation } from '../errors.ts';
+import { requireBoolean, Violation } from '../errors.ts';
 import { applyFault, budgetFor, type Fault, Nemesis } from '../faults/index.ts';
 import { recoverAll, sceneOf } from '../faults/nemesis.ts';
 import { type Draw, isFault } from '../faults/source.ts';
-import { definedOf } from '../optional-fields.ts';
+import { omitUndefined } from '../optional-fields.ts';
 import type { ProtocolTypes } from '../protocol.ts';
 import { Simulation } from '../simulation.ts';
 import { Clients, type ScriptedOperation } from '../workloads/index.ts';
@@ -23,20 +23,20 @@ import { CONCERN } from '../world/random-streams.ts';
 import { HistoryChecks } from './history-checks.ts';
 import { checkFit, Script } from './replay.ts';
 import {
-  type Course,
+  describeMissingResponse,
   type GivenUp,
   LiveView,
   type Notes,
   newNotes,
   next,
   type RunReport,
-  silenceOf,
+  type StageProgress,
   silentMembers,
   unansweredOf,
 } from './run-state.ts';
 import { milliseconds, type Spec, seconds } from './spec.ts';
 import { type ScriptStep, type Trace, type TracedViolation, traceOf } from './trace.ts';
-import { brokenBy, checkedSource, checkedWorkload, missingOf, protocolOf } from './user-functions.ts';
+import { checkedSource, checkedWorkload, missingOf, protocolOf, violationFrom } from './user-functions.ts';
 
 /** Number of events between two hashes in a report, by which runs are compared. */
 export const HASH_EVERY = 1_000;
@@ -109,10 +109,11 @@ export class Run<Types extends ProtocolTypes> {
     this.#spec = spec;
     this.#options = options;
     this.#trace = options.trace ?? null;
-    const { troubleUs = DEFAULTS.troubleUs } = this.#trace ?? spec.options;
+    const troubleUs =
+      this.#trace?.troubleUs ?? spec.options.faultPhaseUs ?? spec.options.troubleUs ?? DEFAULTS.troubleUs;
     this.#settings = {
       ...DEFAULTS,
-      ...definedOf(spec.options),
+      ...omitUndefined(spec.options),
       troubleUs: typeof troubleUs === 'function' ? troubleUs(seed) : troubleUs,
     };
     const protocol = protocolOf(spec, seed, this.#trace);
@@ -120,7 +121,7 @@ export class Run<Types extends ProtocolTypes> {
     this.simulation = new Simulation({
       protocol,
       seed,
-      ...definedOf({ latency, diskSpeed, mayStop, rules: spec.rules ?? undefined }),
+      ...omitUndefined({ latency, diskSpeed, mayStop, rules: spec.rules ?? undefined }),
     });
     this.#notes = newNotes(this.#settings.troubleUs);
     this.#view = this.#connectNotes();
@@ -279,7 +280,7 @@ export class Run<Types extends ProtocolTypes> {
     return true;
   }
 
-  #next(): Pick<Course, 'stage' | 'owed'> {
+  #next(): Pick<StageProgress, 'stage' | 'owed'> {
     const following = next(this.#notes.course, this.#spec.eventually.length);
     if (this.#isComplete) return following;
     // Members that have just recovered may have dropped requests, so they are probed once more.
@@ -324,7 +325,7 @@ export class Run<Types extends ProtocolTypes> {
         const owed = this.#spec.eventually[this.#notes.course.owed];
         if (owed === undefined) return true;
         if (owed.holds === null) return this.#isAtRest();
-        return booleanOf(`\`holds\` of "${owed.name}"`, owed.holds(this.#view));
+        return requireBoolean(`\`holds\` of "${owed.name}"`, owed.holds(this.#view));
       }
       default:
         return unreachable(this.#notes.course.stage);
@@ -340,7 +341,7 @@ export class Run<Types extends ProtocolTypes> {
   }
 
   /** Enters a stage. After the fault phase, running members must make progress while a majority runs (zoo rule D7). */
-  #enter({ stage, owed }: Pick<Course, 'stage' | 'owed'>): void {
+  #enter({ stage, owed }: Pick<StageProgress, 'stage' | 'owed'>): void {
     const course = this.#notes.course;
     const asksAgain = course.stage === 'answering' && stage === 'probing';
     course.stage = stage;
@@ -434,7 +435,7 @@ export class Run<Types extends ProtocolTypes> {
   }
 
   #requireHeld(name: string, held: true | string): void {
-    const broken = held === true ? null : brokenBy(name, held);
+    const broken = held === true ? null : violationFrom(name, held);
     if (broken !== null) throw new Violation(name, broken, this.simulation.nowUs);
   }
 
@@ -442,7 +443,7 @@ export class Run<Types extends ProtocolTypes> {
   #noteSightings(): void {
     for (const { name, seen } of this.#spec.sometimes) {
       if (this.#notes.seen.includes(name)) continue;
-      if (booleanOf(`The function of \`sometimes\` "${name}"`, seen(this.#view))) this.#notes.seen.push(name);
+      if (requireBoolean(`The function of \`sometimes\` "${name}"`, seen(this.#view))) this.#notes.seen.push(name);
     }
   }
 
@@ -472,7 +473,7 @@ export class Run<Types extends ProtocolTypes> {
 
   #failLiveness(what: string, why: GivenUp | string | null): never {
     const when = `within ${this.#notes.course.limitUs / 1_000} ms after the faults ended`;
-    const reason = typeof why === 'string' || why === null ? why : silenceOf(why);
+    const reason = typeof why === 'string' || why === null ? why : describeMissingResponse(why);
     const sentence = reason === null ? `${what} ${when}` : `${what} ${when}: ${reason}`;
     throw new Violation('Liveness', sentence, this.simulation.nowUs);
   }
@@ -571,7 +572,7 @@ export class Run<Types extends ProtocolTypes> {
       events: simulation.events,
       simulatedUs: simulation.nowUs,
       counts: simulation.protocolRun.counts(),
-      ...definedOf({ responses: simulation.protocolRun.responses?.() }),
+      ...omitUndefined({ responses: simulation.protocolRun.responses?.() }),
       ...(simulation.protocol.answersAll === true && { unanswered: this.#notes.unanswered }),
       faults: this.#notes.faults,
       operations: this.#notes.operations,

@@ -36,8 +36,8 @@ class Ticking extends Recorder {
 }
 
 function quick(options: Partial<ScenarioOptions<ParticipantTypes>> = {}): Scenario<ParticipantTypes> {
-  const troubleUs = milliseconds(200);
-  const quickly = { name: 'quick', replicas: recorders(3), paceUs: milliseconds(10), troubleUs, ...options };
+  const faultPhaseUs = milliseconds(200);
+  const quickly = { name: 'quick', replicas: recorders(3), paceUs: milliseconds(10), faultPhaseUs, ...options };
   return scenario(quickly).always({ name: 'Anything', holds: () => true });
 }
 

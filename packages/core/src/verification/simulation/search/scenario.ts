@@ -53,6 +53,7 @@ const OPTIONS = fields<ScenarioOptions<ProtocolTypes>>(
     clients: COUNT,
     thinkUs: MICROSECONDS,
     timeoutUs: MICROSECONDS,
+    faultPhaseUs: orFunction(MICROSECONDS),
     troubleUs: orFunction(MICROSECONDS),
     paceUs: MICROSECONDS,
     latency: OBJECT,

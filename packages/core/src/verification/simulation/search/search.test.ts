@@ -21,7 +21,7 @@ const replicas = participants({
   create: (self) => ({ state: {}, onStart: () => {}, onMessage: () => {}, onOperation: (id) => self.ok(id, 1) }),
 });
 const asks = direct('asks', 'none', () => ({ f: 'ask', key: '', value: null }));
-const echo = scenario({ replicas, troubleUs: 1_000_000, thinkUs: 200_000 }).workload(asks);
+const echo = scenario({ replicas, faultPhaseUs: 1_000_000, thinkUs: 200_000 }).workload(asks);
 const anything = check('Anything', () => ({ result: 'valid', sentence: '' }));
 const never = check('Never', () => ({ result: 'invalid', sentence: 'it is wrong' }));
 

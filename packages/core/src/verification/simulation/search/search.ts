@@ -4,7 +4,7 @@ import { checkArgument, FUNCTION, INTEGER, listOf, NON_NEGATIVE, openFields } fr
 import { REPORT } from '../argument-kinds.ts';
 import { describeViolation } from '../errors.ts';
 import type { FaultType } from '../faults/index.ts';
-import { definedOf } from '../optional-fields.ts';
+import { omitUndefined } from '../optional-fields.ts';
 import type { ProtocolTypes } from '../protocol.ts';
 import { type Evidence, mergeEvidence } from './evidence.ts';
 import { DETERMINISM, runExamined, type Trials } from './examination.ts';
@@ -171,7 +171,7 @@ export function reportOf<Types extends ProtocolTypes>(spec: Spec<Types>, run: Ru
     events: run.events,
     simulatedUs: run.simulatedUs,
     counts: run.counts,
-    ...definedOf({ responses: run.responses }),
+    ...omitUndefined({ responses: run.responses }),
     faults: run.faults,
     operations: run.operations,
     frames: run.frames,
@@ -189,7 +189,7 @@ export function addReports(a: CampaignReport, b: CampaignReport): CampaignReport
   const known = new Set(a.violations.flatMap(({ rule, ofScenario }) => (ofScenario ? [rule] : [])));
   const [firstUndecided] = [a, b].flatMap((part) => part.firstUndecided ?? []).sort((x, y) => x.seed - y.seed);
   return {
-    ...definedOf({
+    ...omitUndefined({
       firstUndecided,
       responses: (a.responses ?? b.responses) && addResponses(a.responses ?? {}, b.responses ?? {}),
       evidence: evidence ?? a.evidence ?? b.evidence,

@@ -16,7 +16,7 @@ function promising(name: string, broken: (view: Seen) => boolean): Scenario<Part
     name: 'promising',
     replicas: (_, members = 4) => recorders(members),
     paceUs: milliseconds(20),
-    troubleUs: milliseconds(600),
+    faultPhaseUs: milliseconds(600),
     timeoutUs: milliseconds(50),
   })
     .workload(direct('tells', 'none', ({ fresh }) => ({ f: 'tell', key: '', value: fresh() })))

@@ -1,6 +1,8 @@
 /** The parts of a scenario. */
 import { checkArgument, NON_NEGATIVE, STRING } from '../../../base/argument-checks.ts';
 import type { FaultBudget, FaultSource, FaultType } from '../faults/index.ts';
+import { resolveAliases } from '../option-aliases.ts';
+import { omitUndefined } from '../optional-fields.ts';
 import type { Protocol, ProtocolTypes } from '../protocol.ts';
 import type { Simulation } from '../simulation.ts';
 import type { Workload } from '../workloads/index.ts';
@@ -24,7 +26,9 @@ export interface ScenarioOptions<Types extends ProtocolTypes> {
   readonly thinkUs?: number;
   /** How long a client waits for a response, in microseconds. Default: 600 ms. */
   readonly timeoutUs?: number;
-  /** How long faults happen, in microseconds, or a function that returns it for a seed. Default: 4 s. */
+  /** The length of the fault phase in microseconds, or a function that returns it for a seed. Default: 4 s. */
+  readonly faultPhaseUs?: number | ((seed: number) => number);
+  /** @deprecated Use `faultPhaseUs`. */
   readonly troubleUs?: number | ((seed: number) => number);
   /**
    * The protocol's typical timeout, such as its election timeout, in microseconds. It scales fault durations and
@@ -103,10 +107,12 @@ export interface Spec<Types extends ProtocolTypes> {
  * instead of `Scenario`, so that bundlers can drop search and shrinking.
  */
 export function createSpec<Types extends ProtocolTypes>(options: ScenarioOptions<Types>): Spec<Types> {
-  const { replicas, name } = options;
+  const { faultPhaseUs, ...rest } = resolveAliases(options);
+  const { replicas, name } = rest;
   return {
     name: name ?? (typeof replicas === 'function' ? 'scenario' : replicas.name),
-    options,
+    // Specs keep the name that traces store, because existing code reads and overrides it.
+    options: { ...rest, ...omitUndefined({ troubleUs: faultPhaseUs }) },
     workload: null,
     faults: { sources: [], swarm: false },
     afterwards: null,

@@ -9,7 +9,7 @@ import { milliseconds } from './spec.ts';
 type Mine = Scenario<ParticipantTypes>;
 
 const tells = direct('tells', 'none', ({ fresh }) => ({ f: 'tell', key: '', value: fresh() }));
-const settings = { paceUs: milliseconds(10), troubleUs: milliseconds(200) };
+const settings = { paceUs: milliseconds(10), faultPhaseUs: milliseconds(200) };
 
 function quick(options: Parameters<typeof recorders>[1] = {}, workload: Mine['spec']['workload'] = tells): Mine {
   const bare = scenario({ ...settings, replicas: recorders(3, options) });

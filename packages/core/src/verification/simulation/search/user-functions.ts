@@ -1,6 +1,6 @@
 /** Validates the return values of a scenario's functions, so that a bug in one of them does not pass as a success. */
 import { PolderError } from '../../../base/error.ts';
-import { refuseReturned, requirePlain } from '../errors.ts';
+import { rejectReturnValue, requirePlainJson } from '../errors.ts';
 import type { FaultSource } from '../faults/index.ts';
 import { copyOf } from '../json-codecs.ts';
 import type { Json, Protocol, ProtocolTypes } from '../protocol.ts';
@@ -16,29 +16,29 @@ export function judgementOf(judge: Judge, returned: unknown): Judgement {
   const { result, sentence = 'the check does not say what is wrong', operations = [] } = fieldsOf(returned);
   const isEvent = (each: unknown): boolean => Number.isInteger(fieldsOf(each)['index']);
   if (result === 'invalid' && !(Array.isArray(operations) && operations.every(isEvent))) {
-    refuseReturned(`The check "${judge.name}"`, returned, '`operations` that are a list of events of the history');
+    rejectReturnValue(`The check "${judge.name}"`, returned, '`operations` that are a list of events of the history');
   }
   if (RESULTS.includes(result) && typeof sentence === 'string') return { result, sentence, operations } as Judgement;
   const wanted = `{ result: 'valid' | 'invalid' | 'unknown', sentence: '…' }`;
-  return refuseReturned(`The check "${judge.name}"`, returned, wanted);
+  return rejectReturnValue(`The check "${judge.name}"`, returned, wanted);
 }
 
 /** Returns the description of the violation, or null if the invariant holds. */
-export function brokenBy(name: string, returned: unknown): string | null {
+export function violationFrom(name: string, returned: unknown): string | null {
   if (returned === true) return null;
   if (typeof returned === 'string') return returned;
-  return refuseReturned(`\`holds\` of "${name}"`, returned, 'true, or a sentence that describes the violation');
+  return rejectReturnValue(`\`holds\` of "${name}"`, returned, 'true, or a sentence that describes the violation');
 }
 
 /** Returns what is missing, or null if nothing is. */
 export function missingOf(name: string, returned: unknown): string | null {
   if (returned === null || typeof returned === 'string') return returned;
-  return refuseReturned(name, returned, 'null, or a sentence that says what is wrong');
+  return rejectReturnValue(name, returned, 'null, or a sentence that says what is wrong');
 }
 
 export function checkedProtocol<Types extends ProtocolTypes>(returned: Protocol<Types>): Protocol<Types> {
   if (typeof fieldsOf(returned)['begin'] === 'function') return returned;
-  return refuseReturned('`replicas`', returned, 'a protocol, for example one made with `participants`');
+  return rejectReturnValue('`replicas`', returned, 'a protocol, for example one made with `participants`');
 }
 
 /**
@@ -56,9 +56,13 @@ export function checkedWorkload<Request>(workload: Workload<Request>): Workload<
       const returned = workload.begin(choice);
       const { f, key, value } = fieldsOf(returned);
       if (typeof f !== 'string' || typeof key !== 'string') {
-        refuseReturned(`The workload "${name}"`, returned, `an operation such as { f: 'read', key: 'x', value: null }`);
+        rejectReturnValue(
+          `The workload "${name}"`,
+          returned,
+          `an operation such as { f: 'read', key: 'x', value: null }`,
+        );
       }
-      requirePlain(value, 'value', `The workload "${name}" asks for "${f}" with`);
+      requirePlainJson(value, 'value', `The workload "${name}" asks for "${f}" with`);
       return { f, key, value: copyOf(value) } as Intent;
     },
     next: (intent, answers) => {
@@ -66,7 +70,7 @@ export function checkedWorkload<Request>(workload: Workload<Request>): Workload<
       const { type, completion, changes } = fieldsOf(step);
       const isStep =
         type === 'ask' ? typeof changes === 'boolean' : type === 'done' && COMPLETIONS.includes(completion);
-      return isStep ? step : refuseReturned(`\`next\` of the workload "${name}"`, step, STEPS);
+      return isStep ? step : rejectReturnValue(`\`next\` of the workload "${name}"`, step, STEPS);
     },
   };
 }
@@ -83,7 +87,7 @@ export function checkedSource(source: FaultSource): FaultSource {
   const plan: FaultSource['plan'] = (scene, draw) => {
     const steps: unknown = source.plan(scene, draw);
     if (Array.isArray(steps) && steps.every(isPlannedStep)) return steps;
-    return refuseReturned(`\`plan\` of the fault "${name}"`, steps, 'a list of steps { afterUs, act }');
+    return rejectReturnValue(`\`plan\` of the fault "${name}"`, steps, 'a list of steps { afterUs, act }');
   };
   return { name, weight, plan };
 }

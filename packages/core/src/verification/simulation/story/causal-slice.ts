@@ -2,18 +2,18 @@
 import { plural } from '../../checkers/drawing/describe.ts';
 import type { HistoryEvent } from '../../checkers/index.ts';
 import type { Check } from '../search/check.ts';
-import type { ToldMoment } from './format.ts';
-import { hasDeeds, programEssence } from './program-slice.ts';
-import type { AccountStep } from './step.ts';
+import type { StoryMoment } from './format.ts';
+import { hasProgramActions, programSlice } from './program-slice.ts';
+import type { StoryStep } from './step.ts';
 
 /**
  * Returns the steps without which the violation cannot be understood, in order: its causal past, with everything that
  * members did there, and what broke. Returns all steps if there is no violation.
  */
-export function essenceOf(steps: readonly AccountStep[]): readonly AccountStep[] {
+export function causalSlice(steps: readonly StoryStep[]): readonly StoryStep[] {
   const violation = steps.find(({ event }) => event.type === 'violation');
   if (violation === undefined) return steps;
-  if (hasDeeds(steps)) return programEssence(steps, violation, successfulProbes(steps));
+  if (hasProgramActions(steps)) return programSlice(steps, violation, successfulProbes(steps));
   const past = pastOf(steps, violation);
   const idle = idleStarts(steps, past);
   const probes = successfulProbes(steps);
@@ -25,12 +25,12 @@ export function essenceOf(steps: readonly AccountStep[]): readonly AccountStep[]
 }
 
 function relevant(
-  steps: readonly AccountStep[],
-  rest: readonly AccountStep[],
+  steps: readonly StoryStep[],
+  rest: readonly StoryStep[],
   past: ReadonlySet<number>,
-): readonly AccountStep[] {
+): readonly StoryStep[] {
   const handled = new Set([...past].filter((id) => isHandling(steps[id])));
-  const isEffect = ({ causes }: AccountStep): boolean => causes.some((cause) => handled.has(cause));
+  const isEffect = ({ causes }: StoryStep): boolean => causes.some((cause) => handled.has(cause));
   const arrived = new Set(steps.flatMap(({ event, causes }) => (event.type === 'received' ? causes.slice(0, 1) : [])));
   let partitions = 0;
   return rest.filter((step) => {
@@ -44,7 +44,7 @@ function relevant(
       case 'sent':
         return past.has(id) || (isEffect(step) && !arrived.has(id));
       case 'missed':
-        return causes.some((sent) => past.has(sent) || isEffect(steps[sent] as AccountStep));
+        return causes.some((sent) => past.has(sent) || isEffect(steps[sent] as StoryStep));
       case 'started':
         return past.has(id) || Object.keys(event.lost).length > 0;
       case 'fault':
@@ -60,7 +60,7 @@ function relevant(
 }
 
 /** Returns the IDs of everything that led to a step, and of the step itself. */
-function pastOf(steps: readonly AccountStep[], end: AccountStep): Set<number> {
+function pastOf(steps: readonly StoryStep[], end: StoryStep): Set<number> {
   const past = new Set<number>();
   const open = [end.id];
   for (let id = open.pop(); id !== undefined; id = open.pop()) {
@@ -72,7 +72,7 @@ function pastOf(steps: readonly AccountStep[], end: AccountStep): Set<number> {
 }
 
 /** Returns the initial starts of members, except those that immediately caused something. */
-function idleStarts(steps: readonly AccountStep[], past: ReadonlySet<number>): ReadonlySet<number> {
+function idleStarts(steps: readonly StoryStep[], past: ReadonlySet<number>): ReadonlySet<number> {
   const members = new Set<number>();
   const first = new Set<number>();
   for (const { id, member, event } of steps) {
@@ -91,7 +91,7 @@ function idleStarts(steps: readonly AccountStep[], past: ReadonlySet<number>): R
  * Returns the operations that clients began and finished after the fault phase. They do not explain a liveness
  * violation.
  */
-function successfulProbes(steps: readonly AccountStep[]): ReadonlySet<number> {
+function successfulProbes(steps: readonly StoryStep[]): ReadonlySet<number> {
   const last = steps.at(-1)?.event;
   const healed = steps.findIndex(({ event }) => event.type === 'healed');
   if (last?.type !== 'violation' || last.rule !== 'Liveness' || healed < 0) return new Set();
@@ -100,7 +100,7 @@ function successfulProbes(steps: readonly AccountStep[]): ReadonlySet<number> {
 }
 
 /** Whether a member handled something in this step. Its effects are steps of their own. */
-function isHandling(step: AccountStep | undefined): boolean {
+function isHandling(step: StoryStep | undefined): boolean {
   return step !== undefined && ['asked', 'received', 'timer', 'stored', 'started'].includes(step.event.type);
 }
 
@@ -117,10 +117,10 @@ export function neededOperations(
   model: string,
 ): ReadonlySet<number> | null {
   const operations = pair(history);
-  const check = checks.find((each) => complaint(history, each, model) !== null);
+  const check = checks.find((each) => maskedVerdict(history, each, model) !== null);
   if (check === undefined) return null;
   if (history.length > MAX_EVENTS) return new Set(operations.map(([invoked]) => invoked));
-  const wanted = complaint(history, check, model);
+  const wanted = maskedVerdict(history, check, model);
   let kept = operations;
   // Removes chunks of halving size.
   for (let size = kept.length >> 1; size >= 1; size >>= 1) {
@@ -128,7 +128,7 @@ export function neededOperations(
       const fewer = [...kept.slice(0, Math.max(0, end - size)), ...kept.slice(end)];
       const positions = new Set(fewer.flat());
       const rest = history.filter((_, position) => positions.has(position));
-      if (complaint(rest, check, model) === wanted) kept = fewer;
+      if (maskedVerdict(rest, check, model) === wanted) kept = fewer;
     }
   }
   return new Set(kept.map(([invoked]) => invoked));
@@ -142,7 +142,7 @@ export function operationsWith(history: readonly HistoryEvent[], indexes: readon
 }
 
 /** Returns a check's verdict on a history as an opaque string for comparison, or null. Event numbers are masked. */
-function complaint(history: readonly HistoryEvent[], check: Check, model: string): string | null {
+function maskedVerdict(history: readonly HistoryEvent[], check: Check, model: string): string | null {
   const judge = check.begin(model);
   let sentence: string | null = null;
   try {
@@ -178,10 +178,10 @@ const MAX_REPEATS = 3;
 const LAST_MOMENTS = 6;
 
 /** Collapses moments that differ from earlier ones only in their numbers. */
-export function abridge(moments: readonly ToldMoment[]): ToldMoment[] {
+export function abridge(moments: readonly StoryMoment[]): StoryMoment[] {
   const seen = new Map<string, number>();
-  const abridged: ToldMoment[] = [];
-  let skipped: ToldMoment[] = [];
+  const abridged: StoryMoment[] = [];
+  let skipped: StoryMoment[] = [];
   const count = (): void => {
     const last = skipped.at(-1);
     if (last !== undefined)

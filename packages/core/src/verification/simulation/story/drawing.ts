@@ -10,12 +10,12 @@ import {
 } from '../../checkers/drawing/index.ts';
 import type { SourceLine } from '../program-action.ts';
 import { faultText, messageText, operationText, valueText } from './format.ts';
-import { linesNamedIn, placeOf, tell } from './format-program.ts';
-import { hasDeeds } from './program-slice.ts';
-import type { AccountStep } from './step.ts';
+import { formatLocation, linesNamedIn, tell } from './format-program.ts';
+import { hasProgramActions } from './program-slice.ts';
+import type { StoryStep } from './step.ts';
 
 /** Draws these steps with a lane for each member, from 1 to `members`. */
-export function drawingOf(steps: readonly AccountStep[], members: number): SpaceTimeDrawing {
+export function drawingOf(steps: readonly StoryStep[], members: number): SpaceTimeDrawing {
   const received = new Map<number, number[]>();
   for (const { atUs, event, causes } of steps) {
     const [sent] = causes;
@@ -40,7 +40,7 @@ export function drawingOf(steps: readonly AccountStep[], members: number): Space
 }
 
 function messagesOf(
-  { atUs, member, event }: AccountStep,
+  { atUs, member, event }: StoryStep,
   received: readonly number[],
   isMissed: boolean,
 ): DrawnMessage[] {
@@ -53,7 +53,7 @@ function messagesOf(
 }
 
 /** A partition belongs to the members that can reach the fewest others. */
-function membersOf({ member, event }: AccountStep): readonly number[] {
+function membersOf({ member, event }: StoryStep): readonly number[] {
   if (member !== 0) return [member];
   if (event.type !== 'fault' || event.fault.type !== 'partition') return [];
   const { links } = event.fault;
@@ -63,7 +63,7 @@ function membersOf({ member, event }: AccountStep): readonly number[] {
   return senders.filter((from) => cut(from) === most).slice(0, 1);
 }
 
-function stateAfter({ event }: AccountStep, before: MemberState): MemberState {
+function stateAfter({ event }: StoryStep, before: MemberState): MemberState {
   if (event.type === 'leads') return event.leads ? 'leader' : 'follower';
   if (event.type === 'stopped') return 'down';
   if (event.type !== 'fault') return before;
@@ -82,7 +82,7 @@ function stateAfter({ event }: AccountStep, before: MemberState): MemberState {
 }
 
 /** Returns the text beside the diagram, or null for steps without a line of their own. */
-function labelOf({ event }: AccountStep): string | null {
+function labelOf({ event }: StoryStep): string | null {
   switch (event.type) {
     case 'asked':
       return `← client p${event.client}: ${operationText(event.operation)}`;
@@ -103,7 +103,7 @@ function labelOf({ event }: AccountStep): string | null {
   }
 }
 
-export interface AccountTextOptions {
+export interface FormatStoryOptions {
   readonly members: number;
   /** Default: 120. */
   readonly widthColumns?: number;
@@ -115,15 +115,15 @@ export interface AccountTextOptions {
  * Formats the steps of a story as text: a sentence or two for each moment, and a diagram of the messages. For a
  * program, a listing of the source lines replaces the diagram.
  */
-export function accountText(steps: readonly AccountStep[], options: AccountTextOptions): string {
-  const isProgram = hasDeeds(steps);
+export function formatStory(steps: readonly StoryStep[], options: FormatStoryOptions): string {
+  const isProgram = hasProgramActions(steps);
   const { members, widthColumns = 120, maxMoments = isProgram ? 60 : 40 } = options;
   const told = tell(steps, maxMoments);
   const times = told.map(({ atUs }) => millisecondsOf(atUs));
   const timeColumns = Math.max(...times.map((time) => time.length), 0);
   const indent = ' '.repeat(timeColumns + 4);
   const lines = told.flatMap(({ text }, i) =>
-    wrap(broken(text, widthColumns - indent.length), widthColumns - indent.length).map((line, j) =>
+    wrap(splitLongWords(text, widthColumns - indent.length), widthColumns - indent.length).map((line, j) =>
       j === 0 ? `  ${(times[i] ?? '').padStart(timeColumns)}  ${line}` : indent + line,
     ),
   );
@@ -140,17 +140,18 @@ export function accountText(steps: readonly AccountStep[], options: AccountTextO
 }
 
 /** Splits words that are longer than a line, such as JSON, because `wrap` would cut off their ends. */
-function broken(text: string, columns: number): string {
+function splitLongWords(text: string, columns: number): string {
   return text.replace(new RegExp(`\\S{${Math.max(1, columns)}}(?=\\S)`, 'gu'), '$& ');
 }
 
 function listing(named: readonly SourceLine[]): string[] {
-  const columns = Math.max(...named.map((line) => placeOf(line).length));
+  const columns = Math.max(...named.map((line) => formatLocation(line).length));
   const lines = named.flatMap((line) =>
     line.code
       .split('\n')
       .map(
-        (code, i) => `  ${(i === 0 ? placeOf(line) : '').padEnd(columns)}  ${printable(code.replaceAll('\t', '  '))}`,
+        (code, i) =>
+          `  ${(i === 0 ? formatLocation(line) : '').padEnd(columns)}  ${printable(code.replaceAll('\t', '  '))}`,
       ),
   );
   return lines.length === 0 ? [] : ['', 'These lines of the program:', '', ...lines];

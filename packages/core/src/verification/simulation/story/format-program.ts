@@ -1,19 +1,26 @@
 /** Formats the story of a program in the program's terms: requests, files, timers, and the lines that caused them. */
 import { durationWords, millisecondsOf, plural, printable } from '../../checkers/drawing/describe.ts';
-import type { Deed, SourceLine } from '../program-action.ts';
+import type { ProgramAction, SourceLine } from '../program-action.ts';
 import type { Json } from '../protocol.ts';
-import { capital, changeTexts, listed, operationText, type ToldMoment, tellPlainly } from './format.ts';
-import { hasDeeds } from './program-slice.ts';
-import type { AccountEvent, AccountStep } from './step.ts';
+import {
+  capitalize,
+  describeChanges,
+  formatList,
+  formatProtocolSteps,
+  operationText,
+  type StoryMoment,
+} from './format.ts';
+import { hasProgramActions } from './program-slice.ts';
+import type { StoryEvent, StoryStep } from './step.ts';
 
-type Did = Extract<AccountEvent, { type: 'did' }>;
-type Of<Type extends Deed['type']> = Extract<Deed, { type: Type }>;
+type ActionEvent = Extract<StoryEvent, { type: 'did' }>;
+type Of<Type extends ProgramAction['type']> = Extract<ProgramAction, { type: Type }>;
 
 /** A message that takes longer has waited for something, such as a lost frame or a paused member. */
 const LATE_US = 20_000;
 const LONGEST_JSON_CHARACTERS = 400;
 
-interface Moment extends ToldMoment {
+interface Moment extends StoryMoment {
   /** The text without durations, which differ between occurrences. null if the moment is never collapsed. */
   readonly pattern: string | null;
   readonly isFault: boolean;
@@ -24,18 +31,19 @@ interface Moment extends ToldMoment {
  * Formats the steps as sentences, in order. Consecutive steps of one member become one moment. Beyond `maxMoments`,
  * recurring moments are collapsed. If that is not enough, moments are omitted, but never the last ones.
  */
-export function tell(steps: readonly AccountStep[], maxMoments: number = Number.POSITIVE_INFINITY): ToldMoment[] {
-  if (!hasDeeds(steps)) return tellPlainly(steps, maxMoments);
-  return tellProgram(steps, maxMoments).map(({ atUs, text }) => ({ atUs, text }));
+export function tell(steps: readonly StoryStep[], maxMoments: number = Number.POSITIVE_INFINITY): StoryMoment[] {
+  if (!hasProgramActions(steps)) return formatProtocolSteps(steps, maxMoments);
+  return formatProgramSteps(steps, maxMoments).map(({ atUs, text }) => ({ atUs, text }));
 }
 
 /** Programs are repetitive, so their recurring moments are collapsed whenever there is a limit. */
-function tellProgram(steps: readonly AccountStep[], maxMoments: number): Moment[] {
+function formatProgramSteps(steps: readonly StoryStep[], maxMoments: number): Moment[] {
   const all = momentsOf(steps);
   const same = (pattern: string): string => pattern;
-  let told = maxMoments === Number.POSITIVE_INFINITY ? all : counted(all, (pattern, faults) => `${faults} ${pattern}`);
-  if (told.length > maxMoments) told = counted(all, same);
-  if (told.length > maxMoments) told = counted(all, withoutValues);
+  let told =
+    maxMoments === Number.POSITIVE_INFINITY ? all : collapseRecurring(all, (pattern, faults) => `${faults} ${pattern}`);
+  if (told.length > maxMoments) told = collapseRecurring(all, same);
+  if (told.length > maxMoments) told = collapseRecurring(all, withoutValues);
   if (told.length > maxMoments) {
     const [first, last] = [told.slice(0, maxMoments >> 2), told.slice((maxMoments >> 2) - maxMoments)];
     const text = `Until here, ${plural(told.length - maxMoments, 'moment')} left out.`;
@@ -45,29 +53,29 @@ function tellProgram(steps: readonly AccountStep[], maxMoments: number): Moment[
 }
 
 /** Returns the lines of the program that `tell` names, in the order of the files. */
-export function linesNamedIn(steps: readonly AccountStep[], maxMoments: number): SourceLine[] {
-  const named = tellProgram(steps, maxMoments).flatMap(({ lines }) => lines);
-  const distinct = [...new Map(named.map((line) => [placeOf(line), line])).values()];
+export function linesNamedIn(steps: readonly StoryStep[], maxMoments: number): SourceLine[] {
+  const named = formatProgramSteps(steps, maxMoments).flatMap(({ lines }) => lines);
+  const distinct = [...new Map(named.map((line) => [formatLocation(line), line])).values()];
   return distinct.sort((a, b) => (a.file === b.file ? a.line - b.line : a.file < b.file ? -1 : 1));
 }
 
-export function placeOf({ file, line }: SourceLine): string {
+export function formatLocation({ file, line }: SourceLine): string {
   return `${printable(file)}:${line}`;
 }
 
 // ── Moments ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
-function momentsOf(steps: readonly AccountStep[]): Moment[] {
-  const groups: [AccountStep, ...AccountStep[]][] = [];
+function momentsOf(steps: readonly StoryStep[]): Moment[] {
+  const groups: [StoryStep, ...StoryStep[]][] = [];
   for (const step of steps) {
-    if (step.event.type === 'did' && isSaidElsewhere(step.event)) continue;
+    if (step.event.type === 'did' && isRedundant(step.event)) continue;
     const group = groups.at(-1);
     if (group !== undefined && belongs(group, step)) group.push(step);
     else groups.push([step]);
   }
   return groups.map((group) => {
     const [first] = group;
-    const text = isOwn(first) ? ownText(group) : (otherText(first) ?? tellPlainly(group)[0]?.text ?? '');
+    const text = isOwn(first) ? ownText(group) : (otherText(first) ?? formatProtocolSteps(group)[0]?.text ?? '');
     const pattern = isOwn(first) ? ownText(group, () => '') : null;
     const lines = group.flatMap(({ event }) => ('lines' in event ? event.lines : []));
     return { atUs: first.atUs, text, pattern, lines, isFault: ['fault', 'healed'].includes(first.event.type) };
@@ -77,7 +85,7 @@ function momentsOf(steps: readonly AccountStep[]): Moment[] {
 /**
  * A client's request is shown on arrival, and its response as the result. SQL statements stand for their file writes.
  */
-function isSaidElsewhere({ deed, byClient, tookUs }: Did): boolean {
+function isRedundant({ deed, byClient, tookUs }: ActionEvent): boolean {
   if (deed.type === 'file') return deed.isInternal === true;
   if (!byClient) return false;
   if (deed.type === 'request') return tookUs !== null;
@@ -85,11 +93,11 @@ function isSaidElsewhere({ deed, byClient, tookUs }: Did): boolean {
 }
 
 /** Whether the step is something that a program or a client does. */
-function isOwn({ event }: AccountStep): boolean {
+function isOwn({ event }: StoryStep): boolean {
   return event.type === 'did' || event.type === 'changed' || event.type === 'leads';
 }
 
-function belongs(group: readonly [AccountStep, ...AccountStep[]], next: AccountStep): boolean {
+function belongs(group: readonly [StoryStep, ...StoryStep[]], next: StoryStep): boolean {
   const [first] = group;
   if (next.atUs !== first.atUs) return false;
   if (first.event.type === 'healed') return next.event.type === 'fault';
@@ -100,25 +108,25 @@ function belongs(group: readonly [AccountStep, ...AccountStep[]], next: AccountS
   return did === undefined ? !next.event.byClient : subjectOf(did) === subjectOf(next);
 }
 
-function isExpiry(deed: Deed): boolean {
+function isExpiry(deed: ProgramAction): boolean {
   return deed.type === 'timer' && deed.action === 'expire';
 }
 
-function subjectOf({ member, event }: AccountStep): string {
+function subjectOf({ member, event }: StoryStep): string {
   if (event.type !== 'did') return `Member ${member}`;
   const name = printable(event.name);
-  if (event.forClient === undefined) return capital(name);
+  if (event.forClient === undefined) return capitalize(name);
   return event.byClient ? `Client p${event.forClient}` : `For p${event.forClient}, ${name}`;
 }
 
 /** `formatDelay` formats the latency of a late message. */
-function ownText(steps: readonly AccountStep[], formatDelay: (us: number) => string = durationWords): string {
+function ownText(steps: readonly StoryStep[], formatDelay: (us: number) => string = durationWords): string {
   let [received, lastLines]: string[] = [];
   const parts = steps.flatMap(({ event }) => {
     if (event.type === 'leads') return event.leads ? 'becomes the leader' : 'stops leading';
     if (event.type === 'changed') {
       const first = event.changes.find(({ field, before }) => field === '' && before === null);
-      return first === undefined ? changeTexts(event.changes, jsonText) : `has the state ${jsonText(first.after)}`;
+      return first === undefined ? describeChanges(event.changes, jsonText) : `has the state ${jsonText(first.after)}`;
     }
     if (event.type !== 'did') return [];
     // A request that is answered at once is named only once, and so is a line that does several things.
@@ -126,14 +134,14 @@ function ownText(steps: readonly AccountStep[], formatDelay: (us: number) => str
     const lines = linesText(event.lines);
     const isNew = lines !== lastLines;
     lastLines = lines;
-    return deedText(event, received, formatDelay) + (isNew ? lines : '');
+    return actionText(event, received, formatDelay) + (isNew ? lines : '');
   });
-  const subject = steps.find(({ event }) => event.type === 'did') ?? (steps[0] as AccountStep);
-  return `${subjectOf(subject)} ${listed(parts)}.`;
+  const subject = steps.find(({ event }) => event.type === 'did') ?? (steps[0] as StoryStep);
+  return `${subjectOf(subject)} ${formatList(parts)}.`;
 }
 
 /** Returns null for steps that are formatted as for every protocol. */
-function otherText({ member, event }: AccountStep): string | null {
+function otherText({ member, event }: StoryStep): string | null {
   switch (event.type) {
     case 'asked':
       return `Client p${event.client}, at member ${member}, begins: ${operationText(event.operation, jsonText)}.`;
@@ -150,7 +158,7 @@ function otherText({ member, event }: AccountStep): string | null {
   }
 }
 
-function lossText(member: number, event: Extract<AccountEvent, { type: 'lost' }>): string {
+function lossText(member: number, event: Extract<StoryEvent, { type: 'lost' }>): string {
   const { path, before, after, sync, lines } = event;
   const had = before === null ? 'did not exist' : `held ${dataText(before)}`;
   const has = after === null ? 'is gone' : `holds ${dataText(after)}`;
@@ -164,7 +172,10 @@ function lossText(member: number, event: Extract<AccountEvent, { type: 'lost' }>
 }
 
 /** Keeps the first of the moments that have the same key, and says how often they happen. */
-function counted(moments: readonly Moment[], keyOf: (pattern: string, faultsBefore: number) => string): Moment[] {
+function collapseRecurring(
+  moments: readonly Moment[],
+  keyOf: (pattern: string, faultsBefore: number) => string,
+): Moment[] {
   const groups = new Map<string, Moment[]>();
   let faults = 0;
   const groupsInOrder = moments.map((moment) => {
@@ -197,7 +208,7 @@ function withoutValues(pattern: string): string {
 // ── Deeds ─────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /** Returns what the member or client does, to follow its name. */
-function deedText(did: Did, received: string | undefined, formatDelay: (us: number) => string): string {
+function actionText(did: ActionEvent, received: string | undefined, formatDelay: (us: number) => string): string {
   const { deed } = did;
   switch (deed.type) {
     case 'file':
@@ -254,7 +265,7 @@ function fileText({ action, data, offset, error, ...names }: Of<'file'>): string
 
 function messageText(
   deed: Of<'request' | 'response' | 'socket'>,
-  { tookUs }: Did,
+  { tookUs }: ActionEvent,
   received: string | undefined,
   formatDelay: (us: number) => string,
 ): string {
@@ -281,7 +292,9 @@ function messageText(
 
 /** Returns ` (store.js:8, called in line 30, called in service.js:21)`. */
 function linesText(lines: readonly SourceLine[]): string {
-  const places = lines.map((line, i) => (line.file === lines[i - 1]?.file ? `line ${line.line}` : placeOf(line)));
+  const places = lines.map((line, i) =>
+    line.file === lines[i - 1]?.file ? `line ${line.line}` : formatLocation(line),
+  );
   return lines.length === 0 ? '' : ` (${places.join(', called in ')})`;
 }
 

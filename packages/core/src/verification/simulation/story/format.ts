@@ -5,10 +5,10 @@ import { describeFault, type Fault } from '../faults/index.ts';
 import type { Json } from '../protocol.ts';
 import type { Intent } from '../workloads/index.ts';
 import { abridge } from './causal-slice.ts';
-import type { AccountMessage, AccountStep, StateChange } from './step.ts';
+import type { StateChange, StoryMessage, StoryStep } from './step.ts';
 
 /** Sentences about one moment. */
-export interface ToldMoment {
+export interface StoryMoment {
   readonly atUs: number;
   readonly text: string;
 }
@@ -19,11 +19,11 @@ const EFFECTS = ['changed', 'leads', 'storing', 'sent', 'answered'] as const;
 const SOON_US = 100;
 
 /** Like `tell`, for steps that are not program actions. */
-export function tellPlainly(
-  steps: readonly AccountStep[],
+export function formatProtocolSteps(
+  steps: readonly StoryStep[],
   maxMoments: number = Number.POSITIVE_INFINITY,
-): ToldMoment[] {
-  const moments = tellAll(steps);
+): StoryMoment[] {
+  const moments = formatAllMoments(steps);
   if (moments.length <= maxMoments) return moments;
   const abridged = abridge(moments);
   if (abridged.length <= maxMoments) return abridged;
@@ -31,13 +31,13 @@ export function tellPlainly(
   return [{ atUs: last[0]?.atUs ?? 0, text: 'Earlier moments are left out.' }, ...last];
 }
 
-function tellAll(steps: readonly AccountStep[]): ToldMoment[] {
-  const moments: ToldMoment[] = [];
-  const lateUs = lateFrom(steps);
+function formatAllMoments(steps: readonly StoryStep[]): StoryMoment[] {
+  const moments: StoryMoment[] = [];
+  const lateUs = lateThresholdUs(steps);
   for (let start = 0; start < steps.length; ) {
-    const first = steps[start] as AccountStep;
+    const first = steps[start] as StoryStep;
     let end = start + 1;
-    while (end < steps.length && belongs(first, steps[end] as AccountStep)) end++;
+    while (end < steps.length && belongs(first, steps[end] as StoryStep)) end++;
     moments.push({ atUs: first.atUs, text: momentText(steps.slice(start, end), lateUs) });
     start = end;
   }
@@ -45,40 +45,40 @@ function tellAll(steps: readonly AccountStep[]): ToldMoment[] {
 }
 
 /** Returns the latency above which a message is called late: several times the median. */
-function lateFrom(steps: readonly AccountStep[]): number {
+function lateThresholdUs(steps: readonly StoryStep[]): number {
   const took = steps.flatMap(({ atUs, event }) => (event.type === 'received' ? atUs - event.sentUs : []));
   const usual = took.sort((a, b) => a - b)[took.length >> 1] ?? 0;
   return 5 * usual;
 }
 
-function belongs(first: AccountStep, { atUs, member, event }: AccountStep): boolean {
+function belongs(first: StoryStep, { atUs, member, event }: StoryStep): boolean {
   if (first.event.type === 'healed') return event.type === 'fault' && atUs === first.atUs;
   const latestUs = first.atUs + (first.event.type === 'asked' ? SOON_US : 0);
   return isEffect(event.type) && member === first.member && atUs <= latestUs && first.event.type !== 'fault';
 }
 
-function isEffect(type: AccountStep['event']['type']): boolean {
+function isEffect(type: StoryStep['event']['type']): boolean {
   return EFFECTS.some((effect) => effect === type);
 }
 
-function momentText(steps: readonly AccountStep[], lateUs: number): string {
-  const [first, ...rest] = steps as [AccountStep, ...AccountStep[]];
+function momentText(steps: readonly StoryStep[], lateUs: number): string {
+  const [first, ...rest] = steps as [StoryStep, ...StoryStep[]];
   if (first.event.type === 'healed') return healedText(rest);
   const effects = isEffect(first.event.type) ? steps : rest;
-  const deeds = EFFECTS.flatMap((type) => deedsOf(effects.filter(({ event }) => event.type === type)));
+  const deeds = EFFECTS.flatMap((type) => effectPhrases(effects.filter(({ event }) => event.type === type)));
   const opening = openingOf(first, lateUs);
   if (deeds.length === 0) return `${opening}.`;
   const subject = opening === '' || first.event.type === 'asked' ? `Member ${first.member}` : 'It';
-  return `${opening === '' ? '' : `${opening}. `}${subject} ${listed(deeds)}.`;
+  return `${opening === '' ? '' : `${opening}. `}${subject} ${formatList(deeds)}.`;
 }
 
-function healedText(repairs: readonly AccountStep[]): string {
+function healedText(repairs: readonly StoryStep[]): string {
   const told = repairs.flatMap(({ event }) => (event.type === 'fault' ? faultText(event.fault) : []));
-  return told.length === 0 ? 'The faults end.' : `The faults end: ${listed(told)}.`;
+  return told.length === 0 ? 'The faults end.' : `The faults end: ${formatList(told)}.`;
 }
 
 /** Returns the first sentence of a moment without its full stop. Empty if the moment consists of effects only. */
-function openingOf({ atUs, member, event }: AccountStep, lateUs: number): string {
+function openingOf({ atUs, member, event }: StoryStep, lateUs: number): string {
   switch (event.type) {
     case 'asked':
       return `Client p${event.client} asks member ${member}: ${operationText(event.operation)}`;
@@ -99,7 +99,7 @@ function openingOf({ atUs, member, event }: AccountStep, lateUs: number): string
     case 'stored':
       return `Member ${member}'s disk has stored ${printable(event.name)} = ${valueText(event.value)}`;
     case 'started': {
-      const lost = listed(
+      const lost = formatList(
         Object.entries(event.lost).map(([name, value]) => `${printable(name)} = ${valueText(value)}`),
       );
       const found = isEmpty(event.stored)
@@ -110,7 +110,7 @@ function openingOf({ atUs, member, event }: AccountStep, lateUs: number): string
     case 'stopped':
       return `Member ${member} stops by itself: ${printable(event.reason)}`;
     case 'fault':
-      return capital(faultText(event.fault));
+      return capitalize(faultText(event.fault));
     case 'violation':
       return describeViolation(printable(event.rule));
     default:
@@ -119,25 +119,25 @@ function openingOf({ atUs, member, event }: AccountStep, lateUs: number): string
 }
 
 /** Returns what a member does, to follow its name. All steps have the same type. */
-function deedsOf(steps: readonly AccountStep[]): string[] {
+function effectPhrases(steps: readonly StoryStep[]): string[] {
   const deeds = new Map<string, number[]>();
   for (const step of steps) {
     const { event } = step;
-    if (event.type === 'changed') return changeTexts(event.changes);
-    const deed = deedOf(step);
+    if (event.type === 'changed') return describeChanges(event.changes);
+    const deed = effectPhrase(step);
     deeds.set(deed, [...(deeds.get(deed) ?? []), event.type === 'sent' ? event.to : 0]);
   }
   return [...deeds].map(([deed, to]) => deed.replace('\u0000', () => membersText(to)));
 }
 
-function deedOf({ atUs, event }: AccountStep): string {
+function effectPhrase({ atUs, event }: StoryStep): string {
   switch (event.type) {
     case 'sent': {
       // The receivers of the same message are filled in together.
       const sends = `sends ${messageText(event.message)} to \u0000`;
       const delays = event.arrivesUs.map((us) => durationWords(us - atUs));
       if (delays.length === 0) return `${sends} (lost${event.cut ? ', because the link is cut' : ''})`;
-      return delays.length === 1 ? sends : `${sends} (it arrives ${delays.length} times, after ${listed(delays)})`;
+      return delays.length === 1 ? sends : `${sends} (it arrives ${delays.length} times, after ${formatList(delays)})`;
     }
     case 'answered': {
       const { client, completion, value, operation } = event;
@@ -154,7 +154,7 @@ function deedOf({ atUs, event }: AccountStep): string {
   }
 }
 
-export function capital(text: string): string {
+export function capitalize(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1);
 }
 
@@ -169,16 +169,19 @@ export function operationText({ f, key, value }: Intent, textOf: (value: Json) =
   return wordsOf(operation, false).deed;
 }
 
-export function messageText({ kind, content }: AccountMessage): string {
+export function messageText({ kind, content }: StoryMessage): string {
   return isEmpty(content) ? printable(kind) : `${printable(kind)} ${valueText(content)}`;
 }
 
 /** Returns what a member does to its state, such as `changes role from backup to primary`. */
-export function changeTexts(changes: readonly StateChange[], textOf: (value: Json) => string = valueText): string[] {
+export function describeChanges(
+  changes: readonly StateChange[],
+  textOf: (value: Json) => string = valueText,
+): string[] {
   const phrases = changes.map((change) => changePhrase(change, textOf));
   const updates = phrases.filter(({ verb }) => verb === 'changes').map(({ object }) => object);
   const others = phrases.filter(({ verb }) => verb !== 'changes').map(({ verb, object }) => `${verb} ${object}`);
-  return [...(updates.length === 0 ? [] : [`changes ${listed(updates)}`]), ...others];
+  return [...(updates.length === 0 ? [] : [`changes ${formatList(updates)}`]), ...others];
 }
 
 interface Phrase {
@@ -234,13 +237,13 @@ export function valueText(value: Json): string {
 }
 
 /** Returns `a, b and c`. */
-export function listed(parts: readonly string[]): string {
+export function formatList(parts: readonly string[]): string {
   return parts.length < 2 ? parts.join('') : `${parts.slice(0, -1).join(', ')} and ${parts.at(-1)}`;
 }
 
 export function membersText(members: readonly number[]): string {
   const names = [...new Set(members)].map(String);
-  return `${names.length === 1 ? 'member' : 'members'} ${listed(names)}`;
+  return `${names.length === 1 ? 'member' : 'members'} ${formatList(names)}`;
 }
 
 export function faultText(fault: Fault): string {

@@ -1,7 +1,7 @@
-export { essenceOf } from './causal-slice.ts';
-export { type AccountTextOptions, accountText, drawingOf } from './drawing.ts';
-export type { ToldMoment } from './format.ts';
+export { causalSlice } from './causal-slice.ts';
+export { drawingOf, type FormatStoryOptions, formatStory } from './drawing.ts';
+export type { StoryMoment } from './format.ts';
 export { tell } from './format-program.ts';
-export { hasDeeds } from './program-slice.ts';
-export { Account } from './recorder.ts';
-export type { AccountEvent, AccountMessage, AccountStep, StateChange } from './step.ts';
+export { hasProgramActions } from './program-slice.ts';
+export { StoryRecorder } from './recorder.ts';
+export type { StateChange, StoryEvent, StoryMessage, StoryStep } from './step.ts';

@@ -1,10 +1,10 @@
 /** Turns the actions that programs report into story events, and determines what a crash does to files. */
-import type { Deed, SourceLine } from '../program-action.ts';
+import type { ProgramAction, SourceLine } from '../program-action.ts';
 import type { Intent } from '../workloads/index.ts';
-import type { AccountEvent } from './step.ts';
+import type { StoryEvent } from './step.ts';
 
 type Data = string | Uint8Array;
-type FileDeed = Extract<Deed<Data>, { type: 'file' }>;
+type FileAction = Extract<ProgramAction<Data>, { type: 'file' }>;
 type Contents = (path: string) => Uint8Array | null;
 
 /** Data up to this length is kept whole. */
@@ -21,11 +21,11 @@ interface Changed {
   lines: readonly SourceLine[];
   /** Whether the file belongs to a database, so that only its size is meaningful to readers. */
   readonly isInternal: boolean;
-  sync: Extract<AccountEvent, { type: 'lost' }>['sync'];
+  sync: Extract<StoryEvent, { type: 'lost' }>['sync'];
 }
 
 /** The deeds of all members of one run. */
-export class Deeds {
+export class ProgramActionLog {
   /** The keys and values of the latest operations, newest first. */
   #wanted: readonly (readonly string[])[] = [];
   /** The data that was seen last, for each member and file or request. */
@@ -40,9 +40,9 @@ export class Deeds {
   }
 
   /** Returns the action with its data as a string that is short enough for a story. */
-  add(member: number, deed: Deed<Data>, lines: readonly SourceLine[]): Deed {
+  add(member: number, deed: ProgramAction<Data>, lines: readonly SourceLine[]): ProgramAction {
     if (deed.type === 'file' && deed.error === undefined) this.#onFile(member, deed, lines);
-    if (!('data' in deed) || deed.data === undefined) return deed as Deed;
+    if (!('data' in deed) || deed.data === undefined) return deed as ProgramAction;
     const whole = deed.type === 'file' ? textOf(deed.data) : readable(deed.data);
     const subject = `${member} ${deed.type} ${'path' in deed ? deed.path : 'line' in deed ? deed.line : ''}`;
     const data = this.#shortened(whole, this.#latest.get(subject));
@@ -57,8 +57,8 @@ export class Deeds {
   }
 
   /** Returns an event for each file that the crash has changed. */
-  lossesOf(member: number, contents: Contents): AccountEvent[] {
-    const losses: AccountEvent[] = [];
+  lossesOf(member: number, contents: Contents): StoryEvent[] {
+    const losses: StoryEvent[] = [];
     for (const [path, { lines, sync, isInternal }] of this.#changed.get(member) ?? []) {
       const [old, now] = [this.#before.get(member)?.get(path) ?? null, contents(path)];
       if (!this.#before.has(member) || isSame(old, now)) continue;
@@ -72,7 +72,7 @@ export class Deeds {
     return losses;
   }
 
-  #onFile(member: number, { action, path, to, isInternal = false }: FileDeed, lines: readonly SourceLine[]): void {
+  #onFile(member: number, { action, path, to, isInternal = false }: FileAction, lines: readonly SourceLine[]): void {
     const files = this.#changed.get(member) ?? new Map<string, Changed>();
     this.#changed.set(member, files);
     const known = files.get(path);

@@ -1,27 +1,27 @@
 /** Computes the causal slice of a program's story, which consists of actions instead of frames. */
 import { withoutStartUp } from './start-up.ts';
-import type { AccountEvent, AccountStep } from './step.ts';
+import type { StoryEvent, StoryStep } from './step.ts';
 
-type Did = Extract<AccountEvent, { type: 'did' }>;
+type ActionEvent = Extract<StoryEvent, { type: 'did' }>;
 
-const FRAMES: readonly string[] = ['sent', 'received', 'missed'] satisfies AccountEvent['type'][];
+const FRAMES: readonly string[] = ['sent', 'received', 'missed'] satisfies StoryEvent['type'][];
 
 /** Whether these steps contain actions of a program. */
-export function hasDeeds(steps: readonly AccountStep[]): boolean {
+export function hasProgramActions(steps: readonly StoryStep[]): boolean {
   return steps.some(({ event }) => event.type === 'did');
 }
 
 /** `ignored` are the operations, by the ID of their first step, that are known not to matter. */
-export function programEssence(
-  steps: readonly AccountStep[],
-  violation: AccountStep,
+export function programSlice(
+  steps: readonly StoryStep[],
+  violation: StoryStep,
   ignored: ReadonlySet<number>,
-): readonly AccountStep[] {
+): readonly StoryStep[] {
   const past = pastOf(steps, violation);
   const operations = new Set([...past].map((id) => steps[id]?.asked ?? -1));
   operations.delete(-1);
-  const moments = new Set([...past].map((id) => momentOf(steps[id] as AccountStep)));
-  const bystanders = bystandersOf(steps, violation);
+  const moments = new Set([...past].map((id) => momentOf(steps[id] as StoryStep)));
+  const bystanders = irrelevantOperations(steps, violation);
   let partitions = 0;
   const kept = steps.filter((step) => {
     const { id, asked, event } = step;
@@ -40,7 +40,7 @@ export function programEssence(
  * Returns the operations that are irrelevant to a failed history check: all that it did not name if it named any, and
  * otherwise those that failed before they reached a program.
  */
-function bystandersOf(steps: readonly AccountStep[], violation: AccountStep): ReadonlySet<number> {
+function irrelevantOperations(steps: readonly StoryStep[], violation: StoryStep): ReadonlySet<number> {
   if (!isAboutAnswers(steps, violation)) return new Set();
   const isExact = violation.event.type === 'violation' && violation.event.isExact === true;
   const candidates = steps.filter(({ event }) =>
@@ -54,12 +54,12 @@ function bystandersOf(steps: readonly AccountStep[], violation: AccountStep): Re
   return bystanders;
 }
 
-function isAboutAnswers(steps: readonly AccountStep[], violation: AccountStep): boolean {
+function isAboutAnswers(steps: readonly StoryStep[], violation: StoryStep): boolean {
   return violation.causes.some((id) => steps[id]?.event.type.endsWith('answered'));
 }
 
 /** Packages read their own files and package.json, which nobody changes. The beginning of a sync matters only to what a crash loses. */
-function isRoutine(event: AccountEvent): boolean {
+function isRoutine(event: StoryEvent): boolean {
   // The crash itself is told when it comes.
   if (event.type === 'fault') return event.fault.type === 'crashInCall';
   if (event.type !== 'did' || event.deed.type !== 'file') return false;
@@ -69,18 +69,18 @@ function isRoutine(event: AccountEvent): boolean {
   );
 }
 
-function momentOf({ member, atUs }: AccountStep): string {
+function momentOf({ member, atUs }: StoryStep): string {
   return `${member} ${atUs}`;
 }
 
 /** A program may remember anything, so an action depends on its causes and on everything that its member did before. */
-function pastOf(steps: readonly AccountStep[], violation: AccountStep): ReadonlySet<number> {
+function pastOf(steps: readonly StoryStep[], violation: StoryStep): ReadonlySet<number> {
   const wanted = new Set(violation.causes);
   const members = new Set(isAboutAnswers(steps, violation) ? [] : steps.map(({ member }) => member));
   const operations = new Set<number>();
   const past = new Set([violation.id]);
   for (let id = violation.id - 1; id >= 0; id--) {
-    const { member, causes, asked, event } = steps[id] as AccountStep;
+    const { member, causes, asked, event } = steps[id] as StoryStep;
     const isOwn = event.type === 'changed' || event.type === 'leads' || (event.type === 'did' && !event.byClient);
     const isPast = wanted.has(id) || operations.has(asked) || (isOwn && members.has(member));
     if (!isPast || FRAMES.includes(event.type)) continue;
@@ -96,8 +96,8 @@ function pastOf(steps: readonly AccountStep[], violation: AccountStep): Readonly
  * Omits the setting and clearing of timers, so that a wait is shown only when it ends. There are two exceptions: a
  * timer that is still pending at a crash or at the end, and concurrent timers from one line, which may interfere.
  */
-function withoutIdleTimers(steps: readonly AccountStep[]): readonly AccountStep[] {
-  const keyOf = (member: number, { lines: [line] }: Did): string => `${member} ${line?.file}:${line?.line}`;
+function withoutIdleTimers(steps: readonly StoryStep[]): readonly StoryStep[] {
+  const keyOf = (member: number, { lines: [line] }: ActionEvent): string => `${member} ${line?.file}:${line?.line}`;
   const lives = new Map<number, number>();
   const waiting = new Map<string, number[]>();
   const overlapping = new Set<string>();
@@ -119,7 +119,7 @@ function withoutIdleTimers(steps: readonly AccountStep[]): readonly AccountStep[
 }
 
 /** The end of the fault phase matters only if it repairs something, or for a liveness violation. */
-function withoutIdleEnd(steps: readonly AccountStep[]): readonly AccountStep[] {
+function withoutIdleEnd(steps: readonly StoryStep[]): readonly StoryStep[] {
   const at = steps.findIndex(({ event }) => event.type === 'healed');
   const last = steps.at(-1)?.event;
   const matters = steps[at + 1]?.event.type === 'fault' || (last?.type === 'violation' && last.rule === 'Liveness');

@@ -9,7 +9,7 @@
  */
 import { checkArgument, objectWith } from '../../../base/argument-checks.ts';
 import type { HistoryEvent } from '../../checkers/index.ts';
-import type { Report } from '../program-action.ts';
+import type { ActionReport } from '../program-action.ts';
 import type { Activity, Json, ProtocolTypes } from '../protocol.ts';
 import type { Run } from '../search/run.ts';
 import type { TracedViolation } from '../search/trace.ts';
@@ -17,8 +17,8 @@ import type { Observer } from '../simulation.ts';
 import type { Intent } from '../workloads/index.ts';
 import type { QueuedEvent, WorldEvent } from '../world/event-queue.ts';
 import { neededOperations, operationsWith } from './causal-slice.ts';
-import { Deeds } from './program-actions.ts';
-import { type AccountEvent, type AccountMessage, type AccountStep, stateChanges } from './step.ts';
+import { ProgramActionLog } from './program-actions.ts';
+import { type StoryEvent, type StoryMessage, type StoryStep, stateChanges } from './step.ts';
 
 /** The parts of a run that the recorder reads. A hand-written schedule has no `Run`, and provides them itself. */
 interface ObservedRun<Types extends ProtocolTypes>
@@ -35,7 +35,7 @@ interface Arrival {
 }
 
 /** What the recorder knows about a member. */
-interface Lane {
+interface MemberTrack {
   inbox: Arrival[];
   /** The steps that led to what the member does now. */
   triggers: readonly number[];
@@ -60,10 +60,10 @@ interface Flight {
 }
 
 /** Records the story of a run. Create it before the run's first step, and call `observe` before you read the steps. */
-export class Account<Types extends ProtocolTypes> implements Observer {
-  readonly steps: AccountStep[] = [];
+export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
+  readonly steps: StoryStep[] = [];
   readonly #run: ObservedRun<Types>;
-  readonly #lanes: Lane[];
+  readonly #lanes: MemberTrack[];
   #flights: Flight[] = [];
   /** The arrival times of the message that was sent last. */
   #arrivesUs: number[] = [];
@@ -80,18 +80,18 @@ export class Account<Types extends ProtocolTypes> implements Observer {
   readonly #asked = new Map<number, { readonly step: number; readonly position: number }>();
   /** The last step of each operation, by the position of its first event. */
   readonly #operations = new Map<number, number>();
-  readonly #deeds = new Deeds();
+  readonly #actions = new ProgramActionLog();
   /** The step of each deed, by its number. */
-  readonly #deedSteps = new Map<number, number>();
+  readonly #actionSteps = new Map<number, number>();
   /** The step in which a client asked, by the ID of its request. */
   readonly #requests = new Map<number, number>();
   /** What the latest crash of each member has done to its files. It is told after the fault. */
-  readonly #losses = new Map<number, readonly AccountEvent[]>();
+  readonly #losses = new Map<number, readonly StoryEvent[]>();
 
   constructor(run: ObservedRun<Types>) {
-    checkArgument(objectWith('a Run', 'simulation'), run, 'run', 'new Account(new Run(scenario.spec, 7))');
+    checkArgument(objectWith('a Run', 'simulation'), run, 'run', 'new StoryRecorder(new Run(scenario.spec, 7))');
     this.#run = run;
-    this.#lanes = run.simulation.ids.map(() => newLane());
+    this.#lanes = run.simulation.ids.map(() => newMemberTrack());
     run.simulation.observe(this);
   }
 
@@ -160,28 +160,28 @@ export class Account<Types extends ProtocolTypes> implements Observer {
 
   onCrash(member: number, isOver: boolean): void {
     const contents = (path: string) => this.#run.simulation.member(member).world.files.contents(path);
-    if (isOver) this.#losses.set(member, this.#deeds.lossesOf(member, contents));
-    else this.#deeds.beforeCrash(member, contents);
+    if (isOver) this.#losses.set(member, this.#actions.lossesOf(member, contents));
+    else this.#actions.beforeCrash(member, contents);
   }
 
-  #onDeed(member: number, lane: Lane, report: Report): void {
+  #onDeed(member: number, lane: MemberTrack, report: ActionReport): void {
     // The state has changed before the deed, and the story keeps that order.
     this.#compare(member);
     const { name, lines, byClient, isFollowed } = report;
     const asked = this.#requests.get(report.operation) ?? -1;
-    const [after = -1, sent = -1] = [report.after, report.sent].map((number) => this.#deedSteps.get(number));
+    const [after = -1, sent = -1] = [report.after, report.sent].map((number) => this.#actionSteps.get(number));
     const sending = this.steps[sent];
     let tookUs = isFollowed ? null : 0;
     if (sending?.event.type === 'did') {
       tookUs = this.#run.simulation.nowUs - sending.atUs;
       this.steps[sent] = { ...sending, event: { ...sending.event, tookUs } };
     }
-    const deed = this.#deeds.add(member, report.deed, lines);
+    const deed = this.#actions.add(member, report.deed, lines);
     const event = { type: 'did', name, deed, lines, ...this.#clientOf(asked), byClient, tookUs, sent } as const;
     const step = this.#add(member, [asked, after, sent], event);
     // A statement follows whatever its sender did last, which may have been for another operation.
-    if (deed.type === 'command') this.steps[step] = { ...(this.steps[step] as AccountStep), asked };
-    this.#deedSteps.set(report.number, step);
+    if (deed.type === 'command') this.steps[step] = { ...(this.steps[step] as StoryStep), asked };
+    this.#actionSteps.set(report.number, step);
     lane.triggers = [step];
   }
 
@@ -191,7 +191,7 @@ export class Account<Types extends ProtocolTypes> implements Observer {
   }
 
   #reattribute({ number, operation, lines }: Extract<Activity, { type: 'attributed' }>): void {
-    const step = this.steps[this.#deedSteps.get(number) ?? -1];
+    const step = this.steps[this.#actionSteps.get(number) ?? -1];
     if (step?.event.type !== 'did') return;
     const asked = this.#requests.get(operation) ?? -1;
     const { forClient: _, ...event } = step.event;
@@ -200,7 +200,7 @@ export class Account<Types extends ProtocolTypes> implements Observer {
   }
 
   /** Returns the steps that led to the callback. */
-  #onCallback(member: number, lane: Lane, name: string, args: readonly Json[]): readonly number[] {
+  #onCallback(member: number, lane: MemberTrack, name: string, args: readonly Json[]): readonly number[] {
     const [first = null] = args;
     const named = typeof first === 'string' ? first : name;
     switch (name) {
@@ -227,9 +227,9 @@ export class Account<Types extends ProtocolTypes> implements Observer {
     }
   }
 
-  #started(member: number, lane: Lane, stored: Json): number {
+  #started(member: number, lane: MemberTrack, stored: Json): number {
     const kept = (stored ?? {}) as { readonly [name: string]: Json };
-    const isLost = ({ name, value }: Lane['storing'][number]): boolean =>
+    const isLost = ({ name, value }: MemberTrack['storing'][number]): boolean =>
       JSON.stringify(kept[name]) !== JSON.stringify(value);
     const lost = Object.fromEntries(lane.storing.filter(isLost).map(({ name, value }) => [name, value]));
     const causes = [...lane.triggers, ...lane.storing.map(({ step }) => step)];
@@ -293,7 +293,7 @@ export class Account<Types extends ProtocolTypes> implements Observer {
   }
 
   /** Members that are still starting ignore messages. */
-  #ignoreRest(lane: Lane): void {
+  #ignoreRest(lane: MemberTrack): void {
     for (const { event, cause } of lane.inbox) if (event.type === 'frame') this.#missed(event, cause);
     lane.inbox = [];
     lane.hasCallbacks = false;
@@ -359,7 +359,7 @@ export class Account<Types extends ProtocolTypes> implements Observer {
     const member = this.#run.clients?.memberOf(process) ?? 0;
     if (type === 'invoke') {
       const operation = { f, key, value } as Intent;
-      this.#deeds.onOperation(operation);
+      this.#actions.onOperation(operation);
       const step = this.#add(member, [], { type: 'asked', client, operation });
       this.#asked.set(client, { step, position });
       this.#operations.set(position, step);
@@ -384,7 +384,7 @@ export class Account<Types extends ProtocolTypes> implements Observer {
   /** The member has lost everything that it did not store. */
   #forget(member: number): void {
     const { storing } = this.#lane(member);
-    this.#lanes[member - 1] = { ...newLane(), storing };
+    this.#lanes[member - 1] = { ...newMemberTrack(), storing };
   }
 
   /** A failed history check depends on the clients' responses, and a violated invariant on the members' states. */
@@ -412,13 +412,13 @@ export class Account<Types extends ProtocolTypes> implements Observer {
   // ── Steps ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
   /** Adds something that a member does because of what it handles now. */
-  #act(member: number, event: AccountEvent): number {
+  #act(member: number, event: StoryEvent): number {
     const { triggers, changed } = this.#lane(member);
     return this.#add(member, triggers, event, changed);
   }
 
   /** `triggers` led to the step. `changed` is the last change of the state on which it may depend. */
-  #add(member: number, triggers: readonly number[], event: AccountEvent, changed = -1): number {
+  #add(member: number, triggers: readonly number[], event: StoryEvent, changed = -1): number {
     const id = this.steps.length;
     const causes = [...new Set([...triggers, changed])].filter((cause) => cause >= 0);
     const origins = event.type === 'violation' ? [] : triggers.map((trigger) => this.steps[trigger]?.asked ?? -1);
@@ -430,7 +430,7 @@ export class Account<Types extends ProtocolTypes> implements Observer {
     return id;
   }
 
-  #messageOf(frame: Uint8Array): AccountMessage {
+  #messageOf(frame: Uint8Array): StoryMessage {
     const { protocol } = this.#run.simulation;
     const kind = protocol.frameKinds[protocol.kindOf(frame)] ?? '';
     try {
@@ -441,16 +441,16 @@ export class Account<Types extends ProtocolTypes> implements Observer {
     }
   }
 
-  #lane(member: number): Lane {
-    return this.#lanes[member - 1] as Lane;
+  #lane(member: number): MemberTrack {
+    return this.#lanes[member - 1] as MemberTrack;
   }
 }
 
-function newLane(): Lane {
+function newMemberTrack(): MemberTrack {
   return { inbox: [], triggers: [], changed: -1, state: undefined, leads: false, storing: [], hasCallbacks: false };
 }
 
-function take(lane: Lane, wanted: (event: WorldEvent) => boolean): Arrival | undefined {
+function take(lane: MemberTrack, wanted: (event: WorldEvent) => boolean): Arrival | undefined {
   const at = lane.inbox.findIndex(({ event }) => wanted(event));
   return at < 0 ? undefined : lane.inbox.splice(at, 1)[0];
 }

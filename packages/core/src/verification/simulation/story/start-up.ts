@@ -1,5 +1,5 @@
 /** Removes from a story the statements with which drivers, ORMs and migration tools set up a database. */
-import type { AccountStep } from './step.ts';
+import type { StoryStep } from './step.ts';
 
 const SCHEMA_OR_SETTING = /^\s*(?:alter|comment|create|drop|grant|pragma|revoke|set|show)\b/i;
 const CATALOG =
@@ -14,14 +14,14 @@ const TRANSACTION = /^\s*(?:begin|start transaction|commit)\b/i;
  * any). Nothing is removed if there is no such statement, or if the setup may be the cause: one of its statements
  * failed, or the same row was inserted twice.
  */
-export function withoutStartUp(steps: readonly AccountStep[]): readonly AccountStep[] {
-  const isWork = (step: AccountStep): boolean => statementOf(step) !== null && !isSetUp(step);
+export function withoutStartUp(steps: readonly StoryStep[]): readonly StoryStep[] {
+  const isWork = (step: StoryStep): boolean => statementOf(step) !== null && !isSetUp(step);
   const hasRequests = steps.some(({ event }) => event.type === 'asked');
   const first = steps.findIndex((step) => isWork(step) && (step.asked >= 0 || !hasRequests));
   if (first < 0) return steps;
   // The transaction of that statement has begun after the last commit.
   const lastCommit = steps.slice(0, first).findLastIndex((step) => /^\s*commit\b/i.test(statementOf(step) ?? ''));
-  const isLeftOut = (step: AccountStep, at: number): boolean => {
+  const isLeftOut = (step: StoryStep, at: number): boolean => {
     if (at >= first || step.asked >= 0 || !isSetUp(step)) return false;
     const statement = statementOf(step) ?? '';
     if (TRANSACTION.test(statement)) return at <= lastCommit;
@@ -36,7 +36,7 @@ export function withoutStartUp(steps: readonly AccountStep[]): readonly AccountS
 }
 
 /** Whether an `INSERT` is repeated without a `DELETE` in between. */
-function insertsTwice(steps: readonly AccountStep[]): boolean {
+function insertsTwice(steps: readonly StoryStep[]): boolean {
   const inserts = new Set<string>();
   for (const statement of steps.flatMap((step) => statementOf(step) ?? [])) {
     if (inserts.has(statement)) return true;
@@ -46,11 +46,11 @@ function insertsTwice(steps: readonly AccountStep[]): boolean {
   return false;
 }
 
-function statementOf({ event }: AccountStep): string | null {
+function statementOf({ event }: StoryStep): string | null {
   return event.type === 'did' && event.deed.type === 'command' ? event.deed.data : null;
 }
 
-function isSetUp(step: AccountStep): boolean {
+function isSetUp(step: StoryStep): boolean {
   const statement = statementOf(step);
   return (
     statement !== null && [SCHEMA_OR_SETTING, CATALOG, WITHOUT_TABLE, TRANSACTION].some((it) => it.test(statement))

@@ -1,12 +1,12 @@
 /** The data of a story: what happened in a run, in order. */
 
 import type { Fault } from '../faults/index.ts';
-import type { Deed, SourceLine } from '../program-action.ts';
+import type { ProgramAction, SourceLine } from '../program-action.ts';
 import type { Completion, Json } from '../protocol.ts';
 import type { Intent } from '../workloads/index.ts';
 
 /** A message between members. */
-export interface AccountMessage {
+export interface StoryMessage {
   /** Its kind, as in traces. */
   readonly kind: string;
   /** Its content without the kind, or null if the protocol has no readable form. */
@@ -22,7 +22,7 @@ export interface StateChange {
   readonly after: Json;
 }
 
-export type AccountEvent =
+export type StoryEvent =
   /** A client asked the member. Clients have the numbers of their processes in the history. */
   | { readonly type: 'asked'; readonly client: number; readonly operation: Intent }
   /** The member answered a client. */
@@ -45,16 +45,16 @@ export type AccountEvent =
   | {
       readonly type: 'sent';
       readonly to: number;
-      readonly message: AccountMessage;
+      readonly message: StoryMessage;
       /** When each copy arrives. Empty if the message was lost. */
       readonly arrivesUs: readonly number[];
       /** Whether it was lost because the link was cut. */
       readonly cut: boolean;
     }
   /** The member handled a message. */
-  | { readonly type: 'received'; readonly from: number; readonly message: AccountMessage; readonly sentUs: number }
+  | { readonly type: 'received'; readonly from: number; readonly message: StoryMessage; readonly sentUs: number }
   /** A message arrived while the member was down or starting. */
-  | { readonly type: 'missed'; readonly from: number; readonly message: AccountMessage }
+  | { readonly type: 'missed'; readonly from: number; readonly message: StoryMessage }
   /** A timer of the member expired. */
   | { readonly type: 'timer'; readonly name: string }
   /** The member started to write a value. */
@@ -71,7 +71,7 @@ export type AccountEvent =
       readonly type: 'did';
       /** What stories call the member, such as `member 4 (redis)`. */
       readonly name: string;
-      readonly deed: Deed;
+      readonly deed: ProgramAction;
       /** The line that caused it, and the lines that called that one. */
       readonly lines: readonly SourceLine[];
       /** The client for whose operation it was done, if any. */
@@ -103,7 +103,7 @@ export type AccountEvent =
   | { readonly type: 'violation'; readonly rule: string; readonly sentence: string; readonly isExact?: true };
 
 /** Something that happened in a run. */
-export interface AccountStep {
+export interface StoryStep {
   /** The step's position in the story, from 0. */
   readonly id: number;
   readonly atUs: number;
@@ -113,7 +113,7 @@ export interface AccountStep {
   readonly causes: readonly number[];
   /** ID of the step in which a client asked for this, directly or indirectly. -1: no client did. */
   readonly asked: number;
-  readonly event: AccountEvent;
+  readonly event: StoryEvent;
 }
 
 type Fields = { readonly [name: string]: Json };

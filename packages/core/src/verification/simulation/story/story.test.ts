@@ -1,11 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { checkLinearizable } from '../../checkers/index.ts';
 import {
-  Account,
-  type AccountStep,
-  accountText,
+  causalSlice,
   direct,
-  essenceOf,
+  formatStory,
   generalPaxos,
   generalPbft,
   generalRaft,
@@ -21,6 +19,8 @@ import {
   type Scenario,
   type ScriptStep,
   type Self,
+  StoryRecorder,
+  type StoryStep,
   scenario,
   type Trace,
   type TracedFrame,
@@ -82,13 +82,13 @@ function traceOf(script: readonly ScriptStep[], frames: readonly TracedFrame[] =
 
 function accountOf<Types extends ProtocolTypes>({ spec }: Scenario<Types>, options: RunOptions, seed = 1) {
   const run = new Run(spec, seed, options);
-  const account = new Account(run);
+  const account = new StoryRecorder(run);
   const report = run.play();
   account.observe();
   return { steps: account.steps, report };
 }
 
-const told = (steps: readonly AccountStep[]): string => accountText(steps, { members: 2 });
+const told = (steps: readonly StoryStep[]): string => formatStory(steps, { members: 2 });
 
 describe('an account', () => {
   it('tells how a request travels: who was asked, messages, states, durable values and the answer', () => {
@@ -137,7 +137,7 @@ describe('an account', () => {
       ),
     });
     expect(checkLinearizable(report.history).result).toBe('invalid');
-    const essence = essenceOf(steps);
+    const essence = causalSlice(steps);
     const operations = essence.flatMap(({ event }) => (event.type === 'asked' ? [event.operation] : []));
     expect(operations.map(({ f, value }) => [f, value])).toEqual([
       ['write', 1],
@@ -181,7 +181,7 @@ describe.each<[string, Scenario<ProtocolTypes>, string]>([
   ['PBFT', generalPbft() as never, 'executed'],
   ['registers', generalRegisters() as never, 'seen'],
 ])('an account of %s', (_, { spec }, field) => {
-  const short = { spec: { ...spec, options: { ...spec.options, troubleUs: 300_000 } } } as Scenario<ProtocolTypes>;
+  const short = { spec: { ...spec, options: { ...spec.options, faultPhaseUs: 300_000 } } } as Scenario<ProtocolTypes>;
 
   it('shows the content of messages and the members’ states, and changes nothing in the run', () => {
     const { steps, report } = accountOf(short, {}, 4);

@@ -55,7 +55,7 @@ interface Client {
 }
 
 /** Far greater than any value that clients write. */
-const PROBER_VALUES = 1_000_000_000;
+const FIRST_PROBE_VALUE = 1_000_000_000;
 
 /**
  * Simulated clients. Each performs one operation at a time, at any member, and records it in the history. After an
@@ -125,7 +125,7 @@ export class Clients<Types extends ProtocolTypes> extends Archived implements Ac
   begin(as: 'client' | 'prober' = 'client'): void {
     this.#active = true;
     this.#concern = as === 'client' ? CONCERN.client : CONCERN.prober;
-    if (as === 'prober') this.#lastValue = Math.max(this.#lastValue, PROBER_VALUES);
+    if (as === 'prober') this.#lastValue = Math.max(this.#lastValue, FIRST_PROBE_VALUE);
     for (const [i, client] of this.#clients.entries()) if (client.intent === null) this.#think(i);
   }
 

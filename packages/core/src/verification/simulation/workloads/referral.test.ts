@@ -17,7 +17,7 @@ function run(refer: (member: number) => number | null): RunReport {
     },
   });
   const replicas = participants({ name: 'led', members: 3, messages: [], create });
-  return scenario({ replicas, troubleUs: 500_000, paceUs: 1_000 })
+  return scenario({ replicas, faultPhaseUs: 500_000, paceUs: 1_000 })
     .workload(direct('reads', 'none', () => ({ f: 'read', key: '', value: null })))
     .record(1);
 }

@@ -344,8 +344,8 @@ function missing(file: string): DiskResult {
 
 /** The bytes of a file, independent of its names. */
 class Content extends Archived {
-  readonly visible = new Growing();
-  readonly #durable = new Growing();
+  readonly visible = new GrowableBytes();
+  readonly #durable = new GrowableBytes();
   #changes: Change[] = [];
 
   append(bytes: Uint8Array): void {
@@ -451,7 +451,7 @@ class Content extends Archived {
   }
 }
 
-class Growing extends Archived {
+class GrowableBytes extends Archived {
   #bytes = new Uint8Array(0);
   #length = 0;
 
@@ -484,7 +484,7 @@ class Growing extends Archived {
   }
 
   /** Takes over the bytes of another array. */
-  copy(other: Growing): void {
+  copy(other: GrowableBytes): void {
     this.#assign(other.#bytes.subarray(0, other.#length));
   }
 

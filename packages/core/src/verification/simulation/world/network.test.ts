@@ -4,11 +4,11 @@ import { ByteReader, ByteWriter, utf8 } from '../../../base/bytes.ts';
 import { EventQueue } from './event-queue.ts';
 import type { FrameOverride } from './frame-names.ts';
 import type { Latency } from './latency.ts';
-import { CALM, damageFrame, SimulatedNetwork, type Weather } from './network.ts';
+import { damageFrame, type NetworkConditions, NORMAL_NETWORK, SimulatedNetwork } from './network.ts';
 import { RandomStreams } from './random-streams.ts';
 
 const EXACT: Latency = { type: 'uniform', minUs: 500, maxUs: 500 };
-const WILD: Weather = {
+const WILD: NetworkConditions = {
   latency: { type: 'pareto', minUs: 100, alphaThousandths: 1_300 },
   lossPerMillion: 150_000,
   duplicatePerMillion: 150_000,
@@ -78,14 +78,14 @@ describe('a narrow link', () => {
 
   it('carries one frame after the other, each for as long as its bytes take', () => {
     const wire = new Wire();
-    wire.network.setWeather({ ...CALM, bytesPerSecond: 1_000 });
+    wire.network.setWeather({ ...NORMAL_NETWORK, bytesPerSecond: 1_000 });
     for (let i = 0; i < 4; i++) wire.network.send(0, 1, 2, frame);
     expect(wire.arrivals().map(({ atUs }) => atUs)).toEqual([100_500, 200_500, 300_500, 400_500]);
   });
 
   it('delays no frames on other links or in the other direction', () => {
     const wire = new Wire();
-    wire.network.setWeather({ ...CALM, bytesPerSecond: 1_000 });
+    wire.network.setWeather({ ...NORMAL_NETWORK, bytesPerSecond: 1_000 });
     for (let i = 0; i < 4; i++) wire.network.send(0, 1, 2, frame);
     wire.network.send(0, 2, 1, frame);
     wire.network.send(0, 1, 3, frame);
@@ -95,7 +95,7 @@ describe('a narrow link', () => {
 
   it('is free again once it has carried what was sent', () => {
     const wire = new Wire();
-    wire.network.setWeather({ ...CALM, bytesPerSecond: 1_000 });
+    wire.network.setWeather({ ...NORMAL_NETWORK, bytesPerSecond: 1_000 });
     wire.network.send(0, 1, 2, frame);
     wire.network.send(1_000_000, 1, 2, frame);
     expect(wire.arrivals().map(({ atUs }) => atUs)).toEqual([100_500, 1_100_500]);
@@ -132,7 +132,7 @@ describe('a damaged frame', () => {
 
   it('is lost, and counts as both damaged and lost', () => {
     const wire = new Wire();
-    wire.network.setWeather({ ...CALM, corruptPerMillion: 1_000_000 });
+    wire.network.setWeather({ ...NORMAL_NETWORK, corruptPerMillion: 1_000_000 });
     wire.chatter(50);
     expect(wire.arrivals()).toEqual([]);
     expect(wire.network.counts).toEqual({ sent: 50, lost: 50, duplicated: 0, damaged: 50 });
@@ -142,7 +142,7 @@ describe('a damaged frame', () => {
 describe('a late frame', () => {
   it('arrives after frames that were sent later', () => {
     const wire = new Wire();
-    wire.network.setWeather({ ...CALM, spikePerMillion: 300_000, spikeUs: 20_000 });
+    wire.network.setWeather({ ...NORMAL_NETWORK, spikePerMillion: 300_000, spikeUs: 20_000 });
     wire.chatter(300);
     const onLink = wire.arrivals().filter(({ from, member }) => from === 1 && member === 2);
     const numbers = onLink.map(({ frame }) => (frame[1] as number) + 256 * (frame[2] as number));
@@ -160,7 +160,7 @@ describe('what happened to frames', () => {
     recorded.chatter(200);
     recorded.network.setWeather(WILD);
     recorded.chatter(1_000, 20_000);
-    recorded.network.setWeather(CALM);
+    recorded.network.setWeather(NORMAL_NETWORK);
     recorded.chatter(200, 120_000);
     const played = new Wire(calm, seed);
     played.network.playBack(overrides);

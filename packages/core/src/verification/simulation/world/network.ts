@@ -15,7 +15,7 @@ import { checkLatency, type Latency, sampleUs } from './latency.ts';
 import { CONCERN, type RandomStreams } from './random-streams.ts';
 
 /** Network conditions. All values are integers; probabilities are per million frames. */
-export interface Weather {
+export interface NetworkConditions {
   /** The latency of frames, or null for the normal latency. */
   readonly latency: Latency | null;
   readonly lossPerMillion: number;
@@ -33,7 +33,7 @@ export interface Weather {
 export const LOCAL_LATENCY: Latency = { type: 'uniform', minUs: 100, maxUs: 600 };
 
 /** Normal network conditions: no frame is lost, corrupted or slow. */
-export const CALM: Weather = {
+export const NORMAL_NETWORK: NetworkConditions = {
   latency: null,
   lossPerMillion: 0,
   duplicatePerMillion: 0,
@@ -85,7 +85,7 @@ export class SimulatedNetwork extends Archived {
   readonly #queue: EventQueue;
   readonly #random: RandomStreams;
   readonly #options: NetworkOptions;
-  #weather: Weather = CALM;
+  #conditions: NetworkConditions = NORMAL_NETWORK;
   #blocked: Uint8Array;
   /** Number of frames that were sent, for each kind on each link. */
   readonly #sentOfKind: Uint32Array;
@@ -126,9 +126,9 @@ export class SimulatedNetwork extends Archived {
     return { sent: this.#sent, lost: this.#lost, duplicated: this.#duplicated, damaged: this.#damaged };
   }
 
-  setWeather(weather: Weather): void {
+  setWeather(weather: NetworkConditions): void {
     if (weather.latency !== null) checkLatency(weather.latency);
-    this.#weather = weather;
+    this.#conditions = weather;
   }
 
   /** Reschedules frames that a network fault has delayed, so that they arrive with normal latency. */
@@ -207,7 +207,7 @@ export class SimulatedNetwork extends Archived {
   }
 
   archive(field: Archive): void {
-    this.#weather = field(json(), this.#weather);
+    this.#conditions = field(json(), this.#conditions);
     this.#blocked = field(bytes, this.#blocked);
     archiveSparse(field, this.#sentOfKind);
     archiveSparse(field, this.#freeAtUs);
@@ -241,7 +241,7 @@ export class SimulatedNetwork extends Archived {
     }
     const calmUs = sampleUs(this.#options.calm, from, to, this.#random.word(CONCERN.networkLatency, stream, nth));
     if (this.#planned !== null) return this.#arrive(nowUs + calmUs, from, to, frame);
-    const arrived = this.#applyWeather(nowUs, from, to, frame, stream, nth);
+    const arrived = this.#applyConditions(nowUs, from, to, frame, stream, nth);
     if (name === null || (arrived.length === 1 && arrived[0] === calmUs)) return;
     this.record?.push({ from, to, kind, ...name, delaysUs: arrived });
   }
@@ -253,8 +253,8 @@ export class SimulatedNetwork extends Archived {
   }
 
   /** Applies the network conditions to a frame. Returns the delay of each copy that arrives. */
-  #applyWeather(nowUs: number, from: number, to: number, frame: Uint8Array, stream: number, nth: number): number[] {
-    const weather = this.#weather;
+  #applyConditions(nowUs: number, from: number, to: number, frame: Uint8Array, stream: number, nth: number): number[] {
+    const weather = this.#conditions;
     if (this.#chance(CONCERN.networkLoss, stream, nth, weather.lossPerMillion)) {
       this.#lost++;
       return [];
@@ -288,7 +288,7 @@ export class SimulatedNetwork extends Archived {
     stream: number,
     nth: number,
   ): number {
-    const { latency, spikePerMillion, spikeUs, bytesPerSecond } = this.#weather;
+    const { latency, spikePerMillion, spikeUs, bytesPerSecond } = this.#conditions;
     let delayUs = sampleUs(latency ?? this.#options.calm, from, to, this.#random.word(concern, stream, nth));
     if (this.#chance(CONCERN.networkSpike, stream, nth, spikePerMillion)) delayUs += spikeUs;
     if (bytesPerSecond === 0) return delayUs;

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { ByteReader, ByteWriter, utf8 } from '../../../base/bytes.ts';
 import { EventQueue, type WorldEvent } from './event-queue.ts';
 import { MemberWorld, type SharedWorld } from './member-world.ts';
-import { CALM, LOCAL_LATENCY, SimulatedNetwork } from './network.ts';
+import { LOCAL_LATENCY, NORMAL_NETWORK, SimulatedNetwork } from './network.ts';
 import { CONCERN, RandomStreams } from './random-streams.ts';
 
 const FRAME = utf8('frame');
@@ -38,7 +38,7 @@ describe('the simulated network', () => {
 
   it('loses and duplicates about as many frames as the weather says', () => {
     const { network, arrivals } = makeNetwork();
-    network.setWeather({ ...CALM, lossPerMillion: 200_000, duplicatePerMillion: 100_000 });
+    network.setWeather({ ...NORMAL_NETWORK, lossPerMillion: 200_000, duplicatePerMillion: 100_000 });
     for (let i = 0; i < 5_000; i++) network.send(0, 1, 2, FRAME);
     const { lost, duplicated } = network.counts;
     expect(lost).toBeGreaterThan(850);

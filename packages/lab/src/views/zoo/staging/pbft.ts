@@ -24,7 +24,7 @@ function changeOf({ id }: Mistake): PbftSimulationOptions {
 function scenarioOf(mistake: Mistake): AnyScenario {
   return scenario({
     name: scenarioName(mistake),
-    replicas: (_, members = 4) => pbft(members, { liars: [], timing: TIMING, ...changeOf(mistake) }),
+    replicas: (_, members = 4) => pbft(members, { byzantine: [], timing: TIMING, ...changeOf(mistake) }),
     mayStop: true,
     clients: 3,
     latency: LATENCY,

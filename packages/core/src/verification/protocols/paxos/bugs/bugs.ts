@@ -4,7 +4,7 @@ import { noSabotage } from '../../store/sabotage.ts';
 import { ZOO_SEARCH } from '../../store/searches.ts';
 import type { StoreTypes } from '../../store/types.ts';
 import { halfIsEnough, wrappersOf } from '../../zoo/broken-parts.ts';
-import { mistakesOf } from '../../zoo/bug.ts';
+import { defineBugs } from '../../zoo/bug.ts';
 import type { PaxosSabotage } from '../protocol.ts';
 import { generalPaxos, paxosMembershipStorm } from '../searches.ts';
 import {
@@ -26,7 +26,7 @@ const MADE_SIMPLE = 'Lamport, "Paxos Made Simple"';
 const RECONFIGURING = 'Lamport, Malkhi and Zhou, "Reconfiguring a State Machine" (2010)';
 const MASTER_LEASES = 'Chandra, Griesemer and Redstone, "Paxos Made Live" (2007), §5.2: master leases';
 
-export const PAXOS_BUGS = mistakesOf<Partial<PaxosSabotage>, PaxosSabotage, StoreTypes>(
+export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, StoreTypes>(
   {
     breakWith: (change) => ({ ...noSabotage(), ...change }),
     search: (sabotage) => generalPaxos({ sabotage }, ZOO_SEARCH),

@@ -4,13 +4,13 @@
  */
 
 import { skipping } from '../../zoo/broken-parts.ts';
-import { mistakesOf, showing } from '../../zoo/bug.ts';
+import { defineBugs, throwingSchedule } from '../../zoo/bug.ts';
 import { generalPbft, pbftFarApart } from '../searches.ts';
 import type { PbftSimulationOptions, PbftTypes } from '../types.ts';
 import { starvedClient, unawareMember } from './schedules.ts';
 
 const PBFT = 'Castro and Liskov, "Practical Byzantine fault tolerance" (OSDI 1999)';
-export const PBFT_BUGS = mistakesOf<PbftSimulationOptions, PbftSimulationOptions, PbftTypes>(
+export const PBFT_BUGS = defineBugs<PbftSimulationOptions, PbftSimulationOptions, PbftTypes>(
   { breakWith: (change) => change, search: generalPbft },
   {
     'b1-accepts-a-second-proposal': {
@@ -79,7 +79,7 @@ export const PBFT_BUGS = mistakesOf<PbftSimulationOptions, PbftSimulationOptions
       change: { rules: { joins: () => false } },
       needs: {
         why: 'every member eventually hears of a request, so leaving late only costs time',
-        schedule: showing('Liveness', unawareMember),
+        schedule: throwingSchedule('Liveness', unawareMember),
       },
     },
     'b9-believes-the-first-reply': {
@@ -93,7 +93,7 @@ export const PBFT_BUGS = mistakesOf<PbftSimulationOptions, PbftSimulationOptions
       change: { rules: { waitsFromUs: (sinceUs, progressUs) => Math.max(sinceUs, progressUs) } },
       needs: {
         why: 'the general campaign’s Byzantine members treat all clients alike',
-        schedule: showing('Liveness', starvedClient),
+        schedule: throwingSchedule('Liveness', starvedClient),
       },
     },
     'b11-reads-without-order': {

@@ -6,7 +6,7 @@ import { intentOf } from '../register-store.ts';
 
 /** Returns four members, of which the primary is Byzantine. With a recording, all that the others do is added to that. */
 export function withByzantinePrimary(rules: Partial<PbftRules>, recording: Recording | undefined): PbftCluster {
-  const cluster = new PbftCluster(4, { rules, liars: [1] });
+  const cluster = new PbftCluster(4, { rules, byzantine: [1] });
   if (recording === undefined) return cluster;
   const noteState = (member: number, cause: number): void => {
     const { view, active, executed } = cluster.status(member);

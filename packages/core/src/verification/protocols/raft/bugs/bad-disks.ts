@@ -3,14 +3,14 @@ import { STALL_RULES } from '../../../../driver/stall-detector.ts';
 import { disk } from '../../../simulation/faults/index.ts';
 import type { RaftSabotage } from '../protocol.ts';
 import { raftBadDisks } from '../searches.ts';
-import { inRaft } from './in-raft.ts';
+import { defineRaftBugs } from './in-raft.ts';
 
 const needs = {
   why: 'only one in eight seeds of the general search has both the newest rules and a store on disk that may be damaged',
   search: (sabotage: RaftSabotage) => raftBadDisks({ sabotage }),
 };
 
-export const BAD_DISK_BUGS = inRaft({
+export const BAD_DISK_BUGS = defineRaftBugs({
   'stalled-leader-revokes-leases': {
     breaks: 'a leader whose disk hangs stays leader, and revokes the leases whose renewals it cannot serve',
     source: 'core/src/driver/SPEC.md, "A stalled disk"',

@@ -1,10 +1,10 @@
 /** Injected bugs in disk handling, recovery, deduplication and outcomes. */
 
 import { events, ignoringErrors, RewrittenStateMachine, skipping } from '../../zoo/broken-parts.ts';
-import { inRaft } from './in-raft.ts';
+import { defineRaftBugs } from './in-raft.ts';
 import { powerAfterFailedSync } from './schedules.ts';
 
-export const DURABILITY_BUGS = inRaft({
+export const DURABILITY_BUGS = defineRaftBugs({
   's8-log-in-memory': {
     breaks: 'a restarted member has lost the entries after its snapshot',
     source: 'Raft paper, Figure 2: log[] is persistent',

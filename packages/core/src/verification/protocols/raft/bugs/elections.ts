@@ -1,10 +1,10 @@
 /** Injected bugs in leader election (Raft paper §5.2, §5.4.1; dissertation §4.2.3, §6.4, §9.6). */
 import { RAFT_RULES } from '../../../../consensus/raft/index.ts';
 import { events, halfIsEnough, type Rewrite, received, withoutMark } from '../../zoo/broken-parts.ts';
-import { inRaft } from './in-raft.ts';
+import { defineRaftBugs } from './in-raft.ts';
 import { lateVotes, leases, oldLeaderReturns } from './schedules.ts';
 
-export const ELECTION_BUGS = inRaft({
+export const ELECTION_BUGS = defineRaftBugs({
   's1-half-elects': {
     breaks: 'half of the members is enough to elect a leader',
     source: 'Raft paper §5.2',

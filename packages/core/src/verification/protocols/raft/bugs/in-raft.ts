@@ -1,17 +1,19 @@
 import { noSabotage } from '../../store/sabotage.ts';
 import { ZOO_SEARCH } from '../../store/searches.ts';
 import type { StoreTypes } from '../../store/types.ts';
-import { type Bug, type Known, mistakesOf } from '../../zoo/bug.ts';
+import { type Bug, type BugDefinition, defineBugs } from '../../zoo/bug.ts';
 import type { RaftSabotage } from '../protocol.ts';
 import { generalRaft } from '../searches.ts';
 
 type Change = Partial<RaftSabotage>;
 
 /** Turns a table of bug definitions into injected bugs for Raft members. */
-export function inRaft(table: Readonly<Record<string, Known<Change, RaftSabotage, StoreTypes>>>): readonly Bug[] {
+export function defineRaftBugs(
+  table: Readonly<Record<string, BugDefinition<Change, RaftSabotage, StoreTypes>>>,
+): readonly Bug[] {
   const breakWith = (change: Change): RaftSabotage => ({ ...noSabotage(), ...change });
   const search = (sabotage: RaftSabotage) => generalRaft({ sabotage }, ZOO_SEARCH);
-  return mistakesOf({ breakWith, search }, table).map(({ change, caughtBy, ...known }) => ({
+  return defineBugs({ breakWith, search }, table).map(({ change, caughtBy, ...known }) => ({
     ...known,
     change,
     caughtBy: { ...caughtBy, raft: change },

@@ -9,7 +9,7 @@ import type { Clock } from '../../../../world/world.ts';
 import type { Recording } from '../../zoo/recording.ts';
 import { recorded } from '../../zoo/store-recording.ts';
 import { type RaftSabotage, SimulatedCluster } from '../protocol.ts';
-import { inRaft } from './in-raft.ts';
+import { defineRaftBugs } from './in-raft.ts';
 import type { Schedule } from './schedules.ts';
 
 type Turn = Parameters<Lessor['onTurn']>;
@@ -125,7 +125,7 @@ export const keptAliveInVain: Schedule = (sabotage, seed, recording) => {
   cluster.run(2 * TTL_US);
 };
 
-export const LEASE_BUGS = inRaft({
+export const LEASE_BUGS = defineRaftBugs({
   'r10-lease-on-the-wall-clock': {
     breaks: 'leases expire by the wall clock, which jumps',
     source: 'etcd issue 12291',

@@ -4,7 +4,7 @@ import { votingSets } from '../../../../consensus/configuration.ts';
 import type { KvRequest, KvResult } from '../../../../kv/index.ts';
 import { WrappedStateMachine } from '../../store/observed.ts';
 import { raftMembershipStorm } from '../searches.ts';
-import { inRaft } from './in-raft.ts';
+import { defineRaftBugs } from './in-raft.ts';
 import { exchangeBehindAPartition, lastVoterDies } from './schedules.ts';
 
 const NONE = new Uint8Array(0);
@@ -15,7 +15,7 @@ class ForgetfulStateMachine extends WrappedStateMachine<KvResult, KvRequest, KvR
   }
 }
 
-export const MEMBERSHIP_BUGS = inRaft({
+export const MEMBERSHIP_BUGS = defineRaftBugs({
   'r14-counts-over-the-union': {
     breaks: 'in a joint configuration one majority of all voters is enough',
     source: 'Raft paper §6: "separate majorities from both the old and new configurations"',

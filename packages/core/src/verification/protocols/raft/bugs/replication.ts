@@ -4,11 +4,11 @@ import { map, varint } from '../../../../consensus/codecs.ts';
 import { RAFT_RULES, type RaftMessage, raftCodec } from '../../../../consensus/raft/index.ts';
 import type { Outbox, Replica } from '../../../../consensus/replica.ts';
 import { intercept } from '../../store/observed.ts';
-import { effects, halfIsEnough, impatient, received, sent, withoutMark } from '../../zoo/broken-parts.ts';
-import { inRaft } from './in-raft.ts';
+import { assumeDurable, effects, halfIsEnough, received, sent, withoutMark } from '../../zoo/broken-parts.ts';
+import { defineRaftBugs } from './in-raft.ts';
 import { deafLeader, figure8, longAbsence } from './schedules.ts';
 
-export const REPLICATION_BUGS = inRaft({
+export const REPLICATION_BUGS = defineRaftBugs({
   'r1-commits-by-counting': {
     breaks: 'an entry of an earlier term is committed by counting its copies',
     source: 'Raft paper §5.4.2, Figure 8',
@@ -40,7 +40,7 @@ export const REPLICATION_BUGS = inRaft({
     also: ['R28'],
     breaks: 'a member treats everything that it writes as durable at once',
     source: 'dissertation §10.2.1: a leader may count itself only once its own write is durable',
-    change: impatient(),
+    change: assumeDurable(),
   },
   'r5-takes-conflict-for-agreement': {
     breaks: 'a follower overlooks an entry of another term at the same index',

@@ -2,11 +2,11 @@
 
 import { utf8 } from '../../../../base/bytes.ts';
 import { Violation } from '../../../simulation/errors.ts';
-import { CALM } from '../../../simulation/world/network.ts';
+import { NORMAL_NETWORK } from '../../../simulation/world/network.ts';
 import type { Recording } from '../../zoo/recording.ts';
 import { recorded } from '../../zoo/store-recording.ts';
 import { type ClusterOptions, SimulatedCluster } from '../protocol.ts';
-import { inRaft } from './in-raft.ts';
+import { defineRaftBugs } from './in-raft.ts';
 import type { Schedule } from './schedules.ts';
 
 const REFUSED =
@@ -55,7 +55,7 @@ function isBehind(cluster: SimulatedCluster): boolean {
  * complete snapshot is what was sent. If the member asks for it again from the start, the pieces were put together
  * wrongly.
  */
-export const snapshotThroughWeather: Schedule = (sabotage, seed, recording) => {
+export const snapshotOverLossyNetwork: Schedule = (sabotage, seed, recording) => {
   const cluster = withOneBehind(
     { seed, sabotage, durable: seed % 2 === 0, snapshotChunkBytes: 512 },
     40,
@@ -63,7 +63,7 @@ export const snapshotThroughWeather: Schedule = (sabotage, seed, recording) => {
     recording,
   );
   cluster.setWeather({
-    ...CALM,
+    ...NORMAL_NETWORK,
     lossPerMillion: 50_000,
     duplicatePerMillion: 200_000,
     spikePerMillion: 100_000,
@@ -108,7 +108,7 @@ export const snapshotThroughWeather: Schedule = (sabotage, seed, recording) => {
  */
 export const snapshotsUnderLoad: Schedule = (sabotage, seed, recording) => {
   const cluster = withOneBehind({ seed, sabotage, snapshotChunkBytes: 4_096 }, 20, 4_000, recording);
-  cluster.setWeather({ ...CALM, bytesPerSecond: 500_000 });
+  cluster.setWeather({ ...NORMAL_NETWORK, bytesPerSecond: 500_000 });
   while (cluster.invariants.snapshotsInstalled < 5) {
     const leader = cluster.leader();
     if (leader !== 0) for (let i = 0; i < 2; i++) cluster.propose(leader, put(i, 20));
@@ -120,18 +120,18 @@ export const snapshotsUnderLoad: Schedule = (sabotage, seed, recording) => {
   throw new Violation('Liveness', sentence, cluster.nowUs);
 };
 
-export const SNAPSHOT_BUGS = inRaft({
+export const SNAPSHOT_BUGS = defineRaftBugs({
   'r17-chunk-at-any-offset': {
     breaks: "a snapshot's chunk is appended regardless of its offset, so a duplicate is stored twice",
     source: 'Raft paper, Figure 13: "write data into snapshot file at given offset"',
     change: { snapshotRules: { fits: () => true } },
-    needs: { why: REFUSED, schedule: snapshotThroughWeather },
+    needs: { why: REFUSED, schedule: snapshotOverLossyNetwork },
   },
   'r17-goes-on-with-another-snapshot': {
     breaks: 'a new leader continues a transfer with its own, different snapshot',
     source: 'Raft paper, Figure 13: "if existing snapshot with a smaller index, discard it"',
     change: { snapshotRules: { continues: () => true } },
-    needs: { why: REFUSED, schedule: snapshotThroughWeather },
+    needs: { why: REFUSED, schedule: snapshotOverLossyNetwork },
   },
   'r17-named-before-it-is-synced': {
     also: ['R24'],

@@ -10,7 +10,7 @@ import {
   lostDiskThenMajority,
   oldContextAfterCollection,
   readAmongEarlierMembers,
-  repeatAfterASuccessor,
+  retryAfterASuccessor,
   siblingBeforeCause,
   tagFromTheFuture,
   weakerWriteUnderARead,
@@ -52,7 +52,7 @@ describe('the zoo of the registers', () => {
       lateAnswerOfALostDisk,
       lostDiskThenMajority,
       readAmongEarlierMembers,
-      repeatAfterASuccessor,
+      retryAfterASuccessor,
       tagFromTheFuture,
       weakerWriteUnderARead,
     ];

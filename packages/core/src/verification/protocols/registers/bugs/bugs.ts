@@ -1,7 +1,7 @@
 /** Injected bugs in the leaderless registers. Each disables one rule in every member. */
 
 import type { RegisterRules } from '../../../../registers/rules.ts';
-import { mistakesOf, showing } from '../../zoo/bug.ts';
+import { defineBugs, throwingSchedule } from '../../zoo/bug.ts';
 import { generalRegisters, registersRaces } from '../searches.ts';
 import type { RegistersTypes } from '../types.ts';
 import {
@@ -13,7 +13,7 @@ import {
   lostDiskThenMajority,
   oldContextAfterCollection,
   readAmongEarlierMembers,
-  repeatAfterASuccessor,
+  retryAfterASuccessor,
   tagFromTheFuture,
   weakerWriteUnderARead,
 } from './schedules.ts';
@@ -21,7 +21,7 @@ import {
 const DVVS = 'Almeida and others, "Scalable and accurate causality tracking for eventually consistent stores" (2014)';
 const ABD = 'Attiya, Bar-Noy and Dolev, "Sharing memory robustly in message-passing systems" (1995)';
 
-export const REGISTER_BUGS = mistakesOf<Partial<RegisterRules>, Partial<RegisterRules>, RegistersTypes>(
+export const REGISTER_BUGS = defineBugs<Partial<RegisterRules>, Partial<RegisterRules>, RegistersTypes>(
   { breakWith: (change) => change, search: (rules) => generalRegisters({ rules }) },
   {
     'g1-counts-only-the-reached': {
@@ -64,7 +64,7 @@ export const REGISTER_BUGS = mistakesOf<Partial<RegisterRules>, Partial<Register
       },
       needs: {
         why: 'a read, a strong and a weaker write must interleave in one way',
-        schedule: showing('Registers', weakerWriteUnderARead),
+        schedule: throwingSchedule('Registers', weakerWriteUnderARead),
       },
     },
     'g5-unknown-reported-as-failed': {
@@ -81,7 +81,7 @@ export const REGISTER_BUGS = mistakesOf<Partial<RegisterRules>, Partial<Register
       },
       needs: {
         why: 'an unknown write must be seen, overwritten and then retried',
-        schedule: showing('Registers', repeatAfterASuccessor),
+        schedule: throwingSchedule('Registers', retryAfterASuccessor),
       },
     },
     'g6-votes-after-a-lost-disk': {
@@ -92,7 +92,7 @@ export const REGISTER_BUGS = mistakesOf<Partial<RegisterRules>, Partial<Register
       },
       needs: {
         why: 'the only other copy must be out of reach right after a disk is lost',
-        schedule: showing('Registers', lostDiskThenMajority),
+        schedule: throwingSchedule('Registers', lostDiskThenMajority),
       },
     },
     'g6-believes-gone-directories': {
@@ -103,7 +103,7 @@ export const REGISTER_BUGS = mistakesOf<Partial<RegisterRules>, Partial<Register
       },
       needs: {
         why: 'an answer must be under way while its disk is lost and replaced',
-        schedule: showing('Registers', lateAnswerOfALostDisk),
+        schedule: throwingSchedule('Registers', lateAnswerOfALostDisk),
       },
     },
     'g7-sends-before-it-is-durable': {
@@ -141,7 +141,7 @@ export const REGISTER_BUGS = mistakesOf<Partial<RegisterRules>, Partial<Register
       },
       needs: {
         why: 'a key must be collected between a read and a write of one client',
-        schedule: showing('Registers', oldContextAfterCollection),
+        schedule: throwingSchedule('Registers', oldContextAfterCollection),
       },
     },
     'g9-siblings-without-end': {
@@ -152,7 +152,7 @@ export const REGISTER_BUGS = mistakesOf<Partial<RegisterRules>, Partial<Register
       },
       needs: {
         why: 'too many siblings violate no ordering guarantee, only the size limit of a key',
-        schedule: showing('Registers', blindWriter),
+        schedule: throwingSchedule('Registers', blindWriter),
       },
     },
     'g2-ranges-without-write-back': {
@@ -179,7 +179,7 @@ export const REGISTER_BUGS = mistakesOf<Partial<RegisterRules>, Partial<Register
       },
       needs: {
         why: 'a clock in the future violates no ordering guarantee, only the accuracy of timestamps',
-        schedule: showing('Registers', clockAhead),
+        schedule: throwingSchedule('Registers', clockAhead),
       },
     },
     'g11-causal-reads-the-newest': {
@@ -190,7 +190,7 @@ export const REGISTER_BUGS = mistakesOf<Partial<RegisterRules>, Partial<Register
       },
       needs: {
         why: 'between a write and what it depends on there is seldom time for a read',
-        schedule: showing('Registers', effectBeforeCause),
+        schedule: throwingSchedule('Registers', effectBeforeCause),
       },
     },
     'g11-sessions-do-not-wait': {
@@ -206,7 +206,7 @@ export const REGISTER_BUGS = mistakesOf<Partial<RegisterRules>, Partial<Register
       },
       needs: {
         why: 'a copy must be under way until every member has forgotten',
-        schedule: showing('Registers', lateCopyOfADeletedValue),
+        schedule: throwingSchedule('Registers', lateCopyOfADeletedValue),
       },
     },
     'g14-refuses-successors': {
@@ -217,7 +217,7 @@ export const REGISTER_BUGS = mistakesOf<Partial<RegisterRules>, Partial<Register
       },
       needs: {
         why: 'no member that keeps the other rules gives out such a tag',
-        schedule: showing('Registers', tagFromTheFuture),
+        schedule: throwingSchedule('Registers', tagFromTheFuture),
       },
     },
     'g16-votes-right-after-a-change': {
@@ -233,7 +233,7 @@ export const REGISTER_BUGS = mistakesOf<Partial<RegisterRules>, Partial<Register
       },
       needs: {
         why: 'a member must lag behind a change and ask one that missed a write',
-        schedule: showing('Registers', readAmongEarlierMembers),
+        schedule: throwingSchedule('Registers', readAmongEarlierMembers),
       },
     },
     'r29-forgets-before-the-checkpoint': {

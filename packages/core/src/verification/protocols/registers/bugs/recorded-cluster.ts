@@ -3,7 +3,7 @@ import type { RegisterMessage } from '../../../../registers/message.ts';
 import type { Registers } from '../../../../registers/replica.ts';
 import type { RegisterRequest } from '../../../../registers/request.ts';
 import type { Fault } from '../../../simulation/faults/index.ts';
-import type { AccountMessage } from '../../../simulation/story/step.ts';
+import type { StoryMessage } from '../../../simulation/story/step.ts';
 import type { Intent } from '../../../simulation/workloads/index.ts';
 import type { Recording } from '../../zoo/recording.ts';
 import { type ClusterSettings, MS, RegistersCluster, type RegistersTracer } from '../manual-cluster.ts';
@@ -101,7 +101,7 @@ export function carriesVersions({ type }: RegisterMessage): boolean {
   return type === 'store' || type === 'push' || type === 'delta' || type === 'repair';
 }
 
-function readable(message: RegisterMessage): AccountMessage {
+function readable(message: RegisterMessage): StoryMessage {
   return { kind: message.type, content: contentOf(message) };
 }
 

@@ -43,7 +43,7 @@ export function weakerWriteUnderARead(rules: Partial<RegisterRules>, recording?:
  * A write with unknown outcome eventually reaches everyone. Another write follows. Then the client retries the first
  * one.
  */
-export function repeatAfterASuccessor(rules: Partial<RegisterRules>, recording?: Recording): string | null {
+export function retryAfterASuccessor(rules: Partial<RegisterRules>, recording?: Recording): string | null {
   const three = newCluster({ rules }, recording);
   three.cut = (from, _, message) => from === 1 && carriesVersions(message);
   const write = three.write(1, 'x', 'a', 'strong');

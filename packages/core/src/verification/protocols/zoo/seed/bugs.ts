@@ -4,20 +4,20 @@
  */
 import type { ParticipantTypes } from '../../../simulation/participants/index.ts';
 import type { Scenario } from '../../../simulation/search/scenario.ts';
-import { type Bug, type Known, mistakesOf } from '../bug.ts';
+import { type Bug, type BugDefinition, defineBugs } from '../bug.ts';
 import { seedRaft, seedStore } from './scenarios.ts';
-import { NO_MISTAKES, type SeedMistakes } from './switches.ts';
+import { NO_BUGS, type SeedBugSwitches } from './switches.ts';
 
-type Change = Partial<SeedMistakes>;
+type Change = Partial<SeedBugSwitches>;
 
-const EVERY_MISTAKE = Object.fromEntries(Object.keys(NO_MISTAKES).map((name) => [name, true])) as Change;
+const EVERY_MISTAKE = Object.fromEntries(Object.keys(NO_BUGS).map((name) => [name, true])) as Change;
 
 /** Returns the mistakes of a system. Its search cannot find mistakes in the code that real members run, so it does not count as general. */
 function inSystem(
   search: (change: Change) => Scenario<ParticipantTypes>,
-  table: Readonly<Record<string, Known<Change, Change, ParticipantTypes>>>,
+  table: Readonly<Record<string, BugDefinition<Change, Change, ParticipantTypes>>>,
 ): readonly Bug[] {
-  return mistakesOf({ breakWith: (change) => change, search }, table).map((bug) => ({
+  return defineBugs({ breakWith: (change) => change, search }, table).map((bug) => ({
     ...bug,
     caughtBy: { type: 'seed', seeds: bug.caughtBy.seeds },
   }));

@@ -5,7 +5,7 @@
 import type { Participant, Self, StateInvariant } from '../../../simulation/participants/index.ts';
 import type { Json } from '../../../simulation/protocol.ts';
 import type { Intent } from '../../../simulation/workloads/index.ts';
-import type { SeedMistakes } from './switches.ts';
+import type { SeedBugSwitches } from './switches.ts';
 
 interface Entry extends Intent {
   readonly term: number;
@@ -54,9 +54,9 @@ export const ELECTION_US = 150_000;
 export class SeedRaft implements Participant<RaftMessage> {
   state: RaftState;
   readonly #self: Self<RaftMessage>;
-  readonly #mistakes: SeedMistakes;
+  readonly #mistakes: SeedBugSwitches;
 
-  constructor(self: Self<RaftMessage>, mistakes: SeedMistakes) {
+  constructor(self: Self<RaftMessage>, mistakes: SeedBugSwitches) {
     this.#self = self;
     this.#mistakes = mistakes;
     const first = mistakes.skipsFirstEntry ? 1 : 0;

@@ -16,7 +16,7 @@ import {
   whatLags,
 } from './raft.ts';
 import { SeedStore, type StoreMessage, type StoreState, whatDiffers } from './store.ts';
-import { NO_MISTAKES, type SeedMistakes } from './switches.ts';
+import { NO_BUGS, type SeedBugSwitches } from './switches.ts';
 
 const MEMBERS = 3;
 const LEVELS = ['strong', 'strong', 'eventual', 'weak'] as const;
@@ -25,8 +25,8 @@ const LEVELS = ['strong', 'strong', 'eventual', 'weak'] as const;
  * The store under faults. Each consistency level promises something else and therefore has its own keys. Only `strong`
  * keys are checked for linearizability.
  */
-export function seedStore(mistakes: Partial<SeedMistakes> = {}): Scenario<ParticipantTypes> {
-  const all = { ...NO_MISTAKES, ...mistakes };
+export function seedStore(mistakes: Partial<SeedBugSwitches> = {}): Scenario<ParticipantTypes> {
+  const all = { ...NO_BUGS, ...mistakes };
   const strong = check('Linearizability', (history) => {
     const { result, violation, reason } = checkLinearizable(history.filter(({ key }) => key.startsWith('strong')));
     return { result, sentence: violation?.sentence ?? reason ?? '' };
@@ -42,7 +42,7 @@ export function seedStore(mistakes: Partial<SeedMistakes> = {}): Scenario<Partic
     clients: 8,
     thinkUs: milliseconds(40),
     paceUs: milliseconds(200),
-    troubleUs: seconds(3),
+    faultPhaseUs: seconds(3),
     latency: { type: 'exponential', minUs: 1_000, meanUs: milliseconds(15) },
   })
     .workload(
@@ -55,8 +55,8 @@ export function seedStore(mistakes: Partial<SeedMistakes> = {}): Scenario<Partic
 }
 
 /** The simple Raft under faults. */
-export function seedRaft(mistakes: Partial<SeedMistakes> = {}): Scenario<ParticipantTypes> {
-  const all = { ...NO_MISTAKES, ...mistakes };
+export function seedRaft(mistakes: Partial<SeedBugSwitches> = {}): Scenario<ParticipantTypes> {
+  const all = { ...NO_BUGS, ...mistakes };
   return scenario({
     replicas: participants<RaftMessage, RaftState>({
       name: 'seed-raft',
@@ -70,7 +70,7 @@ export function seedRaft(mistakes: Partial<SeedMistakes> = {}): Scenario<Partici
     clients: 3,
     thinkUs: milliseconds(60),
     paceUs: milliseconds(200),
-    troubleUs: seconds(3),
+    faultPhaseUs: seconds(3),
   })
     .workload(direct('registers', 'register', (choice) => readOrWrite(`key-${choice.draw(3)}`, choice)))
     .faults(swarm(partition(), network.any(), crash(), blackout(), pause()))

@@ -4,7 +4,7 @@ import { unseen } from '../../../simulation/search/search.ts';
 import { detect } from '../bug.ts';
 import { SEED_BUGS } from './bugs.ts';
 import { seedRaft, seedStore } from './scenarios.ts';
-import { NO_MISTAKES } from './switches.ts';
+import { NO_BUGS } from './switches.ts';
 
 const SEEDS = 25;
 const SAFETY = ['Election Safety', 'State Machine Safety', 'Linearizability'];
@@ -83,7 +83,7 @@ describe('the first attempts at a store and at Raft', () => {
   });
 
   it('have each mistake in the zoo, alone and together', () => {
-    expect(SEED_BUGS).toHaveLength(Object.keys(NO_MISTAKES).length + 2);
+    expect(SEED_BUGS).toHaveLength(Object.keys(NO_BUGS).length + 2);
   });
 
   it('break only because of faults that affect messages and members: the same seeds without faults show nothing (S14)', () => {

@@ -7,7 +7,7 @@
 import type { Participant, Self } from '../../../simulation/participants/index.ts';
 import type { Json } from '../../../simulation/protocol.ts';
 import type { Intent } from '../../../simulation/workloads/index.ts';
-import type { SeedMistakes } from './switches.ts';
+import type { SeedBugSwitches } from './switches.ts';
 
 export interface DataRecord {
   readonly value: Json;
@@ -54,9 +54,9 @@ const TIMEOUT_US = 400_000;
 export class SeedStore implements Participant<StoreMessage> {
   state: StoreState = { data: {}, operations: [], owed: {}, reached: [], queue: [] };
   readonly #self: Self<StoreMessage>;
-  readonly #mistakes: SeedMistakes;
+  readonly #mistakes: SeedBugSwitches;
 
-  constructor(self: Self<StoreMessage>, mistakes: SeedMistakes) {
+  constructor(self: Self<StoreMessage>, mistakes: SeedBugSwitches) {
     this.#self = self;
     this.#mistakes = mistakes;
   }

@@ -1,5 +1,5 @@
 /** The bugs of a naive store (S1 to S7) and a naive Raft (S8 and S9), with one switch for each. */
-export interface SeedMistakes {
+export interface SeedBugSwitches {
   /** S1: a majority is counted over the reachable members only. */
   readonly countsOnlyReachable: boolean;
   /** S2: members that are out of reach are sent nothing, not even later. */
@@ -28,7 +28,7 @@ export interface SeedMistakes {
   readonly skipsFirstEntry: boolean;
 }
 
-export const NO_MISTAKES: SeedMistakes = {
+export const NO_BUGS: SeedBugSwitches = {
   countsOnlyReachable: false,
   healsWithoutExchange: false,
   rollsBackByDeleting: false,

@@ -124,7 +124,7 @@ function played({ bug, trouble }: Test, seed: number, tracer?: Tracer): Run<Raft
     diskSpeed: SLOW_DISKS,
     paceUs: TIMING.electionTimeoutUs * 4,
     thinkUs: TIMING.electionTimeoutUs * 2,
-    troubleUs: UNTIL_MS * 1_000,
+    faultPhaseUs: UNTIL_MS * 1_000,
   })
     .workload(WRITES)
     .faults(...(trouble === 'none' ? [] : TROUBLE[trouble]))

@@ -1,0 +1,37 @@
+/** Names that earlier releases exported. */
+import type { ProgramAction } from './program-action.ts';
+import type { ProtocolTypes } from './protocol.ts';
+import { causalSlice } from './story/causal-slice.ts';
+import { type FormatStoryOptions, formatStory } from './story/drawing.ts';
+import type { StoryMoment } from './story/format.ts';
+import { hasProgramActions } from './story/program-slice.ts';
+import { StoryRecorder } from './story/recorder.ts';
+import type { StoryEvent, StoryMessage, StoryStep } from './story/step.ts';
+import { type NetworkConditions, NORMAL_NETWORK } from './world/network.ts';
+
+/** @deprecated Use `StoryRecorder`. */
+export const Account = StoryRecorder;
+/** @deprecated Use `StoryRecorder`. */
+export type Account<Types extends ProtocolTypes> = StoryRecorder<Types>;
+/** @deprecated Use `StoryEvent`. */
+export type AccountEvent = StoryEvent;
+/** @deprecated Use `StoryMessage`. */
+export type AccountMessage = StoryMessage;
+/** @deprecated Use `StoryStep`. */
+export type AccountStep = StoryStep;
+/** @deprecated Use `FormatStoryOptions`. */
+export type AccountTextOptions = FormatStoryOptions;
+/** @deprecated Use `formatStory`. */
+export const accountText = formatStory;
+/** @deprecated Use `NORMAL_NETWORK`. */
+export const CALM = NORMAL_NETWORK;
+/** @deprecated Use `ProgramAction`. */
+export type Deed<Data = string> = ProgramAction<Data>;
+/** @deprecated Use `causalSlice`. */
+export const essenceOf = causalSlice;
+/** @deprecated Use `hasProgramActions`. */
+export const hasDeeds = hasProgramActions;
+/** @deprecated Use `StoryMoment`. */
+export type ToldMoment = StoryMoment;
+/** @deprecated Use `NetworkConditions`. */
+export type Weather = NetworkConditions;

@@ -1,0 +1,39 @@
+import { expect, test } from 'vitest';
+import * as simulation from '../index.ts';
+import { generalPbft, pbft, pbftStore, raft, Scenario, scenario } from '../index.ts';
+
+const BOTH = expect.objectContaining({ code: 'InvalidArgument', message: expect.stringContaining('deprecated alias') });
+
+test('troubleUs is an alias of faultPhaseUs, also where a scenario has a default of its own', () => {
+  for (const options of [{ faultPhaseUs: 50_000 }, { troubleUs: 50_000 }]) {
+    for (const built of [scenario({ replicas: raft(3), ...options }), generalPbft({}, options)]) {
+      expect(built.record(1).trace?.troubleUs).toBe(50_000);
+      const { spec } = built as unknown as Scenario<simulation.ProtocolTypes>;
+      for (const override of [{ faultPhaseUs: 20_000 }, { troubleUs: 20_000 }]) {
+        const changed = new Scenario({ ...spec, options: { ...spec.options, ...override } });
+        expect(changed.record(1).trace?.troubleUs).toBe(20_000);
+      }
+    }
+  }
+  expect(() => scenario({ replicas: raft(3), faultPhaseUs: 1, troubleUs: 1 })).toThrow(BOTH);
+});
+
+test('liars and plot are aliases of byzantine and collusionSeed', () => {
+  const hashOf = (options: simulation.PbftSimulationOptions): string => generalPbft(options).record(2).hash;
+  const hash = hashOf({ byzantine: [1], collusionSeed: 9 });
+  expect(hashOf({ liars: [1], plot: 9 })).toBe(hash);
+  expect(hashOf({ byzantine: [], collusionSeed: 9 })).not.toBe(hash);
+  expect([pbft(4, { liars: [] }).damagedMembers, pbftStore(4, { liars: [1] }).damagedMembers]).toEqual([1, 0]);
+  expect(() => pbft(4, { byzantine: [], liars: [] })).toThrow(BOTH);
+  expect(() => pbftStore(4, { collusionSeed: 1, plot: 1 })).toThrow(BOTH);
+});
+
+test.each([
+  ['Account', 'StoryRecorder'],
+  ['accountText', 'formatStory'],
+  ['CALM', 'NORMAL_NETWORK'],
+  ['essenceOf', 'causalSlice'],
+  ['hasDeeds', 'hasProgramActions'],
+] as const)('the export %s is an alias of %s', (alias, name) => {
+  expect(simulation[alias]).toBe(simulation[name]);
+});
