@@ -14,7 +14,7 @@ Examples:
 
 type ExitCodes = Readonly<Partial<Record<ExitCode, string>>>;
 
-/** Of commands that change the cluster or its data. */
+/** The additional exit codes of commands that change the cluster or its data. */
 export const WRITE_EXIT_CODES: ExitCodes = { 2: 'outcome unknown, or wrong usage' };
 
 const exitCodesOf = new WeakMap<Command, ExitCodes>();

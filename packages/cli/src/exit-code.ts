@@ -34,7 +34,7 @@ export function systemReason(error: unknown): string {
 
 export function messageOf(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
-  // Its message is complete. The cause is for debugging.
+  // The message of a `CommandError` is complete; its cause is only for debugging.
   if (error instanceof CommandError) return error.message;
   const { cause: inner } = error;
   // A failure to connect to several addresses has a code, but no message.

@@ -9,9 +9,9 @@ import { promisify } from 'node:util';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { freePort } from '@polder/test-support/ports';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { judge } from './chaos/verdict.ts';
+import { checkHistory } from './chaos/verdict.ts';
 import { type ClusterFile, clientUrl, readClusterFile } from './cluster/cluster-file.ts';
-import { askControl } from './cluster/control.ts';
+import { sendControlRequest } from './cluster/control.ts';
 import { fetchStatus } from './cluster/member-http.ts';
 import { SteadyLoad } from './member/steady-load.test-support.ts';
 import { runProgram } from './program.ts';
@@ -148,7 +148,7 @@ describe('the members of a cluster of processes', () => {
     for (const name of ['m10', 'm8', 'm6', 'm7']) await member('remove', name);
     await load.end();
     expect(names()).toEqual(['m9']);
-    const verdict = judge(load.recorder.events, { read: 100, write: 100, cas: 0 });
+    const verdict = checkHistory(load.recorder.events, { read: 100, write: 100, cas: 0 });
     expect(verdict.passed, verdict.lines.join('\n')).toBe(true);
     expect(load.acknowledged.size).toBeGreaterThan(50);
     for (const removed of ['m1', 'm4', 'm6', 'm10']) {
@@ -158,7 +158,7 @@ describe('the members of a cluster of processes', () => {
 
   it('can have an old name with a new ID, continue after an interrupted command, and survive a restart of "polder up"', async () => {
     // Simulates an interrupted run of the command.
-    await askControl({ directory: data, file: file() }, { type: 'join', id: 11 }, 'm1');
+    await sendControlRequest({ directory: data, file: file() }, { type: 'join', id: 11 }, 'm1');
     const left = pidOf('m1');
     const added = JSON.parse(await member('add', 'm1', '--learner', '--json')) as { id: number; isLearner: boolean };
     expect(added).toMatchObject({ id: 11, isLearner: true });

@@ -73,7 +73,7 @@ test('wrong usage exits with 2, explains the problem on stderr and prints no dat
     [['txn', '--endpoints', '127.0.0.1:1', '--if', 'height("a") = 3', '--then', 'get a'], 'is not a comparison'],
     [['serve', '--name', 'm1', '--data', 'x'], 'Missing members'],
     [['serve', '--name', 'm9', '--data', 'x', '--members', 'm1=1@h:1/h:2'], '"m9" is not in the list of members: m1'],
-    [['serve', '--name', 'm1', '--data', 'x', '--members', 'm1'], 'is not a member'],
+    [['serve', '--name', 'm1', '--data', 'x', '--members', 'm1'], 'Invalid member "m1"'],
     [['serve', '--config', '/nowhere/polder.json'], 'Cannot read the configuration'],
     [['check', '/nowhere/history.jsonl'], 'Cannot check /nowhere/history.jsonl: no such file or directory\n'],
     [['fail', 'm1', '--endpoints', '127.0.0.1:1'], 'Run it on the machine where'],

@@ -1,4 +1,4 @@
-/** Returns what users type to run this program again. Their shell does not find it where npm installed it, but npx does. */
+/** Returns the command that users type to run this program. After a local npm install, that needs npx. */
 export function polderCommand(): string {
   return (process.env['npm_command'] ?? '') === '' ? 'polder' : 'npx polder';
 }

@@ -1,9 +1,9 @@
 /**
- * Where the command starts. The build bundles this module with all that it imports, because a process loads a few large
- * files much faster than hundreds of small ones. Commands that may import a user's scenario run from single files: they
+ * The entry point of the command. The build bundles this module with all its imports, because a process loads a few
+ * large files much faster than hundreds of small ones. Commands that may import a user's scenario are not bundled: they
  * must share the modules of `@polder/core` with it.
  *
- * Tried without gain for the start: other sizes of V8's heap, fewer threads, no optimizing compiler.
+ * These did not speed up the start: other V8 heap sizes, fewer threads, disabling the optimizing compiler.
  */
 import { CLUSTER_GROUPS } from './cluster-groups.ts';
 import { runProcess } from './run-process.ts';

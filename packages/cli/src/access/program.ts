@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { hasTwoMeanings, userOf } from '../cluster/user.ts';
+import { isAmbiguousUser, userOf } from '../cluster/user.ts';
 import { withExitCodes } from '../command-help.ts';
 import { addMemberFlags } from '../serve/program.ts';
 import { resolveServeConfig, type ServeFlags } from '../serve/serve-config.ts';
@@ -17,11 +17,11 @@ export function addAccess(program: Command, terminal: Terminal): void {
     .addHelpText(
       'after',
       '\nStop one member, then run this command with all flags of its "polder serve". The command starts the member, changes the\n' +
-        'password in the whole cluster, and stops the member. With it, more than half of the members must run.',
+        'password in the whole cluster, and stops the member. A quorum must be running, counting this member.',
     )
     .action(async ({ user, passwordFile, ...flags }: ServeFlags & { user: string; passwordFile?: string }) => {
       const named = { user, ...(passwordFile === undefined ? {} : { passwordFile }) };
-      const whole = hasTwoMeanings(named, process.env) ? userOf({ ...named, isWholeName: true }, process.env) : null;
+      const whole = isAmbiguousUser(named, process.env) ? userOf({ ...named, isWholeName: true }, process.env) : null;
       const config = resolveServeConfig(flags, process.env, (text) => terminal.progress(text));
       await resetLostPassword(config, userOf(named, process.env), terminal, whole);
     });

@@ -1,52 +1,62 @@
-/** Does the faults of a script to real members and to the processes of a workload, under load. */
+/** Injects the faults of a script into real members and into the processes of a workload, under load. */
 import type { HistoryEvent } from '@polder/core/checkers';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { formatDuration, plural } from '../simulate/duration.ts';
 import { ProgressLine } from '../simulate/progress-line.ts';
 import type { Terminal } from '../terminal.ts';
-import { BrokenCluster } from './broken-cluster.ts';
-import type { BrokenMember } from './broken-member.ts';
-import { type AnyFault, brokenIn, type FaultScript, repairs, sentenceOf, type TimedFault } from './fault-script.ts';
-import { play, type Step, until } from './script.ts';
+import { ChaosCluster } from './chaos-cluster.ts';
+import type { ChaosMember } from './chaos-member.ts';
+import {
+  type AnyFault,
+  countFaults,
+  describeAnyFault,
+  type FaultScript,
+  repairs,
+  type TimedFault,
+} from './fault-script.ts';
+import { pollUntil, runScript, type Step } from './script.ts';
 import { Timeline } from './timeline.ts';
 import type { WorkloadEvent } from './workload/workload.ts';
 
 /** Long, because a busy machine is slow. */
 const START_LIMIT_MS = 120_000;
 const RECOVERY_LIMIT_MS = 180_000;
-/** How many answers clients get, and at most how long it may take, after everything was repaired. */
-const CALM_ANSWERS = 50;
+/** After a full repair, the run waits for this many successful operations, but no longer than `CALM_LIMIT_MS`. */
+const CALM_SUCCESSES = 50;
 const CALM_LIMIT_MS = 30_000;
 const REPAIR_LIMIT_MS = 60_000;
-/** Longer scripts show their progress in one line. */
-const TOLD_FAULTS = 60;
+/** Scripts with more faults than this show a progress line instead of printing each fault. */
+const MAX_PRINTED_FAULTS = 60;
 
-/** What a load needs of its run. */
+/** What a run provides to its load. */
 export interface LoadContext {
-  /** The directory of the members' data. It stays if a guarantee was broken. */
+  /** The directory of the members' data. It is kept after a violation. */
   readonly directory: string;
   readonly signal: AbortSignal;
-  /** Takes a sentence for each broken guarantee. */
+  /** The load appends a message for each violation. */
   readonly failures: string[];
   readonly say: (text: string) => void;
-  /** Call it when a process of the load has ended by itself. */
+  /** Called by the load when one of its processes has exited unexpectedly. */
   readonly onStopped: (name: string, lastLines: string) => void;
 }
 
-/** The clients of a run. The run calls `start`, does the faults and ends them, and calls `settle`, `check`, `stop` and `result`. */
+/**
+ * The clients of a run. The run calls `start`, injects and heals the faults, and then calls `settle`, `check`, `stop`
+ * and `result`.
+ */
 export interface Load {
   /** Number of operations that have succeeded. */
-  readonly answers: number;
-  start(cluster: BrokenCluster): Promise<void>;
-  onJoining?(member: BrokenMember): void;
-  /** Gets every fault. Returns why it cannot be done, or null. */
+  readonly successes: number;
+  start(cluster: ChaosCluster): Promise<void>;
+  onJoining?(member: ChaosMember): void;
+  /** Called with every fault. Returns why it cannot be injected, or null. */
   apply?(fault: AnyFault): Promise<string | null>;
-  /** Called with false before each fault, and with true when the cluster has recovered from a `heal` of everything. */
+  /** Called with false before each fault, and with true when the cluster has recovered from a full `heal`. */
   setCalm?(isCalm: boolean): void;
-  /** Lets the clients finish, because members under load differ all the time. */
+  /** Lets the clients finish, because members cannot be compared while writes continue. */
   settle(): Promise<void>;
-  /** Is left out if the run was interrupted, or the members did not become equal. */
-  check(cluster: BrokenCluster): Promise<void>;
+  /** Skipped if the run was interrupted, or the members did not converge. */
+  check(cluster: ChaosCluster): Promise<void>;
   stop(): Promise<void>;
   result(): LoadResult;
 }
@@ -54,7 +64,7 @@ export interface Load {
 export type LoadResult =
   | {
       readonly history: readonly HistoryEvent[];
-      /** Number of revisions that every member's watch was told of. */
+      /** Number of revisions that every member's watch received. */
       readonly revisions: number;
     }
   | {
@@ -67,25 +77,25 @@ export type LoadResult =
     };
 
 export type ChaosRecord = LoadResult & {
-  /** What was done, and when. */
+  /** The injected faults and their times. */
   readonly faultTimes: readonly TimedFault[];
   /** Number of the script's steps that the run reached. */
   readonly played: number;
   /** An event log, as text. */
   readonly timeline: string;
-  /** How many faults were left out, by type and reason. */
+  /** How many faults were skipped, by type and reason. */
   readonly leftOut: Readonly<Record<string, number>>;
-  /** Broken promises that the history does not show. */
+  /** Violations that the history does not show. */
   readonly failures: readonly string[];
   readonly interrupted: boolean;
 };
 
 export interface RunOptions {
   readonly script: FaultScript;
-  readonly stretch: number;
-  /** The faults end after this time, wherever the script is. Default: with the script. */
+  readonly slowdown: number;
+  /** The faults end after this time, even in mid-script. Default: at the end of the script. */
   readonly forMs?: number | undefined;
-  /** For the members' data. */
+  /** The directory for the members' data. */
   readonly directory: string;
   readonly load: (context: LoadContext) => Load;
 }
@@ -98,7 +108,7 @@ export class ChaosRun {
   readonly #timeline = new Timeline();
   readonly #done: TimedFault[] = [];
   readonly #leftOut: Record<string, number> = {};
-  /** What members and processes did that they may not do. */
+  /** Violations by members and processes, such as unexpected exits. */
   readonly #failures: string[] = [];
   #played = 0;
   #startedMs = 0;
@@ -117,9 +127,9 @@ export class ChaosRun {
   }
 
   async run(): Promise<ChaosRecord> {
-    const { directory, script, stretch } = this.#options;
+    const { directory, script, slowdown } = this.#options;
     const load = this.#load;
-    const cluster = await BrokenCluster.start(directory, script.members, stretch, {
+    const cluster = await ChaosCluster.start(directory, script.members, slowdown, {
       onJoining: (member) => load.onJoining?.(member),
       onStarted: (member) => this.#timeline.member(member, 'serves'),
       onLeads: (member, term) => this.#timeline.member(member, `leads term ${term}`),
@@ -131,8 +141,8 @@ export class ChaosRun {
       await load.start(cluster);
       this.#startedMs = performance.now();
       this.#timeline.begin();
-      this.#timeline.watchClients(() => load.answers, ended.signal);
-      await this.#breakAll(cluster);
+      this.#timeline.watchClients(() => load.successes, ended.signal);
+      await this.#injectAll(cluster);
       if (await this.#recover(cluster)) await load.check(cluster);
     } finally {
       ended.abort();
@@ -151,38 +161,38 @@ export class ChaosRun {
     };
   }
 
-  async #untilReady(cluster: BrokenCluster): Promise<void> {
-    const missing = await cluster.untilEqual(START_LIMIT_MS, this.#signal);
+  async #untilReady(cluster: ChaosCluster): Promise<void> {
+    const missing = await cluster.waitForConvergence(START_LIMIT_MS, this.#signal);
     if (missing === null) return;
     const why = this.#signal.aborted ? 'Interrupted' : `The members did not start within ${START_LIMIT_MS / 1_000} s`;
     const logs = this.#failures.length === 0 ? '' : `\n${this.#failures.join('\n')}`;
     throw new CommandError(ExitCode.unknown, `${why}: ${missing}. Nothing was tested.${logs}`);
   }
 
-  async #breakAll(cluster: BrokenCluster): Promise<void> {
-    const { script, stretch, forMs } = this.#options;
+  async #injectAll(cluster: ChaosCluster): Promise<void> {
+    const { script, slowdown, forMs } = this.#options;
     const { faults } = script;
     const steps = faults.map(
       ({ atUs, fault }, i): Step<AnyFault> => ({
-        says: sentenceOf(fault),
-        afterMs: ((atUs - (faults[i - 1]?.atUs ?? 0)) * stretch) / 1_000,
+        description: describeAnyFault(fault),
+        afterMs: ((atUs - (faults[i - 1]?.atUs ?? 0)) * slowdown) / 1_000,
         do: () => [fault],
-        ...(fault.type === 'heal' && fault.all === true ? { expects: () => this.#untilCalm(cluster) } : {}),
+        ...(fault.type === 'heal' && fault.all === true ? { expects: () => this.#waitForRecovery(cluster) } : {}),
       }),
     );
     const line = new ProgressLine(this.#terminal, () => this.#progress());
     const apply = async (fault: AnyFault, says: string): Promise<void> => {
-      const text = await this.#break(cluster, fault, says);
-      if (faults.length <= TOLD_FAULTS) line.say(text);
+      const text = await this.#inject(cluster, fault, says);
+      if (faults.length <= MAX_PRINTED_FAULTS) line.print(text);
     };
     try {
-      this.#played = await play(steps, { apply, forMs, signal: this.#signal });
+      this.#played = await runScript(steps, { apply, forMs, signal: this.#signal });
     } finally {
       line.end();
     }
   }
 
-  async #break(cluster: BrokenCluster, fault: AnyFault, text: string): Promise<string> {
+  async #inject(cluster: ChaosCluster, fault: AnyFault, text: string): Promise<string> {
     const atUs = Math.round((performance.now() - this.#startedMs) * 1_000);
     const member = 'member' in fault ? cluster.members.find(({ entry }) => entry.id === fault.member) : undefined;
     this.#timeline.fault(text, 'process' in fault ? `p${fault.process}` : member?.entry.name);
@@ -195,55 +205,57 @@ export class ChaosRun {
     }
     const what = `${fault.type} (${obstacle})`;
     this.#leftOut[what] = (this.#leftOut[what] ?? 0) + 1;
-    return `${this.#timeline.now}: left out: ${text} (${obstacle})`;
+    return `${this.#timeline.now}: skipped: ${text} (${obstacle})`;
   }
 
   /**
-   * Waits until a damaged member has repaired itself and clients get answers again. Without this, a slow machine would
-   * spend the whole run in elections. A script may leave members down, so only the end of the run demands either.
+   * Waits until a damaged member has repaired itself and operations succeed again. Without this, a slow machine would
+   * spend the whole run in elections. A script may leave members down, so a timeout here is not a violation.
    */
-  async #untilCalm(cluster: BrokenCluster): Promise<void> {
-    await cluster.untilWhole(REPAIR_LIMIT_MS, this.#signal);
-    const wanted = this.#load.answers + CALM_ANSWERS;
-    await until(() => this.#load.answers >= wanted, { limitMs: CALM_LIMIT_MS, signal: this.#signal });
+  async #waitForRecovery(cluster: ChaosCluster): Promise<void> {
+    await cluster.waitForRepair(REPAIR_LIMIT_MS, this.#signal);
+    const wanted = this.#load.successes + CALM_SUCCESSES;
+    await pollUntil(() => this.#load.successes >= wanted, { limitMs: CALM_LIMIT_MS, signal: this.#signal });
     this.#load.setCalm?.(true);
   }
 
   #progress(): string {
     const { script, forMs } = this.#options;
-    const broken = brokenIn({ faults: this.#done });
-    const operations = plural(this.#load.answers, 'operation');
+    const broken = countFaults({ faults: this.#done });
+    const operations = plural(this.#load.successes, 'operation');
     const { now } = this.#timeline;
     if (forMs !== undefined)
       return `${now} of ${formatDuration(forMs)}: ${plural(broken, 'fault')}, ${operations} done`;
-    return `${now}: ${broken} of ${plural(brokenIn(script), 'fault')}, ${operations} done`;
+    return `${now}: ${broken} of ${plural(countFaults(script), 'fault')}, ${operations} done`;
   }
 
   #say(text: string): void {
     this.#terminal.progress(`${this.#timeline.now}: ${text}`);
   }
 
-  /** Ends the faults and the load. Returns whether the members are equal again. */
-  async #recover(cluster: BrokenCluster): Promise<boolean> {
+  /** Heals all faults and stops the load. Returns whether the members have converged. */
+  async #recover(cluster: ChaosCluster): Promise<boolean> {
     if (this.#signal.aborted) return false;
-    this.#say('all faults end; waiting until the clients have finished and the members are equal');
+    this.#say('all faults end; waiting until the clients have finished and the members have converged');
     this.#timeline.fault('all faults end');
     await cluster.repair();
     await this.#load.settle();
     const missing =
-      (await cluster.untilWhole(RECOVERY_LIMIT_MS, this.#signal)) ??
-      (await cluster.untilEqual(RECOVERY_LIMIT_MS, this.#signal));
+      (await cluster.waitForRepair(RECOVERY_LIMIT_MS, this.#signal)) ??
+      (await cluster.waitForConvergence(RECOVERY_LIMIT_MS, this.#signal));
     if (missing === null) return !this.#signal.aborted;
     if (!this.#signal.aborted)
-      this.#failures.push(`${RECOVERY_LIMIT_MS / 1_000} s after the last fault, the members are not equal: ${missing}`);
+      this.#failures.push(
+        `${RECOVERY_LIMIT_MS / 1_000} s after the last fault, the members have not converged: ${missing}`,
+      );
     return false;
   }
 
   #onStopped(member: string, lastLines: string, excuse: string | null): void {
-    this.#timeline.member(member, `stops by itself${excuse === null ? '' : `, as it may: ${excuse}`}`);
+    this.#timeline.member(member, `exits${excuse === null ? ' unexpectedly' : `, as expected: ${excuse}`}`);
     if (excuse !== null || this.#signal.aborted) return;
-    const text = `${member} stopped by itself.`;
-    // It is started again, and may stop for the same reason each time.
+    const text = `${member} exited unexpectedly.`;
+    // The member is restarted and may exit for the same reason each time, so it is reported only once.
     if (this.#failures.some((failure) => failure.startsWith(text))) return;
     this.#failures.push(`${text} Its log ends with:\n${lastLines}`);
   }

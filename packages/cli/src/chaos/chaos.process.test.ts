@@ -107,7 +107,7 @@ test('Ctrl-C ends the run, its members and their data', async () => {
     if (/^\d+\.\d s: member/.test(line)) interrupt();
   });
   expect(code, said).toBe(2);
-  expect(out).toContain('Interrupted, with no broken promise so far');
+  expect(out).toContain('Interrupted, with no violation so far');
   expect(existsSync(join(directory, 'seed-1', 'members'))).toBe(false);
 });
 
@@ -196,7 +196,7 @@ test("a workload's process that throws is a finding, with its error", async () =
   vi.stubEnv('MISTAKES', 'yes');
   const { code, result } = await withWorkload('probe', [[1, { type: 'heal' }]]);
   expect(code).toBe(1);
-  expect(result.failures).toEqual([expect.stringMatching(/^p1 stopped by itself.*The probe gives up/s)]);
+  expect(result.failures).toEqual([expect.stringMatching(/^p1 exited unexpectedly.*The probe gives up/s)]);
 });
 
 test.each([

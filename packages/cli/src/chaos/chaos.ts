@@ -1,4 +1,4 @@
-/** `polder chaos`: plays faults on real members, checks what the clients saw, and writes a report. */
+/** `polder chaos`: injects faults into real members, checks the clients' history, and writes a report. */
 import { randomInt } from 'node:crypto';
 import { basename, join } from 'node:path';
 import { CommandError, ExitCode } from '../exit-code.ts';
@@ -6,10 +6,10 @@ import { polderCommand, shellWord } from '../shell-word.ts';
 import { formatDuration, plural } from '../simulate/duration.ts';
 import type { Terminal } from '../terminal.ts';
 import { ChaosRun, type Load, type LoadContext } from './chaos-run.ts';
-import { drawFaults } from './drawn-faults.ts';
-import { brokenIn, type FaultScript, MEMBERS_DEFAULT, readScript } from './fault-script.ts';
+import { countFaults, type FaultScript, MEMBERS_DEFAULT, readScript } from './fault-script.ts';
+import { generateFaults } from './random-faults.ts';
 import { RegisterLoad } from './register-load.ts';
-import { exitCodeOf, judged, resultJson, resultText } from './result.ts';
+import { checkRun, exitCodeOf, resultJson, resultText } from './result.ts';
 import { RunFiles } from './run-files.ts';
 import { loadWorkload } from './workload/workload.ts';
 import { WorkloadLoad } from './workload/workload-load.ts';
@@ -23,12 +23,12 @@ export interface ChaosFlags {
   readonly for?: number;
   readonly workload?: string;
   readonly members?: number;
-  readonly stretch?: number;
+  readonly slowdown?: number;
   readonly out: string;
   readonly json?: boolean;
 }
 
-/** Returns 0, 1 if a promise was broken, or 2 if that is not known. Throws a `CommandError` if it could not run. */
+/** Returns 0, 1 for a violation, or 2 if the run is inconclusive. Throws a `CommandError` if it could not run. */
 export async function chaos(
   path: string | undefined,
   flags: ChaosFlags,
@@ -38,38 +38,39 @@ export async function chaos(
   const seed = flags.seed ?? randomInt(1_000_000);
   const workload = flags.workload === undefined ? null : await loadWorkload(flags.workload);
   const script = scriptOf(path, flags, seed, workload?.processes ?? 0);
-  const stretch = flags.stretch ?? script.stretch;
+  const slowdown = flags.slowdown ?? script.slowdown;
   const name = path === undefined ? `seed-${seed}` : basename(path).replace(/(\.trace)?\.json$/, '');
   const files = new RunFiles(join(flags.out, name));
-  files.writeScript(script, stretch);
-  const seconds = Math.ceil(((script.faults.at(-1)?.atUs ?? 0) * stretch) / 1_000_000);
+  files.writeScript(script, slowdown);
+  const seconds = Math.ceil(((script.faults.at(-1)?.atUs ?? 0) * slowdown) / 1_000_000);
   const source = path ?? `seed ${seed}`;
   const what =
     flags.for === undefined
-      ? `${plural(brokenIn(script), 'fault')} of ${source} in ${seconds} s`
+      ? `${plural(countFaults(script), 'fault')} of ${source} in ${seconds} s`
       : `Faults of ${source} for ${formatDuration(flags.for)}`;
   const processes = workload === null ? '' : ` and the processes of ${workload.name}`;
   terminal.progress(`${what}, on ${plural(script.members, 'member')}${processes}. Ctrl-C ends the run.`);
   const load = (context: LoadContext): Load =>
     workload === null ? new RegisterLoad(context) : new WorkloadLoad(workload, context);
-  const options = { script, stretch, forMs: flags.for, directory: files.members, load };
+  const options = { script, slowdown, forMs: flags.for, directory: files.members, load };
   const record = await new ChaosRun(options, terminal, signal).run();
-  if (flags.for !== undefined) files.writeScript({ ...script, faults: script.faults.slice(0, record.played) }, stretch);
-  const result = judged(record);
+  if (flags.for !== undefined)
+    files.writeScript({ ...script, faults: script.faults.slice(0, record.played) }, slowdown);
+  const result = checkRun(record);
   const exitCode = exitCodeOf(result);
   const { script: faults, timeline, history, events } = files;
   const json = resultJson(result, { faults, timeline, ...(workload === null ? { history } : { events }) });
   files.write(record, json);
-  // The data of a broken promise may show its cause.
+  // After a violation the members' data is kept, because it may show the cause.
   if (exitCode !== ExitCode.failure) files.removeMembers();
   terminal.data(flags.json === true ? json : resultText(result));
   terminal.progress(
     [
       ...(exitCode === ExitCode.failure ? [`Data and logs of the members: ${files.members}`] : []),
-      `What happened when: ${timeline}`,
-      workload === null ? `What the clients saw: ${history}` : `What the processes recorded: ${events}`,
+      `Timeline: ${timeline}`,
+      workload === null ? `History: ${history}` : `Events of the processes: ${events}`,
       `To see ${workload === null ? 'them, open these files' : 'the timeline, open it'} in the lab: ${polderCommand()} lab`,
-      `The same faults again: ${polderCommand()} chaos ${shellWord(faults)}${workload === null ? '' : ` --workload ${shellWord(workload.name)}`}`,
+      `To reproduce the faults: ${polderCommand()} chaos ${shellWord(faults)}${workload === null ? '' : ` --workload ${shellWord(workload.name)}`}`,
     ].join('\n'),
   );
   return exitCode;
@@ -78,9 +79,9 @@ export async function chaos(
 function scriptOf(path: string | undefined, flags: ChaosFlags, seed: number, processes: number): FaultScript {
   if (path === undefined) {
     const amount = flags.for === undefined ? { faults: flags.faults ?? FAULTS_DEFAULT } : { forMs: flags.for };
-    return drawFaults(seed, flags.members ?? MEMBERS_DEFAULT, amount, processes);
+    return generateFaults(seed, flags.members ?? MEMBERS_DEFAULT, amount, processes);
   }
   const drawn = (['seed', 'faults', 'for', 'members'] as const).find((flag) => flags[flag] !== undefined);
   if (drawn === undefined) return readScript(path, processes);
-  throw new CommandError(ExitCode.unknown, `--${drawn} is for faults that are drawn. Omit it, or omit ${path}.`);
+  throw new CommandError(ExitCode.unknown, `--${drawn} applies only to random faults. Omit it, or omit ${path}.`);
 }

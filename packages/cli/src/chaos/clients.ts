@@ -1,10 +1,10 @@
-/** Clients that read and write while members are broken, and record what they see. */
+/** Clients that read and write during faults, and record their history. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { EtcdClient } from '@polder/client/etcd';
 import type { HistoryEvent, ToldRevisions } from '@polder/core/checkers';
 import { clientFor } from '../cluster/clients.ts';
 import { type OperationOutcome, RecordedClient, Recorder, type Written } from './recorded-client.ts';
-import { expectSoon } from './script.ts';
+import { expectEventually } from './script.ts';
 
 const REGISTER_CLIENTS = 5;
 const KEYS_AT_A_TIME = 4;
@@ -29,9 +29,9 @@ interface Acknowledged {
 }
 
 interface ClientsOptions {
-  /** Hears which revision each write got. */
+  /** Receives the revision of each write. */
   readonly told?: Pick<ToldRevisions, 'newest' | 'add'>;
-  /** Whether some values are large. Default: none, so that people can read the keys afterwards. */
+  /** Whether some values are padded to be large. Default: false, so that the values stay readable. */
   readonly padsValues?: boolean;
 }
 
@@ -88,7 +88,7 @@ export class Clients {
     await Promise.all(this.#clients);
   }
 
-  /** Lets a new client use one member. */
+  /** Runs `operate` with a new client that is connected to one member. */
   async at<T>({ url }: Member, operate: (client: RecordedClient, member: EtcdClient) => Promise<T>): Promise<T> {
     const member = clientFor([url]);
     try {
@@ -104,13 +104,13 @@ export class Clients {
     return outcome.type === 'ok' ? { by: member.name, key, value } : null;
   }
 
-  /** Writes at all `members` at once, repeatedly, and returns the first write that one of them acknowledges. */
-  async untilWritten(members: readonly Member[], timeoutMs = OPERATION_TIMEOUT_MS): Promise<Acknowledged> {
+  /** Writes to all `members` concurrently, with retries, and returns the first acknowledged write. */
+  async writeUntilAcknowledged(members: readonly Member[], timeoutMs = OPERATION_TIMEOUT_MS): Promise<Acknowledged> {
     let first: Acknowledged | null = null;
     const missing = (): string => `no write is acknowledged by ${members.map(({ name }) => name).join(', ')}`;
     const attempts = members.map((member) =>
       this.at(member, (client, connection) =>
-        expectSoon(async () => {
+        expectEventually(async () => {
           if (first !== null) return first;
           const { key, value, outcome } = await this.#writeOnce(client, connection, timeoutMs);
           if (outcome.type === 'ok') first ??= { by: member.name, key, value };
@@ -126,8 +126,8 @@ export class Clients {
   }
 
   /**
-   * Reads all keys. Returns a sentence for each acknowledged write that is lost. The reads join the history, so a lost write is
-   * also a violation there.
+   * Reads all keys, and returns a message for each acknowledged write that is lost. The reads are added to the history,
+   * so a lost write also violates linearizability.
    */
   async lostWrites(): Promise<string[]> {
     const keys = [...this.#keys];
@@ -144,7 +144,7 @@ export class Clients {
     return lost;
   }
 
-  /** Runs a client. It changes to the next member after a failure. */
+  /** Runs a client, which fails over to the next member after an error. */
   async #loop(
     n: number,
     thinkMs: number,
@@ -157,7 +157,7 @@ export class Clients {
       const { name, client: member } = members[at] as (typeof members)[number];
       const atLeast = this.#told?.newest(name) ?? 0;
       const outcome = await operate(client, member);
-      if (outcome.type === 'ok' && outcome.written !== undefined) this.#tell(name, atLeast, outcome.written);
+      if (outcome.type === 'ok' && outcome.written !== undefined) this.#reportWrite(name, atLeast, outcome.written);
       const failed = outcome.type === 'info' || (outcome.type === 'fail' && outcome.failure !== null);
       if (failed) at = (at + 1) % members.length;
       await sleep(failed ? AFTER_FAILURE_MS : thinkMs);
@@ -165,8 +165,8 @@ export class Clients {
     for (const member of members) member.client.close();
   }
 
-  /** The answer to a write shows its own key. */
-  #tell(member: string, atLeast: number, { key, value, revision }: Written): void {
+  /** Reports a write as a read of its key at the write's revision. */
+  #reportWrite(member: string, atLeast: number, { key, value, revision }: Written): void {
     const answer = { revision, kvs: [{ key, value, modRevision: revision }] };
     this.#told?.add({ type: 'read', member, atLeast, asked: { key }, answer });
   }
@@ -207,7 +207,7 @@ export class Clients {
   }
 }
 
-/** Repeats a read until it succeeds. One attempt may time out on a busy machine. */
+/** Retries a read until it succeeds. A single attempt may time out on a busy machine. */
 async function untilRead(client: RecordedClient, member: EtcdClient, key: string): Promise<string | null> {
   let why = 'refused';
   const attempt = async (): Promise<{ readonly value: string | null } | null> => {
@@ -216,5 +216,5 @@ async function untilRead(client: RecordedClient, member: EtcdClient, key: string
     why = outcome.failure?.message ?? why;
     return null;
   };
-  return (await expectSoon(attempt, () => `${key} cannot be read: ${why}`)).value;
+  return (await expectEventually(attempt, () => `${key} cannot be read: ${why}`)).value;
 }

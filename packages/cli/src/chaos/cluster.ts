@@ -2,14 +2,14 @@
 import type { Ending, Fault, FaultType } from '@polder/core/simulation';
 import { fetchStatus, isLeader, knowsLeader, type LinkFault, type MemberStatus } from '../cluster/member-http.ts';
 import { Links } from './links.ts';
-import { expectSoon, until } from './script.ts';
+import { expectEventually, pollUntil } from './script.ts';
 
-const OTHER_FILES = 'the files of real members have other contents';
+const OTHER_FILES = 'the files of real members differ from simulated ones';
 
-/** A fault of the simulator, or lies: from now on exactly these members tell half of the others something else. */
+/** A fault of the simulator, or a Byzantine fault: from now on exactly these members equivocate. */
 export type ClusterFault = Fault | { readonly type: 'lie'; readonly members: readonly number[] };
 
-/** A fault that is done to one member. */
+/** A fault that targets one member. */
 export type MemberFault = Extract<
   Fault,
   { readonly type: 'crash' | 'restart' | 'pause' | 'resume' | 'clock' | `disk${string}` | 'wipe' | 'storeRot' }
@@ -19,13 +19,13 @@ export interface ClusterMember {
   readonly id: number;
   readonly name: string;
   readonly url: string;
-  /** Returns why the fault cannot be done to this member, or null. */
+  /** Returns why the fault cannot be injected into this member, or null. */
   apply(fault: MemberFault): Promise<string | null>;
   /** Replaces the rules for its links. */
   setLinks(rules: readonly LinkFault[]): Promise<void>;
-  /** Lets it run, if it is paused or down. */
+  /** Resumes or restarts the member, if it is paused or down. */
   revive(): Promise<void> | void;
-  /** Asks it to stop, and waits for it. Without this, it is killed instead. */
+  /** Stops the member gracefully. If this method is missing, the member is killed instead. */
   stop?(): Promise<void>;
   /** Ends the faults of its disk and its clock. */
   repair?(): void;
@@ -34,15 +34,15 @@ export interface ClusterMember {
 export class Cluster<Member extends ClusterMember = ClusterMember> {
   readonly members: Member[];
   readonly #links = new Links();
-  readonly #stretch: number;
+  readonly #slowdown: number;
 
-  /** `stretch`: how many times longer the delays of links are. */
-  constructor(members: readonly Member[], stretch = 1) {
+  /** `slowdown` is the factor by which link delays are multiplied. */
+  constructor(members: readonly Member[], slowdown = 1) {
     this.members = [...members];
-    this.#stretch = stretch;
+    this.#slowdown = slowdown;
   }
 
-  /** Returns why the fault cannot be done to these members, or null. */
+  /** Returns why the fault cannot be injected into these members, or null. */
   async apply(fault: ClusterFault): Promise<string | null> {
     const effect = this.#effects[fault.type] as string | ((fault: ClusterFault) => Promise<string | null | void>);
     return typeof effect === 'string' ? effect : ((await effect(fault)) ?? null);
@@ -53,7 +53,7 @@ export class Cluster<Member extends ClusterMember = ClusterMember> {
     return member === undefined ? `there is no member ${fault.member}` : member.apply(fault);
   };
 
-  /** What each kind of fault does here, or why it cannot be done. */
+  /** For each type of fault: the function that injects it, or the reason why it is unsupported. */
   readonly #effects: {
     readonly [Type in FaultType | 'lie']:
       | string
@@ -64,14 +64,14 @@ export class Cluster<Member extends ClusterMember = ClusterMember> {
       this.#changeLinks(() => {
         this.#links.heal();
         if (all !== true) return;
-        this.#links.calm();
+        this.#links.resetConditions();
         for (const member of this.members) member.repair?.();
       }),
     weather: async ({ weather }) => {
-      const isPossible = await this.#changeLinks(() => this.#links.setWeather(weather, this.#stretch));
+      const isPossible = await this.#changeLinks(() => this.#links.setConditions(weather, this.#slowdown));
       return isPossible ? null : 'links can only lose or delay messages';
     },
-    lie: ({ members }) => this.#changeLinks(() => this.#links.setLiars(members)),
+    lie: ({ members }) => this.#changeLinks(() => this.#links.setByzantine(members)),
     restartAll: ({ how }) => this.#restartAll(how),
     terminate: 'real members get SIGTERM only all at once, by `restartAll` with "how": "stop"',
     crashInCall: 'only a simulated program can be stopped at a chosen write; use `crash`',
@@ -90,15 +90,15 @@ export class Cluster<Member extends ClusterMember = ClusterMember> {
     rot: OTHER_FILES,
     misdirect: OTHER_FILES,
     truncate: OTHER_FILES,
-    control: 'it is a command of an operator',
+    control: 'operator commands are only simulated',
   };
 
   /** Lets a new member join, or returns why none can. */
   protected join(): string | null {
-    return 'somebody else has started these members';
+    return 'these members were not started by this command';
   }
 
-  /** What keeps the cluster from being complete, apart from the state of its members. */
+  /** Reasons other than the members' states why the cluster has not converged. */
   protected get unfinished(): readonly string[] {
     return [];
   }
@@ -114,8 +114,11 @@ export class Cluster<Member extends ClusterMember = ClusterMember> {
     return Promise.all(this.members.map(({ url }) => fetchStatus(url)));
   }
 
-  /** Waits until all members serve and have applied the same entries. Returns what is missing after the time limit. */
-  async untilEqual(limitMs: number, signal?: AbortSignal): Promise<string | null> {
+  /**
+   * Waits until all members serve and have applied the same entries. Returns null, or after the time limit the reason
+   * why they have not converged.
+   */
+  async waitForConvergence(limitMs: number, signal?: AbortSignal): Promise<string | null> {
     let missing: string[] = [];
     const isEqual = async (): Promise<boolean> => {
       const statuses = await this.statuses();
@@ -129,17 +132,17 @@ export class Cluster<Member extends ClusterMember = ClusterMember> {
       missing.push(...this.unfinished);
       return missing.length === 0;
     };
-    return (await until(isEqual, { limitMs, signal })) === null ? missing.join('; ') : null;
+    return (await pollUntil(isEqual, { limitMs, signal })) === null ? missing.join('; ') : null;
   }
 
   /** Waits until every member answers and knows the same leader in the same term. */
-  untilLeader(): Promise<{ readonly leader: Member; readonly term: number }> {
+  waitForLeader(): Promise<{ readonly leader: Member; readonly term: number }> {
     let statuses: (MemberStatus | null)[] = [];
     const states = (): string[] =>
       this.members.map(
         ({ name }, i) => `${name} ${statuses[i] ? `${statuses[i].role} term ${statuses[i].term}` : 'no answer'}`,
       );
-    return expectSoon(
+    return expectEventually(
       async () => {
         statuses = await this.statuses();
         const term = statuses[0]?.term ?? 0;

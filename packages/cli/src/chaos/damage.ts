@@ -3,7 +3,7 @@ import { closeSync, existsSync, openSync, readdirSync, readFileSync, writeSync }
 import { join } from 'node:path';
 import { isStoreName } from '@polder/server';
 
-/** With fewer members, the others are no majority. */
+/** With fewer members, the undamaged ones are not a quorum. */
 const MIN_MEMBERS = 3;
 
 /**
@@ -37,7 +37,7 @@ function openIfExists(path: string): number | null {
   }
 }
 
-/** Returns why a member may not be damaged now, or null. `damaged` is the member that has not recovered yet. */
+/** Returns why a member must not be damaged now, or null. `damaged` is the member that has not recovered yet. */
 export function obstacleToDamage(member: number, members: number, damaged: number | null): string | null {
   if (members < MIN_MEMBERS) return `a cluster needs ${MIN_MEMBERS} members to repair one`;
   return damaged === null || damaged === member ? null : 'another member is still damaged';

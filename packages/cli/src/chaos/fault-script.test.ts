@@ -14,7 +14,7 @@ test('fills in what a script leaves out, and sorts its steps by time', () => {
   ]);
   expect(parseScript(text)).toEqual({
     members: 3,
-    stretch: 1,
+    slowdown: 1,
     faults: [
       { atUs: 20, fault: { type: 'partition', shape: 'one-way', links: [[2, 1]] } },
       { atUs: 30, fault: { type: 'diskFull', member: 1, full: true } },
@@ -39,8 +39,8 @@ test('lets a script break the members that it has let join', () => {
 
 test('takes the faults of a trace, and plays them slower because real members have longer time-outs', () => {
   const path = new URL('../../../../test/traces/no-room-for-a-peers-snapshot.trace.json', import.meta.url);
-  const { members, faults, stretch } = readScript(fileURLToPath(path));
-  expect([members, stretch]).toEqual([3, 10]);
+  const { members, faults, slowdown } = readScript(fileURLToPath(path));
+  expect([members, slowdown]).toEqual([3, 10]);
   expect(faults.map(({ fault }) => fault.type)).toEqual(['crash', 'restart', 'diskSlow', 'crash', 'diskFull']);
 });
 

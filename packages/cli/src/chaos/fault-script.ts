@@ -1,6 +1,6 @@
 /**
- * Reads what breaks, and when: a trace that `polder hunt` saved, or a script that somebody wrote. Both list their steps in
- * the same form. A script needs no other field of a trace, and `readScript` fills in what a fault leaves out.
+ * Reads a fault schedule: a trace saved by `polder hunt`, or a hand-written script. Both list their steps in the same
+ * form. A script needs no other field of a trace, and `readScript` fills in the defaults of each fault.
  */
 import {
   describeFault,
@@ -26,31 +26,31 @@ export interface TimedFault {
 
 export interface FaultScript {
   readonly members: number;
-  /** In the order of their times. */
+  /** Sorted by time. */
   readonly faults: readonly TimedFault[];
-  /** How many times slower to play it by default. */
-  readonly stretch: number;
+  /** The default slowdown factor. */
+  readonly slowdown: number;
 }
 
-/** Whether a fault only repairs something. */
+/** Whether this step is a repair rather than a fault. */
 export function repairs(fault: AnyFault): boolean {
   return 'process' in fault ? rowOf(fault).repairs?.(fault) === true : isRepair(fault);
 }
 
-export function sentenceOf(fault: AnyFault): string {
+export function describeAnyFault(fault: AnyFault): string {
   return 'process' in fault ? `process ${fault.process} ${rowOf(fault).sentence(fault)}` : describeFault(fault);
 }
 
 /** Returns the number of faults, without repairs. */
-export function brokenIn({ faults }: Pick<FaultScript, 'faults'>): number {
+export function countFaults({ faults }: Pick<FaultScript, 'faults'>): number {
   return faults.filter(({ fault }) => !repairs(fault)).length;
 }
 
 export const MEMBERS_DEFAULT = 3;
-/** As many as a cluster should have. Traces may name more, which wait to be added. */
+/** The largest recommended cluster size. Traces may name more members, which wait to be added. */
 export const MEMBERS_MAX = 7;
-/** Simulated members wait 100 ms for their leader, and real ones a second. */
-const STRETCH_OF_TRACES = 10;
+/** The election timeout is 100 ms in the simulator, and one second for real members. */
+const TRACE_SLOWDOWN = 10;
 const LONGEST_US = 30 * 24 * 3_600_000_000;
 
 const KINDS: Readonly<Record<string, { readonly fields: Readonly<Record<string, FaultField>> }>> = {
@@ -74,7 +74,7 @@ export function parseScript(text: string, processes = 0): FaultScript {
   const isTrace = file['polder'] === 'trace';
   const steps = isTrace ? parseTrace(text).script : file['script'];
   if (!Array.isArray(steps))
-    throw wrong('it has no list "script". Write a file such as {"members": 3, "script": [...]}');
+    throw scriptError('it has no list "script". Write a file such as {"members": 3, "script": [...]}');
   const members = sizeOf(file, isTrace);
   const joiners = steps.filter(
     (step: Partial<ScriptStep> | null) => step?.do === 'fault' && step.fault?.type === 'join',
@@ -83,20 +83,21 @@ export function parseScript(text: string, processes = 0): FaultScript {
     const where = `step ${i + 1} of its script`;
     if (step?.do === 'operation') return [];
     const { atUs, fault } = (step ?? {}) as { atUs?: unknown; fault?: Fields };
-    if (!isWhole(atUs, 0, LONGEST_US)) throw wrong(`${where} needs "atUs", the time in microseconds since the start`);
+    if (!isIntegerBetween(atUs, 0, LONGEST_US))
+      throw scriptError(`${where} needs "atUs", the time in microseconds since the start`);
     if (step?.do !== 'fault' || typeof fault !== 'object' || fault === null) {
-      throw wrong(`${where} needs "do": "fault" and a "fault" such as {"type": "crash", "member": 1}`);
+      throw scriptError(`${where} needs "do": "fault" and a "fault" such as {"type": "crash", "member": 1}`);
     }
     const complete = faultOf(fault, where);
     if ('process' in complete) checkProcess(complete, processes, members, where);
     else if (!isTrace) checkMembers(complete, members + joiners.length, where);
     return [{ atUs, fault: complete }];
   });
-  if (faults.length === 0) throw wrong('it has no faults');
+  if (faults.length === 0) throw scriptError('it has no faults');
   return {
     members,
     faults: faults.toSorted((a, b) => a.atUs - b.atUs),
-    stretch: isTrace ? STRETCH_OF_TRACES : 1,
+    slowdown: isTrace ? TRACE_SLOWDOWN : 1,
   };
 }
 
@@ -105,57 +106,60 @@ function jsonOf(text: string): Fields {
   try {
     file = JSON.parse(text);
   } catch (cause) {
-    throw wrong(`it is not JSON (${messageOf(cause).replace(/\s+/g, ' ')})`);
+    throw scriptError(`it is not JSON (${messageOf(cause).replace(/\s+/g, ' ')})`);
   }
   if (typeof file === 'object' && file !== null && !Array.isArray(file)) return file as Fields;
-  throw wrong('it is not a JSON object. Write a file such as {"members": 3, "script": [...]}');
+  throw scriptError('it is not a JSON object. Write a file such as {"members": 3, "script": [...]}');
 }
 
 function sizeOf({ members = MEMBERS_DEFAULT }: Fields, isTrace: boolean): number {
   if (isTrace) return Math.min(Number(members), MEMBERS_MAX);
-  if (isWhole(members, 1, MEMBERS_MAX)) return members;
-  throw wrong(`"members" is ${JSON.stringify(members)}, and must be an integer from 1 to ${MEMBERS_MAX}`);
+  if (isIntegerBetween(members, 1, MEMBERS_MAX)) return members;
+  throw scriptError(`"members" is ${JSON.stringify(members)}, and must be an integer from 1 to ${MEMBERS_MAX}`);
 }
 
 function faultOf(fault: Fields, where: string): AnyFault {
   const { type } = fault;
   if (typeof type !== 'string' || !Object.hasOwn(KINDS, type)) {
-    throw wrong(`${where} has the fault ${JSON.stringify(type)}. There are ${Object.keys(KINDS).join(', ')}`);
+    throw scriptError(`${where} has the fault ${JSON.stringify(type)}. There are ${Object.keys(KINDS).join(', ')}`);
   }
   const complete = { ...fault };
   const { fields } = KINDS[type] as (typeof KINDS)[string];
   if ('process' in fault && !('process' in fields)) {
-    throw wrong(`${where}, a ${type}, cannot name a process. Processes have ${Object.keys(PROCESS_FAULTS).join(', ')}`);
+    throw scriptError(
+      `${where}, a ${type}, cannot name a process. Processes have ${Object.keys(PROCESS_FAULTS).join(', ')}`,
+    );
   }
   for (const [name, field] of Object.entries(fields)) {
     const { [name]: given = field.default } = fault;
     if (given === undefined && field.isOptional === true) continue;
     complete[name] = field.read(given);
-    if (complete[name] === undefined) throw wrong(`${where}, a ${type}, needs "${name}": ${field.text}`);
+    if (complete[name] === undefined) throw scriptError(`${where}, a ${type}, needs "${name}": ${field.text}`);
   }
   return complete as unknown as AnyFault;
 }
 
-/** A trace may name members that this cluster does not have. In a script that is a mistake. */
+/** A trace may name members that this cluster does not have. In a script that is an error. */
 function checkMembers(fault: Fault, members: number, where: string): void {
   const stranger = membersOf(fault).find((member) => member > members);
   if (stranger === undefined) return;
-  throw wrong(`${where} names member ${stranger}, and there are only ${members}`);
+  throw scriptError(`${where} names member ${stranger}, and there are only ${members}`);
 }
 
 /** Processes reach only the members that were there at the start. */
 function checkProcess(fault: ProcessFault, processes: number, members: number, where: string): void {
-  if (processes === 0) throw wrong(`${where} breaks a process of a workload. Name the workload with --workload`);
+  if (processes === 0) throw scriptError(`${where} breaks a process of a workload. Name the workload with --workload`);
   if (fault.process > processes)
-    throw wrong(`${where} names process ${fault.process}, and there are only ${processes}`);
+    throw scriptError(`${where} names process ${fault.process}, and there are only ${processes}`);
   const stranger = fault.type === 'cutOff' ? fault.members?.find((member) => member > members) : undefined;
-  if (stranger !== undefined) throw wrong(`${where} names member ${stranger}, and processes reach only ${members}`);
+  if (stranger !== undefined)
+    throw scriptError(`${where} names member ${stranger}, and processes reach only ${members}`);
 }
 
-function isWhole(value: unknown, from: number, to: number): value is number {
+function isIntegerBetween(value: unknown, from: number, to: number): value is number {
   return Number.isSafeInteger(value) && (value as number) >= from && (value as number) <= to;
 }
 
-function wrong(what: string): CommandError {
+function scriptError(what: string): CommandError {
   return new CommandError(ExitCode.unknown, `${what}.`);
 }

@@ -1,12 +1,12 @@
-/** What is wrong with the links of a cluster, as rules for each member. */
+/** The network faults of a cluster, translated into link rules for each member. */
 import type { NetworkConditions } from '@polder/core/simulation';
 import type { LinkFault } from '../cluster/member-http.ts';
 
 const MAX_DELAY_MS = 60_000;
-/** As `polder corrupt` does. */
-const LIE: LinkFault = { peer: '*', direction: 'out', mode: 'lie', lie: 'equivocate' };
+/** The same rule as `polder corrupt` sets. */
+const EQUIVOCATE: LinkFault = { peer: '*', direction: 'out', mode: 'lie', lie: 'equivocate' };
 
-/** Links as `[from, to]`. Members have numbers, and the nodes of `polder maelstrom` names. */
+/** Links as `[from, to]`. Members are numbers; the nodes of `polder maelstrom` are names. */
 export type LinkList<End extends number | string> = readonly (readonly [End, End])[];
 
 /** Returns every link between the two groups, in both directions. */
@@ -19,7 +19,7 @@ export class Links {
   readonly #cut = new Set<string>();
   #lossRate = 0;
   #delayMs = 0;
-  #liars: readonly number[] = [];
+  #byzantine: readonly number[] = [];
 
   cut(links: LinkList<number | string>): void {
     for (const [from, to] of links) this.#cut.add(`${from}>${to}`);
@@ -33,39 +33,39 @@ export class Links {
     return this.#cut.has(`${from}>${to}`);
   }
 
-  setLiars(members: readonly number[]): void {
-    this.#liars = members;
+  setByzantine(members: readonly number[]): void {
+    this.#byzantine = members;
   }
 
-  /** Ends losses, delays and lies. */
-  calm(): void {
-    [this.#lossRate, this.#delayMs, this.#liars] = [0, 0, []];
+  /** Ends packet loss, delays and Byzantine faults. */
+  resetConditions(): void {
+    [this.#lossRate, this.#delayMs, this.#byzantine] = [0, 0, []];
   }
 
   /**
-   * Returns whether members can do this to their links: lose frames, or delay all of them by the average latency. They
-   * cannot do both at once, so a delay is left out if frames are lost, too.
+   * Applies the simulator's network conditions as far as real links can: they drop frames, or delay all of them by the
+   * mean latency. They cannot do both, so loss takes precedence. Returns whether either applies.
    */
-  setWeather({ lossPerMillion, latency }: NetworkConditions, stretch: number): boolean {
+  setConditions({ lossPerMillion, latency }: NetworkConditions, slowdown: number): boolean {
     this.#lossRate = lossPerMillion / 1_000_000;
-    this.#delayMs = Math.min(MAX_DELAY_MS, Math.round((averageUs(latency) * stretch) / 1_000));
+    this.#delayMs = Math.min(MAX_DELAY_MS, Math.round((averageUs(latency) * slowdown) / 1_000));
     return this.#lossRate > 0 || this.#delayMs > 0;
   }
 
   /**
-   * Returns all rules of a member. The receiver applies them. If a sender did, it might never hear that it may send again:
-   * a member refuses new rules until it has reached the leader after its start.
+   * Returns all link rules of a member. Rules are enforced by the receiver. A sender that enforced them might never
+   * learn that it may send again: after a start, a member rejects new rules until it has reached the leader.
    */
   rulesOf(member: number, members: readonly { readonly id: number; readonly name: string }[]): LinkFault[] {
     const peers = members.filter(({ id }) => id !== member);
     const rules = peers.map(({ id, name: peer }): LinkFault => {
-      const fault = this.isCut(id, member) ? { mode: 'block' as const } : this.#badWeather();
+      const fault = this.isCut(id, member) ? { mode: 'block' as const } : this.#degradation();
       return { peer, direction: 'in', ...fault };
     });
-    return this.#liars.includes(member) ? [...rules, LIE] : rules;
+    return this.#byzantine.includes(member) ? [...rules, EQUIVOCATE] : rules;
   }
 
-  #badWeather(): Pick<LinkFault, 'mode' | 'dropRate' | 'delayMs'> {
+  #degradation(): Pick<LinkFault, 'mode' | 'dropRate' | 'delayMs'> {
     if (this.#lossRate > 0) return { mode: 'drop', dropRate: this.#lossRate };
     return this.#delayMs > 0 ? { mode: 'delay', delayMs: this.#delayMs } : { mode: 'clear' };
   }

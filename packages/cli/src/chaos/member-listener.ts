@@ -1,6 +1,6 @@
 /**
- * A client that asks one member and no other, and needs no leader: it watches all keys, and reads what was written last. So it
- * hears what this member knows by itself, from the first moment in which the member answers after a start.
+ * A client that is pinned to one member and needs no leader: it watches all keys, and makes serializable reads. It thus
+ * observes the member's local state from the moment it starts serving.
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -15,11 +15,11 @@ import { textOf } from './recorded-client.ts';
 import type { RevisionLog } from './revision-log.ts';
 
 const CONNECT_MS = 1_000;
-/** Short, because a member that has just started may have old data for less than a second. */
+/** Short, because a member that has just started may serve stale data for less than a second. */
 const RETRY_MS = 50;
 const READ_EVERY_MS = 100;
 const ANSWER_MS = 1_000;
-/** How long a watch lasts that asks for what comes next. */
+/** The lifetime of each watch that starts at the current revision. */
 const NEW_WATCH_MS = 1_000;
 
 const ALL_KEYS = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
@@ -62,7 +62,7 @@ export class MemberListener {
     await member.close();
   }
 
-  /** Asks how the member has started, which decides what its reads may show. */
+  /** Waits until the member serves, and records how it caught up, which determines what its reads may return. */
   async #untilServed(member: GrpcClient, signal: AbortSignal): Promise<void> {
     while (!signal.aborted && !member.closed) {
       const status = await fetchStatus(this.#url.origin);
@@ -72,12 +72,12 @@ export class MemberListener {
     }
   }
 
-  /** Continues the watch that must tell every event of the run. */
+  /** Resumes the watch that must deliver every event of the run. */
   #resume(member: GrpcClient, signal: AbortSignal): Promise<void> {
     return this.#watch(member, this.#name, this.#log.next(this.#name), signal);
   }
 
-  /** Asks for what comes next, again and again. */
+  /** Repeatedly opens short watches from the current revision. */
   async #begin(member: GrpcClient, signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       await this.#watch(
@@ -107,7 +107,7 @@ export class MemberListener {
     }
   }
 
-  /** Reads in turns the newest key as it is, and an older one as it was. */
+  /** Alternates between reading the newest key, and reading an older key at a past revision. */
   async #read(member: GrpcClient, signal: AbortSignal): Promise<void> {
     for (let turn = 0; !signal.aborted; turn++) {
       const { known } = this.#log;

@@ -1,5 +1,6 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { withExitCodes } from '../command-help.ts';
+import { addDeprecatedAlias } from '../deprecated-flag.ts';
 import type { ExitCode } from '../exit-code.ts';
 import { integer } from '../integer-flag.ts';
 import { duration } from '../simulate/duration.ts';
@@ -11,8 +12,8 @@ import { MEMBERS_MAX } from './fault-script.ts';
 
 const MAX_SEED = 1_000_000_000;
 const MAX_FAULTS = 100_000;
-const MAX_STRETCH = 1_000;
-/** The record of a run is kept in memory. */
+const MAX_SLOWDOWN = 1_000;
+/** The limit exists because the record of a run is kept in memory. */
 const MAX_HOURS = 12;
 
 function length(text: string): number {
@@ -25,40 +26,41 @@ export function addChaos(program: Command, output: Terminal, setExit: (code: Exi
   const terminal = visibleTerminal(output);
   const command = program
     .command('chaos [file]')
-    .description('break real members of a new cluster under load, and check that no data is lost')
-    .option('--faults <n>', 'number of faults to draw (default: 30)', integer(1, MAX_FAULTS))
+    .description('inject faults into a new cluster of real processes under load, and check that no data is lost')
+    .option('--faults <n>', 'number of random faults (default: 30)', integer(1, MAX_FAULTS))
     .addOption(
-      new Option('--for <duration>', 'draw faults for this long instead, such as 1h')
+      new Option('--for <duration>', 'inject random faults for this long instead, such as 1h')
         .argParser(length)
         .conflicts('faults'),
     )
     .option(
       '--workload <file>',
-      'module whose processes are the load, and are broken too; "jobs" tests the queue and locks',
+      'module that generates the load, in processes that also get faults; "jobs" tests the queue and locks',
     )
     .option(
       '--seed <n>',
-      'seed of the drawn faults; the same seed draws the same faults (default: random)',
+      'seed of the random faults; the same seed gives the same faults (default: random)',
       integer(0, MAX_SEED),
     )
-    .option('--members <n>', 'size of the cluster for drawn faults (default: 3)', integer(1, MEMBERS_MAX))
+    .option('--members <n>', 'size of the cluster for random faults (default: 3)', integer(1, MEMBERS_MAX))
     .option(
-      '--stretch <n>',
+      '--slowdown <n>',
       'play the file this many times slower (default: 10 for traces of "polder hunt", else 1)',
-      integer(1, MAX_STRETCH),
+      integer(1, MAX_SLOWDOWN),
     )
     .option('--out <dir>', 'directory for the reports', 'polder-chaos')
     .option('--json', 'print the result as JSON')
     .addHelpText(
       'after',
-      '\nThe file is a trace of "polder hunt", or a script in the same form. Without it, faults are drawn.',
+      '\nThe file is a trace of "polder hunt", or a script in the same form. Without it, the faults are random.',
     )
     .action(async (file: string | undefined, flags: ChaosFlags) => {
       setExit(await interruptible((signal) => chaos(file, flags, terminal, signal)));
     });
+  addDeprecatedAlias(command, '--stretch <n>', '--slowdown');
   withExitCodes(command, {
-    0: 'no promise was broken',
-    1: 'a promise was broken: a write was lost, an answer was wrong, a member stopped or did not recover, or the workload has a finding',
-    2: 'it could not run, was interrupted, or did too little to tell; or wrong usage',
+    0: 'no violation',
+    1: 'violation found: a write was lost, a response was wrong, a member stopped or did not recover, or the workload has a finding',
+    2: 'it could not run, was interrupted, or was inconclusive; or wrong usage',
   });
 }

@@ -3,7 +3,7 @@ import { createServer, type Http2Server, type Http2Session } from 'node:http2';
 import type { AddressInfo } from 'node:net';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { clientFor } from '../cluster/clients.ts';
-import type { Located } from '../cluster/locate.ts';
+import type { LocatedCluster } from '../cluster/locate.ts';
 import { ExitCode } from '../exit-code.ts';
 import { callCluster } from '../kv/call-cluster.ts';
 import { addressOfNobody } from '../nobody.test-support.ts';
@@ -73,7 +73,7 @@ async function outcome(f: 'read' | 'write' | 'cas', at = url): Promise<Operation
 
 function command(type: 'read' | 'write', ...urls: readonly string[]): Promise<unknown> {
   const members = urls.map((each) => ({ name: 'm', url: each, pid: null }));
-  const located: Located = { local: null, members };
+  const located: LocatedCluster = { local: null, members };
   const key = { key: Buffer.from('a') };
   return callCluster(located, type, type === 'read' ? 'range' : 'put', key, { timeoutMs: TIMEOUT_MS });
 }

@@ -6,10 +6,16 @@ import type { HistoryEvent } from '@polder/core/checkers';
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
-/** Members store large values in another way than small ones. So a load may pad every tenth value, which histories do not show. */
+/**
+ * Members store large values differently from small ones, so a load may pad every tenth value. Histories omit the
+ * padding.
+ */
 const PADDING = '.'.repeat(3_000);
 
-/** Returns a stored value as the history has it. A damaged padding stays, so that nobody has written that value. */
+/**
+ * Returns a stored value as it appears in the history. Corrupted padding is kept, so the checker sees a value that was
+ * never written.
+ */
 export function textOf(value: Uint8Array | undefined): string {
   const text = decoder.decode(value);
   return text.endsWith(`0${PADDING}`) ? text.slice(0, -PADDING.length) : text;
@@ -22,7 +28,7 @@ export type OperationOutcome =
   /** The operation may have been applied, or may be applied later. */
   | { readonly type: 'info'; readonly failure: ClientError };
 
-/** What a successful write has made of a key. */
+/** The key, value and revision of a successful write. */
 export interface Written {
   readonly key: string;
   readonly value: string;
@@ -91,7 +97,7 @@ export class RecordedClient {
   }
 }
 
-/** R23: a write without an answer has an unknown outcome. A read without an answer changed nothing. */
+/** R23: a write without a response has an unknown outcome. A read without a response changed nothing. */
 export function outcomeOfFailure(failure: ClientError): OperationOutcome {
   return { type: failure.outcome === 'notApplied' ? 'fail' : 'info', failure };
 }

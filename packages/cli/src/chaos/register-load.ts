@@ -1,28 +1,28 @@
-/** The usual load of `polder chaos`: clients in this process that read and write, and a listener at each member. */
+/** The default load of `polder chaos`: clients in this process that read and write, and a listener at each member. */
 import { join } from 'node:path';
 import { messageOf } from '../exit-code.ts';
 import { plural } from '../simulate/duration.ts';
-import type { BrokenCluster } from './broken-cluster.ts';
-import type { BrokenMember } from './broken-member.ts';
+import type { ChaosCluster } from './chaos-cluster.ts';
+import type { ChaosMember } from './chaos-member.ts';
 import type { Load, LoadContext, LoadResult } from './chaos-run.ts';
 import { Clients } from './clients.ts';
 import { MemberListener } from './member-listener.ts';
 import { RevisionLog } from './revision-log.ts';
-import { until } from './script.ts';
+import { pollUntil } from './script.ts';
 import { isEnough } from './verdict.ts';
 
-/** How long watches may take to be told the last events. */
-const TOLD_LIMIT_MS = 30_000;
+/** How long watches may take to deliver the last events. */
+const WATCH_LIMIT_MS = 30_000;
 
 export class RegisterLoad implements Load {
   readonly #context: LoadContext;
   readonly #revisions: RevisionLog;
   readonly #listeners: Promise<void>[] = [];
-  /** Aborted when nobody watches any more. */
+  /** Aborted to stop the listeners. */
   readonly #ended = new AbortController();
   #clients: Clients | null = null;
-  #answers = 0;
-  /** Number of events that `#answers` covers. */
+  #successes = 0;
+  /** Number of history events already counted in `#successes`. */
   #counted = 0;
 
   constructor(context: LoadContext) {
@@ -30,19 +30,19 @@ export class RegisterLoad implements Load {
     this.#revisions = new RevisionLog(join(context.directory, 'revisions.jsonl'), context.failures);
   }
 
-  get answers(): number {
+  get successes(): number {
     const events = this.#clients?.history ?? [];
-    for (; this.#counted < events.length; this.#counted++) if (events[this.#counted]?.type === 'ok') this.#answers++;
-    return this.#answers;
+    for (; this.#counted < events.length; this.#counted++) if (events[this.#counted]?.type === 'ok') this.#successes++;
+    return this.#successes;
   }
 
-  async start({ members }: BrokenCluster): Promise<void> {
+  async start({ members }: ChaosCluster): Promise<void> {
     for (const member of members) this.onJoining(member);
     this.#clients = new Clients(members, 'chaos/', { told: this.#revisions, padsValues: true });
     this.#clients.start();
   }
 
-  onJoining(member: BrokenMember): void {
+  onJoining(member: ChaosMember): void {
     this.#listeners.push(new MemberListener(member, this.#revisions).listen(this.#ended.signal));
   }
 
@@ -50,14 +50,14 @@ export class RegisterLoad implements Load {
     await this.#clients?.pause();
   }
 
-  async check(cluster: BrokenCluster): Promise<void> {
+  async check(cluster: ChaosCluster): Promise<void> {
     const clients = this.#clients as Clients;
     clients.start();
-    // Without operations that succeed, a run shows nothing.
-    await until(() => isEnough(clients.history), { signal: this.#context.signal });
+    // A run without enough successful operations is inconclusive.
+    await pollUntil(() => isEnough(clients.history), { signal: this.#context.signal });
     await clients.pause();
     await this.#readBack(clients);
-    await this.#untilTold(cluster);
+    await this.#waitForWatches(cluster);
   }
 
   async stop(): Promise<void> {
@@ -83,16 +83,16 @@ export class RegisterLoad implements Load {
     }
   }
 
-  /** Every watch must be told everything, also of what happened while its member was down. */
-  async #untilTold({ members }: BrokenCluster): Promise<void> {
+  /** Every watch must deliver every event, including those from while its member was down. */
+  async #waitForWatches({ members }: ChaosCluster): Promise<void> {
     const { signal, failures } = this.#context;
     const last = Math.max(...members.map(({ name }) => this.#revisions.newest(name)));
-    const silent = (): BrokenMember[] => members.filter(({ name }) => this.#revisions.next(name) <= last);
-    await until(() => silent().length === 0, { limitMs: TOLD_LIMIT_MS, signal });
+    const silent = (): ChaosMember[] => members.filter(({ name }) => this.#revisions.next(name) <= last);
+    await pollUntil(() => silent().length === 0, { limitMs: WATCH_LIMIT_MS, signal });
     if (signal.aborted) return;
     for (const { name } of silent()) {
       const next = this.#revisions.next(name);
-      failures.push(`${name} does not tell a watch of revision ${next}, although the store has reached ${last}.`);
+      failures.push(`${name} has not delivered revision ${next} to its watch, although the store has reached ${last}.`);
     }
   }
 }

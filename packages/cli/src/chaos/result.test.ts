@@ -1,7 +1,7 @@
 import type { HistoryEvent } from '@polder/core/checkers';
 import { expect, test } from 'vitest';
 import type { ChaosRecord } from './chaos-run.ts';
-import { exitCodeOf, judged, resultJson, resultText } from './result.ts';
+import { checkRun, exitCodeOf, resultJson, resultText } from './result.ts';
 
 /** Enough writes, reads and compare-and-sets, one after the other. `last` is what the last read returns. */
 function historyOf(last: string): HistoryEvent[] {
@@ -40,17 +40,17 @@ const record = (changes: Partial<Extract<ChaosRecord, { history: unknown }>>): C
 test.each([
   ['a clean run', {}, 0, 'No write was lost'],
   ['an answer that no order explains', { history: historyOf('v3') }, 1, 'NOT linearizable'],
-  ['a member that stopped by itself', { failures: ['m2 stopped by itself.'] }, 1, 'm2 stopped by itself.'],
-  ['an interrupted run', { interrupted: true }, 2, 'Interrupted, with no broken promise so far'],
+  ['a member that stopped by itself', { failures: ['m2 exited unexpectedly.'] }, 1, 'm2 exited unexpectedly.'],
+  ['an interrupted run', { interrupted: true }, 2, 'Interrupted, with no violation so far'],
   ['a run in which clients got nearly no answers (D5)', { history: historyOf('w199').slice(0, 60) }, 2, 'Undecided'],
 ] as const)('%s decides the exit code', (_, changes, code, said) => {
-  const result = judged(record(changes));
+  const result = checkRun(record(changes));
   expect(resultText(result)).toContain(said);
   expect(exitCodeOf(result)).toBe(code);
   expect(JSON.parse(resultJson(result, {}))).toMatchObject({ faults: { 'power cut': 1 }, revisions: 400 });
 });
 
 test('says which faults of a trace were left out', () => {
-  const text = resultText(judged(record({ leftOut: { 'rot (the files of real members have other contents)': 3 } })));
-  expect(text).toContain('left out 3 rot (the files of real members have other contents)');
+  const text = resultText(checkRun(record({ leftOut: { 'rot (the files of real members have other contents)': 3 } })));
+  expect(text).toContain('skipped 3 rot (the files of real members have other contents)');
 });

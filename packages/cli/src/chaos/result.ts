@@ -1,4 +1,4 @@
-/** Judges a run of `polder chaos`, and describes the result. */
+/** Checks a run of `polder chaos`, and formats the result. */
 import { checkLinearizable, type Verdict } from '@polder/core/checkers';
 import { ExitCode } from '../exit-code.ts';
 import { grouped, plural } from '../simulate/duration.ts';
@@ -7,21 +7,21 @@ import { repairs } from './fault-script.ts';
 import { countLines, isEnough, resultLine } from './verdict.ts';
 
 export interface ChaosResult extends Pick<ChaosRecord, 'leftOut' | 'failures' | 'interrupted'> {
-  /** How many faults of each type were done. */
+  /** How many faults of each type were injected. */
   readonly faults: Readonly<Record<string, number>>;
-  readonly load: JudgedLoad;
+  readonly load: LoadVerdict;
 }
 
-interface JudgedLoad {
-  /** `unknown` also if too few operations succeeded to show anything. */
+interface LoadVerdict {
+  /** Also `unknown` if too few operations succeeded for the run to be conclusive. */
   readonly result: Verdict['result'];
-  /** The beginning of the headline of a run that broke no guarantee. */
-  readonly praise: string;
+  /** The start of the headline for a run without violations. */
+  readonly successHeadline: string;
   readonly lines: readonly string[];
   readonly json: object;
 }
 
-export function judged(record: ChaosRecord): ChaosResult {
+export function checkRun(record: ChaosRecord): ChaosResult {
   const { faultTimes, leftOut, failures, interrupted } = record;
   const faults: Record<string, number> = {};
   for (const { fault } of faultTimes) {
@@ -29,14 +29,19 @@ export function judged(record: ChaosRecord): ChaosResult {
     const type = fault.type === 'crash' && fault.power ? 'power cut' : fault.type;
     faults[type] = (faults[type] ?? 0) + 1;
   }
-  return { faults, leftOut, failures, interrupted, load: judgedLoad(record) };
+  return { faults, leftOut, failures, interrupted, load: checkLoad(record) };
 }
 
-function judgedLoad(load: LoadResult): JudgedLoad {
+function checkLoad(load: LoadResult): LoadVerdict {
   if ('workload' in load) {
     const { name, summary, isEnough: enough } = load.workload;
     const praise = `The check of the workload ${name} found nothing wrong`;
-    return { result: enough ? 'valid' : 'unknown', praise, lines: summary, json: { enough, workload: name, summary } };
+    return {
+      result: enough ? 'valid' : 'unknown',
+      successHeadline: praise,
+      lines: summary,
+      json: { enough, workload: name, summary },
+    };
   }
   const { history, revisions } = load;
   const verdict = checkLinearizable(history);
@@ -44,11 +49,11 @@ function judgedLoad(load: LoadResult): JudgedLoad {
   const enough = isEnough(history);
   return {
     result: result === 'valid' && !enough ? 'unknown' : result,
-    praise: 'No write was lost, and no answer was wrong,',
+    successHeadline: 'No write was lost, and no response was wrong,',
     lines: [
       ...countLines(verdict),
       resultLine(verdict),
-      `watches at each member: told of ${plural(revisions, 'revision')}`,
+      `watches at each member: received ${plural(revisions, 'revision')}`,
     ],
     json: { revisions, enough, history: result, operations, violation },
   };
@@ -65,7 +70,7 @@ export function resultText(result: ChaosResult): string {
   const list = Object.entries(faults).map(([type, count]) => `${type} ${grouped(count)}`);
   return [
     `${headline(result)} after ${plural(total, 'fault')}${total === 0 ? '' : `: ${list.join(', ')}`}`,
-    ...Object.entries(leftOut).map(([what, count]) => `  left out ${grouped(count)} ${what}`),
+    ...Object.entries(leftOut).map(([what, count]) => `  skipped ${grouped(count)} ${what}`),
     ...[...load.lines, ...failures].map((line) => `  ${line}`),
   ].join('\n');
 }
@@ -79,12 +84,12 @@ export function resultJson(result: ChaosResult, files: Readonly<Record<string, s
 function headline(result: ChaosResult): string {
   switch (exitCodeOf(result)) {
     case ExitCode.ok:
-      return result.load.praise;
+      return result.load.successHeadline;
     case ExitCode.failure:
-      return 'A PROMISE WAS BROKEN';
+      return 'VIOLATION FOUND';
     default:
       return result.interrupted
-        ? 'Interrupted, with no broken promise so far,'
-        : 'Undecided: too little was done or judged';
+        ? 'Interrupted, with no violation so far,'
+        : 'Inconclusive: too few operations were completed or checked';
   }
 }

@@ -1,23 +1,23 @@
-/** Judges what the members tell of revisions, and keeps it in a file, one line each. */
+/** Checks the revisions that members report to clients, and logs each report as a line of JSON. */
 import { createWriteStream, type WriteStream } from 'node:fs';
 import { type Told, ToldRevisions } from '@polder/core/checkers';
 
-/** One mistake often breaks many promises. */
+/** One bug often causes many violations. */
 const FAILURES_MAX = 5;
 
 export class RevisionLog extends ToldRevisions {
   readonly #file: WriteStream;
 
-  /** `failures` gets the first broken promises. */
+  /** The first violations are appended to `failures`. */
   constructor(path: string, failures: string[]) {
     const found = new Set<string>();
     super((_, sentence) => {
       if (found.size > FAILURES_MAX || found.size === found.add(sentence).size) return;
       failures.push(
-        found.size > FAILURES_MAX ? `There is more of this kind. ${path} has all answers.` : `${sentence}.`,
+        found.size > FAILURES_MAX ? `Further violations are omitted. ${path} has all responses.` : `${sentence}.`,
       );
     });
-    // If it cannot be written, only this file is missing.
+    // A write error only loses this log; the check continues.
     this.#file = createWriteStream(path).on('error', () => undefined);
   }
 

@@ -29,7 +29,7 @@ export class RunFiles {
     return join(this.#directory, 'members');
   }
 
-  /** What was broken, for another run. */
+  /** The injected faults, as a script that reproduces them. */
   get script(): string {
     return join(this.#directory, 'faults.json');
   }
@@ -52,9 +52,9 @@ export class RunFiles {
     return join(this.#directory, 'result.json');
   }
 
-  writeScript({ members, faults }: FaultScript, stretch: number): void {
+  writeScript({ members, faults }: FaultScript, slowdown: number): void {
     const steps = faults.map(({ atUs, fault }) =>
-      JSON.stringify({ atUs: Math.round(atUs * stretch), do: 'fault', fault }),
+      JSON.stringify({ atUs: Math.round(atUs * slowdown), do: 'fault', fault }),
     );
     writeFileSync(this.script, `{\n  "members": ${members},\n  "script": [\n    ${steps.join(',\n    ')}\n  ]\n}\n`);
   }

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
-import { play, type Step, until } from './script.ts';
+import { pollUntil, runScript, type Step } from './script.ts';
 
 const HOUR_MS = 3_600_000;
-const failing: Step<string> = { says: 'fail', expects: () => Promise.reject(new Error('it did not follow')) };
-const step = (fault: string, afterMs = 0): Step<string> => ({ says: fault, afterMs, do: () => [fault] });
+const failing: Step<string> = { description: 'fail', expects: () => Promise.reject(new Error('it did not follow')) };
+const step = (fault: string, afterMs = 0): Step<string> => ({ description: fault, afterMs, do: () => [fault] });
 
 test('does the faults of a step before it waits for what follows, and goes on after a step that fails', async () => {
   const seen: string[] = [];
@@ -12,7 +12,7 @@ test('does the faults of a step before it waits for what follows, and goes on af
     failing,
     step('c'),
   ];
-  await play(steps, {
+  await runScript(steps, {
     apply: (fault) => seen.push(fault),
     onStep: (says, { isOk, text }) => seen.push(`${says} ${isOk} ${text}`),
   });
@@ -21,19 +21,21 @@ test('does the faults of a step before it waits for what follows, and goes on af
 
 test('a step that fails ends the script if nobody hears of steps', async () => {
   const seen: string[] = [];
-  await expect(play([failing, step('a')], { apply: (fault) => seen.push(fault) })).rejects.toThrow('did not follow');
+  await expect(runScript([failing, step('a')], { apply: (fault) => seen.push(fault) })).rejects.toThrow(
+    'did not follow',
+  );
   expect(seen).toEqual([]);
 });
 
 test('leaves out the steps after the end of its time, and after its signal', async () => {
   const steps = [step('a'), step('b', HOUR_MS)];
-  expect(await play(steps, { apply: () => undefined, forMs: 1 })).toBe(1);
+  expect(await runScript(steps, { apply: () => undefined, forMs: 1 })).toBe(1);
   const stop = new AbortController();
-  expect(await play(steps, { apply: () => stop.abort(), signal: stop.signal })).toBe(1);
+  expect(await runScript(steps, { apply: () => stop.abort(), signal: stop.signal })).toBe(1);
 });
 
 test('a wait returns what it found, also 0, and null when its time is up', async () => {
   const answers = [null, 0];
-  expect(await until(() => answers.shift() as number | null)).toBe(0);
-  expect(await until(() => false, { limitMs: 0 })).toBeNull();
+  expect(await pollUntil(() => answers.shift() as number | null)).toBe(0);
+  expect(await pollUntil(() => false, { limitMs: 0 })).toBeNull();
 });

@@ -1,34 +1,36 @@
 /**
- * Plays scripts that break something real. `polder chaos`, the tour and the partitions of `polder maelstrom` are such scripts.
- * Each brings its stage, which knows how its faults are done.
+ * Runs fault scripts against real processes, for `polder chaos`, the tour and the partitions of `polder maelstrom`.
+ * Each supplies a `ScriptTarget`, which injects the faults.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 
-/** Time limit for what must succeed. Long, because a busy machine is slow. */
+/** The default timeout for conditions that must become true. Generous, because a busy machine is slow. */
 export const LIMIT_MS = 60_000;
 const POLL_MS = 50;
 
 export interface Step<Fault> {
-  /** What the step is about, for people. */
-  readonly says: string;
-  /** Time after the step before it. The wait for what that step expects comes on top. Default: 0. */
+  /** A human-readable description of the step. */
+  readonly description: string;
+  /** Delay after the previous step, in addition to the time that its `expects` took. Default: 0. */
   readonly afterMs?: number;
-  /** Returns faults, which happen at once. It may look at the cluster first, for example to find the leader. */
+  /**
+   * Returns the faults to inject, all concurrently. It may inspect the cluster first, for example to find the leader.
+   */
   readonly do?: () => readonly Fault[] | Promise<readonly Fault[]>;
-  /** Waits for what must follow, and tells it. Throws if it does not follow. `doneMs`: when the faults were done. */
+  /** Waits for the expected outcome and describes it, or throws. `doneMs` is when the faults were injected. */
   readonly expects?: (doneMs: number) => Promise<string | void>;
 }
 
 export interface Outcome {
   readonly isOk: boolean;
-  /** What `expects` told, or the error. */
+  /** The result of `expects`, or its error message. */
   readonly text: string;
   readonly tookMs: number;
 }
 
-export interface Stage<Fault> {
+export interface ScriptTarget<Fault> {
   readonly apply: (fault: Fault, says: string) => unknown;
-  /** Hears of each step when it is over. Without it, a step that throws ends the script. */
+  /** Called after each step. Without it, a step that throws ends the script. */
   readonly onStep?: (says: string, outcome: Outcome) => void;
   /** The script ends after this time, or with this signal. A step that has begun is finished. */
   readonly forMs?: number | undefined;
@@ -36,7 +38,7 @@ export interface Stage<Fault> {
 }
 
 /** Returns the number of steps that were played. */
-export async function play<Fault>(steps: Iterable<Step<Fault>>, stage: Stage<Fault>): Promise<number> {
+export async function runScript<Fault>(steps: Iterable<Step<Fault>>, stage: ScriptTarget<Fault>): Promise<number> {
   const { apply, onStep, forMs = Number.POSITIVE_INFINITY, signal } = stage;
   let dueMs = performance.now();
   const endMs = dueMs + forMs;
@@ -50,7 +52,7 @@ export async function play<Fault>(steps: Iterable<Step<Fault>>, stage: Stage<Fau
     const begunMs = performance.now();
     let [isOk, text] = [true, ''];
     try {
-      await Promise.all(((await step.do?.()) ?? []).map(async (fault) => apply(fault, step.says)));
+      await Promise.all(((await step.do?.()) ?? []).map(async (fault) => apply(fault, step.description)));
       text = (await step.expects?.(performance.now())) ?? '';
     } catch (error) {
       if (onStep === undefined) throw error;
@@ -58,7 +60,7 @@ export async function play<Fault>(steps: Iterable<Step<Fault>>, stage: Stage<Fau
     }
     const tookMs = performance.now() - begunMs;
     if (step.expects !== undefined) dueMs += tookMs;
-    onStep?.(step.says, { isOk, text, tookMs });
+    onStep?.(step.description, { isOk, text, tookMs });
   }
   return played;
 }
@@ -69,23 +71,26 @@ interface Limits {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Asks again and again until `look` returns something else than null or false. Returns that, or null when the wait ends. */
-export async function until<T>(
-  look: () => T | null | false | Promise<T | null | false>,
+/**
+ * Polls `probe` until it returns something other than null or false, and returns that. Returns null on timeout or
+ * abort.
+ */
+export async function pollUntil<T>(
+  probe: () => T | null | false | Promise<T | null | false>,
   { limitMs = LIMIT_MS, signal }: Limits = {},
 ): Promise<T | null> {
   const deadlineMs = performance.now() + limitMs;
   for (;;) {
-    const found = await look();
+    const found = await probe();
     if (found !== null && found !== false) return found;
     if (performance.now() > deadlineMs || signal?.aborted === true) return null;
     await sleep(POLL_MS);
   }
 }
 
-/** As `until`, but throws when the time is up. `missing` says what did not happen. */
-export async function expectSoon<T>(look: Parameters<typeof until<T>>[0], missing: () => string): Promise<T> {
-  const found = await until(look);
+/** Like `pollUntil`, but throws on timeout. `missing` describes what did not happen. */
+export async function expectEventually<T>(look: Parameters<typeof pollUntil<T>>[0], missing: () => string): Promise<T> {
+  const found = await pollUntil(look);
   if (found === null) throw new Error(`after ${LIMIT_MS / 1_000} s, ${missing()}`);
   return found;
 }

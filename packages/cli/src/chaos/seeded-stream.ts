@@ -1,7 +1,9 @@
 import { draw, scaled } from '@polder/core';
 
-/** The purpose of a random stream. Separate streams keep more draws for one purpose from changing the others. */
-export const Concern = {
+/**
+ * The purpose of a random stream. With one stream per purpose, drawing more values for one does not change the others.
+ */
+export const StreamPurpose = {
   latency: 1,
   partitions: 2,
   operations: 3,
@@ -19,24 +21,24 @@ export class SeededStream {
   readonly #concern: number;
   #count = 0;
 
-  constructor(seed: number, concern: (typeof Concern)[keyof typeof Concern]) {
+  constructor(seed: number, concern: (typeof StreamPurpose)[keyof typeof StreamPurpose]) {
     this.#seed = seed;
     this.#concern = concern;
   }
 
-  /** Draws an integer in [0, bound). */
+  /** Returns a random integer in [0, bound). */
   below(bound: number): number {
     return scaled(this.#next(), bound);
   }
 
-  /** Draws a number in [0, 1). */
+  /** Returns a random number in [0, 1). */
   unit(): number {
     return this.#next() / 0x100000000;
   }
 
   pick<T>(items: readonly T[]): T {
     const item = items[this.below(items.length)];
-    if (item === undefined) throw new RangeError('there is nothing to pick from');
+    if (item === undefined) throw new RangeError('Cannot pick from an empty list');
     return item;
   }
 

@@ -1,14 +1,14 @@
 /**
- * Writes down what happened when, as an event log with vector clocks: the lab draws it, and `polder trace` answers questions
- * about it. The lane `faults` is this process. It hears from the members when they serve and lead.
+ * Records the run as an event log with vector clocks, which the lab draws and `polder trace` queries. The lane `faults`
+ * is this process. It receives an event when a member starts serving or becomes leader.
  */
 import { EventRecorder, type LoggedEvent, VectorClock, writeShiViz } from '@polder/core/clocks';
 
 const FAULTS = 'faults';
 const CLIENTS = 'clients';
-/** Shorter gaps are no outage. */
+/** Shorter gaps between successful operations do not count as an outage. */
 const OUTAGE_MS = 1_000;
-const LOOK_MS = 200;
+const POLL_MS = 200;
 
 export class Timeline {
   #startedMs: number | null = null;
@@ -25,7 +25,7 @@ export class Timeline {
     this.#startedMs = performance.now();
   }
 
-  /** `member`: the one to which it happens, if it is only one. */
+  /** `member` is the target of the fault, if it has exactly one. */
   fault(text: string, member?: string): void {
     const { clock } = this.#lane(FAULTS).receive(this.#heard, `${this.now}: ${text}`);
     if (member !== undefined) this.#lane(member).receive(clock, `${this.now}: ${text}`);
@@ -36,13 +36,13 @@ export class Timeline {
   }
 
   /**
-   * Notes when the clients get no answers, and when they do again, until the signal aborts. `answers` returns how many they
-   * got so far.
+   * Records the start and end of each outage, until the signal aborts. `successes` returns the number of successful
+   * operations so far.
    */
-  watchClients(answers: () => number, signal: AbortSignal): void {
-    let [seen, lastMs, isOut] = [answers(), performance.now(), false];
+  watchClients(successes: () => number, signal: AbortSignal): void {
+    let [seen, lastMs, isOut] = [successes(), performance.now(), false];
     const timer = setInterval(() => {
-      const [count, nowMs] = [answers(), performance.now()];
+      const [count, nowMs] = [successes(), performance.now()];
       const gapMs = nowMs - lastMs;
       if (count > seen) {
         if (isOut) this.#onClients(`get answers again, after ${(gapMs / 1_000).toFixed(1)} s`);
@@ -51,7 +51,7 @@ export class Timeline {
         isOut = true;
         this.#onClients('get no answers');
       }
-    }, LOOK_MS);
+    }, POLL_MS);
     signal.addEventListener('abort', () => clearInterval(timer), { once: true });
   }
 
@@ -59,7 +59,7 @@ export class Timeline {
     return writeShiViz([{ label: '', events: this.#events }]);
   }
 
-  /** The clients are in this process, so they come after the faults that it has done. */
+  /** The clients run in this process, so their events are causally after the faults injected so far. */
   #onClients(text: string): void {
     this.#hear(this.#lane(CLIENTS).receive(this.#lane(FAULTS).clock, `${this.now}: ${text}`));
   }

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { type HistoryEvent, parseHistory } from '@polder/core/checkers';
 import { expect, test } from 'vitest';
-import { judge } from './verdict.ts';
+import { checkHistory } from './verdict.ts';
 
 /** Some keys from a tour of five real processes: writes, reads and compare-and-sets while leaders were killed. */
 const recorded = parseHistory(readFileSync(new URL('recorded-tour.jsonl', import.meta.url), 'utf8'));
@@ -23,7 +23,7 @@ function isReadOf(value: unknown): (event: HistoryEvent) => boolean {
 
 test('accepts a recorded history, which has an unknown outcome', () => {
   expect(recorded.some((event) => event.type === 'info')).toBe(true);
-  const verdict = judge(recorded, FEW);
+  const verdict = checkHistory(recorded, FEW);
   expect(verdict.lines.join('\n')).toContain('linearizable: one order');
   expect(verdict.passed).toBe(true);
 });
@@ -33,7 +33,7 @@ test('rejects the history if any read is altered', () => {
   expect(reads.length).toBeGreaterThan(10);
   for (const read of reads) {
     const altered = recorded.map((event) => (event === read ? { ...event, value: 'never written' } : event));
-    const verdict = judge(altered, FEW);
+    const verdict = checkHistory(altered, FEW);
     expect(verdict.passed, `read ${read.index} altered`).toBe(false);
     expect(verdict.lines.join('\n')).toContain('NOT linearizable');
   }
@@ -45,7 +45,7 @@ test('rejects the history if any acknowledged write that was read is removed', (
   for (const write of writes) {
     const dropped = recorded.filter((event) => !(event.f === 'write' && sameOperation(event, write)));
     expect(dropped.length, 'its invocation and its acknowledgement').toBe(recorded.length - 2);
-    const verdict = judge(dropped, FEW);
+    const verdict = checkHistory(dropped, FEW);
     expect(verdict.passed, `write ${write.index} dropped`).toBe(false);
     expect(verdict.lines.join('\n')).toContain('NOT linearizable');
   }
@@ -55,12 +55,12 @@ test('the final read of a key finds that its last acknowledged write is lost', (
   const write = recorded.findLast((event) => isAcknowledgedWrite(event) && event.key.includes('/once/'));
   if (write === undefined) throw new Error('the recorded history holds such a write');
   const lost = recorded.map((event) => (isReadOf(write.value)(event) ? { ...event, value: null } : event));
-  expect(judge(lost, FEW).passed).toBe(false);
+  expect(checkHistory(lost, FEW).passed).toBe(false);
 });
 
 test('a valid history with too few operations fails, and the report says what is missing (D5)', () => {
-  const verdict = judge(recorded, { read: 100_000, write: 1, cas: 1 });
+  const verdict = checkHistory(recorded, { read: 100_000, write: 1, cas: 1 });
   expect(verdict.passed).toBe(false);
   expect(verdict.lines.join('\n')).toContain('at least 100000 are needed');
-  expect(judge([]).passed).toBe(false);
+  expect(checkHistory([]).passed).toBe(false);
 });

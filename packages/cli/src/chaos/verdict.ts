@@ -1,6 +1,6 @@
 import { checkLinearizable, type HistoryEvent, type KvVerdict, type Verdict } from '@polder/core/checkers';
 
-/** The number of successful operations that a run needs. With fewer it shows too little, and fails. */
+/** The minimum numbers of successful operations. With fewer, a run is inconclusive. */
 export const MINIMUM_OK = { read: 200, write: 200, cas: 20 } as const;
 
 export function isEnough(history: readonly HistoryEvent[]): boolean {
@@ -13,8 +13,8 @@ export interface TourVerdict {
   readonly lines: readonly string[];
 }
 
-/** Checks each key completely. A run also fails if too few operations succeeded. */
-export function judge(
+/** Checks every key for linearizability. A run also fails if too few operations succeeded. */
+export function checkHistory(
   history: readonly HistoryEvent[],
   minimum: Readonly<typeof MINIMUM_OK | Record<keyof typeof MINIMUM_OK, number>> = MINIMUM_OK,
 ): TourVerdict {

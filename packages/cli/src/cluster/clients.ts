@@ -1,14 +1,14 @@
-/** Clients of `@polder/client`, with the user and the certificates of this run of the command. */
+/** Creates clients of `@polder/client` with the user and certificates given to this process. */
 import { ClientError, EtcdClient, type EtcdClientOptions } from '@polder/client/etcd';
 import { PolderMember } from '@polder/client/polder';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { credentialsFor } from './credentials.ts';
 import { type ClusterFlags, locate } from './locate.ts';
-import { currentUser, hasTwoMeanings } from './user.ts';
+import { currentUser, isAmbiguousUser } from './user.ts';
 
 const LOGIN_TIMEOUT_MS = 5_000;
 
-/** By default, its calls fail as soon as no member can be reached. */
+/** Creates a client whose calls, by default, fail immediately when no member is reachable. */
 export function clientFor(urls: readonly string[], options: EtcdClientOptions = {}): EtcdClient {
   if (new Set(urls.map((url) => new URL(url).protocol)).size > 1) {
     throw new CommandError(ExitCode.unknown, 'Some endpoints have https:// and others do not. Give only one kind.');
@@ -20,7 +20,7 @@ export function memberAt(url: string): PolderMember {
   return new PolderMember(url, { ...identity(url), isCertificateUser: true });
 }
 
-/** Gives an error of a store its exit code. */
+/** Converts a client error to a `CommandError` with the matching exit code. */
 export function commandErrorOf(error: ClientError): CommandError {
   const isUsage = error.code === 'Misused';
   const isUnreachable = error.code === 'NoAnswer' || error.code === 'NoLeader';
@@ -28,14 +28,14 @@ export function commandErrorOf(error: ClientError): CommandError {
   return new CommandError(exitCode, error.message, { cause: error });
 }
 
-/** Finds out by logging in whether `--user a:b` is only a name, whose password is in POLDER_PASSWORD. */
+/** Tries to log in, to find out whether `--user a:b` is a name with a colon, whose password is in POLDER_PASSWORD. */
 export async function isWholeName(flags: ClusterFlags): Promise<boolean> {
-  if (!hasTwoMeanings(flags, process.env)) return false;
-  return (await isRefused(flags)) === true && (await isRefused({ ...flags, isWholeName: true })) === false;
+  if (!isAmbiguousUser(flags, process.env)) return false;
+  return (await isLoginRejected(flags)) === true && (await isLoginRejected({ ...flags, isWholeName: true })) === false;
 }
 
-/** null: the cluster did not decide in time. */
-async function isRefused(flags: ClusterFlags): Promise<boolean | null> {
+/** Whether the cluster rejects the credentials. null if it did not respond in time. */
+async function isLoginRejected(flags: ClusterFlags): Promise<boolean | null> {
   const client = clientFor(
     locate(flags).members.map(({ url }) => url),
     { needsLeader: false },

@@ -27,7 +27,7 @@ export interface MemberEntry {
 /** The content of DIR/cluster.json, which `polder up` writes for the commands in other terminals. */
 export interface ClusterFile {
   readonly version: number;
-  /** Members refuse connections from members of a cluster with another name. */
+  /** The cluster's name. Members reject peers that present another one. */
   readonly cluster: string;
   readonly breakable: boolean;
   /** The process ID of `polder up`, or 0 while the cluster is stopped. */
@@ -42,7 +42,7 @@ export function clientUrl({ tls }: Pick<ClusterFile, 'tls'>, member: MemberEntry
   return `${tls === undefined ? 'http' : 'https'}://${member.clientHost}:${member.clientPort}`;
 }
 
-/** Whether the cluster has ports that other clusters, and etcd, use while it is stopped. */
+/** Whether the cluster uses default ports, which another cluster or etcd may take while it is stopped. */
 export function usesDefaultPorts({ members }: Pick<ClusterFile, 'members'>): boolean {
   const end = DEFAULT_BASE_PORT + 2 * MAX_MEMBERS;
   return members.some(({ clientPort }) => clientPort >= DEFAULT_BASE_PORT && clientPort < end);
@@ -54,7 +54,7 @@ export function clusterFilePath(directory: string): string {
 
 /** Writes the file for its owner only, because its token allows killing the members. */
 export function writeClusterFile(directory: string, cluster: ClusterFile): void {
-  writeWhole(clusterFilePath(directory), `${JSON.stringify(cluster, null, 2)}\n`);
+  writeAtomically(clusterFilePath(directory), `${JSON.stringify(cluster, null, 2)}\n`);
 }
 
 /** Returns null if there is no such file. */
@@ -69,7 +69,7 @@ export function parseClusterFile(text: string, path: string): ClusterFile {
   try {
     parsed = JSON.parse(text);
   } catch (cause) {
-    throw damaged(path, 'it is not JSON', cause);
+    throw damagedFileError(path, 'it is not JSON', cause);
   }
   const file = parsed as Partial<ClusterFile> | null;
   if (file?.version !== CLUSTER_FILE_VERSION) {
@@ -80,13 +80,13 @@ export function parseClusterFile(text: string, path: string): ClusterFile {
     );
   }
   if (!Array.isArray(file.members) || typeof file.control?.url !== 'string' || typeof file.cluster !== 'string') {
-    throw damaged(path, 'the members or the control address are missing');
+    throw damagedFileError(path, 'the members or the control address are missing');
   }
   return file as ClusterFile;
 }
 
 /** The members do not read this file, so their data can still be used. */
-function damaged(path: string, why: string, cause?: unknown): CommandError {
+function damagedFileError(path: string, why: string, cause?: unknown): CommandError {
   const member = shellWord(join(dirname(path), 'm1.json'));
   const advice = `The members' data is not affected: start each member by itself, such as polder serve --config ${member}`;
   return new CommandError(ExitCode.failure, `${path} is damaged: ${why}. ${advice}`, { cause });
@@ -101,7 +101,7 @@ export function pointerPath(): string {
 export function writePointer(directory: string): void {
   const path = pointerPath();
   mkdirSync(dirname(path), { recursive: true });
-  writeWhole(path, `${resolve(directory)}\n`);
+  writeAtomically(path, `${resolve(directory)}\n`);
 }
 
 export function readPointer(): string | null {
@@ -109,8 +109,8 @@ export function readPointer(): string | null {
   return directory === '' ? null : directory;
 }
 
-/** Writes another file and renames it, so that readers never see half a file. Only the owner may read it. */
-export function writeWhole(path: string, text: string): void {
+/** Writes a file atomically, by renaming a temporary one. Only the owner may read it. */
+export function writeAtomically(path: string, text: string): void {
   const temporary = `${path}.${process.pid}`;
   try {
     writeFileSync(temporary, text, { mode: 0o600 });

@@ -101,7 +101,7 @@ function authorization({ token }: ClusterFile['control']): Record<string, string
   return { authorization: `Bearer ${token}` };
 }
 
-export async function askControl(
+export async function sendControlRequest(
   cluster: LocalCluster,
   request: MemberAction | ControlRequest,
   member: string,

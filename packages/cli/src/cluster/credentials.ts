@@ -1,4 +1,4 @@
-/** The certificates of this run of the command. They are global, because a run talks to only one cluster. */
+/** The TLS credentials of this process. They are global, because a command talks to only one cluster. */
 import type { Certificates } from '@polder/client';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
 import { readTextFile } from '../files/text-file.ts';

@@ -13,7 +13,7 @@ export function startCommand({ directory, file }: LocalCluster, breakable = file
   return [polderCommand(), 'up --data', shellWord(directory), ...flags].join(' ');
 }
 
-/** Whether a process of a cluster file still exists. 0 stands for none. */
+/** Whether the process exists. In a cluster file, the pid 0 means none. */
 export function isAlive(pid: number): boolean {
   if (pid === 0) return false;
   try {
@@ -27,7 +27,7 @@ export function notRunning(cluster: LocalCluster, breakable?: boolean): string {
   return `The cluster is not running. To start it again with its data: ${startCommand(cluster, breakable)}`;
 }
 
-/** Explains why a fault was refused, and how to allow it. */
+/** Explains why a fault was rejected, and how to allow it. */
 export function faultInjectionIsOff(cluster: LocalCluster): string {
   return `Fault injection is off. Restart this cluster with: ${startCommand(cluster, true)}`;
 }

@@ -8,13 +8,13 @@ import { type UserOptions, useUser } from './user.ts';
 /** The flags of every command that talks to a cluster. */
 export interface ClusterFlags extends CredentialFiles, UserOptions {
   readonly endpoints?: string;
-  /** Takes the place of `endpoints` in commands that may name a single member. */
+  /** Replaces `endpoints` in commands that address a single member. */
   readonly endpoint?: string;
   readonly data?: string;
 }
 
-/** The members that a command may talk to. */
-export interface Located {
+/** A cluster's members, as far as the command knows them. */
+export interface LocatedCluster {
   /** null if only endpoints are known. */
   readonly local: LocalCluster | null;
   readonly members: readonly { readonly name: string; readonly url: string; readonly pid: number | null }[];
@@ -24,7 +24,7 @@ export interface Located {
  * Finds the cluster: by --endpoints, else by --data, else by the environment, else the one started last on this machine.
  * Also sets the user and the certificates that this run of the command presents to members.
  */
-export function locate(options: ClusterFlags, environment: NodeJS.ProcessEnv = process.env): Located {
+export function locate(options: ClusterFlags, environment: NodeJS.ProcessEnv = process.env): LocatedCluster {
   useUser(options, environment);
   const named = options.endpoint ?? options.endpoints;
   const endpoints = named ?? (options.data === undefined ? environment['POLDER_ENDPOINTS'] : undefined);
@@ -69,7 +69,7 @@ function credentialFiles(options: ClusterFlags, environment: NodeJS.ProcessEnv):
   return Object.fromEntries(found.filter(([, path]) => path !== '')) as CredentialFiles;
 }
 
-function fromEndpoints(list: string, scheme: 'http' | 'https'): Located {
+function fromEndpoints(list: string, scheme: 'http' | 'https'): LocatedCluster {
   const members = list
     .split(',')
     .map((endpoint) => endpoint.trim())

@@ -3,7 +3,7 @@ import type { ByzantineFault } from '@polder/core';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
 import { memberAt } from './clients.ts';
 import { faultInjectionIsOff, type LocalCluster } from './local-cluster.ts';
-import type { Located } from './locate.ts';
+import type { LocatedCluster } from './locate.ts';
 
 export const STATUS_TIMEOUT_MS = 1_000;
 const HASH_TIMEOUT_MS = 30_000;
@@ -80,7 +80,7 @@ export async function fetchStatus(
   }
 }
 
-/** Asks a member for the hash of its data, for which it reads all of it. Returns whether that succeeded. */
+/** Requests a member's hash, which makes it read all of its data. Returns whether that succeeded. */
 export async function readsAllData(url: string): Promise<boolean> {
   try {
     const request = { json: '{}', signal: AbortSignal.timeout(HASH_TIMEOUT_MS) };
@@ -91,7 +91,7 @@ export async function readsAllData(url: string): Promise<boolean> {
 }
 
 /** Returns the members' URLs: the leader's first, then those of members that know a leader, then the others. */
-export async function membersByPreference({ members }: Located): Promise<string[]> {
+export async function membersByPreference({ members }: LocatedCluster): Promise<string[]> {
   const ranked = await Promise.all(
     members.map(async ({ url }) => {
       const status = await fetchStatus(url);
@@ -102,7 +102,7 @@ export async function membersByPreference({ members }: Located): Promise<string[
   return ranked.toSorted((a, b) => a.rank - b.rank).map(({ url }) => url);
 }
 
-/** Asks a member without a status once more, to find the reason. */
+/** Repeats a failed status request, and returns the reason for the failure. */
 export async function whyNoStatus(url: string): Promise<string> {
   try {
     const response = await memberAt(url).fetch('/polder/status', { signal: AbortSignal.timeout(STATUS_TIMEOUT_MS) });
@@ -157,7 +157,7 @@ export async function postLinks(
   const body = await response.text();
   if (response.ok) return;
   if (response.status !== 403 || !body.includes(NOT_BREAKABLE)) {
-    throw new CommandError(ExitCode.failure, `${member.name} refused: ${response.status} ${body.trim()}`);
+    throw new CommandError(ExitCode.failure, `${member.name} rejected the request: ${response.status} ${body.trim()}`);
   }
   const text =
     local === null

@@ -2,25 +2,27 @@ import { CommandError, ExitCode } from '../exit-code.ts';
 import { polderCommand, shellWord } from '../shell-word.ts';
 import { isControlled } from './control.ts';
 import { type LocalCluster, startCommand } from './local-cluster.ts';
-import type { Located } from './locate.ts';
+import type { LocatedCluster } from './locate.ts';
 import { whyNoStatus } from './member-http.ts';
 
 const MAX_REASON_CHARACTERS = 300;
 
-/** What a cluster without a leader needs. */
-export function needsMajority(): string {
+/** The advice for errors caused by a missing quorum. */
+export function quorumAdvice(): string {
   return `More than half of the members must be running and connected. Check: ${polderCommand()} status`;
 }
 
-/** The error of a command that no member answered. Without a `reason`, the first member is asked again to find one. */
-export async function noMemberAnswers({ local, members }: Located, reason?: string): Promise<CommandError> {
+/**
+ * Creates the error for a command that reached no member. Without a `reason`, it probes the first member to find one.
+ */
+export async function unreachableError({ local, members }: LocatedCluster, reason?: string): Promise<CommandError> {
   const [first] = members;
   if (first === undefined) return new CommandError(ExitCode.noCluster, 'The cluster has no members.');
   const why = reason ?? (await whyNoStatus(first.url));
   const isRefused = why.includes('ECONNREFUSED');
   const shown = isRefused ? 'connection refused' : why.slice(0, MAX_REASON_CHARACTERS);
   const text = `No member answers at ${members.map(({ url }) => new URL(url).host).join(', ')} (${shown}).`;
-  // Without `polder up` on this machine, nobody here knows how to start the members.
+  // We can only say how to start the members if they belong to a local `polder up`.
   if (!isRefused || local === null) return new CommandError(ExitCode.noCluster, text);
   return new CommandError(ExitCode.noCluster, `${text} ${await howToStart(local, first.name)}`);
 }

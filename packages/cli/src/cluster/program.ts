@@ -10,10 +10,10 @@ import { polderCommand } from '../shell-word.ts';
 import type { Terminal } from '../terminal.ts';
 import { readClusterFile } from './cluster-file.ts';
 import { clusterCommand } from './command.ts';
-import { askControl, MEMBER_ACTIONS } from './control.ts';
-import { type ClusterFlags, type Located, locate } from './locate.ts';
+import { MEMBER_ACTIONS, sendControlRequest } from './control.ts';
+import { type ClusterFlags, type LocatedCluster, locate } from './locate.ts';
 import { fetchStatus, type LinkFault } from './member-http.ts';
-import { noMemberAnswers } from './no-answer.ts';
+import { unreachableError } from './no-answer.ts';
 
 const RECOVER_TIMEOUT_MS = 120_000;
 const POLL_MS = 50;
@@ -24,9 +24,9 @@ States:
   partitioned  cannot reach a majority, so it cannot accept writes
   joining      waits to be added to the cluster
   unreachable  does not answer: stopped, paused or cut off ("failed" in the JSON)
-  no space     refuses writes until there is space ("healthy" in the JSON, with "whyNoSpace")
+  no space     rejects writes until there is space ("healthy" in the JSON, with "whyNoSpace")
   corrupt      has the alarm CORRUPT ("healthy" in the JSON, with "whyCorrupt")
-  stalled      its disk does not answer ("healthy" in the JSON, with "isDiskStalled")`;
+  stalled      its disk does not respond ("healthy" in the JSON, with "isDiskStalled")`;
 
 export function addStatus(program: Command, terminal: Terminal): void {
   clusterCommand(program, 'status')
@@ -39,30 +39,30 @@ export function addStatus(program: Command, terminal: Terminal): void {
       terminal.data(options.json ? statusJson(rows) : statusTable(rows));
       const why = whyNeverLed(rows);
       if (why !== null) terminal.progress(why);
-      if (rows.every((row) => row.state === 'failed')) throw await noMemberAnswers(located);
+      if (rows.every((row) => row.state === 'failed')) throw await unreachableError(located);
     });
 }
 
-const LIES = `
+const BYZANTINE_MODES_HELP = `
 Modes:
-  equivocate   tells half of the members something else
-  silent       says nothing
-  forge        speaks in the name of other members
-  replay       repeats old messages
-  stale        gives every client its first answer again
-  slow         as the primary, holds each request until just before the time-out`;
+  equivocate   sends conflicting messages to different members
+  silent       sends no messages
+  forge        impersonates other members
+  replay       resends old messages
+  stale        sends every client its first response again
+  slow         as the primary, holds each request until just before the timeout`;
 
 /** Adds the commands that stop members and disturb their links. */
 export function addFaults(program: Command, terminal: Terminal): void {
   addMemberFaults(program, terminal);
   addPartitions(program, terminal);
   addBadLinks(program, terminal);
-  addLies(program, terminal);
+  addByzantineFaults(program, terminal);
 }
 
 function addMemberFaults(program: Command, terminal: Terminal): void {
   const descriptions = {
-    fail: 'stop a member at once (kill -9)',
+    fail: 'kill a member (SIGKILL)',
     recover: 'restart a stopped member with its data',
     pause: 'pause a member (SIGSTOP)',
     resume: 'resume a paused member (SIGCONT)',
@@ -78,16 +78,16 @@ function addMemberFaults(program: Command, terminal: Terminal): void {
             `"${action}" controls local processes. Run it on the machine where "polder up" runs, without --endpoints.`,
           );
         }
-        await askControl(local, action, name);
+        await sendControlRequest(local, action, name);
         const member = members.find((each) => each.name === name);
-        if (action === 'recover' && member !== undefined) await untilAnswers(member, local.directory);
+        if (action === 'recover' && member !== undefined) await waitUntilReachable(member, local.directory);
         terminal.progress(`${name}: ${action} done`);
       });
   }
 }
 
 /** Waits for a restarted member, so that a script's next command finds it. */
-async function untilAnswers({ name, url }: Located['members'][number], directory: string): Promise<void> {
+async function waitUntilReachable({ name, url }: LocatedCluster['members'][number], directory: string): Promise<void> {
   const deadline = performance.now() + RECOVER_TIMEOUT_MS;
   while ((await fetchStatus(url)) === null) {
     const isDead = readClusterFile(directory)?.members.find((each) => each.name === name)?.pid == null;
@@ -143,25 +143,25 @@ function addBadLinks(program: Command, terminal: Terminal): void {
       degrade(name, options, { mode: 'delay', delayMs: options.delayMs ?? 0 }),
     );
   command('lossy <member>')
-    .description("drop a share of a member's messages")
-    .requiredOption('--rate <rate>', 'share of messages to drop, from 0 to 1', rate)
+    .description("drop a fraction of a member's messages")
+    .requiredOption('--rate <rate>', 'fraction of messages to drop, from 0 to 1', rate)
     .action((name: string, options: LinkOptions) =>
       degrade(name, options, { mode: 'drop', dropRate: options.rate ?? 0 }),
     );
 }
 
-function addLies(program: Command, terminal: Terminal): void {
+function addByzantineFaults(program: Command, terminal: Terminal): void {
   clusterCommand(program, 'corrupt <member>')
-    .description('let a member of a PBFT cluster lie to the others')
-    .addOption(new Option('--mode <lie>', 'what it does').choices(BYZANTINE_FAULTS).default('equivocate'))
-    .addHelpText('after', LIES)
+    .description('make a member of a PBFT cluster Byzantine')
+    .addOption(new Option('--mode <mode>', 'Byzantine behaviour').choices(BYZANTINE_FAULTS).default('equivocate'))
+    .addHelpText('after', BYZANTINE_MODES_HELP)
     .action(async (name: string, options: ClusterFlags & { mode: ByzantineFault }) => {
       const located = locate(options);
       const names = located.members.map((member) => member.name);
       parseGroup(name, names);
       const lie: LinkFault = { peer: '*', direction: 'out', mode: 'lie', lie: options.mode };
       await applyPlan(located, new Map([[name, [lie]]]));
-      terminal.progress(`${name} lies (${options.mode}). To undo: ${polderCommand()} heal`);
+      terminal.progress(`${name} is now Byzantine (${options.mode}). To undo: ${polderCommand()} heal`);
     });
 }
 

@@ -7,7 +7,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { performMembership } from '../member/membership-call.ts';
 import { saveSnapshot } from '../snapshot/save.ts';
 import type { Terminal } from '../terminal.ts';
-import { type Located, locate } from './locate.ts';
+import { type LocatedCluster, locate } from './locate.ts';
 
 const STATUS = { name: 'm1', id: 1, role: 'follower', leader: null, peersReachable: [], members: [] };
 const QUIET: Terminal = {
@@ -21,7 +21,7 @@ let member: Server;
 let answer: { status: number; body: unknown };
 let paths: string[];
 let directory: string;
-let located: Located;
+let located: LocatedCluster;
 
 beforeEach(async () => {
   paths = [];

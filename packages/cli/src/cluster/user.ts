@@ -1,4 +1,4 @@
-/** The user of this run of the command, for clusters with authentication. */
+/** The credentials of this process, for clusters with authentication. */
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
 import { readTextFile } from '../files/text-file.ts';
 
@@ -28,7 +28,7 @@ export function useUser(options: UserOptions, environment: NodeJS.ProcessEnv): v
 
 /** Reads the user from the flags, or else from the environment. Never prompts for a password. */
 export function userOf(options: UserOptions, environment: NodeJS.ProcessEnv): User | null {
-  const user = requested(options, environment);
+  const user = readUser(options, environment);
   // Node replaces bytes that are not UTF-8, such as those of a terminal in Latin-1, with this character.
   if (`${user?.name}${user?.password}`.includes('\uFFFD')) {
     throw new CommandError(ExitCode.unknown, 'The user or the password is not valid UTF-8. Use a terminal in UTF-8.');
@@ -36,13 +36,13 @@ export function userOf(options: UserOptions, environment: NodeJS.ProcessEnv): Us
   return user;
 }
 
-/** Whether the cluster must decide: beside POLDER_PASSWORD, `a:b` is user `a` with password `b`, or user `a:b`. */
-export function hasTwoMeanings({ user, passwordFile }: UserOptions, environment: NodeJS.ProcessEnv): boolean {
+/** Whether `a:b` is ambiguous: with POLDER_PASSWORD set, it may be user `a` with password `b`, or user `a:b`. */
+export function isAmbiguousUser({ user, passwordFile }: UserOptions, environment: NodeJS.ProcessEnv): boolean {
   const text = user ?? environment['POLDER_USER'] ?? '';
   return text.includes(':') && passwordFile === undefined && (environment['POLDER_PASSWORD'] ?? '') !== '';
 }
 
-function requested(options: UserOptions, environment: NodeJS.ProcessEnv): User | null {
+function readUser(options: UserOptions, environment: NodeJS.ProcessEnv): User | null {
   const text = options.user ?? environment['POLDER_USER'] ?? '';
   if (text === '') return null;
   const colon = text.indexOf(':');

@@ -62,7 +62,7 @@ export function firstValuesOf(
   const held = shown.filter(([, value]) => value !== null);
   const list = held.slice(0, SHOWN).map(([key, value]) => (key === '' ? text(value) : `${key}=${text(value)}`));
   if (held.length > SHOWN) list.push(`and ${held.length - SHOWN} more`);
-  const line = `first values, as the first answers show them: ${held.length === 0 ? 'none' : list.join(', ')}`;
+  const line = `first values, inferred from the first responses: ${held.length === 0 ? 'none' : list.join(', ')}`;
   return { values: { ...given, firstValues: new Map([...shown, ...(given.firstValues ?? [])]) }, lines: [line] };
 }
 

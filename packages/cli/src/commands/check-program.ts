@@ -23,7 +23,7 @@ export function addCheck(program: Command, terminal: Terminal, setExit: (code: E
     )
     .option(
       '--first-value <value>',
-      'what objects held before the first event, as JSON, or KEY=JSON for one key; may be repeated. "seen": what the first answers show (default: nothing)',
+      'initial value of the objects, as JSON, or KEY=JSON for one key; repeatable. "seen" infers it from the first responses (default: none)',
       addFirstValue,
     )
     .option(

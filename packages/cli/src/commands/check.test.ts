@@ -196,7 +196,7 @@ test('says what was assumed about the first value, and --first-value gives anoth
   expect((await check(history, ...flags)).code).toBe(0);
   expect(await check(history, '--first-value', 'seen')).toMatchObject({
     code: 0,
-    out: expect.stringContaining('first values, as the first answers show them: a=7, b="old text"\n'),
+    out: expect.stringContaining('first values, inferred from the first responses: a=7, b="old text"\n'),
   });
   const signs = read(0, 'a=b', 'c=d');
   expect((await check(signs, '--first-value', 'a=b="c=d"')).code).toBe(0);

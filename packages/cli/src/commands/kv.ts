@@ -1,7 +1,7 @@
 /** `polder get`, `put`, `del`, `txn`, `compact` and `member list`, through the etcd API. */
 import { afterPrefix } from '@polder/client/etcd';
 import type * as rpc from '@polder/client/generated/etcdserverpb/rpc';
-import type { Located } from '../cluster/locate.ts';
+import type { LocatedCluster } from '../cluster/locate.ts';
 import { membersByPreference } from '../cluster/member-http.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { callCluster } from '../kv/call-cluster.ts';
@@ -34,7 +34,7 @@ export interface KvOptions {
 }
 
 export async function get(
-  located: Located,
+  located: LocatedCluster,
   key: string,
   end: string | undefined,
   options: KvOptions,
@@ -71,14 +71,14 @@ export async function get(
 }
 
 /** The key may have been written with `polder write`, into the other store. */
-async function notFound(located: Located, key: string, revision: number): Promise<string> {
+async function notFound(located: LocatedCluster, key: string, revision: number): Promise<string> {
   if (revision > 0) return `Key "${key}" not found at revision ${revision}.`;
   if (!(await isRegister(await membersByPreference(located), key))) return `Key "${key}" not found.`;
   return `Key "${key}" is not in the key-value store. A register has that name: polder read ${shellWord(key)}`;
 }
 
 export async function put(
-  located: Located,
+  located: LocatedCluster,
   key: string,
   value: string,
   options: KvOptions & { readonly lease?: bigint },
@@ -90,7 +90,7 @@ export async function put(
 }
 
 export async function del(
-  located: Located,
+  located: LocatedCluster,
   key: string,
   end: string | undefined,
   options: KvOptions,
@@ -108,7 +108,7 @@ export interface TxnOptions extends KvOptions {
   readonly else?: readonly string[];
 }
 
-export async function txn(located: Located, options: TxnOptions, terminal: Terminal) {
+export async function txn(located: LocatedCluster, options: TxnOptions, terminal: Terminal) {
   const request: rpc.TxnRequest = {
     compare: (options.if ?? []).map(parseCompare),
     success: (options.then ?? []).map(parseOperation),
@@ -133,7 +133,7 @@ export async function txn(located: Located, options: TxnOptions, terminal: Termi
 }
 
 export async function compact(
-  located: Located,
+  located: LocatedCluster,
   revision: number,
   options: KvOptions & { physical?: boolean },
   terminal: Terminal,
@@ -143,7 +143,7 @@ export async function compact(
   terminal.data(options.json ? JSON.stringify(header(answer.header)) : `compacted revision ${revision}`);
 }
 
-export async function memberList(located: Located, options: KvOptions, terminal: Terminal) {
+export async function memberList(located: LocatedCluster, options: KvOptions, terminal: Terminal) {
   const answer = await listMembers(located, options.timeoutMs);
   const members = answer.members.map((member) => ({
     id: member.ID.toString(16),
@@ -167,7 +167,7 @@ export async function memberList(located: Located, options: KvOptions, terminal:
 }
 
 /** Without a leader, any member answers with what it knows, because the list helps to repair the cluster. */
-async function listMembers(located: Located, timeoutMs: number): Promise<rpc.MemberListResponse> {
+async function listMembers(located: LocatedCluster, timeoutMs: number): Promise<rpc.MemberListResponse> {
   const limits = { timeoutMs: Math.min(timeoutMs, LEADER_TIMEOUT_MS) };
   try {
     return await callCluster(located, 'read', 'memberList', { linearizable: true }, limits);

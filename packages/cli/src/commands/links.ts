@@ -1,7 +1,7 @@
 /** Turns a partition into faults on the members' links, and clears such faults. */
-import type { Located } from '../cluster/locate.ts';
+import type { LocatedCluster } from '../cluster/locate.ts';
 import { fetchStatus, type LinkFault, postLinks } from '../cluster/member-http.ts';
-import { noMemberAnswers } from '../cluster/no-answer.ts';
+import { unreachableError } from '../cluster/no-answer.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 
 export type LinkPlan = ReadonlyMap<string, readonly LinkFault[]>;
@@ -10,17 +10,18 @@ export type LinkPlan = ReadonlyMap<string, readonly LinkFault[]>;
 export function parseGroup(text: string, known: readonly string[]): string[] {
   const names = text.split(',').map((name) => name.trim());
   for (const name of names) {
-    if (!known.includes(name)) throw wrong(`There is no member "${name}". The members are ${known.join(', ')}.`);
+    if (!known.includes(name)) throw usageError(`There is no member "${name}". The members are ${known.join(', ')}.`);
   }
-  if (new Set(names).size !== names.length) throw wrong(`"${text}" names a member twice.`);
+  if (new Set(names).size !== names.length) throw usageError(`"${text}" names a member twice.`);
   return names;
 }
 
 /** Blocks every link between the groups, at both ends. `oneWay` blocks only from earlier to later groups. */
 export function planPartition(groups: readonly (readonly string[])[], oneWay: boolean): LinkPlan {
-  if (groups.length < 2) throw wrong('A partition needs at least two groups, such as: polder partition m1,m2 m3,m4,m5');
+  if (groups.length < 2)
+    throw usageError('A partition needs at least two groups, such as: polder partition m1,m2 m3,m4,m5');
   const all = groups.flat();
-  if (new Set(all).size !== all.length) throw wrong('A member is in two groups.');
+  if (new Set(all).size !== all.length) throw usageError('A member is in two groups.');
   const plan = new Map<string, LinkFault[]>();
   groups.forEach((group, here) => {
     for (const name of group) {
@@ -38,7 +39,7 @@ export function planPartition(groups: readonly (readonly string[])[], oneWay: bo
   return plan;
 }
 
-export async function applyPlan(located: Located, plan: LinkPlan): Promise<void> {
+export async function applyPlan(located: LocatedCluster, plan: LinkPlan): Promise<void> {
   const chosen = located.members.filter((member) => plan.has(member.name));
   // Otherwise a member that is down would leave the plan half applied.
   const statuses = await Promise.all(chosen.map(({ url }) => fetchStatus(url)));
@@ -51,7 +52,7 @@ export async function applyPlan(located: Located, plan: LinkPlan): Promise<void>
 }
 
 /** Clears all faults on the members that answer, and returns their names. A restarted member has no faults. */
-export async function heal(located: Located): Promise<string[]> {
+export async function heal(located: LocatedCluster): Promise<string[]> {
   const answering: string[] = [];
   await Promise.all(
     located.members.map(async (member) => {
@@ -60,10 +61,10 @@ export async function heal(located: Located): Promise<string[]> {
       answering.push(member.name);
     }),
   );
-  if (answering.length === 0) throw await noMemberAnswers(located);
+  if (answering.length === 0) throw await unreachableError(located);
   return answering.toSorted();
 }
 
-function wrong(message: string): CommandError {
+function usageError(message: string): CommandError {
   return new CommandError(ExitCode.unknown, message);
 }

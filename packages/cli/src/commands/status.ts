@@ -1,4 +1,4 @@
-import type { Located } from '../cluster/locate.ts';
+import type { LocatedCluster } from '../cluster/locate.ts';
 import { fetchStatus, isMember, type MemberStatus } from '../cluster/member-http.ts';
 import { formatTable } from '../terminal.ts';
 import { visibleLine } from '../visible-text.ts';
@@ -32,7 +32,7 @@ export interface StatusRow {
   readonly rulesVersion: number | null;
 }
 
-export async function collectStatus(located: Located): Promise<StatusRow[]> {
+export async function collectStatus(located: LocatedCluster): Promise<StatusRow[]> {
   const statuses = await Promise.all(located.members.map(({ url }) => fetchStatus(url)));
   const voters = votersOf(statuses);
   return located.members.map((member, index) => statusRow(member, statuses[index] ?? null, voters));
@@ -46,7 +46,7 @@ function votersOf(statuses: readonly (MemberStatus | null)[]): ReadonlySet<strin
 }
 
 export function statusRow(
-  member: Located['members'][number],
+  member: LocatedCluster['members'][number],
   status: MemberStatus | null,
   voters: ReadonlySet<string>,
 ): StatusRow {

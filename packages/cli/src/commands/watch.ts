@@ -3,7 +3,7 @@
 import type { Change, Entry } from '@polder/client';
 import { ClientError } from '@polder/client/etcd';
 import { clientFor } from '../cluster/clients.ts';
-import type { Located } from '../cluster/locate.ts';
+import type { LocatedCluster } from '../cluster/locate.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { asCommandError, callCluster } from '../kv/call-cluster.ts';
 import { polderCommand } from '../shell-word.ts';
@@ -26,7 +26,7 @@ interface Range {
 }
 
 export async function watch(
-  located: Located,
+  located: LocatedCluster,
   key: string,
   end: string | undefined,
   options: WatchOptions,
@@ -63,7 +63,7 @@ export async function watch(
 }
 
 /** Fails if there is no leader now. Later, the watch waits for one. */
-async function revisionOf(located: Located, { key }: Range): Promise<number> {
+async function revisionOf(located: LocatedCluster, { key }: Range): Promise<number> {
   try {
     const request = { key, countOnly: true };
     const answer = await callCluster(located, 'read', 'range', request, { timeoutMs: START_TIMEOUT_MS });

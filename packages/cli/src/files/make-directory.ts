@@ -2,8 +2,8 @@ import { closeSync, existsSync, fsyncSync, mkdirSync, openSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 
 /**
- * Creates a directory and its parents, which then survive a loss of power. Node's own `recursive` never returns where
- * the system refuses new directories with ENOENT, as in /proc and below some mount points. This throws the error.
+ * Creates a directory and its parents durably (with fsync). Node's `recursive` option loops forever where mkdir fails
+ * with ENOENT, as in /proc and below some mount points; this function throws that error.
  */
 export function makeDirectory(path: string, mode = 0o777): void {
   const directory = resolve(path);

@@ -1,6 +1,6 @@
 import { renameSync } from 'node:fs';
 
-/** How often the other program may still have the file open: a second in all. */
+/** Retries for one second in total, while another process has the file open. */
 const ATTEMPTS = 50;
 const RETRY_MS = 20;
 

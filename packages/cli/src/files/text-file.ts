@@ -14,21 +14,21 @@ const MIB = 1 << 20;
 const PIPE_POLL_MS = 5;
 /** V8 does not support longer strings. */
 const MAX_STRING_BYTES = 511 * MIB;
-/** How much more memory a history needs than its file has bytes. Measured: 11 for events of 40 bytes. */
+/** Bytes of heap that a history needs per byte of its file. Measured: 11, for events of 40 bytes. */
 const MEMORY_PER_BYTE = 11.5;
-/** V8's limit includes this much for new objects only. */
+/** The part of V8's heap limit that is reserved for the young generation. */
 const YOUNG_BYTES = 192 * MIB;
 
 /**
- * Reads a file in any encoding that `decodeText` knows, also if it is compressed with gzip. Throws if the text is too
- * large for the memory. `advice`: what to do then, as a sentence.
+ * Reads a file in any encoding that `decodeText` supports, gzipped or not. Throws if the text would not fit in memory;
+ * `advice` is the remedy in that error's message.
  */
 export function readTextFile(path: string, advice = 'Split the file.', maxBytes: number = largestFile()): string {
   const file = path === STANDARD_INPUT ? 0 : openSync(path, 'r');
   try {
     const { size } = fstatSync(file);
     if (size > maxBytes) throw tooLarge(size, maxBytes, advice);
-    return decodeText(unpacked(bytesOf(file, maxBytes, advice), maxBytes, advice));
+    return decodeText(decompress(readBytes(file, maxBytes, advice), maxBytes, advice));
   } finally {
     if (file !== 0) closeSync(file);
   }
@@ -47,7 +47,7 @@ export function readLogEnd(path: string, maxBytes: number): string {
 }
 
 /** Reads in chunks, because the size of a pipe is not known in advance. */
-function bytesOf(file: number, maxBytes: number, advice: string): Uint8Array {
+function readBytes(file: number, maxBytes: number, advice: string): Uint8Array {
   const chunks: Buffer[] = [];
   let length = 0;
   for (;;) {
@@ -60,7 +60,7 @@ function bytesOf(file: number, maxBytes: number, advice: string): Uint8Array {
   }
 }
 
-function unpacked(bytes: Uint8Array, maxBytes: number, advice: string): Uint8Array {
+function decompress(bytes: Uint8Array, maxBytes: number, advice: string): Uint8Array {
   if (bytes[0] !== GZIP[0] || bytes[1] !== GZIP[1]) return bytes;
   try {
     return gunzipSync(bytes, { maxOutputLength: maxBytes });

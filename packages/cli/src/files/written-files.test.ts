@@ -5,8 +5,8 @@ import { startMember } from '@polder/server';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { exposedFiles, unsyncedAfter } from '@polder/test-support/written-files';
 import { expect, test } from 'vitest';
-import { writeWhole } from '../cluster/cluster-file.ts';
-import { type Saved, writeResumeFile } from '../simulate/hunt/resume-file.ts';
+import { writeAtomically } from '../cluster/cluster-file.ts';
+import { type ResumeFile, writeResumeFile } from '../simulate/hunt/resume-file.ts';
 import { saveSnapshot } from '../snapshot/save.ts';
 import type { Terminal } from '../terminal.ts';
 import { makeCertificates } from '../up/certificates.ts';
@@ -40,7 +40,7 @@ test('a new directory and its new parents survive a power loss, and have the giv
 test('a power loss leaves the old or the new progress of a campaign, never half a file', async () => {
   const directory = temporaryDirectory();
   const identity = { scenario: 'raft', hash: '0', hashOfSeed: 1 };
-  const progress = { done: [], report: {} as Saved['report'], realMs: 0 };
+  const progress = { done: [], report: {} as ResumeFile['report'], realMs: 0 };
   const unsynced = await unsyncedAfter(directory, () => writeResumeFile(join(directory, 'resume'), identity, progress));
   expect(unsynced).not.toContainEqual(expect.stringContaining('content'));
 });
@@ -57,8 +57,8 @@ test.each<[string, (directory: string) => unknown]>([
 
 test('the file with the control token is private, and a failed write leaves no draft', () => {
   const directory = temporaryDirectory();
-  writeWhole(join(directory, 'cluster.json'), 'token');
+  writeAtomically(join(directory, 'cluster.json'), 'token');
   mkdirSync(join(directory, 'taken'));
-  expect(() => writeWhole(join(directory, 'taken'), 'token')).toThrow('taken');
+  expect(() => writeAtomically(join(directory, 'taken'), 'token')).toThrow('taken');
   expect([readdirSync(directory), exposedFiles(directory)]).toEqual([['cluster.json', 'taken'], []]);
 });

@@ -7,8 +7,8 @@ import {
   type EtcdResponse,
 } from '@polder/client/etcd';
 import { clientFor } from '../cluster/clients.ts';
-import type { Located } from '../cluster/locate.ts';
-import { needsMajority, noMemberAnswers } from '../cluster/no-answer.ts';
+import type { LocatedCluster } from '../cluster/locate.ts';
+import { quorumAdvice, unreachableError } from '../cluster/no-answer.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 
 /** What to print for refusals whose text from the server does not say what to do. */
@@ -34,7 +34,7 @@ export interface CallOptions extends Pick<EtcdClientOptions, 'needsLeader'> {
 
 /** Throws a CommandError. `read`: the call may be repeated at another member even if it took effect. */
 export async function callCluster<Name extends EtcdMethod>(
-  located: Located,
+  located: LocatedCluster,
   type: 'read' | 'write',
   method: Name,
   request: Partial<EtcdRequest<Name>>,
@@ -48,7 +48,7 @@ export async function callCluster<Name extends EtcdMethod>(
     return await client.call(type, method, request, { timeout: timeoutMs });
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
-    throw isUnreached(error) ? await noMemberAnswers(located, serverText(error)) : asCommandError(type, error);
+    throw isUnreached(error) ? await unreachableError(located, serverText(error)) : asCommandError(type, error);
   } finally {
     client.close();
   }
@@ -66,7 +66,7 @@ export function asCommandError(type: 'read' | 'write', error: ClientError): Comm
     return new CommandError(ExitCode.failure, ADVICE.get(text) ?? text, { cause: error });
   }
   const consequence = type === 'write' ? ', so nothing was written' : '';
-  return new CommandError(ExitCode.failure, `${what}${consequence}. ${needsMajority()}`, { cause: error });
+  return new CommandError(ExitCode.failure, `${what}${consequence}. ${quorumAdvice()}`, { cause: error });
 }
 
 /** Whether no member has received a request. */

@@ -39,7 +39,7 @@ export function addKv(program: Command, terminal: Terminal): void {
       del(locate(options), key, end, options, terminal),
     );
   withExitCodes(kvCommand(program, 'txn'), WRITE_EXIT_CODES)
-    .description('run the --then operations in one step if every --if holds; otherwise the --else operations')
+    .description('run the --then operations atomically if every --if holds; otherwise the --else operations')
     .option('--if <compare>', 'comparison: value|version|create|mod("key") =|!=|<|> "operand"; repeatable', collect)
     .option('--then <operation>', 'operation: put key value, get key, or del key; repeatable', collect)
     .option('--else <operation>', 'operation to run if a comparison fails; repeatable', collect)

@@ -10,7 +10,7 @@ const NONE = new Uint8Array(0);
 export function parseCompare(text: string): rpc.Compare {
   const match = /^\s*(value|val|version|ver|create|c|mod|m)\(\s*(.+?)\s*\)\s*(!=|=|<|>)\s*(.*?)\s*$/.exec(text);
   if (match === null) {
-    throw wrong(
+    throw usageError(
       `"${text}" is not a comparison. Use value("key") = "text", or version|create|mod("key") =|!=|<|> "number".`,
     );
   }
@@ -49,7 +49,7 @@ export function parseOperation(text: string): rpc.RequestOp {
 }
 
 function notAnOperation(text: string): CommandError {
-  return wrong(`"${text}" is not an operation. Use: put key value, get key or del key.`);
+  return usageError(`"${text}" is not an operation. Use: put key value, get key or del key.`);
 }
 
 function splitWords(text: string): string[] {
@@ -61,15 +61,15 @@ function unquote(text: string): string {
   try {
     return JSON.parse(text) as string;
   } catch {
-    throw wrong(`${text} is not a valid quoted string.`);
+    throw usageError(`${text} is not a valid quoted string.`);
   }
 }
 
 function parseInteger(text: string, whole: string): bigint {
-  if (!/^\d{1,18}$/.test(text)) throw wrong(`"${whole}" compares with "${text}", which is not a number.`);
+  if (!/^\d{1,18}$/.test(text)) throw usageError(`"${whole}" compares with "${text}", which is not a number.`);
   return BigInt(text);
 }
 
-function wrong(message: string): CommandError {
+function usageError(message: string): CommandError {
   return new CommandError(ExitCode.unknown, message);
 }

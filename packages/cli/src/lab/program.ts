@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { isControlled } from '../cluster/control.ts';
-import { type ClusterFlags, type Located, locate } from '../cluster/locate.ts';
+import { type ClusterFlags, type LocatedCluster, locate } from '../cluster/locate.ts';
 import { withExitCodes } from '../command-help.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { integer } from '../integer-flag.ts';
@@ -72,7 +72,7 @@ async function ownScenario(flags: ScenarioFlags): Promise<ServedScenario | null>
  * Returns a function that finds the cluster's present members. null: none was named, and the one started last does not run.
  * The other views of the page need no cluster.
  */
-async function clusterOf(flags: ClusterFlags, terminal: Terminal): Promise<(() => Located) | null> {
+async function clusterOf(flags: ClusterFlags, terminal: Terminal): Promise<(() => LocatedCluster) | null> {
   const isNamed = flags.endpoints !== undefined || flags.data !== undefined;
   try {
     const located = locate(flags);

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Located } from '../cluster/locate.ts';
+import type { LocatedCluster } from '../cluster/locate.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { callCluster } from '../kv/call-cluster.ts';
 import type { Terminal } from '../terminal.ts';
@@ -16,7 +16,7 @@ const RENEWALS = 3;
 const SLEEP_MS_MAX = 2 ** 31 - 1;
 const TRY_AGAIN_MS = 500;
 
-export async function grant(located: Located, ttlSeconds: number, options: LeaseOptions, terminal: Terminal) {
+export async function grant(located: LocatedCluster, ttlSeconds: number, options: LeaseOptions, terminal: Terminal) {
   const answer = await callCluster(located, 'write', 'leaseGrant', { TTL: BigInt(ttlSeconds) }, options);
   const [id, seconds] = [formatLeaseId(answer.ID), Number(answer.TTL)];
   terminal.data(options.json ? JSON.stringify({ id, ttlSeconds: seconds }) : id);
@@ -26,14 +26,14 @@ export async function grant(located: Located, ttlSeconds: number, options: Lease
     );
 }
 
-export async function revoke(located: Located, id: bigint, options: LeaseOptions, terminal: Terminal) {
+export async function revoke(located: LocatedCluster, id: bigint, options: LeaseOptions, terminal: Terminal) {
   await callCluster(located, 'write', 'leaseRevoke', { ID: id }, options);
   terminal.data(options.json ? JSON.stringify({ id: formatLeaseId(id) }) : 'OK');
 }
 
 /** Renews the lease until the cluster reports its end. Retries while no leader answers, as leases do not expire then. */
 export async function keepAlive(
-  located: Located,
+  located: LocatedCluster,
   id: bigint,
   options: LeaseOptions & { readonly once?: boolean },
   terminal: Terminal,
@@ -50,12 +50,12 @@ export async function keepAlive(
 }
 
 /** Renews the lease once. Counts as a read, because it may be repeated on another member. */
-async function renew(located: Located, id: bigint, options: LeaseOptions): Promise<number> {
+async function renew(located: LocatedCluster, id: bigint, options: LeaseOptions): Promise<number> {
   return Number((await callCluster(located, 'read', 'leaseKeepAlive', { ID: id }, options)).TTL);
 }
 
 async function renewWithRetries(
-  located: Located,
+  located: LocatedCluster,
   id: bigint,
   options: LeaseOptions,
   terminal: Terminal,
@@ -71,14 +71,14 @@ async function renewWithRetries(
   }
 }
 
-export async function list(located: Located, options: LeaseOptions, terminal: Terminal) {
+export async function list(located: LocatedCluster, options: LeaseOptions, terminal: Terminal) {
   const answer = await callCluster(located, 'read', 'leaseLeases', {}, options);
   const ids = answer.leases.map(({ ID }) => formatLeaseId(ID));
   if (options.json) terminal.data(JSON.stringify({ leases: ids }));
   else for (const id of ids) terminal.data(id);
 }
 
-export async function show(located: Located, id: bigint, options: LeaseOptions, terminal: Terminal) {
+export async function show(located: LocatedCluster, id: bigint, options: LeaseOptions, terminal: Terminal) {
   const answer = await callCluster(located, 'read', 'leaseTimeToLive', { ID: id, keys: true }, options);
   if (answer.TTL < 0n) throw absent(id);
   const [ttlSeconds, leftSeconds] = [Number(answer.grantedTTL), Number(answer.TTL)];

@@ -1,7 +1,7 @@
 /** `polder lock` and `polder elect`. The client's recipes use etcdctl's keys, so all three exclude each other. */
 import { once } from 'node:events';
 import { ClientError, type Entry, type Held, type Store } from '@polder/client';
-import type { Located } from '../cluster/locate.ts';
+import type { LocatedCluster } from '../cluster/locate.ts';
 import { keyValue, writeLine } from '../commands/kv.ts';
 import { storedKey } from '../commands/watch.ts';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
@@ -36,7 +36,7 @@ interface Holder {
 
 /** Holds the lock while the command in `words` runs, or without one until a signal. Returns the exit code. */
 export function lock(
-  located: Located,
+  located: LocatedCluster,
   name: string,
   words: readonly string[],
   options: LockOptions,
@@ -67,7 +67,7 @@ export function lock(
 
 /** Waits to be elected, and leads until a signal. */
 export function campaign(
-  located: Located,
+  located: LocatedCluster,
   name: string,
   proposal: string,
   options: HoldOptions,
@@ -97,7 +97,12 @@ export function campaign(
 }
 
 /** Prints each leader and each new proposal of a leader, until a signal. */
-export async function observe(located: Located, name: string, options: HoldOptions, terminal: Terminal): Promise<void> {
+export async function observe(
+  located: LocatedCluster,
+  name: string,
+  options: HoldOptions,
+  terminal: Terminal,
+): Promise<void> {
   try {
     await withSession(located, { awaited: `a leader of "${name}"`, terminal }, async ({ store, stop }) => {
       let printedRevision = 0;

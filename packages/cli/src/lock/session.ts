@@ -1,8 +1,8 @@
 /** The connection and the signal handling of a command that runs until it is stopped. */
 import { ClientError, type ConnectionEvent, type Store } from '@polder/client';
 import { commandErrorOf } from '../cluster/clients.ts';
-import type { Located } from '../cluster/locate.ts';
-import { noMemberAnswers } from '../cluster/no-answer.ts';
+import type { LocatedCluster } from '../cluster/locate.ts';
+import { unreachableError } from '../cluster/no-answer.ts';
 import { connectStore } from '../cluster/store.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import type { Terminal } from '../terminal.ts';
@@ -38,7 +38,7 @@ export class WaitInterrupted extends CommandError {
  * the terminal's Ctrl-C, so it arrives twice, and the lock must still be released.
  */
 export async function withSession<T>(
-  located: Located,
+  located: LocatedCluster,
   { awaited, timeoutMs, terminal }: SessionOptions,
   body: (session: Session) => Promise<T>,
 ): Promise<T> {
@@ -57,7 +57,7 @@ export async function withSession<T>(
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
     if (stop.signal.aborted) throw new WaitInterrupted(awaited);
-    if (store === undefined && error.code === 'NoAnswer') throw await noMemberAnswers(located);
+    if (store === undefined && error.code === 'NoAnswer') throw await unreachableError(located);
     if (error.code !== 'Aborted' || !wait.aborted) throw commandErrorOf(error);
     if (store === undefined) {
       throw new CommandError(ExitCode.noCluster, `No member with a leader answered within ${timeoutMs} ms.`);

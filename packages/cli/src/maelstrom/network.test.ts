@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { between } from '../chaos/links.ts';
-import { Concern, SeededStream } from '../chaos/seeded-stream.ts';
+import { SeededStream, StreamPurpose } from '../chaos/seeded-stream.ts';
 import { Journal, LATENCY_DISTRIBUTIONS, Network, randomPartition, ringPartition, sampleLatencyMs } from './network.ts';
 import type { Message } from './protocol.ts';
 import { TOPOLOGIES, topology } from './workloads/sets.ts';
@@ -78,7 +78,7 @@ test('services count as servers, and a message to a client that left is sent but
 });
 
 test.each(LATENCY_DISTRIBUTIONS)('%s latencies have the mean that was asked for', (distribution) => {
-  const stream = new SeededStream(1, Concern.latency);
+  const stream = new SeededStream(1, StreamPurpose.latency);
   const samples = Array.from({ length: 20_000 }, () => sampleLatencyMs({ distribution, meanMs: 100 }, stream));
   expect(samples.reduce((sum, sample) => sum + sample, 0) / samples.length).toBeCloseTo(100, -1);
   expect(Math.min(...samples)).toBeGreaterThanOrEqual(0);
@@ -122,7 +122,7 @@ describe('partitions', () => {
   });
 
   test('every random partition separates nodes, in both directions', () => {
-    const stream = new SeededStream(2, Concern.partitions);
+    const stream = new SeededStream(2, StreamPurpose.partitions);
     for (let round = 0; round < 200; round++) {
       const nodes = ids(2 + (round % 6));
       const partition = randomPartition(nodes, stream);

@@ -185,7 +185,7 @@ export function* nemesis(
   for (;;) {
     const afterMs = 2 * intervalMs * stream.unit();
     const partition = randomPartition(nodes, stream);
-    yield { says: `partition: ${partition.description}`, afterMs, do: () => [partition] };
-    yield { says: 'healed', afterMs: 2 * intervalMs * stream.unit(), do: () => [null] };
+    yield { description: `partition: ${partition.description}`, afterMs, do: () => [partition] };
+    yield { description: 'healed', afterMs: 2 * intervalMs * stream.unit(), do: () => [null] };
   }
 }

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { Concern, SeededStream } from '../chaos/seeded-stream.ts';
+import { SeededStream, StreamPurpose } from '../chaos/seeded-stream.ts';
 import type { Body } from './protocol.ts';
 import {
   LastWriteWinsKeyValue,
@@ -14,9 +14,9 @@ import {
 const read = (key: string): Body => ({ type: 'read', key });
 const write = (key: string, value: unknown): Body => ({ type: 'write', key, value });
 const cas = (key: string, from: unknown, to: unknown): Body => ({ type: 'cas', key, from, to });
-const sequential = (seed: number): Service => new SequentialKeyValue(new SeededStream(seed, Concern.sequential));
+const sequential = (seed: number): Service => new SequentialKeyValue(new SeededStream(seed, StreamPurpose.sequential));
 const lastWriteWins = (seed: number): Service =>
-  new LastWriteWinsKeyValue(new SeededStream(seed, Concern.lastWriteWins));
+  new LastWriteWinsKeyValue(new SeededStream(seed, StreamPurpose.lastWriteWins));
 
 describe.each([
   ['lin-kv', () => new LinearizableKeyValue()],

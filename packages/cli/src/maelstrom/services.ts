@@ -1,6 +1,6 @@
 /** The services that nodes can use: three key-value stores and a source of timestamps. */
 
-import { Concern, SeededStream } from '../chaos/seeded-stream.ts';
+import { SeededStream, StreamPurpose } from '../chaos/seeded-stream.ts';
 import { type Body, canonical, errorBody } from './protocol.ts';
 
 /** A service that the runner provides. Its responses depend only on the seed and the previous requests. */
@@ -11,9 +11,9 @@ export interface Service {
 /** Creates the services that nodes can use, by their ID. */
 export function providedServices(seed: number): ReadonlyMap<string, Service> {
   return new Map<string, Service>([
-    ['seq-kv', new SequentialKeyValue(new SeededStream(seed, Concern.sequential))],
+    ['seq-kv', new SequentialKeyValue(new SeededStream(seed, StreamPurpose.sequential))],
     ['lin-kv', new LinearizableKeyValue()],
-    ['lww-kv', new LastWriteWinsKeyValue(new SeededStream(seed, Concern.lastWriteWins))],
+    ['lww-kv', new LastWriteWinsKeyValue(new SeededStream(seed, StreamPurpose.lastWriteWins))],
     ['lin-tso', new TimestampOracle()],
   ]);
 }

@@ -2,8 +2,8 @@
 
 import { setTimeout as delay } from 'node:timers/promises';
 import { RpcError } from '@polder/testing/maelstrom';
-import { play } from '../chaos/script.ts';
-import { Concern, SeededStream } from '../chaos/seeded-stream.ts';
+import { runScript } from '../chaos/script.ts';
+import { SeededStream, StreamPurpose } from '../chaos/seeded-stream.ts';
 import { callOf, Recorder, RpcClient, Workers } from './clients.ts';
 import {
   Journal,
@@ -104,14 +104,14 @@ export class TestRun {
     this.#hooks = hooks;
     this.#nodeIds = Array.from({ length: options.nodeCount }, (_, index) => `n${index + 1}`);
     this.#journal = new Journal(hooks.onMessage);
-    const latencies = new SeededStream(options.seed, Concern.latency);
+    const latencies = new SeededStream(options.seed, StreamPurpose.latency);
     this.#network = new Network({
       journal: this.#journal,
       latencyMs: () => sampleLatencyMs(options.latency, latencies),
       after: (delayMs, action) => void setTimeout(action, delayMs).unref(),
     });
     this.#recorder = new Recorder(() => this.#nowMs(), hooks.onOperation);
-    const stream = new SeededStream(options.seed, Concern.operations);
+    const stream = new SeededStream(options.seed, StreamPurpose.operations);
     this.#workload = createWorkload(options.workload, { ...options, stream });
     if (hooks.interrupt.aborted) this.#stop.abort();
     hooks.interrupt.addEventListener('abort', () => this.#stop.abort());
@@ -148,7 +148,7 @@ export class TestRun {
       nodes: this.#nodeIds,
       workload: this.#workload,
       recorder: this.#recorder,
-      stream: new SeededStream(this.#options.seed, Concern.workers),
+      stream: new SeededStream(this.#options.seed, StreamPurpose.workers),
       connect: () => this.#connect(timeoutMs),
       onWrongReply: (node, problem) => this.#fault(node, problem),
     });
@@ -191,7 +191,7 @@ export class TestRun {
   async #mainPhase(workers: Workers): Promise<void> {
     const { ratePerSecond, timeLimitMs, seed } = this.#options;
     const { signal } = this.#stop;
-    const pace = new SeededStream(seed, Concern.pace);
+    const pace = new SeededStream(seed, StreamPurpose.pace);
     const endMs = this.#nowMs() + timeLimitMs;
     const partitions = this.#partition();
     let dueMs = this.#nowMs();
@@ -216,8 +216,8 @@ export class TestRun {
       else links.cut(partition.links);
       this.#hooks.progress(`${this.#seconds()} ${says}`);
     };
-    const steps = nemesis(this.#nodeIds, partitionIntervalMs, new SeededStream(seed, Concern.partitions));
-    await play(steps, { apply, forMs: timeLimitMs, signal: this.#stop.signal });
+    const steps = nemesis(this.#nodeIds, partitionIntervalMs, new SeededStream(seed, StreamPurpose.partitions));
+    await runScript(steps, { apply, forMs: timeLimitMs, signal: this.#stop.signal });
     links.heal();
   }
 

@@ -1,4 +1,4 @@
-import type { Located } from '../cluster/locate.ts';
+import type { LocatedCluster } from '../cluster/locate.ts';
 import {
   type ConfiguredMember,
   fetchStatus,
@@ -7,7 +7,7 @@ import {
   type MemberStatus,
   STATUS_TIMEOUT_MS,
 } from '../cluster/member-http.ts';
-import { noMemberAnswers } from '../cluster/no-answer.ts';
+import { unreachableError } from '../cluster/no-answer.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 
 /** The membership as the leader knows it, or else the member with the newest configuration. */
@@ -19,11 +19,11 @@ export interface ClusterView {
   readonly commit: number;
 }
 
-export async function viewCluster(located: Located): Promise<ClusterView> {
+export async function viewCluster(located: LocatedCluster): Promise<ClusterView> {
   const statuses = await Promise.all(located.members.map(({ url }) => fetchStatus(url, STATUS_TIMEOUT_MS, true)));
   const known = statuses.filter((status) => status !== null && isMember(status)) as MemberStatus[];
   const best = known.toSorted((a, b) => rank(b) - rank(a) || b.configuration.index - a.configuration.index)[0];
-  if (best === undefined) throw await noMemberAnswers(located);
+  if (best === undefined) throw await unreachableError(located);
   const { members, configuration, leader, commit } = best;
   if (members[0]?.clientUrl === undefined) {
     throw new CommandError(

@@ -1,8 +1,8 @@
 /** `polder member add`, `promote`, `remove`, `replace` and `update`, and `polder transfer`. */
 import type { NumberedChange } from '@polder/client/polder';
 import { readClusterFile } from '../cluster/cluster-file.ts';
-import { askControl } from '../cluster/control.ts';
-import { type ClusterFlags, type Located, locate, parseEndpoint } from '../cluster/locate.ts';
+import { sendControlRequest } from '../cluster/control.ts';
+import { type ClusterFlags, type LocatedCluster, locate, parseEndpoint } from '../cluster/locate.ts';
 import { type ConfiguredMember, fetchStatus } from '../cluster/member-http.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { shellWord } from '../shell-word.ts';
@@ -45,7 +45,7 @@ export async function promoteMember(name: string, options: MemberOptions, termin
   await show(name, options, terminal);
 }
 
-function promote(located: Located, learner: ConfiguredMember, { timeoutMs }: MemberOptions, terminal: Terminal) {
+function promote(located: LocatedCluster, learner: ConfiguredMember, { timeoutMs }: MemberOptions, terminal: Terminal) {
   return changeWhenReady(located, [{ type: 'promote', member: learner.id }], { learner, timeoutMs }, terminal);
 }
 
@@ -131,7 +131,7 @@ export async function transferLeadership(
  * `learner` has not caught up with the leader. Prints its progress meanwhile.
  */
 async function changeWhenReady(
-  located: Located,
+  located: LocatedCluster,
   changes: readonly NumberedChange[],
   { learner, timeoutMs }: { readonly learner?: ConfiguredMember; readonly timeoutMs: number },
   terminal: Terminal,
@@ -173,7 +173,7 @@ function isMade(changes: readonly NumberedChange[], { members }: ClusterView): b
 }
 
 /** Waits until a removed member has stopped, and drops it from the cluster file. */
-async function ended({ local }: Located, name: string, terminal: Terminal): Promise<void> {
+async function ended({ local }: LocatedCluster, name: string, terminal: Terminal): Promise<void> {
   if (local === null) {
     terminal.progress(`Its process stops by itself, with exit code ${ExitCode.removed}.`);
     return;
@@ -187,7 +187,7 @@ async function ended({ local }: Located, name: string, terminal: Terminal): Prom
       terminal.progress(error instanceof Error ? error.message : String(error));
     });
   }
-  if (entry() !== undefined) await askControl(local, { type: 'forget' }, name);
+  if (entry() !== undefined) await sendControlRequest(local, { type: 'forget' }, name);
   terminal.progress(`${name} has stopped. Its data is still in ${directory}.`);
 }
 

@@ -1,7 +1,7 @@
 /** Adds a new member as a learner, and starts its process if necessary. Each step can be repeated. */
 import { clientUrl, readClusterFile } from '../cluster/cluster-file.ts';
-import { askControl } from '../cluster/control.ts';
-import { type ClusterFlags, type Located, locate, parseEndpoint } from '../cluster/locate.ts';
+import { sendControlRequest } from '../cluster/control.ts';
+import { type ClusterFlags, type LocatedCluster, locate, parseEndpoint } from '../cluster/locate.ts';
 import { type ConfiguredMember, fetchStatus } from '../cluster/member-http.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { polderCommand } from '../shell-word.ts';
@@ -59,7 +59,7 @@ export function hasStarted({ name }: ConfiguredMember): boolean {
 }
 
 /** Lets `polder up` start a process, or continues with the one that an interrupted run started. */
-async function startedJoiner(located: Located, name: string, view: ClusterView, terminal: Terminal) {
+async function startedJoiner(located: LocatedCluster, name: string, view: ClusterView, terminal: Terminal) {
   const { local } = located;
   if (local === null) {
     const how = 'Start the member with "polder serve --join", then add it with --peer-url.';
@@ -68,8 +68,8 @@ async function startedJoiner(located: Located, name: string, view: ClusterView, 
   const { file, directory } = local;
   const left = file.members.find((member) => member.name === name);
   // Another member has taken its ID since, so the process has to start again from scratch.
-  if (left !== undefined && left.id !== view.nextMember) await askControl(local, { type: 'forget' }, name);
-  await askControl(local, { type: 'join', id: view.nextMember }, name);
+  if (left !== undefined && left.id !== view.nextMember) await sendControlRequest(local, { type: 'forget' }, name);
+  await sendControlRequest(local, { type: 'join', id: view.nextMember }, name);
   const entry = readClusterFile(directory)?.members.find((member) => member.name === name);
   if (entry === undefined)
     throw new CommandError(ExitCode.failure, `"polder up" did not start ${name}. See the output of "polder up".`);

@@ -1,8 +1,8 @@
 import { ClientError, type MembershipRequest, type Reply } from '@polder/client/polder';
 import { memberAt } from '../cluster/clients.ts';
-import type { Located } from '../cluster/locate.ts';
+import type { LocatedCluster } from '../cluster/locate.ts';
 import { membersByPreference } from '../cluster/member-http.ts';
-import { needsMajority, noMemberAnswers } from '../cluster/no-answer.ts';
+import { quorumAdvice, unreachableError } from '../cluster/no-answer.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { polderCommand } from '../shell-word.ts';
 
@@ -21,7 +21,7 @@ export class MembershipRefusal extends CommandError {
  * CommandError with exit code 2 (outcome unknown) or 3 (no member answers).
  */
 export async function performMembership(
-  located: Located,
+  located: LocatedCluster,
   request: MembershipRequest,
   timeoutMs: number,
 ): Promise<number> {
@@ -39,10 +39,10 @@ export async function performMembership(
     if (reply.type === 'answered') return reply.answer;
     const { code, outcome, message } = reply.refusal;
     // The other members know no leader either: those that do were asked first.
-    if (code === 'NoLeader') throw new MembershipRefusal(code, `No leader, so nothing was changed. ${needsMajority()}`);
+    if (code === 'NoLeader') throw new MembershipRefusal(code, `No leader, so nothing was changed. ${quorumAdvice()}`);
     throw outcome === 'unknown' ? unknown(message) : new MembershipRefusal(code, message);
   }
-  throw await noMemberAnswers(located, last);
+  throw await unreachableError(located, last);
 }
 
 function unknown(why: string): CommandError {

@@ -65,5 +65,5 @@ function memberCommand(parent: Command, nameAndArguments: string, timeoutMs = TI
   const command = clusterCommand(parent, nameAndArguments)
     .option('--json', 'print JSON')
     .option('--timeout-ms <n>', 'time limit in milliseconds', integer(1, TIMEOUT_MS_MAX), timeoutMs);
-  return withExitCodes(command, { ...WRITE_EXIT_CODES, 1: 'refused, or the new member has not caught up yet' });
+  return withExitCodes(command, { ...WRITE_EXIT_CODES, 1: 'rejected, or the new member has not caught up yet' });
 }

@@ -27,10 +27,10 @@ export function addQueues(program: Command, terminal: Terminal): void {
   const command = clusterCommand(program, 'queues')
     .description('serve a web page with the job queues of a cluster of Polder or etcd; Ctrl-C stops it')
     .argument('[names...]', 'queues to show (default: all)')
-    .option('--prefix <text>', 'the prefix that the programs give to connect')
+    .option('--prefix <text>', 'key prefix that the applications pass to connect()')
     .option('--port <port>', 'port on 127.0.0.1 (default: a free one)', integer(1, 65_535))
-    .option('--read-only', 'show no buttons, and refuse all changes');
-  const metrics = command.createOption('--metrics', "print the queues' counts as Prometheus text, and end");
+    .option('--read-only', 'show no buttons, and reject all changes');
+  const metrics = command.createOption('--metrics', "print the queues' counts as Prometheus text, and exit");
   command
     .addOption(metrics.conflicts('port'))
     .action((names: string[], flags: QueuesFlags) => interruptible((signal) => run(names, flags, terminal, signal)));

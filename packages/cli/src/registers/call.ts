@@ -1,8 +1,8 @@
 /** Sends register requests to members, and explains failures to people. */
 import { ClientError, type RegisterAnswer, type RegisterOperation, type Reply } from '@polder/client/polder';
 import { memberAt } from '../cluster/clients.ts';
-import type { Located } from '../cluster/locate.ts';
-import { noMemberAnswers } from '../cluster/no-answer.ts';
+import type { LocatedCluster } from '../cluster/locate.ts';
+import { unreachableError } from '../cluster/no-answer.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 
 /** Time limit for the search of a key in the other store, which only helps to explain its absence. */
@@ -10,7 +10,7 @@ const HINT_TIMEOUT_MS = 1_000;
 
 /** Sends a request to the first member that accepts a connection, and to no other. Throws a `CommandError`. */
 export async function askRegisters(
-  located: Located,
+  located: LocatedCluster,
   operation: RegisterOperation,
   request: object,
   timeoutMs: number,
@@ -36,7 +36,7 @@ export async function askRegisters(
       `${name}: ${code}: ${message.replaceAll('degradeTo', '--degrade-to')}`,
     );
   }
-  throw await noMemberAnswers(located, last);
+  throw await unreachableError(located, last);
 }
 
 /** Whether the first member has a register with this name, for the hint that the user may mean the other store. */

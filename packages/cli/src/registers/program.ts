@@ -3,8 +3,8 @@ import { existsSync, writeFileSync } from 'node:fs';
 import type { RegisterAnswer, RegisterOperation } from '@polder/client/polder';
 import { type Command, Option } from 'commander';
 import { clusterCommand } from '../cluster/command.ts';
-import { type ClusterFlags, type Located, locate } from '../cluster/locate.ts';
-import { noMemberAnswers } from '../cluster/no-answer.ts';
+import { type ClusterFlags, type LocatedCluster, locate } from '../cluster/locate.ts';
+import { unreachableError } from '../cluster/no-answer.ts';
 import { WRITE_EXIT_CODES, withExitCodes } from '../command-help.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { readTextFile } from '../files/text-file.ts';
@@ -50,7 +50,7 @@ export function addRegisters(program: Command, terminal: Terminal): void {
     });
   withExitCodes(registerCommand(program, 'write <key> <value>'), WRITE_EXIT_CODES)
     .description('write a register (a separate store from "polder put")')
-    .option('--tag <tag>', 'repeat the strong write with this tag, whose outcome was unknown')
+    .option('--tag <tag>', 'retry a strong write whose outcome was unknown, with its tag as the idempotency key')
     .option('--siblings', 'add a concurrent value, to a key that keeps them')
     .option(
       '--context-file <file>',
@@ -73,7 +73,7 @@ export function addRegisters(program: Command, terminal: Terminal): void {
       for (const { name, status } of rows) {
         if (status?.failure) terminal.progress(`The registers of ${name} have failed: ${status.failure}`);
       }
-      if (rows.every(({ status }) => status === null)) throw await noMemberAnswers(located);
+      if (rows.every(({ status }) => status === null)) throw await unreachableError(located);
     });
 }
 
@@ -113,7 +113,7 @@ async function ask(operation: RegisterOperation, request: object, options: Regis
 }
 
 /** The cluster, reduced to the member that the flags choose, if any. */
-function locatedOf({ member, ...flags }: RegisterOptions): Located {
+function locatedOf({ member, ...flags }: RegisterOptions): LocatedCluster {
   const { local, members } = locate(flags);
   const chosen = members.filter(({ name }) => member === undefined || name === member);
   if (chosen.length > 0) return { local, members: chosen };

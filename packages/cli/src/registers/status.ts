@@ -1,6 +1,6 @@
 import type { RegistersStatus } from '@polder/server';
 import { memberAt } from '../cluster/clients.ts';
-import type { Located } from '../cluster/locate.ts';
+import type { LocatedCluster } from '../cluster/locate.ts';
 import { STATUS_TIMEOUT_MS } from '../cluster/member-http.ts';
 import { formatTable } from '../terminal.ts';
 
@@ -12,7 +12,7 @@ export interface RegistersRow {
   readonly behind: number | null;
 }
 
-export async function collectRegisters(members: Located['members']): Promise<RegistersRow[]> {
+export async function collectRegisters(members: LocatedCluster['members']): Promise<RegistersRow[]> {
   const statuses = await Promise.all(
     members.map(async ({ name, url }) => ({ name, status: await fetchRegisters(url) })),
   );

@@ -9,7 +9,7 @@ import { Command, type Option } from 'commander';
 import { expect, test } from 'vitest';
 import { FLAGS } from '../../../../test/etcd/notes.ts';
 import { addMemberFlags } from './program.ts';
-import { resolveServeConfig, strangeVariables } from './serve-config.ts';
+import { findUnknownVariables, resolveServeConfig } from './serve-config.ts';
 import { FIELDS } from './settings.ts';
 import { variableOf } from './tls-config.ts';
 
@@ -169,9 +169,9 @@ test('every field of the file and every flag has one row', () => {
 test('members know the variables of the page, and no others', () => {
   const variables = (names: string[]) => Object.fromEntries(names.map((name) => [`POLDER_${variableOf(name)}`, '1']));
   const listed = fields.filter(optionOf).map(attributeOf);
-  expect(strangeVariables(variables(listed))).toEqual([]);
+  expect(findUnknownVariables(variables(listed))).toEqual([]);
   const others = variables(fields.filter((field) => !listed.includes(field)));
-  expect(strangeVariables(others)).toEqual(Object.keys(others));
+  expect(findUnknownVariables(others)).toEqual(Object.keys(others));
 });
 
 test('the defaults of the help texts are those of the members', () => {

@@ -12,7 +12,7 @@ const FIELDS = ['name', 'id', 'peerHost', 'peerPort', 'clientHost', 'clientPort'
 export function parseMembers(list: string): Addresses[] {
   return list.split(',').map((item) => {
     const match = /^([\w.-]+)=(\d+)@(\[[^\]]+\]|[^:/]+):(\d+)\/(\[[^\]]+\]|[^:/]+):(\d+)$/.exec(item.trim());
-    if (match === null) throw wrong(`"${item}" is not a member. Use ${FORM}, separated by commas.`);
+    if (match === null) throw usageError(`Invalid member "${item}". Use ${FORM}, separated by commas.`);
     const [, name = '', id, peerHost = '', peerPort, clientHost = '', clientPort] = match;
     return {
       name,
@@ -27,35 +27,36 @@ export function parseMembers(list: string): Addresses[] {
 
 /** Throws if the list is invalid or lacks `self`, the member that starts. */
 export function checkMembers(members: readonly unknown[], self: string): void {
-  if (members.length === 0) throw wrong('Missing members. Set --members, or "members" in the --config file.');
-  if (members.length > MAX_MEMBERS) throw wrong(`A cluster can have at most ${MAX_MEMBERS} members.`);
+  if (members.length === 0) throw usageError('Missing members. Set --members, or "members" in the --config file.');
+  if (members.length > MAX_MEMBERS) throw usageError(`A cluster can have at most ${MAX_MEMBERS} members.`);
   for (const member of members) checkMember(member);
   const named = members as Addresses[];
-  if (new Set(named.map((each) => each.name)).size !== named.length) throw wrong('Two members have the same name.');
-  if (new Set(named.map((each) => each.id)).size !== named.length) throw wrong('Two members have the same ID.');
+  if (new Set(named.map((each) => each.name)).size !== named.length)
+    throw usageError('Two members have the same name.');
+  if (new Set(named.map((each) => each.id)).size !== named.length) throw usageError('Two members have the same ID.');
   if (!named.some((each) => each.name === self)) {
-    throw wrong(`"${self}" is not in the list of members: ${named.map((each) => each.name).join(', ')}.`);
+    throw usageError(`"${self}" is not in the list of members: ${named.map((each) => each.name).join(', ')}.`);
   }
 }
 
 function checkMember(member: unknown): void {
   if (typeof member !== 'object' || member === null) {
-    throw wrong(
+    throw usageError(
       `members has ${JSON.stringify(member)}. Use a string, ${FORM},..., or objects with ${FIELDS.join(', ')}.`,
     );
   }
   const { name, id, peerHost, peerPort, clientHost, clientPort } = member as Partial<Addresses>;
   const port = (value: unknown): boolean => Number.isInteger(value) && Number(value) > 0 && Number(value) <= 65_535;
-  if (typeof name !== 'string' || name === '') throw wrong('A member has no name.');
-  const strange = Object.keys(member).find((field) => !FIELDS.includes(field));
-  if (strange !== undefined)
-    throw wrong(`${name} has the unknown field "${strange}". The fields are ${FIELDS.join(', ')}.`);
-  if (!Number.isInteger(id) || Number(id) < 1) throw wrong(`The ID of ${name} must be a positive integer.`);
+  if (typeof name !== 'string' || name === '') throw usageError('A member has no name.');
+  const unknown = Object.keys(member).find((field) => !FIELDS.includes(field));
+  if (unknown !== undefined)
+    throw usageError(`${name} has the unknown field "${unknown}". The fields are ${FIELDS.join(', ')}.`);
+  if (!Number.isInteger(id) || Number(id) < 1) throw usageError(`The ID of ${name} must be a positive integer.`);
   if (typeof peerHost !== 'string' || typeof clientHost !== 'string')
-    throw wrong(`${name} has no peerHost or no clientHost.`);
-  if (!port(peerPort) || !port(clientPort)) throw wrong(`The ports of ${name} must be from 1 to 65535.`);
+    throw usageError(`${name} has no peerHost or no clientHost.`);
+  if (!port(peerPort) || !port(clientPort)) throw usageError(`The ports of ${name} must be from 1 to 65535.`);
 }
 
-export function wrong(message: string): CommandError {
+export function usageError(message: string): CommandError {
   return new CommandError(ExitCode.unknown, message);
 }

@@ -46,7 +46,7 @@ function addStoreFlags(command: Command): Command {
     .option('--members <list>', 'all members: name=id@peerHost:peerPort/clientHost:clientPort,...')
     .option('--join', 'wait to be added to a running cluster; --members needs only this member, with its new ID')
     .option('--auto-replace', 'rejoin as a new member whenever the log is damaged or the data directory is lost')
-    .option('--replace', 'the same for a member that has lost its data now; it never founds a cluster')
+    .option('--replace', 'rejoin as a new member once, after losing the data; never bootstraps a cluster')
     .option('--data <dir>', 'data directory')
     .option('--breakable', 'allow fault injection')
     .addOption(
@@ -63,7 +63,7 @@ function addStoreFlags(command: Command): Command {
         'memory',
       ]),
     )
-    .option('--quota-bytes <bytes>', 'data size at which writes are refused (default: 2 GiB)')
+    .option('--quota-bytes <bytes>', 'data size at which writes are rejected (default: 2 GiB)')
     .addOption(
       new Option(
         '--auto-compaction-mode <mode>',
@@ -86,7 +86,7 @@ function addClientFlags(command: Command): Command {
     )
     .option(
       '--cors <origins>',
-      'web pages that may use the store, such as https://console.example,...; * allows all (default: none)',
+      'origins that may use the store from a browser, such as https://console.example,...; * allows all (default: none)',
     )
     .option(
       '--listen-client-urls <url>',
@@ -112,7 +112,7 @@ function addClientFlags(command: Command): Command {
     .option('--auth-token-ttl <seconds>', 'time without use after which simple tokens expire (default: 300)')
     .option(
       '--max-concurrent-streams <n>',
-      'maximum number of gRPC calls and streams at once on one client connection (default: no limit)',
+      'maximum number of gRPC calls and streams in flight on one client connection (default: no limit)',
     )
     .option(
       '--host-whitelist <hosts>',
@@ -130,14 +130,14 @@ function addClientFlags(command: Command): Command {
 
 function addTlsFlags(command: Command): Command {
   return command
-    .option('--cert-file <file>', 'certificate (PEM) for TLS with clients; a replaced file is used at once')
+    .option('--cert-file <file>', 'certificate (PEM) for TLS with clients; reloaded when the file changes')
     .option('--key-file <file>', 'private key of the certificate')
     .option('--trusted-ca-file <file>', 'require client certificates from this CA')
     .option(
       '--client-cert-auth',
       'require client certificates (implied by --trusted-ca-file); with authentication on, the common name is the user',
     )
-    .option('--client-crl-file <file>', 'refuse client certificates in this revocation list (CRL)')
+    .option('--client-crl-file <file>', 'reject client certificates in this revocation list (CRL)')
     .option('--peer-cert-file <file>', 'certificate (PEM) for TLS between members, valid for the peer host')
     .option('--peer-key-file <file>', 'private key of the certificate')
     .option('--peer-trusted-ca-file <file>', 'CA that signed the certificates of all members')
@@ -145,12 +145,12 @@ function addTlsFlags(command: Command): Command {
       '--peer-client-cert-auth',
       'accepted for compatibility with etcd; members always require certificates from each other',
     )
-    .option('--client-cert-allowed-hostname <host>', 'refuse client certificates that are not valid for this host')
-    .option('--peer-cert-allowed-cn <name>', 'refuse member certificates with another common name')
-    .option('--peer-cert-allowed-hostname <host>', 'refuse member certificates that are not valid for this host')
+    .option('--client-cert-allowed-hostname <host>', 'reject client certificates that are not valid for this host')
+    .option('--peer-cert-allowed-cn <name>', 'reject member certificates with another common name')
+    .option('--peer-cert-allowed-hostname <host>', 'reject member certificates that are not valid for this host')
     .option(
       '--cipher-suites <names>',
       'cipher suites for TLS 1.2, such as TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,...; those of TLS 1.3 are always allowed',
     )
-    .option('--peer-crl-file <file>', 'refuse member certificates in this revocation list (CRL)');
+    .option('--peer-crl-file <file>', 'reject member certificates in this revocation list (CRL)');
 }

@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, test } from 'vitest';
-import { resolveServeConfig, strangeVariables } from './serve-config.ts';
+import { findUnknownVariables, resolveServeConfig } from './serve-config.ts';
 import { FIELDS } from './settings.ts';
 
 const LIST = 'm1=1@10.0.0.1:2380/10.0.0.1:2379,m2=2@[::1]:2380/m2.example:2379';
@@ -50,12 +50,14 @@ test('a variable that no setting reads gets a warning, unless Kubernetes has set
     POLDER_CLIENT_SERVICE_HOST: '10.0.0.8',
     POLDER_CLIENT_PORT: 'tcp://10.0.0.8:2379',
   };
-  expect(strangeVariables(known)).toEqual([]);
+  expect(findUnknownVariables(known)).toEqual([]);
   const strange = { POLDER_TRUSTED_CA: 'secret.crt', POLDER_LEASE_READS: 'true' };
-  expect(strangeVariables({ ...known, ...strange })).toEqual(Object.keys(strange));
+  expect(findUnknownVariables({ ...known, ...strange })).toEqual(Object.keys(strange));
   const warnings: string[] = [];
   resolveServeConfig({ name: 'm1', data: 'x', members: LIST }, strange, (message) => warnings.push(message));
-  expect(warnings).toEqual([expect.stringContaining('No setting reads POLDER_TRUSTED_CA, POLDER_LEASE_READS.')]);
+  expect(warnings).toEqual([
+    expect.stringContaining('Unknown environment variables: POLDER_TRUSTED_CA, POLDER_LEASE_READS.'),
+  ]);
   expect(warnings.join()).not.toContain('secret');
 });
 
@@ -80,7 +82,7 @@ test('a field of a wrong type is refused by name', () => {
     [{ eventLogBytes: 5 }, 'eventLogBytes needs an event log'],
     [{ members: ['m1'] }, 'members has "m1"'],
     [{ members: [{ ...MEMBERS[0], peerport: 1 }] }, 'm1 has the unknown field "peerport"'],
-    [{ members: 'm1' }, '"m1" is not a member. Use name=id@'],
+    [{ members: 'm1' }, 'Invalid member "m1". Use name=id@'],
   ] as const) {
     expect(() => fromFile({ ...WHOLE, ...wrong }), message).toThrow(message);
   }

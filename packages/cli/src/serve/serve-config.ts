@@ -2,22 +2,22 @@
 import type { MemberConfig } from '@polder/server';
 import { messageOf } from '../exit-code.ts';
 import { readTextFile } from '../files/text-file.ts';
-import { checkMembers, wrong } from './member-list.ts';
+import { checkMembers, usageError } from './member-list.ts';
 import { FIELDS, readSetting, type Setting } from './settings.ts';
 import { signingConfig } from './signing-config.ts';
 import { type TlsField, tlsConfig, variableOf } from './tls-config.ts';
 
-/** Settings without a flag and without a variable. */
+/** Settings that have neither a flag nor an environment variable. */
 const FILE_ONLY = ['timing', 'leaseReads', 'registers', 'eventLogBytes'] as const;
 type FileOnly = (typeof FILE_ONLY)[number];
 
 const PREFIX = 'POLDER_';
-/** Variables of commands that use a cluster. */
-const OF_CLIENTS = ['ENDPOINTS', 'CACERT', 'CERT', 'KEY', 'USER', 'PASSWORD'];
-/** Kubernetes describes each service in the variables of its neighbours: POLDER_SERVICE_HOST, POLDER_PORT_2379_TCP_ADDR … */
-const OF_KUBERNETES = /_SERVICE_(?:HOST|PORT(?:_\w+)?)$|_PORT_\d+_(?:TCP|UDP|SCTP)(?:_\w+)?$/;
-/** The value of POLDER_PORT there. */
-const ADDRESS_OF_KUBERNETES = /^(?:tcp|udp|sctp):\/\//;
+/** Environment variables of the client commands. */
+const CLIENT_VARIABLES = ['ENDPOINTS', 'CACERT', 'CERT', 'KEY', 'USER', 'PASSWORD'];
+/** Kubernetes injects variables for each service into pods: POLDER_SERVICE_HOST, POLDER_PORT_2379_TCP_ADDR, … */
+const KUBERNETES_VARIABLE = /_SERVICE_(?:HOST|PORT(?:_\w+)?)$|_PORT_\d+_(?:TCP|UDP|SCTP)(?:_\w+)?$/;
+/** The form of the POLDER_PORT that Kubernetes injects. */
+const KUBERNETES_ADDRESS = /^(?:tcp|udp|sctp):\/\//;
 
 export type ServeFlags = Partial<Record<TlsField | Exclude<Setting, FileOnly | 'dataDirectory'>, unknown>> & {
   readonly config?: string;
@@ -25,16 +25,16 @@ export type ServeFlags = Partial<Record<TlsField | Exclude<Setting, FileOnly | '
   readonly experimentalWatchProgressNotifyInterval?: string;
 };
 
-/** `warn` is called with a message if variables look like settings, but are none. */
+/** Calls `warn` if there are POLDER_ variables that match no setting. */
 export function resolveServeConfig(
   flags: ServeFlags,
   environment: NodeJS.ProcessEnv,
   warn: (message: string) => void = () => {},
 ): MemberConfig {
-  const strange = strangeVariables(environment);
-  if (strange.length > 0) {
+  const unknown = findUnknownVariables(environment);
+  if (unknown.length > 0) {
     const advice = 'Each flag has a variable of the same name, such as POLDER_TRUSTED_CA_FILE for --trusted-ca-file.';
-    warn(`warning: No setting reads ${strange.join(', ')}. ${advice}`);
+    warn(`warning: Unknown environment variables: ${unknown.join(', ')}. ${advice}`);
   }
   const variable = (name: string): string | undefined => {
     const value = environment[`${PREFIX}${name}`];
@@ -48,11 +48,11 @@ export function resolveServeConfig(
   const inFile = (field: FileOnly): unknown => readSetting(field, file[field]);
   const slowRequestMs = given('slowRequestMs');
   const config = {
-    name: needed('name', 'member name', '--name', given('name')),
+    name: requireSetting('name', 'member name', '--name', given('name')),
     cluster: given('cluster') ?? 'polder',
     members: given('members') ?? [],
     join: given('join') ?? false,
-    dataDirectory: needed(
+    dataDirectory: requireSetting(
       'dataDirectory',
       'data directory',
       '--data',
@@ -62,7 +62,7 @@ export function resolveServeConfig(
     logLevel: given('logLevel') ?? 'info',
     leaseReads: inFile('leaseReads') ?? false,
     ...tlsConfig((field) => flags[field] ?? variable(variableOf(field)) ?? file[field]),
-    ...known({
+    ...omitUndefined({
       // 0 turns this log off.
       slowRequestMs: slowRequestMs === 0 ? null : slowRequestMs,
       eventLog: eventLog(given('eventLog'), inFile('eventLogBytes')),
@@ -96,33 +96,33 @@ export function resolveServeConfig(
   return config as unknown as MemberConfig;
 }
 
-/** Returns the names of variables that look like settings, but are none. */
-export function strangeVariables(environment: NodeJS.ProcessEnv): string[] {
+/** Returns the names of POLDER_ variables that match no setting. */
+export function findUnknownVariables(environment: NodeJS.ProcessEnv): string[] {
   // The variable of dataDirectory is named after its flag.
   const without: readonly string[] = [...FILE_ONLY, 'dataDirectory'];
   const settings = FIELDS.filter((field) => !without.includes(field)).map(variableOf);
-  const known = new Set([...settings, ...OF_CLIENTS, 'CONFIG', 'DATA'].map((name) => `${PREFIX}${name}`));
+  const known = new Set([...settings, ...CLIENT_VARIABLES, 'CONFIG', 'DATA'].map((name) => `${PREFIX}${name}`));
   return Object.entries(environment).flatMap(([name, value = '']) => {
     const isRead = !name.startsWith(PREFIX) || value === '' || known.has(name);
-    return isRead || OF_KUBERNETES.test(name) || ADDRESS_OF_KUBERNETES.test(value) ? [] : [name];
+    return isRead || KUBERNETES_VARIABLE.test(name) || KUBERNETES_ADDRESS.test(value) ? [] : [name];
   });
 }
 
-function needed(field: string, what: string, flag: string, value: unknown): string {
+function requireSetting(field: string, what: string, flag: string, value: unknown): string {
   if (typeof value === 'string') return value;
-  throw wrong(
+  throw usageError(
     `Missing ${what}. Set ${flag}, or "${field}" in the --config file. To try Polder on one machine, run: polder up`,
   );
 }
 
 /** Removes settings that were not given, so that the member uses its defaults. */
-function known(settings: Readonly<Record<string, unknown>>): Record<string, unknown> {
+function omitUndefined(settings: Readonly<Record<string, unknown>>): Record<string, unknown> {
   return Object.fromEntries(Object.entries(settings).filter(([, value]) => value !== undefined));
 }
 
 function eventLog(file: unknown, maxBytes: unknown): object | undefined {
   if (file !== undefined) return maxBytes === undefined ? { file } : { file, maxBytes };
-  if (maxBytes !== undefined) throw wrong('eventLogBytes needs an event log. Set eventLog, too.');
+  if (maxBytes !== undefined) throw usageError('eventLogBytes needs an event log. Set eventLog, too.');
   return undefined;
 }
 
@@ -131,12 +131,12 @@ function readConfigFile(path: string): Record<string, unknown> {
   try {
     parsed = JSON.parse(readTextFile(path));
   } catch (cause) {
-    throw wrong(`Cannot read the configuration ${path}: ${messageOf(cause)}`);
+    throw usageError(`Cannot read the configuration ${path}: ${messageOf(cause)}`);
   }
   if (typeof parsed !== 'object' || parsed === null || Array.isArray(parsed))
-    throw wrong(`${path} must contain a JSON object.`);
+    throw usageError(`${path} must contain a JSON object.`);
   const strange = Object.keys(parsed).find((field) => !FIELDS.includes(field));
   if (strange !== undefined)
-    throw wrong(`${path} has the unknown field "${strange}". The fields are ${FIELDS.join(', ')}.`);
+    throw usageError(`${path} has the unknown field "${strange}". The fields are ${FIELDS.join(', ')}.`);
   return parsed as Record<string, unknown>;
 }

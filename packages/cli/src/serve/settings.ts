@@ -1,6 +1,6 @@
 /** The settings of `polder serve` and their types. Values come from flags, the environment or a file. */
 import { PROTOCOLS } from '@polder/core';
-import { parseMembers, wrong } from './member-list.ts';
+import { parseMembers, usageError } from './member-list.ts';
 import { TLS_FIELDS } from './tls-config.ts';
 
 export const LOG_LEVELS = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'] as const;
@@ -80,7 +80,7 @@ export function readSetting(setting: Setting, value: unknown): unknown {
   if (value === undefined || value === null) return undefined;
   const { wanted, read }: Kind = SETTINGS[setting];
   const found = read(value);
-  if (found === undefined) throw wrong(`${setting} is ${JSON.stringify(value)}. It must be ${wanted}.`);
+  if (found === undefined) throw usageError(`${setting} is ${JSON.stringify(value)}. It must be ${wanted}.`);
   return found;
 }
 

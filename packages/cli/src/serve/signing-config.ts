@@ -1,7 +1,7 @@
 /** Reads the keys of a member that runs PBFT. */
 import type { MemberConfig } from '@polder/server';
 import { readTextFile } from '../files/text-file.ts';
-import { wrong } from './member-list.ts';
+import { usageError } from './member-list.ts';
 
 /** A name and a key in base64, separated by spaces. */
 const LINE = /^(\S+)\s+([A-Za-z0-9+/=]+)$/;
@@ -13,22 +13,22 @@ export function signingConfig(
 ): Pick<MemberConfig, 'signing'> {
   if (keyFile === undefined && publicKeysFile === undefined) return {};
   if (keyFile === undefined)
-    throw wrong('publicKeysFile needs the private key of this member. Set signingKeyFile, too.');
+    throw usageError('publicKeysFile needs the private key of this member. Set signingKeyFile, too.');
   if (publicKeysFile === undefined)
-    throw wrong('signingKeyFile needs the public keys of all members. Set publicKeysFile, too.');
-  return { signing: { privateKey: textOf(keyFile), publicKeys: publicKeysIn(publicKeysFile) } };
+    throw usageError('signingKeyFile needs the public keys of all members. Set publicKeysFile, too.');
+  return { signing: { privateKey: readKeyFile(keyFile), publicKeys: readPublicKeys(publicKeysFile) } };
 }
 
-function publicKeysIn(path: string): Record<string, string[]> {
+function readPublicKeys(path: string): Record<string, string[]> {
   const keys = new Map<string, string[]>();
-  for (const [i, line] of textOf(path)
+  for (const [i, line] of readKeyFile(path)
     .split(/\r\n|\n|\r/)
     .entries()) {
     const words = line.trim();
     if (words === '' || words.startsWith('#')) continue;
     const [, name, key] = LINE.exec(words) ?? [];
     if (name === undefined || key === undefined) {
-      throw wrong(
+      throw usageError(
         `Line ${i + 1} of ${path} must be the name of a member and its public key, such as: m1 MCowBQYDK2Vw...`,
       );
     }
@@ -37,10 +37,10 @@ function publicKeysIn(path: string): Record<string, string[]> {
   return Object.fromEntries(keys);
 }
 
-function textOf(path: string): string {
+function readKeyFile(path: string): string {
   try {
     return readTextFile(path);
   } catch (cause) {
-    throw wrong(`Cannot read the key file ${path}: ${(cause as Error).message}`);
+    throw usageError(`Cannot read the key file ${path}: ${(cause as Error).message}`);
   }
 }

@@ -1,4 +1,4 @@
-/** The request to stop `polder serve`, and the time limit for it. */
+/** Handles the request to shut down `polder serve`, and enforces its deadline. */
 import { once } from 'node:events';
 
 /** Shorter than the 15 s after which the deployment examples send SIGKILL, so that the log says why. */
@@ -13,7 +13,7 @@ export class StopRequest {
   #deadline: NodeJS.Timeout | undefined;
   #isReleased = false;
 
-  /** `name`: the member's. */
+  /** `name` is the member's name. */
   constructor(name: string, stopWithStdin: boolean) {
     this.#name = name;
     for (const signal of SIGNALS) process.once(signal, this.#onRequest);

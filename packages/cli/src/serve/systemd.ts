@@ -1,7 +1,7 @@
 /**
- * Tells systemd how this process is, as sd_notify(3) does. A unit with `Type=notify`, such as etcd's own, waits until
- * its program is ready, and ends one that never says so. systemd believes only the unit's main process, so no other
- * program can say it, and Node has no datagram sockets for local paths. So this calls the C library.
+ * Notifies systemd of this process's state, as sd_notify(3) does. A unit with `Type=notify`, such as etcd's, waits for
+ * READY=1 and kills a process that never sends it. systemd accepts notifications only from the unit's main process, and
+ * Node has no Unix datagram sockets, so this module calls libc.
  */
 import { getSystemErrorName } from 'node:util';
 import { messageOf } from '../exit-code.ts';
@@ -11,25 +11,25 @@ const SOCK_DGRAM = 2;
 /** MSG_DONTWAIT and MSG_NOSIGNAL. */
 const FLAGS = 0x40 | 0x4000;
 const EXTEND_EVERY_MS = 10_000;
-/** A member that reads a large log may not get to its timers for a while. */
+/** Generous, because replaying a large log may block the member's timers. */
 const EXTEND_BY_US = 60_000_000;
 
 export class Systemd {
   readonly #address: string;
   readonly #warn: (message: string) => void;
 
-  /** `address`: the value of NOTIFY_SOCKET. Without one, nobody waits for news, and all methods do nothing. */
+  /** `address` is the value of NOTIFY_SOCKET. Without one, all methods do nothing. */
   constructor(address = '', warn = (message: string): void => void process.stderr.write(`${message}\n`)) {
     this.#address = address;
     this.#warn = warn;
   }
 
-  /** Tells that the member is ready once `starts` has resolved, which may take longer than the unit's time limit. */
+  /** Sends READY=1 once `starts` has resolved, and extends the unit's start timeout until then. */
   async whenStarted<Started>(starts: Promise<Started>): Promise<Started> {
-    const timer = setInterval(() => void this.#tell(`EXTEND_TIMEOUT_USEC=${EXTEND_BY_US}`), EXTEND_EVERY_MS);
+    const timer = setInterval(() => void this.#notify(`EXTEND_TIMEOUT_USEC=${EXTEND_BY_US}`), EXTEND_EVERY_MS);
     try {
       const started = await starts;
-      await this.#tell('READY=1');
+      await this.#notify('READY=1');
       return started;
     } finally {
       clearInterval(timer);
@@ -37,16 +37,17 @@ export class Systemd {
   }
 
   stopping(): Promise<void> {
-    return this.#tell('STOPPING=1');
+    return this.#notify('STOPPING=1');
   }
 
-  async #tell(state: string): Promise<void> {
+  async #notify(state: string): Promise<void> {
     if (this.#address === '') return;
     try {
       await send(this.#address, state);
     } catch (error) {
-      const what = `Cannot tell systemd ${state} through NOTIFY_SOCKET (${this.#address}): ${messageOf(error)}.`;
-      const advice = 'A unit with Type=notify ends a member from which it hears nothing. Set Type=exec in the unit.';
+      const what = `Cannot send ${state} to systemd through NOTIFY_SOCKET (${this.#address}): ${messageOf(error)}.`;
+      const advice =
+        'A unit with Type=notify kills a member that does not report readiness. Set Type=exec in the unit.';
       this.#warn(`warning: ${what} ${advice}`);
     }
   }
@@ -60,7 +61,7 @@ async function send(address: string, state: string): Promise<void> {
   const sendTo = library.func('long sendto(int, const void *, size_t, int, const void *, uint32_t)');
   const message = Buffer.from(state);
   const family = new Uint8Array(Uint16Array.of(AF_UNIX).buffer);
-  // An address that begins with @ is no path, but a name in Linux's abstract namespace.
+  // An address that begins with @ is a name in Linux's abstract socket namespace.
   const to = Buffer.concat([family, Buffer.from(address.replace(/^@/, '\0'))]);
   const socket = open(AF_UNIX, SOCK_DGRAM, 0);
   if (socket < 0) throw new Error(getSystemErrorName(-errno()));

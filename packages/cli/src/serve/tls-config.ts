@@ -67,7 +67,7 @@ function filesOf(given: Given, fields: readonly [TlsField, TlsField, TlsField, T
   };
 }
 
-/** Adds rules for the other side's certificate, and the cipher suites, which are the same for both ports. */
+/** Adds restrictions on the other side's certificate, and the cipher suites, which are the same for both ports. */
 function withRules<Files extends object>(
   given: Given,
   files: Files | null,

@@ -50,8 +50,8 @@ test('wrong usage exits with 2, explains on stderr what to do and prints no data
     [['replay', mine, '--out', 'x'], '--out requires --shrink'],
     [['sim', '--members', '32'], 'integer from 1 to 31'],
     [['sim', '--for', 'long'], 'such as 30s'],
-    [['zoo', '--bug', 'unicorn'], 'The zoo has no bug unicorn. It has '],
-    [['zoo', '--starts', 'many'], 'integer from 1 to'],
+    [['zoo', '--bug', 'unicorn'], 'Unknown bug "unicorn". Use one of '],
+    [['zoo', '--trials', 'many'], 'integer from 1 to'],
   ] as const) {
     const { code, out, progress } = await run(...args);
     expect(progress, args.join(' ')).toContain(said);

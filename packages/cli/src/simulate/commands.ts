@@ -1,6 +1,7 @@
 /** `polder sim`, `hunt`, `replay` and `zoo`. */
 import { type Command, Option } from 'commander';
 import { withExitCodes } from '../command-help.ts';
+import { addDeprecatedAlias } from '../deprecated-flag.ts';
 import type { ExitCode } from '../exit-code.ts';
 import { integer } from '../integer-flag.ts';
 import type { Terminal } from '../terminal.ts';
@@ -21,7 +22,6 @@ const MAX_THREADS = 256;
 const MAX_SIMULATED_MEMBERS = 31;
 
 export function addSimulate(program: Command, terminal: Terminal, setExit: (code: ExitCode) => void): void {
-  // Reports contain messages and values of the user's protocol.
   const simCommand = program
     .command('sim')
     .description('simulate a cluster once, and print its faults and elections')
@@ -42,22 +42,23 @@ export function addSimulate(program: Command, terminal: Terminal, setExit: (code
   addReplay(program, terminal, setExit);
   const zooCommand = program
     .command('zoo')
-    .description('test the simulator: does it catch each known bug?')
-    .option('--bug <id>', 'test only this bug, and tell the story of the run that catches it')
+    .description('check that the simulator catches each injected bug (mutation testing)')
+    .option('--bug <id>', 'test only this bug, and explain the run that catches it')
     .addOption(
-      new Option('--shrink-for <duration>', 'real time for making that run smaller')
+      new Option('--shrink-for <duration>', 'time limit for shrinking that run')
         .argParser(duration)
         .default(10_000, '10s'),
     )
     .option('--seeds <n>', 'maximum number of seeds for each bug', integer(1, MAX_SEEDS), 1_000)
-    .option('--starts <n>', 'number of repetitions with other seeds; prints the median', integer(1, 1_000), 1)
+    .option('--trials <n>', 'independent trials per bug, with different seeds; prints the median', integer(1, 1_000), 1)
     .option('--threads <n>', 'number of worker threads (default: one for each core)', integer(1, MAX_THREADS))
     .option('--json', 'print JSON')
     .action(async (flags: ZooFlags) => {
       setExit(await interruptible((signal) => zoo(flags, terminal, signal)));
     });
+  addDeprecatedAlias(zooCommand, '--starts <n>', '--trials');
   withExitCodes(zooCommand, {
-    0: 'every bug was caught, in every repetition',
+    0: 'every bug was caught, in every trial',
     1: 'a bug was missed',
     2: 'wrong usage',
   });
@@ -66,22 +67,22 @@ export function addSimulate(program: Command, terminal: Terminal, setExit: (code
 function addHunt(program: Command, terminal: Terminal, setExit: (code: ExitCode) => void): void {
   const command = program
     .command('hunt')
-    .description('simulate many runs on all cores; reduce each violation to a small trace, and save it');
+    .description('simulate many runs on all cores; shrink each violation to a minimal trace, and save it');
   scenarioFlags(command)
     .addOption(new Option('--protocol <name>', 'built-in scenario (default: raft)').choices(BUILT_INS))
     .option('--seeds <n>', 'number of seeds to run', integer(1, MAX_SEEDS))
-    .option('--for <duration>', 'real time to run; with --seeds, the first limit ends the hunt', duration)
+    .option('--for <duration>', 'wall-clock time to run; with --seeds, whichever limit comes first', duration)
     .option('--from <n>', 'first seed', integer(0, MAX_SEED), 1)
     .option('--threads <n>', 'number of worker threads (default: one for each core)', integer(1, MAX_THREADS))
     .option('--out <dir>', 'directory for the traces of violations', 'polder-traces')
     .option('--keep-going', 'continue after the first violation')
     .addOption(
-      new Option('--shrink-for <duration>', 'real time for making one trace smaller')
+      new Option('--shrink-for <duration>', 'time limit for shrinking one trace')
         .argParser(duration)
         .default(60_000, '1m'),
     )
     .option('--resume <file>', 'save the progress in this file, and continue from it')
-    .option('--part <i/n>', 'run only this part of the seeds, such as 3/16, and save its result in --out', partFlag)
+    .option('--part <i/n>', 'run only this shard of the seeds, such as 3/16, and save its result in --out', partFlag)
     .option('--json', 'print the summary as JSON')
     .addOption(
       new Option(
@@ -111,14 +112,14 @@ function addHunt(program: Command, terminal: Terminal, setExit: (code: ExitCode)
     });
   withExitCodes(command, {
     0: 'no violation',
-    1: 'violation found, or something that the scenario must reach did not happen in 100 or more seeds',
+    1: 'violation found, or an expected event never occurred in 100 or more seeds',
     2: 'the scenario could not run, or wrong usage',
   });
   const merge = command
     .command('merge <files...>')
-    .description('join the results of all parts of a campaign')
+    .description('merge the results of all parts of a campaign')
     .option('--json', 'print the summary as JSON')
-    // "hunt" has a flag of the same name, and takes it.
+    // The parent command "hunt" also has --json, and consumes it.
     .action((files: string[]) => setExit(mergeParts(files, merge.optsWithGlobals<{ json?: boolean }>(), terminal)));
   withExitCodes(merge, {
     0: 'no violation',
@@ -128,10 +129,10 @@ function addHunt(program: Command, terminal: Terminal, setExit: (code: ExitCode)
 }
 
 function addReplay(program: Command, terminal: Terminal, setExit: (code: ExitCode) => void): void {
-  const command = program.command('replay <trace>').description('run a saved trace again, and check for its violation');
+  const command = program.command('replay <trace>').description('replay a saved trace, and check for its violation');
   scenarioFlags(command)
     .option('--shrink', 'remove the steps that the violation does not need')
-    .option('--out <file>', 'file for the smaller trace (default: next to the trace)')
+    .option('--out <file>', 'file for the shrunk trace (default: next to the trace)')
     .option('--json', 'print JSON')
     .action(async (path: string, flags: ReplayFlags) => {
       setExit(await interruptible((signal) => replay(path, flags, terminal, signal)));

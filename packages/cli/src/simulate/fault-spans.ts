@@ -9,7 +9,7 @@ export function faultSpans(faultTimes: RunReport['faultTimes']): FaultSpan[] {
   const spans: FaultSpan[] = [];
   let open: Open[] = [];
   for (const { atUs, fault } of faultTimes) {
-    const isOver = (span: Open): boolean => endsFor(fault, span.until, span.members);
+    const isOver = (span: Open): boolean => endsFault(fault, span.until, span.members);
     for (const span of open) if (isOver(span)) spans.push(closed(span, atUs));
     open = open.filter((span) => !isOver(span));
     if (isRepair(fault)) continue;
@@ -21,8 +21,8 @@ export function faultSpans(faultTimes: RunReport['faultTimes']): FaultSpan[] {
   return [...spans, ...open.map((span) => closed(span, null))].sort((a, b) => a.fromUs - b.fromUs);
 }
 
-/** Whether this fault ends one that lasts `until` its kind at these members. */
-export function endsFor(fault: Fault, until: string, members: readonly number[]): boolean {
+/** Whether `fault` ends an earlier fault on `members` that lasts until a fault of type `until`. */
+export function endsFault(fault: Fault, until: string, members: readonly number[]): boolean {
   const { ends = [fault.type] } = FAULTS[fault.type];
   return ends.includes(until) && (!('member' in fault) || members.includes(fault.member));
 }

@@ -21,13 +21,13 @@ const REGISTER_OPERATIONS: readonly string[] = ['read', 'write', 'cas'];
 
 export interface Drawable extends Pick<RunReport, 'history' | 'faultTimes' | 'violation'> {
   readonly members?: number;
-  /** Maximum number of moments in the story. Default: that of `formatStory`. */
+  /** Maximum number of events in the explanation. Default: that of `formatStory`. */
   readonly maxMoments?: number;
   /** What the violation depends on. Without it, only the clients' history is drawn. */
   readonly story?: readonly StoryStep[];
 }
 
-/** Tells what happened, and draws what the clients saw. */
+/** Formats the events that led to the violation, and draws the clients' history. */
 export function picture(report: Drawable): string {
   const { story = [], members = 1, maxMoments } = report;
   const history = historyOf(report);
@@ -42,7 +42,9 @@ export function picture(report: Drawable): string {
   return ['What happened, as far as the violation depends on it:', '', told, ...seen].join('\n');
 }
 
-/** Lists the frames that a trace loses or delays. The story of a program tells instead which messages are lost or late. */
+/**
+ * Lists the frames that a trace drops or delays. Empty for simulated programs, whose explanation already names them.
+ */
 export function frameLines(frames: readonly TracedFrame[], story: readonly StoryStep[] = []): string[] {
   if (hasProgramActions(story)) return [];
   const lines = frames.slice(0, MAX_FRAMES).map(({ from, to, kind, sinceUs = 0, nth, delaysUs }) => {
@@ -52,7 +54,7 @@ export function frameLines(frames: readonly TracedFrame[], story: readonly Story
     return `${kind} number ${nth + 1}${since} from member ${from} to ${to} ${fate}`;
   });
   const more = frames.length - lines.length;
-  return more > 0 ? [...lines, `and so on: ${more} more frames`] : lines;
+  return more > 0 ? [...lines, `and ${more} more frames`] : lines;
 }
 
 function historyOf(report: Drawable): HistoryDrawing {
@@ -63,7 +65,7 @@ function historyOf(report: Drawable): HistoryDrawing {
   return { operations, violation, timesUs, faults: faultSpans(faultTimes) };
 }
 
-/** Adds the member that each operation asked, and keeps those that belong to the story. */
+/** Keeps the operations that occur in the explanation, and adds the member to which each was sent. */
 function withMembers(
   operations: readonly DrawnOperation[],
   history: readonly HistoryEvent[],
@@ -78,7 +80,7 @@ function withMembers(
   });
 }
 
-/** Finds the operation that breaks linearizability. Other violations belong to no operation. */
+/** Finds the operation that violates linearizability. Other violations belong to no operation. */
 function violationOf(
   { history, violation }: Drawable,
   operations: readonly DrawnOperation[],

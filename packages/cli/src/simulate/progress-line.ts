@@ -25,8 +25,8 @@ export class ProgressLine {
     this.#timer.unref();
   }
 
-  /** Prints a line that stays. */
-  say(text: string): void {
+  /** Prints a line that is not overwritten. */
+  print(text: string): void {
     this.#clear();
     this.#terminal.progress(text);
   }

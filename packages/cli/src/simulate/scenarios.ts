@@ -26,12 +26,13 @@ export interface ScenarioFlags {
 /** Returns the scenario that the flags choose. Default: Raft. Throws for contradictory flags. */
 export function sourceOf({ protocol, scenario, export: exported }: ScenarioFlags): ScenarioSource {
   if (scenario === undefined) {
-    if (exported !== undefined) throw usage('--export requires --scenario, because it names an export of that file.');
+    if (exported !== undefined)
+      throw usageError('--export requires --scenario, because it names an export of that file.');
     return { type: 'builtIn', name: protocol ?? 'raft' };
   }
-  if (protocol !== undefined) throw usage('Use either --protocol or --scenario, not both.');
+  if (protocol !== undefined) throw usageError('Use either --protocol or --scenario, not both.');
   const path = resolve(scenario);
-  if (!existsSync(path)) throw usage(`${scenario} does not exist. Use a module that exports a scenario.`);
+  if (!existsSync(path)) throw usageError(`${scenario} does not exist. Use a module that exports a scenario.`);
   return { type: 'file', path, exported: exported ?? 'default' };
 }
 
@@ -42,8 +43,11 @@ export function flagsOf(source: ScenarioSource): string[] {
   return ['--scenario', path, ...(exported === 'default' ? [] : ['--export', exported])];
 }
 
-/** Splits what `flagsOf` returned, joined by spaces, as saved campaigns have it. The path may contain spaces, too. */
-export function flagsIn(text: string): string[] {
+/**
+ * Splits the result of `flagsOf` after it was joined with spaces, as resume files store it. The path may contain
+ * spaces.
+ */
+export function splitFlags(text: string): string[] {
   const [, flag = '--scenario', value = text, exported] =
     /^(--protocol|--scenario) (.*?)(?: --export (\S+))?$/s.exec(text) ?? [];
   return [flag, value, ...(exported === undefined ? [] : ['--export', exported])];
@@ -57,13 +61,13 @@ export async function loadScenario(source: ScenarioSource): Promise<AnyScenario>
   try {
     module = await import(pathToFileURL(path).href);
   } catch (cause) {
-    throw usage(`Cannot load ${path}: ${messageOf(cause)}`, cause);
+    throw usageError(`Cannot load ${path}: ${messageOf(cause)}`, cause);
   }
   const found = module[exported];
   if (isScenario(found)) return found;
   const names = Object.keys(module).filter((name) => isScenario(module[name]));
   const others = names.length === 0 ? 'it has no export that is' : `--export could name ${names.join(', ')}`;
-  throw usage(
+  throw usageError(
     `${path}: the export "${exported}" is not a scenario made with scenario() of @polder/testing (${others})`,
   );
 }
@@ -74,6 +78,6 @@ function isScenario(value: unknown): value is AnyScenario {
   return 'spec' in value && ['run', 'record', 'replay', 'shrink'].every((method) => method in value);
 }
 
-function usage(message: string, cause?: unknown): CommandError {
+function usageError(message: string, cause?: unknown): CommandError {
   return new CommandError(ExitCode.unknown, message, { cause });
 }

@@ -117,7 +117,7 @@ test('finds a violation in the scenario of a file, shrinks it, saves it and repl
   const found = await polder('hunt', '--scenario', 'broken.ts', '--seeds', '40', '--out', 'found');
   expect(found.code).toBe(1);
   expect(found.out).toMatch(/Seed \d+ violates the invariant ".+":/);
-  expect(found.out).toContain('the smallest that still breaks the rule');
+  expect(found.out).toContain('shrunk to a minimal trace');
   const [page, name, ...others] = readdirSync(join(directory, 'found')).toSorted();
   expect(others).toEqual([]);
   expect(page).toBe(name?.replace('.trace.json', '.html'));
@@ -131,7 +131,7 @@ test('finds a violation in the scenario of a file, shrinks it, saves it and repl
   expect(command).toBe(`replay ${file} --scenario broken.ts`);
   const again = await polder(...command.split(' '));
   expect(again.code).toBe(1);
-  expect(again.out).toContain(`${file} still breaks ${trace.violation?.rule}`);
+  expect(again.out).toContain(`${file} still violates "${trace.violation?.rule}"`);
   expect(again.out).toContain(trace.violation?.sentence);
 
   const sound = await polder('replay', file, '--json');
@@ -197,7 +197,7 @@ test('a continued campaign reports that an earlier violation no longer occurs, a
   saved.report.violations = [{ seed: 1, rule: 'Old Rule', sentence: 'it broke', atUs: 1 }];
   writeFileSync(path, JSON.stringify(saved));
   const { code, out, progress } = await polder(...words, '--seeds', '2');
-  expect(progress).toContain('Seed 1 broke Old Rule in an earlier session. With the present code it does not.');
+  expect(progress).toContain('Seed 1 violated "Old Rule" in an earlier session, but passes with the current code.');
   expect(out).toContain('2 seeds, 1 violation: Old Rule (seed 1)');
   expect(code).toBe(1);
 });
@@ -214,7 +214,7 @@ test('a callback that never returns ends the hunt, which names the seed, the cal
   expect(code).toBe(2);
   expect(out).toBe('');
   expect(progress).toMatch(
-    /Seed \d+ does not end: member 1's callback onOperation\(\d+, \{"f":"spin".*\}\) has not returned for 6 s, at endless\.mjs:8\./,
+    /Seed \d+ hangs: member 1's callback onOperation\(\d+, \{"f":"spin".*\}\) has not returned for 6 s, at endless\.mjs:8\./,
   );
 });
 
@@ -229,9 +229,7 @@ test('so does asynchronous code that awaits forever without letting time go on',
   writeFileSync(join(directory, 'awaiting.mjs'), scenario);
   const { code, progress } = await polder('hunt', '--scenario', 'awaiting.mjs', '--for', '1s');
   expect(code).toBe(2);
-  expect(progress).toMatch(
-    /Seed \d+ does not end: member 1's callback onOperation\(\d+, \{"f":"spin".*\}\) has not returned/,
-  );
+  expect(progress).toMatch(/Seed \d+ hangs: member 1's callback onOperation\(\d+, \{"f":"spin".*\}\) has not returned/);
 });
 
 test('a hunt of 100 seeds exits with 1 if an expected event never occurred (D5)', async () => {

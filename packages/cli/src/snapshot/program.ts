@@ -17,7 +17,7 @@ export function addSnapshot(program: Command, terminal: Terminal): void {
     .option('--member <name>', 'member to read from (default: the leader, which has the newest data)')
     .addHelpText(
       'after',
-      '\nThe file has a format of Polder. For a file that etcdctl can read, see "polder snapshot export".',
+      '\nThe file has a Polder-specific format. For a file that etcdctl can read, see "polder snapshot export".',
     )
     .action((file: string, options: ClusterFlags & { member?: string }) =>
       saveSnapshot(locate(options), file, options.member, terminal),
@@ -61,7 +61,7 @@ export function addSnapshot(program: Command, terminal: Terminal): void {
     .addHelpText(
       'after',
       '\nRestore all members from the same file, with the same --bump-revision. Only the data is restored, not the membership,\n' +
-        'sessions or requests in progress. The new cluster refuses members of the old one.',
+        'sessions or requests in progress. The new cluster rejects members of the old one.',
     )
     .action((file: string, options: RestoreCommand) => restoreSnapshot(file, options, terminal));
 }

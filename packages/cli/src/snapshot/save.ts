@@ -2,7 +2,7 @@ import { createHash, randomBytes } from 'node:crypto';
 import { open, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { memberAt } from '../cluster/clients.ts';
-import type { Located } from '../cluster/locate.ts';
+import type { LocatedCluster } from '../cluster/locate.ts';
 import { fetchStatus, isLeader } from '../cluster/member-http.ts';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
 import type { Terminal } from '../terminal.ts';
@@ -13,7 +13,7 @@ const SILENCE_MS = 60_000;
 
 /** Writes, syncs and checks a temporary file, then renames it, so that `file` is always a complete backup. */
 export async function saveSnapshot(
-  located: Located,
+  located: LocatedCluster,
   file: string,
   member: string | undefined,
   terminal: Terminal,
@@ -35,7 +35,7 @@ export async function saveSnapshot(
   }
 }
 
-async function source({ members }: Located, name: string | undefined): Promise<{ name: string; url: string }> {
+async function source({ members }: LocatedCluster, name: string | undefined): Promise<{ name: string; url: string }> {
   const given = members.find((each) => each.name === name);
   if (given !== undefined) return given;
   const statuses = await Promise.all(members.map(({ url }) => fetchStatus(url)));

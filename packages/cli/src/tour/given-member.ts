@@ -1,7 +1,7 @@
 /** A member that the tour has not started as a process: one of `polder up`, or one in this process. */
 import type { ClusterMember, MemberFault } from '../chaos/cluster.ts';
-import { until } from '../chaos/script.ts';
-import { askControl } from '../cluster/control.ts';
+import { pollUntil } from '../chaos/script.ts';
+import { sendControlRequest } from '../cluster/control.ts';
 import type { LocalCluster } from '../cluster/local-cluster.ts';
 import { fetchStatus, type LinkFault, postLinks } from '../cluster/member-http.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
@@ -24,7 +24,7 @@ export class GivenMember implements ClusterMember {
   async apply(fault: MemberFault): Promise<string | null> {
     const isKill = fault.type === 'crash' && !fault.power;
     if (this.#local === null || !(isKill || fault.type === 'restart')) return `it needs a member of "polder chaos"`;
-    await askControl(this.#local, isKill ? 'fail' : 'recover', this.name);
+    await sendControlRequest(this.#local, isKill ? 'fail' : 'recover', this.name);
     return null;
   }
 
@@ -41,9 +41,9 @@ export class GivenMember implements ClusterMember {
   async revive(): Promise<void> {
     if (this.#local === null || (await this.#answers())) return;
     // The member is either paused or dead. The command for the other state is refused without harm.
-    await askControl(this.#local, 'resume', this.name).catch(() => undefined);
-    await askControl(this.#local, 'recover', this.name).catch(() => undefined);
-    if ((await until(() => this.#answers())) !== null) return;
+    await sendControlRequest(this.#local, 'resume', this.name).catch(() => undefined);
+    await sendControlRequest(this.#local, 'recover', this.name).catch(() => undefined);
+    if ((await pollUntil(() => this.#answers())) !== null) return;
     throw new CommandError(ExitCode.noCluster, `Not all members answer. Check: ${polderCommand()} status`);
   }
 

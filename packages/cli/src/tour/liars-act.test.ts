@@ -1,13 +1,13 @@
 /** Runs these steps of the tour by themselves. */
 import { expect, onTestFinished, test } from 'vitest';
-import { play } from '../chaos/script.ts';
+import { runScript } from '../chaos/script.ts';
 import { LiarsAct } from './liars-act.ts';
 
 test('four members survive a primary that lies, and the checker names what two liars break', async () => {
   const act = new LiarsAct();
   onTestFinished(() => act.close());
   const told: string[] = [];
-  await play(act.steps, { apply: (fault) => act.cluster.apply(fault), onStep: (_, { text }) => told.push(text) });
+  await runScript(act.steps, { apply: (fault) => act.cluster.apply(fault), onStep: (_, { text }) => told.push(text) });
   expect(told).toEqual([
     expect.stringMatching(/tells half of the others something else; then m\d leads.*which are linearizable$/),
     expect.stringMatching(/^m\d and m\d lie.* read no value at key .* acknowledged at event/),

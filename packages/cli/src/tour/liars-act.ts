@@ -7,7 +7,7 @@ import { checkLinearizable } from '@polder/core/checkers';
 import type { Member } from '@polder/server';
 import { Clients } from '../chaos/clients.ts';
 import { Cluster, type ClusterFault, type ClusterMember } from '../chaos/cluster.ts';
-import { expectSoon, type Step } from '../chaos/script.ts';
+import { expectEventually, type Step } from '../chaos/script.ts';
 import { clientUrl } from '../cluster/cluster-file.ts';
 import { fetchStatus, knowsLeader } from '../cluster/member-http.ts';
 import { formatMs } from '../terminal.ts';
@@ -25,16 +25,16 @@ export class LiarsAct {
   readonly cluster = new Cluster<ClusterMember>([]);
   readonly steps: readonly Step<ClusterFault>[] = [
     {
-      says: 'PBFT, where members may lie: one of four does',
+      description: 'PBFT, where members may lie: one of four does',
       do: async () => {
         await this.#start();
-        await this.#clients.untilWritten(this.cluster.members.slice(0, 1), TIMEOUT_MS);
+        await this.#clients.writeUntilAcknowledged(this.cluster.members.slice(0, 1), TIMEOUT_MS);
         return this.#corrupt(await this.#primary());
       },
       expects: (liedMs) => this.#nothingBreaks(liedMs),
     },
     {
-      says: 'two of four lie, which is one too many',
+      description: 'two of four lie, which is one too many',
       do: () => this.#corruptTwo(),
       expects: () => this.#somethingBreaks(),
     },
@@ -72,7 +72,7 @@ export class LiarsAct {
     await Promise.all(
       honest.map(async (writer, i) => {
         for (let count = 0; count < WRITES; count++) {
-          const { key } = await this.#clients.untilWritten([writer], TIMEOUT_MS);
+          const { key } = await this.#clients.writeUntilAcknowledged([writer], TIMEOUT_MS);
           await this.#clients.untilRead(honest[(i + 1) % honest.length] as ClusterMember, key);
         }
       }),
@@ -108,7 +108,7 @@ export class LiarsAct {
       if (violation === undefined) return null;
       return `${namesOf(this.#liars)} lie, and the answers are no longer linearizable. The checker: "${violation.sentence}"`;
     };
-    return expectSoon(attempt, () => 'they have broken nothing');
+    return expectEventually(attempt, () => 'they have broken nothing');
   }
 
   /** Returns no fault if these members lie already. */
@@ -129,7 +129,7 @@ export class LiarsAct {
       const leader = statuses.find((status) => status !== null && knowsLeader(status))?.leader;
       return this.cluster.members.find(({ name }) => name === leader) ?? null;
     };
-    return expectSoon(look, () => 'no honest member knows a primary');
+    return expectEventually(look, () => 'no honest member knows a primary');
   }
 }
 

@@ -3,7 +3,7 @@
  * partition, then waits for both sides to agree. Its operations are not in the history, as weaker levels are not linearizable.
  */
 import type { RegisterAnswer, Reply } from '@polder/client/polder';
-import { expectSoon } from '../chaos/script.ts';
+import { expectEventually } from '../chaos/script.ts';
 import { memberAt } from '../cluster/clients.ts';
 import { formatTable } from '../terminal.ts';
 
@@ -48,7 +48,7 @@ export class RegistersAct {
       if (reply.type === 'refused') refusal = reply.refusal.code;
       return reply.type === 'answered';
     };
-    await expectSoon(isWritten, () => `no strong write has succeeded: ${refusal}`);
+    await expectEventually(isWritten, () => `no strong write has succeeded: ${refusal}`);
   }
 
   /** Returns a table with a row for each level and a column for each side. Throws if a side breaks the promise of a level. */
@@ -75,7 +75,7 @@ export class RegistersAct {
       if (strong.some((value) => value !== first)) return null;
       return `after ${took} ms all ${urls.length} hold "${first}", the later of the two sides' writes, and strong reads agree`;
     };
-    return expectSoon(agreement, () => `the members differ: ${values.join(', ')}`);
+    return expectEventually(agreement, () => `the members differ: ${values.join(', ')}`);
   }
 
   async #onSide(side: Side, hasMajority: boolean): Promise<string[]> {

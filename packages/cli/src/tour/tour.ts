@@ -5,8 +5,8 @@ import { formatHistory } from '@polder/core/checkers';
 import { Clients } from '../chaos/clients.ts';
 import { Cluster, type ClusterFault, type ClusterMember } from '../chaos/cluster.ts';
 import { between } from '../chaos/links.ts';
-import { expectSoon, LIMIT_MS, type Outcome, play, type Step, until } from '../chaos/script.ts';
-import { isEnough, judge } from '../chaos/verdict.ts';
+import { expectEventually, LIMIT_MS, type Outcome, pollUntil, runScript, type Step } from '../chaos/script.ts';
+import { checkHistory, isEnough } from '../chaos/verdict.ts';
 import { clientUrl } from '../cluster/cluster-file.ts';
 import { type LocalCluster, startCommand } from '../cluster/local-cluster.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
@@ -63,10 +63,10 @@ export class Tour {
     await this.#play(liars.cluster, liars.steps);
     await liars.close();
     // A busy machine does fewer operations.
-    await until(() => isEnough(this.#clients.history));
+    await pollUntil(() => isEnough(this.#clients.history));
     await this.#clients.pause();
     await this.#play(this.#cluster, [
-      { says: 'every acknowledged write is there', expects: () => this.#noWriteIsLost() },
+      { description: 'every acknowledged write is there', expects: () => this.#noWriteIsLost() },
     ]);
     const passed = this.#verdict();
     const seconds = ((performance.now() - startedMs) / 1000).toFixed(0);
@@ -76,39 +76,42 @@ export class Tour {
   }
 
   readonly #script: readonly Step<ClusterFault>[] = [
-    { says: 'elect a leader', expects: () => this.#allKnowTheLeader() },
-    { says: 'write a key at every member, read it at the others', expects: () => this.#othersReadEachWrite() },
+    { description: 'elect a leader', expects: () => this.#allKnowTheLeader() },
+    { description: 'write a key at every member, read it at the others', expects: () => this.#othersReadEachWrite() },
     {
-      says: 'kill -9 the leader (process death)',
+      description: 'kill -9 the leader (process death)',
       afterMs: CALM_MS,
       do: () => this.#killLeader(),
       expects: (killedMs) => this.#othersGoOn(killedMs),
     },
     {
-      says: 'start it again on the same data',
+      description: 'start it again on the same data',
       afterMs: CALM_MS,
       do: () => [{ type: 'restart', member: this.#victim.id }],
-      expects: () => this.#cluster.untilLeader().then(() => `${this.#victim.name} is back and follows`),
+      expects: () => this.#cluster.waitForLeader().then(() => `${this.#victim.name} is back and follows`),
     },
     {
-      says: 'cut off a minority that holds the leader',
+      description: 'cut off a minority that holds the leader',
       do: () => this.#isolateLeader(),
       expects: (cutMs) => this.#onlyTheMajorityWrites(cutMs),
     },
-    { says: 'write one register at each level on both sides', expects: () => this.#eachLevelKeepsItsWord() },
+    { description: 'write one register at each level on both sides', expects: () => this.#eachLevelKeepsItsWord() },
     {
-      says: 'heal the network: the members become equal',
+      description: 'heal the network: the members become equal',
       afterMs: CALM_MS / 2,
       do: () => [{ type: 'heal' }],
       expects: (healedMs) => this.#allBecomeEqual(healedMs),
     },
-    { says: 'the register is one again', expects: () => this.#registersAgree.finally(() => this.#clients.start()) },
     {
-      says: 'kill -9 every member (process death), start all',
+      description: 'the register is one again',
+      expects: () => this.#registersAgree.finally(() => this.#clients.start()),
+    },
+    {
+      description: 'kill -9 every member (process death), start all',
       afterMs: CALM_MS,
       do: () => this.#killAllAndStart(),
       expects: async (startedMs) => {
-        const { by } = await this.#clients.untilWritten(this.#cluster.members);
+        const { by } = await this.#clients.writeUntilAcknowledged(this.#cluster.members);
         return `none answered; ${by} acknowledged the next write ${since(startedMs)} after the start`;
       },
     },
@@ -119,7 +122,7 @@ export class Tour {
       const obstacle = await cluster.apply(fault);
       if (obstacle !== null) throw new Error(obstacle);
     };
-    await play(steps, { apply, onStep: (says, outcome) => this.#tell(says, outcome) });
+    await runScript(steps, { apply, onStep: (says, outcome) => this.#tell(says, outcome) });
   }
 
   /** Prints the sentence of a step, with its table below it, if any. */
@@ -136,7 +139,7 @@ export class Tour {
     const { history } = this.#clients;
     const path = join(this.#local.directory, `tour-${this.#runId}.jsonl`);
     writeFileSync(path, formatHistory([...history]));
-    const { passed, lines } = judge(history);
+    const { passed, lines } = checkHistory(history);
     for (const line of lines) this.#terminal.progress(`     ${line}`);
     this.#terminal.progress(
       `     the history: ${path} (check it again with: ${polderCommand()} check ${shellWord(path)})`,
@@ -147,7 +150,7 @@ export class Tour {
   // ── what the steps do and expect ────────────────────────────────────────────────────────────────────────────
 
   async #allKnowTheLeader(): Promise<string> {
-    const { leader, term } = await this.#cluster.untilLeader();
+    const { leader, term } = await this.#cluster.waitForLeader();
     return `${leader.name} leads term ${term}, and all ${this.#cluster.members.length} members know it`;
   }
 
@@ -156,7 +159,7 @@ export class Tour {
     const { members } = this.#cluster;
     for (const [index, member] of members.entries()) {
       const reader = members[(index + 1) % members.length] as ClusterMember;
-      const { key, value } = await this.#clients.untilWritten([member]);
+      const { key, value } = await this.#clients.writeUntilAcknowledged([member]);
       const found = await this.#clients.untilRead(reader, key);
       if (found !== value) throw new Error(`${reader.name} read ${found} after ${value} was acknowledged`);
     }
@@ -164,7 +167,7 @@ export class Tour {
   }
 
   async #killLeader(): Promise<ClusterFault[]> {
-    this.#killed = (await this.#cluster.untilLeader()).leader;
+    this.#killed = (await this.#cluster.waitForLeader()).leader;
     return [{ type: 'crash', member: this.#killed.id, power: false }];
   }
 
@@ -174,12 +177,14 @@ export class Tour {
   }
 
   async #othersGoOn(killedMs: number): Promise<string> {
-    const { by } = await this.#clients.untilWritten(this.#cluster.members.filter((each) => each !== this.#victim));
+    const { by } = await this.#clients.writeUntilAcknowledged(
+      this.#cluster.members.filter((each) => each !== this.#victim),
+    );
     return `${this.#victim.name} is dead; ${by} acknowledged the next write after ${since(killedMs)}`;
   }
 
   async #isolateLeader(): Promise<ClusterFault[]> {
-    const { leader } = await this.#cluster.untilLeader();
+    const { leader } = await this.#cluster.waitForLeader();
     await this.#registers.begin(leader.url);
     const others = this.#cluster.members.filter((member) => member !== leader);
     const minority: Members = [leader, ...others.splice(0, Math.floor(others.length / 2) - 1)];
@@ -199,7 +204,7 @@ export class Tour {
   async #onlyTheMajorityWrites(cutMs: number): Promise<string> {
     const { minority, majority } = this.#partition;
     const attempt = this.#clients.write(minority[0], MINORITY_TIMEOUT_MS);
-    const { by } = await this.#clients.untilWritten(majority);
+    const { by } = await this.#clients.writeUntilAcknowledged(majority);
     const gap = since(cutMs);
     if ((await attempt) !== null) throw new Error(`${minority[0].name} acknowledged a write without a majority`);
     const cutOff = minority.map(({ name }) => name).join('+');
@@ -222,7 +227,7 @@ export class Tour {
     // The next step reports a failure.
     this.#registersAgree.catch(() => undefined);
     await this.#clients.pause();
-    const missing = await this.#cluster.untilEqual(LIMIT_MS);
+    const missing = await this.#cluster.waitForConvergence(LIMIT_MS);
     if (missing !== null) throw new Error(`not equal after ${LIMIT_MS / 1000} s: ${missing}`);
     const sameState = async (): Promise<string | false> => {
       const [first, ...statuses] = await this.#cluster.statuses();
@@ -232,7 +237,7 @@ export class Tour {
       if (contents.some((each) => each.join('\n') !== keys.join('\n'))) return false;
       return `commit ${first.commit}, revision ${first.revision} and the same ${keys.length} keys`;
     };
-    const state = await expectSoon(sameState, () => 'the members differ in their revisions or keys');
+    const state = await expectEventually(sameState, () => 'the members differ in their revisions or keys');
     return `after ${since(healedMs)} all have ${state}`;
   }
 

@@ -1,7 +1,7 @@
 /** Creates the certificates for `polder up --tls`, new ones at each start. */
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { writeWhole } from '../cluster/cluster-file.ts';
+import { writeAtomically } from '../cluster/cluster-file.ts';
 import type { CredentialFiles } from '../cluster/credentials.ts';
 
 export interface LocalCertificates {
@@ -16,7 +16,7 @@ export async function makeCertificates(directory: string): Promise<LocalCertific
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   const write = (name: string, content: string): string => {
     const path = join(directory, name);
-    writeWhole(path, content);
+    writeAtomically(path, content);
     return path;
   };
   const kind = { keyType: 'ec', algorithm: 'sha256' } as const;

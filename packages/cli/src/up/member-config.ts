@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { basename, dirname, isAbsolute, join, sep } from 'node:path';
 import { CRASH_TOLERANT_PROTOCOLS } from '@polder/core';
 import type { RegistersSettings } from '@polder/server';
-import { type ClusterFile, type MemberEntry, writeWhole } from '../cluster/cluster-file.ts';
+import { type ClusterFile, type MemberEntry, writeAtomically } from '../cluster/cluster-file.ts';
 import { readTextFile } from '../files/text-file.ts';
 import { TLS_FIELDS } from '../serve/tls-config.ts';
 import { EVENT_LOG_EXTENSION } from '../trace/trace-file.ts';
@@ -132,5 +132,5 @@ function read(directory: string, name: string): object | null {
 }
 
 function write(directory: string, name: string, config: object): void {
-  writeWhole(configPath(directory, name), `${JSON.stringify(config, null, 2)}\n`);
+  writeAtomically(configPath(directory, name), `${JSON.stringify(config, null, 2)}\n`);
 }

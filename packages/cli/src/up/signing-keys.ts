@@ -2,7 +2,7 @@
 import { generateKeyPairSync } from 'node:crypto';
 import { existsSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { writeWhole } from '../cluster/cluster-file.ts';
+import { writeAtomically } from '../cluster/cluster-file.ts';
 
 export interface SigningKeyFiles {
   /** Fields for the file of a member. */
@@ -16,10 +16,10 @@ export function makeSigningKeys(directory: string, members: readonly string[]): 
     mkdirSync(directory, { recursive: true, mode: 0o700 });
     const lines = members.map((member) => {
       const { privateKey, publicKey } = generateKeyPairSync('ed25519');
-      writeWhole(fileOf(member), privateKey.export({ format: 'pem', type: 'pkcs8' }) as string);
+      writeAtomically(fileOf(member), privateKey.export({ format: 'pem', type: 'pkcs8' }) as string);
       return `${member} ${publicKey.export({ format: 'der', type: 'spki' }).toString('base64')}\n`;
     });
-    writeWhole(publicKeysFile, lines.join(''));
+    writeAtomically(publicKeysFile, lines.join(''));
   }
   return { fieldsOf: (member) => ({ signingKeyFile: fileOf(member), publicKeysFile }) };
 }

@@ -1,29 +1,31 @@
-/** A member that `polder chaos` starts: the same as `polder serve`, on a disk and a clock that can be broken. */
+/**
+ * The entry point of a member of `polder chaos`: like `polder serve`, but with fault injection for its disk and clock.
+ */
 import { once } from 'node:events';
 import { CommandError, ExitCode, messageOf } from '../../exit-code.ts';
 import { serve } from '../../serve/serve.ts';
 import { resolveServeConfig } from '../../serve/serve-config.ts';
-import { BreakableDisk } from './breakable-disk.ts';
+import { FaultyDisk } from './faulty-disk.ts';
 import type { FromMember, ToMember } from './messages.ts';
 import { ShiftedClock } from './shifted-clock.ts';
 import { UnsyncedData } from './unsynced-data.ts';
 
 const [path = '', keep = ''] = process.argv.slice(2);
 const config = resolveServeConfig({ config: path }, {});
-const disk = new BreakableDisk(new UnsyncedData(config.dataDirectory, keep));
+const disk = new FaultyDisk(new UnsyncedData(config.dataDirectory, keep));
 const clock = new ShiftedClock();
 clock.install();
 
-const obey = ({ failNext, ...conditions }: ToMember): void => {
+const applyConditions = ({ failNext, ...conditions }: ToMember): void => {
   disk.conditions = conditions.disk;
   clock.conditions = conditions.clock;
   if (failNext !== undefined) disk.failNext(failNext);
 };
-const tell = (message: FromMember): void => void process.send?.(message, undefined, undefined, () => undefined);
+const send = (message: FromMember): void => void process.send?.(message, undefined, undefined, () => undefined);
 
 const [first] = (await once(process, 'message')) as [ToMember];
-obey(first);
-process.on('message', obey);
+applyConditions(first);
+process.on('message', applyConditions);
 
 let exitCode: ExitCode = ExitCode.ok;
 try {
@@ -32,13 +34,13 @@ try {
       fileSystem: disk.fileSystem,
       createStorage: (options) => disk.newStorage(options),
       space: { spaceOf: () => disk.spaceOf() },
-      // A run wipes each member many times.
+      // No rate limit for self-replacement, because a run wipes each member many times.
       replacementIntervalMs: 0,
     },
     onStarted: (member) => {
-      tell({ type: 'started' });
+      send({ type: 'started' });
       member.events.on('role', ({ role, term }) => {
-        if (role === 'leader') tell({ type: 'leads', term });
+        if (role === 'leader') send({ type: 'leads', term });
       });
     },
   });

@@ -1,10 +1,10 @@
-/** What `polder chaos` and its members tell each other, over the channel that Node opens between the two processes. */
+/** The IPC messages between `polder chaos` and its members. */
 
 export interface DiskConditions {
   readonly isFull: boolean;
-  /** How many times as slow as usual. */
+  /** The slowdown factor of each sync. */
   readonly times: number;
-  /** Operations on the files whose names begin like this hang; null: none does. */
+  /** Operations on files whose names have this prefix hang. null if none do. */
   readonly stalledPrefix: string | null;
 }
 
@@ -19,7 +19,7 @@ export interface DiskFailure {
   readonly code: string;
 }
 
-/** The first one starts the member. */
+/** The first message starts the member. */
 export interface ToMember {
   readonly disk: DiskConditions;
   readonly clock: ClockConditions;
@@ -27,5 +27,5 @@ export interface ToMember {
 }
 
 export type FromMember =
-  /** The member has read its log, and serves. */
+  /** The member has replayed its log and is serving. */
   { readonly type: 'started' } | { readonly type: 'leads'; readonly term: number };

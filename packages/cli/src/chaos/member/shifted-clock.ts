@@ -1,4 +1,4 @@
-/** Lets all clocks of this process run fast or slow, and its wall clock jump. */
+/** Injects clock drift into all clocks of this process, and jumps into its wall clock. */
 import type { ClockConditions } from './messages.ts';
 
 const MILLION = 1_000_000n;
@@ -7,11 +7,11 @@ export class ShiftedClock {
   readonly #monotonicNs = process.hrtime.bigint.bind(process.hrtime);
   readonly #wallMs = Date.now.bind(Date);
   #conditions: ClockConditions = { driftPpm: 0, aheadMs: 0 };
-  /** When the drift changed last, and how far the clock was ahead then. */
+  /** When the drift last changed, and how far ahead the clock was then. */
   #sinceNs = this.#monotonicNs();
   #aheadNs = 0n;
 
-  /** Replaces the functions that tell the time. Timers keep their pace, and members check the clock when one fires. */
+  /** Patches the functions that read the time. Timers are not affected, but members read the clock when one fires. */
   install(): void {
     const monotonicNs = (): bigint => this.#monotonicNs() + this.#driftNs();
     const hrtime = (since: readonly [number, number] = [0, 0]): [number, number] => {

@@ -2,13 +2,13 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { beforeEach, expect, test } from 'vitest';
-import { BreakableDisk } from './breakable-disk.ts';
+import { FaultyDisk } from './faulty-disk.ts';
 import { UnsyncedData } from './unsynced-data.ts';
 
 let directory: string;
 let data: string;
 let keep: string;
-let disk: BreakableDisk;
+let disk: FaultyDisk;
 
 beforeEach(async () => {
   directory = temporaryDirectory();
@@ -19,7 +19,7 @@ beforeEach(async () => {
 
 /** As a new process does. */
 function start(): void {
-  disk = new BreakableDisk(new UnsyncedData(data, keep));
+  disk = new FaultyDisk(new UnsyncedData(data, keep));
 }
 
 function cutPower(): void {

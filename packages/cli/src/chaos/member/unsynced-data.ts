@@ -1,9 +1,9 @@
 /**
- * Knows what a loss of power takes from the files of a member. A killed process loses nothing that it wrote, because the
- * operating system still has it. So this file is kept beside the data, and says after a kill what had been synced.
+ * Simulates power loss for a member's files. A killed process loses nothing that it wrote, because the page cache
+ * survives. So this class keeps a record next to the data, which says after a kill what had been synced.
  *
- * A name in a directory survives once the directory is synced, and bytes survive once their file is synced. Each surviving
- * file has a second link in `keep`, so that a later rename or removal can be undone. Shortening a file cannot be undone.
+ * A directory entry is durable once the directory is synced, and bytes are durable once their file is synced. Each
+ * durable file has a hard link in `keep`, so that a later rename or unlink can be undone. Truncation cannot be undone.
  */
 import {
   existsSync,
@@ -19,13 +19,13 @@ import {
 import { dirname, join, relative } from 'node:path';
 import { replaceFile } from '../../files/replace-file.ts';
 
-/** LMDB syncs its own files before it reports a transaction, and a lock belongs to a process. */
-const OTHERS = /^(store-|lock)/;
+/** Files that are not tracked: LMDB syncs its own files before it commits, and a lock dies with its process. */
+const UNTRACKED = /^(store-|lock)/;
 
 interface Synced {
-  /** For each directory: the inode of each name that survives. */
+  /** For each directory: the inode of each durable entry. */
   readonly names: Record<string, Record<string, number>>;
-  /** For each inode: how many of its bytes survive. */
+  /** For each inode: the number of durable bytes. */
   readonly bytes: Record<number, number>;
 }
 
@@ -42,7 +42,7 @@ export class UnsyncedData {
     this.#synced = read(keep);
   }
 
-  /** Called when a file was opened, and returns its inode. An emptied or new file has no bytes that survive. */
+  /** Called when a file was opened; returns its inode. A new or emptied file has no durable bytes. */
   onOpened(path: string): number {
     const { ino, size } = statSync(path);
     if (this.#synced.names[dirname(path)] === undefined) {
@@ -64,7 +64,10 @@ export class UnsyncedData {
     this.#write();
   }
 
-  /** Call this before a rename. A directory that moves keeps all its files, and a new one under its name has none of them. */
+  /**
+   * Call this before a rename. A renamed directory keeps its files, and a new one with the old name must not inherit
+   * them.
+   */
   onRename(from: string): void {
     if (this.#synced.names[from] === undefined) return;
     delete this.#synced.names[from];
@@ -73,7 +76,7 @@ export class UnsyncedData {
 
   /** Call this before a directory is synced, and the function that it returns afterwards. */
   onDirectorySync(directory: string): () => void {
-    // A member syncs the parents of its directory, too. They have files of others.
+    // A member also syncs the parents of its directory, which contain unrelated files.
     if (relative(this.#data, directory).startsWith('..')) return () => undefined;
     const names = namesIn(directory);
     const kept = new Set(readdirSync(this.#keep).map(Number));
@@ -87,7 +90,7 @@ export class UnsyncedData {
     };
   }
 
-  /** Takes away what was not synced. Of the last bytes of each file, a random part survives. */
+  /** Discards what was not synced. A random prefix of each file's unsynced tail survives, as in a torn write. */
   losePower(): void {
     const { names, bytes } = this.#synced;
     for (const [directory, surviving] of Object.entries(names)) {
@@ -113,7 +116,7 @@ export class UnsyncedData {
     }
   }
 
-  /** A kill in between leaves the former file, as if the sync had not ended. */
+  /** Writes atomically: a kill in between leaves the previous record, as if the sync had not finished. */
   #write(): void {
     const path = join(this.#keep, 'synced.json');
     writeFileSync(`${path}.new`, JSON.stringify(this.#synced));
@@ -121,10 +124,10 @@ export class UnsyncedData {
   }
 }
 
-/** Returns the inode of each file in a directory whose bytes a loss of power may take. */
+/** Returns the inode of each tracked file in a directory. */
 function namesIn(directory: string): Record<string, number> {
   const files = readdirSync(directory, { withFileTypes: true }).filter(
-    (each) => each.isFile() && !OTHERS.test(each.name),
+    (each) => each.isFile() && !UNTRACKED.test(each.name),
   );
   return Object.fromEntries(files.map(({ name }) => [name, statSync(join(directory, name)).ino]));
 }

@@ -1,7 +1,7 @@
 /** Judges a run of the workload `jobs`. The safety rules here have no time limit, so a slow machine cannot break one. */
 import { grouped, plural } from '../../simulate/duration.ts';
 import { eventsOf, judgeLiveness, seconds, type Work } from './jobs-liveness.ts';
-import type { EndedRun, Judgement, WorkloadEvent } from './workload.ts';
+import type { EndedRun, WorkloadEvent, WorkloadVerdict } from './workload.ts';
 
 /** Each job writes the key of its name here, in the transaction that completes it. */
 export const DONE = 'chaos/done/';
@@ -54,7 +54,7 @@ export interface Stored {
 
 type Event<Value> = WorkloadEvent & { readonly value: Value };
 
-export function judgeJobs({ events, calm }: Pick<EndedRun, 'events' | 'calm'>, stored: Stored): Judgement {
+export function judgeJobs({ events, calm }: Pick<EndedRun, 'events' | 'calm'>, stored: Stored): WorkloadVerdict {
   const all = <Value>(f: string): Event<Value>[] => eventsOf(events, f);
   const adds = all<Added>('add');
   // The last event of each job. If that is its `invoke`, its process was killed, and the outcome is unknown.

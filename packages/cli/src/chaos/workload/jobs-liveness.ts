@@ -258,7 +258,7 @@ function intervalsWithRoom(group: readonly JobHistory[], limit: number, within: 
   return intervals;
 }
 
-/** Returns the worst stretch before `toMs` in which the job was ready and the worker was never full. */
+/** Returns the worst slowdown before `toMs` in which the job was ready and the worker was never full. */
 function longestStall(name: string, ready: Readiness, toMs: number, slots: WorkerSlots, ticks: Ticks): Stall | null {
   const { worker, firstTick, states } = slots;
   const endTick = Math.min(tickOf(toMs), firstTick + states.length);

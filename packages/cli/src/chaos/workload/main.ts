@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { openSync, writeSync } from 'node:fs';
 import { ShiftedClock } from '../member/shifted-clock.ts';
-import type { ToProcess } from './broken-process.ts';
+import type { ToProcess } from './chaos-process.ts';
 import { importWorkload, type Workload, type WorkloadEvent, type WorkloadProcess } from './workload.ts';
 
 const [path = '', eventsPath = ''] = process.argv.slice(2);

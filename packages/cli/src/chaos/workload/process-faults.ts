@@ -1,13 +1,16 @@
-/** What can happen to the processes of a workload. Each kind is one row, with fields as those of the members' faults. */
+/** The faults of workload processes. Each type is one table row, with fields like those of the members' faults. */
 import { FAULTS, type FaultField } from '@polder/core/simulation';
 
-/** `silent`: all bytes wait. `answers`: requests arrive, and their answers wait. `reset`: connections end, and so do new ones. */
+/**
+ * `silent`: all bytes are held back. `answers`: requests arrive, but responses are held back. `reset`: all connections
+ * are reset, including new ones.
+ */
 export const CUTS = ['silent', 'answers', 'reset'] as const;
 export type Cut = (typeof CUTS)[number];
 
 export type ProcessFault = { readonly process: number } & (
   | { readonly type: 'killProcess' | 'startProcess' | 'pauseProcess' | 'resumeProcess' | 'reconnect' }
-  /** Without `members`: from all. */
+  /** Without `members`, the process is cut off from all of them. */
   | { readonly type: 'cutOff'; readonly how: Cut; readonly members?: readonly number[] }
   | { readonly type: 'shiftClock'; readonly driftPpm: number; readonly aheadMs: number }
 );
@@ -15,7 +18,7 @@ export type ProcessFault = { readonly process: number } & (
 interface Row<Own> {
   readonly fields: Readonly<Record<string, FaultField>>;
   readonly repairs?: (fault: Own) => boolean;
-  /** What follows "process 2". */
+  /** The description that follows "process 2". */
   readonly sentence: (fault: Own) => string;
 }
 

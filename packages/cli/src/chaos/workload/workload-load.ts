@@ -1,35 +1,38 @@
-/** The load of a program's own workload: its processes, their faults, and its check. */
+/** The load that runs a user's workload: its processes, their faults, and its check. */
 import { existsSync, readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf } from '../../exit-code.ts';
 import { plural } from '../../simulate/duration.ts';
-import type { BrokenCluster } from '../broken-cluster.ts';
+import type { ChaosCluster } from '../chaos-cluster.ts';
 import type { Load, LoadContext, LoadResult } from '../chaos-run.ts';
 import type { AnyFault } from '../fault-script.ts';
-import { BrokenProcess } from './broken-process.ts';
-import type { Interval, Judgement, LoadedWorkload, WorkloadEvent } from './workload.ts';
+import { ChaosProcess } from './chaos-process.ts';
+import type { Interval, LoadedWorkload, WorkloadEvent, WorkloadVerdict } from './workload.ts';
 
 const POLL_MS = 100;
-/** How long processes may get no answer after the last fault. Counted in polls, so a machine that stands still uses none of it. */
+/**
+ * How long processes may go without a successful operation after the last fault. Counted in polls, so that a suspended
+ * machine does not use it up.
+ */
 const SILENT_LIMIT_MS = 180_000;
-/** How long processes that still get answers may take to finish. */
+/** How long processes that still make progress may take to finish. */
 const ENDING_LIMIT_MS = 900_000;
 const CHECK_LIMIT_MS = 600_000;
-/** One mistake often breaks many guarantees. */
+/** One bug often causes many findings. */
 const FINDINGS_MAX = 20;
 
 export class WorkloadLoad implements Load {
   readonly #workload: LoadedWorkload;
   readonly #context: LoadContext;
-  readonly #processes: BrokenProcess[] = [];
+  readonly #processes: ChaosProcess[] = [];
   readonly #originMs = monotonicMs();
   readonly #calm: Interval[] = [];
-  /** null: a fault may be active. */
+  /** The start of the current fault-free period; null while a fault may be active. */
   #calmSinceMs: number | null = 0;
-  #answers = 0;
+  #successes = 0;
   #summary: readonly string[] = ['it was not checked'];
   #isEnough = false;
-  /** Whether the processes were stopped while they still worked. Their checker would take that for a mistake. */
+  /** Whether the processes were stopped before they finished, which their checker would mistake for a bug. */
   #isCutShort = false;
 
   constructor(workload: LoadedWorkload, context: LoadContext) {
@@ -37,28 +40,28 @@ export class WorkloadLoad implements Load {
     this.#context = context;
   }
 
-  get answers(): number {
-    return this.#answers;
+  get successes(): number {
+    return this.#successes;
   }
 
-  async start({ members }: BrokenCluster): Promise<void> {
+  async start({ members }: ChaosCluster): Promise<void> {
     const { directory, onStopped } = this.#context;
     const shared = {
       path: this.#workload.path,
       directory,
       ports: members.map(({ entry }) => entry.clientPort),
       originMs: this.#originMs,
-      onAnswer: () => void this.#answers++,
+      onAnswer: () => void this.#successes++,
     };
     for (let number = 1; number <= this.#workload.processes; number++) {
       const name = `p${number}`;
       const options = { ...shared, onStopped: (lastLines: string) => onStopped(name, lastLines) };
-      this.#processes.push(await BrokenProcess.start(name, options));
+      this.#processes.push(await ChaosProcess.start(name, options));
     }
   }
 
   async apply(fault: AnyFault): Promise<string | null> {
-    if ('process' in fault) return (this.#processes[fault.process - 1] as BrokenProcess).apply(fault);
+    if ('process' in fault) return (this.#processes[fault.process - 1] as ChaosProcess).apply(fault);
     if (fault.type === 'heal' && fault.all === true) for (const each of this.#processes) each.repair();
     return null;
   }
@@ -74,10 +77,10 @@ export class WorkloadLoad implements Load {
     for (const each of this.#processes) each.end();
     this.setCalm(true);
     const running = (): string[] => this.#processes.filter(({ isUp }) => isUp).map(({ name }) => name);
-    let [seen, silentMs] = [this.#answers, 0];
+    let [seen, silentMs] = [this.#successes, 0];
     for (let waitedMs = 0; running().length > 0 && !signal.aborted; waitedMs += POLL_MS) {
       await sleep(POLL_MS);
-      [seen, silentMs] = [this.#answers, seen === this.#answers ? silentMs + POLL_MS : 0];
+      [seen, silentMs] = [this.#successes, seen === this.#successes ? silentMs + POLL_MS : 0];
       const names = running().join(', ');
       if (silentMs > SILENT_LIMIT_MS) {
         failures.push(`${names} did not end, and recorded no "ok" for ${SILENT_LIMIT_MS / 1_000} s without any fault.`);
@@ -93,7 +96,7 @@ export class WorkloadLoad implements Load {
     await this.stop();
   }
 
-  async check({ members }: BrokenCluster): Promise<void> {
+  async check({ members }: ChaosCluster): Promise<void> {
     if (this.#isCutShort) return;
     const { failures, say } = this.#context;
     const events = this.#events();
@@ -106,7 +109,7 @@ export class WorkloadLoad implements Load {
         aborted,
         (async () => this.#workload.check({ events, calm: this.#calm, endpoints, signal }))(),
       ]);
-      if (!isJudgement(judgement)) throw new Error('it must return an object such as { findings: [] }');
+      if (!isVerdict(judgement)) throw new Error('it must return an object such as { findings: [] }');
       const { findings, summary = [], isEnough = events.some(({ type }) => type === 'ok') } = judgement;
       failures.push(...findings.slice(0, FINDINGS_MAX));
       if (findings.length > FINDINGS_MAX) failures.push(`There are ${findings.length - FINDINGS_MAX} more findings.`);
@@ -128,7 +131,7 @@ export class WorkloadLoad implements Load {
   #events(): WorkloadEvent[] {
     const paths = this.#processes.map(({ eventsPath }) => eventsPath).filter((path) => existsSync(path));
     const lines = paths.flatMap((path) => readFileSync(path, 'utf8').split('\n'));
-    return lines.flatMap(eventIn).sort((a, b) => a.atMs - b.atMs);
+    return lines.flatMap(parseEvent).sort((a, b) => a.atMs - b.atMs);
   }
 }
 
@@ -137,8 +140,8 @@ function monotonicMs(): number {
   return Number(process.hrtime.bigint() / 1_000_000n);
 }
 
-/** A line is empty at each start, and incomplete if a kill came in the middle of its write. */
-function eventIn(line: string): WorkloadEvent[] {
+/** Parses one line of an event file. It may be empty (each start writes one) or torn by a kill. */
+function parseEvent(line: string): WorkloadEvent[] {
   try {
     return [JSON.parse(line) as WorkloadEvent];
   } catch {
@@ -146,7 +149,7 @@ function eventIn(line: string): WorkloadEvent[] {
   }
 }
 
-function isJudgement(value: unknown): value is Judgement {
-  const { findings, summary = [] } = (value ?? {}) as Partial<Judgement>;
+function isVerdict(value: unknown): value is WorkloadVerdict {
+  const { findings, summary = [] } = (value ?? {}) as Partial<WorkloadVerdict>;
   return Array.isArray(findings) && Array.isArray(summary);
 }

@@ -1,4 +1,4 @@
-/** What a program's own workload looks like, and how `polder chaos --workload` finds it. */
+/** The interface of a user's workload, and how `polder chaos --workload` loads it. */
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
@@ -11,17 +11,17 @@ export interface Workload {
   /** Runs in each process, again after each kill. It must not end before `ending` is aborted. */
   run(process: WorkloadProcess): Promise<void>;
   /** Runs in the command, after the processes have ended and while the members still serve. */
-  check(run: EndedRun): Promise<Judgement> | Judgement;
+  check(run: EndedRun): Promise<WorkloadVerdict> | WorkloadVerdict;
 }
 
 export interface WorkloadProcess {
-  /** Name that no other start of any process has, such as `p2.5` for the fifth start of process 2. */
+  /** A name that is unique to this incarnation, such as `p2.5` for the fifth start of process 2. */
   readonly name: string;
   /** Addresses of the members, over connections that faults can cut. */
   readonly endpoints: readonly string[];
   /** Aborted when all faults have ended. The process then finishes its work and returns from `run`. */
   readonly ending: AbortSignal;
-  /** Writes an event before it returns, so a kill cannot lose it. Events of the type `ok` count as answers of the cluster. */
+  /** Writes an event synchronously, so a kill cannot lose it. Events of type `ok` count as successful operations. */
   readonly record: (type: WorkloadEvent['type'], f: string, value: unknown) => void;
   /** Returns milliseconds on a clock that all processes share, and that no fault changes. */
   readonly nowMs: () => number;
@@ -33,37 +33,37 @@ export interface WorkloadEvent {
   readonly type: 'invoke' | 'ok' | 'fail' | 'info';
   readonly f: string;
   readonly value: unknown;
-  /** Time of the record, as `nowMs` tells it. */
+  /** When the event was recorded, by `nowMs`. */
   readonly atMs: number;
 }
 
-/** Times as `nowMs` tells them. */
+/** A period, by `nowMs`. */
 export interface Interval {
   readonly fromMs: number;
   readonly toMs: number;
 }
 
 export interface EndedRun {
-  /** Events of all processes, in the order of their times. */
+  /** Events of all processes, sorted by time. */
   readonly events: readonly WorkloadEvent[];
-  /** The periods without faults: before the first one, after each `heal` of everything, and at the end. */
+  /** The fault-free periods: before the first fault, after each full `heal`, and at the end. */
   readonly calm: readonly Interval[];
   readonly endpoints: readonly string[];
   /** Aborted by Ctrl-C, and when the check takes too long. */
   readonly signal: AbortSignal;
 }
 
-export interface Judgement {
-  /** One sentence for each broken guarantee. */
+export interface WorkloadVerdict {
+  /** One message for each violation. */
   readonly findings: readonly string[];
   /** Lines for the report that say what was checked. */
   readonly summary?: readonly string[];
-  /** Whether the processes did enough to show anything. Default: whether they recorded an `ok`. */
+  /** Whether the processes did enough for the run to be conclusive. Default: whether they recorded an `ok`. */
   readonly isEnough?: boolean;
 }
 
 export interface LoadedWorkload {
-  /** As the user gave it. */
+  /** The argument of `--workload`. */
   readonly name: string;
   readonly path: string;
   readonly processes: number;
@@ -72,10 +72,10 @@ export interface LoadedWorkload {
 
 const PROCESSES_DEFAULT = 3;
 export const PROCESSES_MAX = 32;
-/** Always the compiled files, as for members. */
+/** Built-in workloads always run from their compiled files. */
 const BUILT_IN: ReadonlyMap<string, string> = new Map([['jobs', '../../../dist/chaos/workload/jobs.js']]);
 
-/** `name` is a file, or the name of a workload that comes with Polder. Throws a `CommandError` that says what is wrong with it. */
+/** `name` is a file or the name of a built-in workload. Throws a `CommandError` if it is invalid. */
 export async function loadWorkload(name: string): Promise<LoadedWorkload> {
   const builtIn = BUILT_IN.get(name);
   const path = builtIn === undefined ? resolve(name) : fileURLToPath(new URL(builtIn, import.meta.url));

@@ -1,15 +1,15 @@
 /** Stops and starts members, and cuts links between them. Only clusters that were started with --breakable allow it. */
 
 import type { LiveAction } from '@polder/lab/live-api.d.ts';
-import { askControl } from '../../cluster/control.ts';
-import type { Located } from '../../cluster/locate.ts';
+import { sendControlRequest } from '../../cluster/control.ts';
+import type { LocatedCluster } from '../../cluster/locate.ts';
 import { fetchStatus, type LinkFault } from '../../cluster/member-http.ts';
 import { LiveError, type Visitor } from './visitor.ts';
 
 const TIMEOUT_MS = 10_000;
 
 /** Throws a `LiveError` if the members do not allow it. */
-export async function act(located: Located, visitor: Visitor, action: LiveAction): Promise<void> {
+export async function act(located: LocatedCluster, visitor: Visitor, action: LiveAction): Promise<void> {
   const names = await Promise.all(located.members.map(async (each) => (await fetchStatus(each.url))?.name ?? null));
   if (action.type === 'cut') return cut(located, names, visitor, action.links);
   const { local, members } = located;
@@ -18,12 +18,12 @@ export async function act(located: Located, visitor: Visitor, action: LiveAction
   // Processes know no users, so a member is asked whether this visitor may cause faults. An empty list causes none.
   const answering = names.findIndex((name) => name !== null);
   if (answering >= 0) await sendFaults(visitor, members[answering]?.url ?? '', []);
-  await askControl(local, action.type === 'stop' ? 'fail' : 'recover', action.member);
+  await sendControlRequest(local, action.type === 'stop' ? 'fail' : 'recover', action.member);
 }
 
 /** Each link is blocked at both of its ends, so that it stays cut when one of them starts again. */
 async function cut(
-  { members }: Located,
+  { members }: LocatedCluster,
   names: readonly (string | null)[],
   visitor: Visitor,
   links: readonly (readonly [number, number])[],

@@ -4,7 +4,7 @@ import { EtcdClient } from '@polder/client/etcd';
 import type { LiveHistory, LiveKeys, LiveLeases, LiveState } from '@polder/lab/live-api.d.ts';
 import { type Member, startMember } from '@polder/server';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import type { Located } from '../../cluster/locate.ts';
+import type { LocatedCluster } from '../../cluster/locate.ts';
 import { type PageServer, servePage } from '../page-server.ts';
 import { LiveView, PAGE_HEADER } from './live-view.ts';
 import { ClusterWatch } from './watch.ts';
@@ -19,7 +19,7 @@ beforeAll(async () => {
   const members = [{ name: 'm1', id: 1, clientPort: 0, peerPort: 0 }];
   member = await startMember({ name: 'm1', members, breakable: true });
   const url = member.clientUrl ?? '';
-  const located: Located = { local: null, members: [{ name: new URL(url).host, url, pid: null }] };
+  const located: LocatedCluster = { local: null, members: [{ name: new URL(url).host, url, pid: null }] };
   page = await servePage(0, { live: new LiveView(() => located) });
   OWN[PAGE_HEADER] = new URL(page.address).searchParams.get('secret') ?? '';
   client = new EtcdClient([url]);
@@ -195,7 +195,10 @@ test('with authentication on, shows each visitor what the members let this user 
 });
 
 test('shows the members of a cluster that has stopped as down, although something answers at their addresses', async () => {
-  let located: Located | null = { local: null, members: [{ name: 'm1', url: member.clientUrl ?? '', pid: null }] };
+  let located: LocatedCluster | null = {
+    local: null,
+    members: [{ name: 'm1', url: member.clientUrl ?? '', pid: null }],
+  };
   const states: LiveState[] = [];
   const watch = new ClusterWatch(() => located ?? expect.fail('The cluster is not running.'));
   onTestFinished(watch.watch({ onState: (state) => void states.push(state), onLocked: () => undefined }));

@@ -3,7 +3,7 @@ import { randomBytes, timingSafeEqual } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { text as readText } from 'node:stream/consumers';
 import { ClientError, type EtcdClient } from '@polder/client/etcd';
-import type { Located } from '../../cluster/locate.ts';
+import type { LocatedCluster } from '../../cluster/locate.ts';
 import { CommandError, messageOf } from '../../exit-code.ts';
 import { act, parseAction } from './actions.ts';
 import { listKeys, listLeases, readHistory } from './keys.ts';
@@ -34,12 +34,12 @@ export class LiveView {
    * they cannot stop members.
    */
   readonly secret = randomBytes(24).toString('base64url');
-  readonly #find: () => Located;
+  readonly #find: () => LocatedCluster;
   readonly #watch: ClusterWatch;
   readonly #streams = new Set<ServerResponse>();
   #questions = 0;
 
-  constructor(find: () => Located) {
+  constructor(find: () => LocatedCluster) {
     this.#find = find;
     this.#watch = new ClusterWatch(find);
   }

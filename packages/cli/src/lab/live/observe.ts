@@ -1,7 +1,7 @@
 /** From the members' answers to what the page shows. */
 
 import type { LiveMember, LiveRole, LiveState } from '@polder/lab/live-api.d.ts';
-import type { Located } from '../../cluster/locate.ts';
+import type { LocatedCluster } from '../../cluster/locate.ts';
 import { isMember, type MemberStatus } from '../../cluster/member-http.ts';
 
 export interface Observed {
@@ -12,7 +12,7 @@ export interface Observed {
 
 /** `statuses`: in the order of `members`; null: no answer. `last`: what each member answered last, by its URL. */
 export function observe(
-  { local, members }: Located,
+  { local, members }: LocatedCluster,
   statuses: readonly (MemberStatus | null)[],
   last: ReadonlyMap<string, MemberStatus>,
   roundTripMs: (leader: string, member: string) => number | null,

@@ -4,7 +4,7 @@ import type { User } from '@polder/client';
 import { EtcdClient } from '@polder/client/etcd';
 import { PolderMember } from '@polder/client/polder';
 import { credentialsFor } from '../../cluster/credentials.ts';
-import type { Located } from '../../cluster/locate.ts';
+import type { LocatedCluster } from '../../cluster/locate.ts';
 import { STATUS_TIMEOUT_MS } from '../../cluster/member-http.ts';
 
 /** A refusal that the page shows. */
@@ -21,10 +21,10 @@ export class LiveError extends Error {
 const LOGIN_TIMEOUT_MS = 10_000;
 
 export class Visitor {
-  readonly #members: Located['members'];
+  readonly #members: LocatedCluster['members'];
   readonly #user: User | undefined;
 
-  constructor({ members }: Located, { headers }: Pick<IncomingMessage, 'headers'>) {
+  constructor({ members }: LocatedCluster, { headers }: Pick<IncomingMessage, 'headers'>) {
     this.#members = members;
     this.#user = userOf(headers.authorization);
   }

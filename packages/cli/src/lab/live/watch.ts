@@ -2,7 +2,7 @@
 import { PolderMember } from '@polder/client/polder';
 import type { LiveState } from '@polder/lab/live-api.d.ts';
 import { credentialsFor } from '../../cluster/credentials.ts';
-import type { Located } from '../../cluster/locate.ts';
+import type { LocatedCluster } from '../../cluster/locate.ts';
 import { fetchStatus, type MemberStatus } from '../../cluster/member-http.ts';
 import { Leadership } from './leadership.ts';
 import { type Counters, Load, parseCounters } from './load.ts';
@@ -26,19 +26,19 @@ export interface Watcher {
 }
 
 export class ClusterWatch {
-  readonly #find: () => Located;
+  readonly #find: () => LocatedCluster;
   readonly #watchers = new Set<Watcher>();
   readonly #last = new Map<string, MemberStatus>();
   readonly #leadership = new Leadership();
   readonly #load = new Load();
-  #located: Located | null = null;
+  #located: LocatedCluster | null = null;
   #polling: AbortController | null = null;
   #wake = (): void => undefined;
   /** Only for clusters without a file that says so. */
   #isBreakable = false;
 
   /** `find` is called for each round, because members can join and leave. */
-  constructor(find: () => Located) {
+  constructor(find: () => LocatedCluster) {
     this.#find = find;
   }
 
@@ -106,7 +106,7 @@ export class ClusterWatch {
   }
 
   /** A cluster that cannot be located any more has stopped. Its members are shown as down, whoever has their ports now. */
-  #locate(): { readonly located: Located; readonly isRunning: boolean } {
+  #locate(): { readonly located: LocatedCluster; readonly isRunning: boolean } {
     try {
       this.#located = this.#find();
       return { located: this.#located, isRunning: true };
@@ -116,7 +116,7 @@ export class ClusterWatch {
     }
   }
 
-  async #readSlowly({ members }: Located): Promise<void> {
+  async #readSlowly({ members }: LocatedCluster): Promise<void> {
     const counters = new Map<string, Counters>();
     const read = members.map(async ({ url }) => {
       const signal = AbortSignal.timeout(TIMEOUT_MS);

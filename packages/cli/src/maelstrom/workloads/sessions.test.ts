@@ -1,12 +1,12 @@
 import { describe, expect, test } from 'vitest';
-import { Concern, SeededStream } from '../../chaos/seeded-stream.ts';
+import { SeededStream, StreamPurpose } from '../../chaos/seeded-stream.ts';
 import type { Body } from '../protocol.ts';
 import { createWorkload, WORKLOAD_NAMES, type WorkloadName } from './registry.ts';
 import { type Workload, WrongReply } from './workload.ts';
 
 function workload(name: WorkloadName, seed = 1): Workload {
   return createWorkload(name, {
-    stream: new SeededStream(seed, Concern.operations),
+    stream: new SeededStream(seed, StreamPurpose.operations),
     topology: 'line',
     concurrency: 2,
     keyCount: 2,

@@ -17,7 +17,7 @@ export interface CampaignOptions {
   /** The progress of earlier sessions. */
   readonly before: CampaignProgress;
   readonly onChunk: (progress: CampaignProgress) => void;
-  /** Called as soon as a seed has broken a rule. The thread is free until the promise is fulfilled. */
+  /** Called as soon as a seed has a violation. The callback may use the thread until its promise settles. */
   readonly onViolation: (violation: FoundViolation, thread: WorkerThread) => Promise<void>;
 }
 
@@ -79,7 +79,7 @@ export class Campaign {
       if (report.violations.length > 0 && !keepGoing) this.#found = true;
       onChunk(this.progress);
       for (const violation of traceable(report)) await onViolation(violation, thread);
-      // A thread returns at each violation, so that no later seed can take the violation with it.
+      // A job returns at each violation, so that a crash in a later seed cannot lose it.
       const rest = { from: chunk.from + report.seeds, seeds: chunk.seeds - report.seeds };
       chunk = keepGoing && rest.seeds > 0 ? rest : this.#next(msPerSeed, lanes);
     }
@@ -87,9 +87,9 @@ export class Campaign {
 
   #next(msPerSeed: number, lanes: number): { readonly from: number; readonly seeds: number } | null {
     if (this.#found || this.#failure !== null || this.#elapsedMs() >= this.#options.forMs) return null;
-    // Smaller chunks towards the end, so that all threads end at about the same time.
+    // Chunks get smaller towards the end, so that all threads finish at about the same time.
     const fair = Math.ceil(this.#ledger.left / (2 * lanes));
-    return this.#ledger.take(Math.min(Math.round(CHUNK_MS / msPerSeed), fair, CHUNK_SEEDS_MAX));
+    return this.#ledger.claim(Math.min(Math.round(CHUNK_MS / msPerSeed), fair, CHUNK_SEEDS_MAX));
   }
 
   #elapsedMs(): number {

@@ -41,7 +41,7 @@ test('says whether the last seeds still showed something new', () => {
 
 test('says what is wrong with the scenario, and doubts checks that accept everything', () => {
   expect(evidenceLines(report({}, ['it checks nothing'])).at(-1)).toBe(
-    'The scenario itself is at fault, as seed 1 shows: it checks nothing',
+    'Seed 1 shows a bug in the scenario itself: it checks nothing',
   );
   const lax = report({ alterations: { tried: 16, noticed: 0 } });
   expect(evidenceLines(lax).at(-1)).toContain('The checks accept everything: 16 responses were mutated');

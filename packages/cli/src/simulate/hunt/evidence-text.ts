@@ -1,4 +1,4 @@
-/** Says what the result of a campaign rests on, and what is wrong with the scenario itself. */
+/** Formats what a campaign has checked and covered, and any defects of the scenario itself. */
 import { type CampaignReport, doubts, noveltyOf } from '@polder/core/simulation';
 import { grouped } from '../duration.ts';
 
@@ -8,11 +8,11 @@ export function evidenceLines(report: CampaignReport): readonly string[] {
   const flaws = report.violations.filter(({ ofScenario }) => ofScenario);
   return [
     ...responseLines(report),
-    ...(report.evidence === undefined ? [] : [row('judged', report.evidence.judged.join('; ') || 'nothing')]),
+    ...(report.evidence === undefined ? [] : [row('checked', report.evidence.judged.join('; ') || 'nothing')]),
     ...noveltyLines(report),
     ...(report.evidence?.blindSpots ?? []),
     ...doubts(report),
-    ...flaws.map(({ seed, sentence }) => `The scenario itself is at fault, as seed ${seed} shows: ${sentence}`),
+    ...flaws.map(({ seed, sentence }) => `Seed ${seed} shows a bug in the scenario itself: ${sentence}`),
   ];
 }
 
@@ -41,7 +41,7 @@ function noveltyLines(report: CampaignReport): readonly string[] {
     percent === 0
       ? 'none of them new in the last half of the seeds'
       : `${percent} % of them new in the last half of the seeds, so more seeds will show more`;
-  return [row('variety', `${grouped(novelty.orders)} different orders of four events at a member, ${late}`)];
+  return [row('coverage', `${grouped(novelty.orders)} distinct sequences of four events at a member, ${late}`)];
 }
 
 function row(name: string, text: string): string {

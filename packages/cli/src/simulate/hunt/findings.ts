@@ -1,4 +1,4 @@
-/** Saves the trace of a violation at once, and then each smaller one, so that nothing that happens later can lose it. */
+/** Saves the trace of a violation immediately, and again whenever it shrinks, so that a later crash cannot lose it. */
 import { rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import {
@@ -32,19 +32,19 @@ export interface FindingsOptions {
   readonly source: ScenarioSource;
   readonly directory: string;
   /** Whether each rule gets a trace. Otherwise only the lowest seed does. */
-  readonly ofEachRule: boolean;
+  readonly perRule: boolean;
   /** Real time for shrinking one trace. */
   readonly shrinkForMs: number;
   readonly terminal: Terminal;
   readonly signal: AbortSignal;
 }
 
-/** The violations of one hunt. Call `keep` for each as soon as it is known, and `explain` when the search has ended. */
+/** The violations of one hunt. Call `record` as soon as each is found, and `explain` when the search has ended. */
 export class Findings {
   readonly #options: FindingsOptions;
-  /** The lowest seed so far: of each rule, or of all under the empty name. */
+  /** The lowest failing seed so far, by rule. The key is '' unless `perRule` is set. */
   readonly #lowest = new Map<string, number>();
-  /** The traces that were saved, by the same names. */
+  /** The saved traces, under the same keys. */
   readonly #saved = new Map<string, { readonly violation: FoundViolation; readonly trace: Trace }>();
 
   constructor(options: FindingsOptions) {
@@ -56,14 +56,14 @@ export class Findings {
   }
 
   /** Prints a violation and saves its trace, unless a lower seed has shown the same. */
-  async keep(violation: FoundViolation, thread: WorkerThread, say: (line: string) => void): Promise<void> {
+  async record(violation: FoundViolation, thread: WorkerThread, say: (line: string) => void): Promise<void> {
     const { seed, rule, sentence } = violation;
-    const name = this.#nameOf(violation);
+    const name = this.#keyOf(violation);
     if ((this.#lowest.get(name) ?? Number.POSITIVE_INFINITY) <= seed) return;
     this.#lowest.set(name, seed);
     say(`${describeViolation(rule, seed)}: ${sentence}`);
     const { source } = this.#options;
-    const trace = await this.#on(thread, (free) => free.run<'record'>({ type: 'record', source, seed }));
+    const trace = await this.#withThread(thread, (free) => free.run<'record'>({ type: 'record', source, seed }));
     const before = this.#saved.get(name);
     if (trace === null || (before !== undefined && before.violation.seed < seed)) return;
     this.#save(violation, trace);
@@ -73,17 +73,17 @@ export class Findings {
   }
 
   /**
-   * Shrinks the trace and tells its story. If that is interrupted or fails, the result has the smallest trace so far.
-   * Returns null after an interruption before there was a trace, and `gone` if the seed no longer breaks a rule.
+   * Shrinks the trace and explains it. If that is interrupted or fails, the result has the smallest trace so far.
+   * Returns null after an interruption before there was a trace, and `gone` if the seed no longer has a violation.
    */
   async explain(violation: FoundViolation, thread: WorkerThread): Promise<WrittenFinding | 'gone' | null> {
     const { terminal } = this.#options;
-    const name = this.#nameOf(violation);
+    const name = this.#keyOf(violation);
     if (this.#saved.get(name)?.violation.seed !== violation.seed) {
       this.#lowest.delete(name);
       this.#saved.delete(name);
       try {
-        await this.keep(violation, thread, () => {});
+        await this.record(violation, thread, () => {});
       } catch (error) {
         if (error instanceof Interrupted) return null;
         throw error;
@@ -107,10 +107,10 @@ export class Findings {
     let [trace, runs, progress] = [whole, 0, ''];
     const line = new ProgressLine(terminal, () => progress);
     try {
-      // A smaller trace may make the scenario crash or loop. The smallest before it still has a story.
+      // A smaller trace may make the scenario crash or hang. The second pass then explains the best trace so far.
       for (const forMs of [shrinkForMs, 0]) {
         try {
-          const found = await this.#on(thread, (free) =>
+          const found = await this.#withThread(thread, (free) =>
             free.run<'shrink'>({ type: 'shrink', source, trace, forMs }, (update) => {
               [trace, runs, progress] = [update.best, update.runs, shrinkingText(update)];
               this.#save(violation, trace);
@@ -120,7 +120,7 @@ export class Findings {
           return { ...found, runs: Math.max(runs, found.runs) };
         } catch (error) {
           if (signal.aborted) break;
-          line.say(`${forMs === 0 ? 'The story cannot be told' : 'Shrinking has ended early'}: ${messageOf(error)}`);
+          line.print(`${forMs === 0 ? 'Cannot explain the run' : 'Shrinking stopped early'}: ${messageOf(error)}`);
           if (forMs === 0) break;
         }
       }
@@ -130,18 +130,18 @@ export class Findings {
     }
   }
 
-  /** Runs `body` with this thread, or with a new one if a crash or an endless call has ended it. */
-  #on<T>(thread: WorkerThread, body: (thread: WorkerThread) => Promise<T>): Promise<T> {
+  /** Runs `body` with this thread, or with a new one if it has crashed or hung. */
+  #withThread<T>(thread: WorkerThread, body: (thread: WorkerThread) => Promise<T>): Promise<T> {
     const { signal } = this.#options;
     if (!thread.hasEnded || signal.aborted) return body(thread);
     return withThreads(1, signal, ([fresh]) => body(fresh as WorkerThread));
   }
 
-  #nameOf({ rule }: FoundViolation): string {
-    return this.#options.ofEachRule ? rule : '';
+  #keyOf({ rule }: FoundViolation): string {
+    return this.#options.perRule ? rule : '';
   }
 
-  /** Replaces the file in one step, because the process may be killed at any time. */
+  /** Replaces the file atomically, because the process may be killed at any time. */
   #save(violation: FoundViolation, trace: Trace): void {
     const file = this.fileOf(violation);
     const temporary = `${file}.${process.pid}.tmp`;
@@ -151,11 +151,11 @@ export class Findings {
 }
 
 export function shrinkingText({ runs, operations, faults, frames }: ShrinkSize): string {
-  return `shrinking: ${runs} runs, left ${operations} operations, ${faults} faults, ${frames} frames`;
+  return `shrinking: ${runs} runs; ${operations} operations, ${faults} faults and ${frames} frames remain`;
 }
 
 /** Returns the violation with the lowest seed for each rule, because many seeds usually show the same bug. */
-export function firstOfEachRule(violations: readonly FoundViolation[]): FoundViolation[] {
+export function firstPerRule(violations: readonly FoundViolation[]): FoundViolation[] {
   const first = new Map<string, FoundViolation>();
   for (const violation of [...violations].sort((a, b) => a.seed - b.seed)) {
     if (!first.has(violation.rule)) first.set(violation.rule, violation);
@@ -172,17 +172,19 @@ export function fileNameOf({ rule, seed }: FoundViolation): string {
   return `${slug === '' ? 'violation' : slug}-${seed}.trace.json`;
 }
 
-export function pageOf(traceFile: string): string {
+export function reportPathOf(traceFile: string): string {
   return traceFile.replace(/\.trace\.json$/, '.html');
 }
 
-/** Writes the run as a page, with the commands that show it again. Returns its path, or null if it could not be made. */
+/**
+ * Writes the run as an HTML report, with the commands that reproduce it. Returns its path, or null if there is none.
+ */
 export function writePage({ file, report, steps, trace }: WrittenFinding, commands: readonly string[]): string | null {
   if (report === null) return null;
   const hints = [...frameLines(trace.frames), ...commands];
   const page = reportPage({ trace, report, steps, hints });
   if (page === null) return null;
-  const path = pageOf(file);
+  const path = reportPathOf(file);
   write(path, page);
   return path;
 }

@@ -1,7 +1,14 @@
 import type { CampaignReport } from '@polder/core/simulation';
 import { expect, test } from 'vitest';
-import { fileNameOf, firstOfEachRule } from './findings.ts';
-import { blamedFor, findingText, type HuntResult, huntJson, huntSummary, paceText } from './hunt-text.ts';
+import { fileNameOf, firstPerRule } from './findings.ts';
+import {
+  findingText,
+  formatProgress,
+  type HuntResult,
+  huntJson,
+  huntSummary,
+  missedExpectations,
+} from './hunt-text.ts';
 
 const REPORT: CampaignReport = {
   scenario: 'raft',
@@ -48,21 +55,21 @@ test('the summary has the result, the speed and the counts', () => {
   expect(text).toContain('5,000 done, 40 failed, 3 unknown');
   expect(text).toMatch(/the leader changes +in 180 of 200 seeds/);
   expect(huntSummary(result({}, { interrupted: true }))).toContain('no violation (interrupted)');
-  expect(huntSummary(result({ undecided: 2 }))).toContain('2 histories could not be judged');
+  expect(huntSummary(result({ undecided: 2 }))).toContain('2 histories could not be checked');
 });
 
 test('a campaign of 100 seeds fails if an expected event never occurred, a smaller one only reports it (D5)', () => {
   const never = { sometimes: { 'the leader changes': 0, 'a snapshot is installed': 3 } };
-  expect(blamedFor({ ...REPORT, ...never })).toEqual(['the leader changes']);
-  expect(huntSummary(result(never))).toContain('Never seen: the leader changes. The campaign has failed');
-  expect(blamedFor({ ...REPORT, ...never, seeds: 99 })).toEqual([]);
-  expect(huntSummary(result({ ...never, seeds: 99 }))).toContain('Fewer than 100 seeds: too few to fail for this');
-  expect(blamedFor(REPORT)).toEqual([]);
+  expect(missedExpectations({ ...REPORT, ...never })).toEqual(['the leader changes']);
+  expect(huntSummary(result(never))).toContain('Never seen: the leader changes. The campaign fails');
+  expect(missedExpectations({ ...REPORT, ...never, seeds: 99 })).toEqual([]);
+  expect(huntSummary(result({ ...never, seeds: 99 }))).toContain('This fails a campaign only with 100 or more seeds');
+  expect(missedExpectations(REPORT)).toEqual([]);
 });
 
 test('explains the lowest seed of each broken rule, in a file with the name of both', () => {
   const violations = [violation('Log Matching', 9), violation('Election Safety', 5), violation('Log Matching', 2)];
-  expect(firstOfEachRule(violations)).toEqual([violation('Log Matching', 2), violation('Election Safety', 5)]);
+  expect(firstPerRule(violations)).toEqual([violation('Log Matching', 2), violation('Election Safety', 5)]);
   expect(fileNameOf(violation('Election Safety', 5))).toBe('election-safety-5.trace.json');
   expect(fileNameOf(violation('../../etc', 5))).toBe('etc-5.trace.json');
   expect(fileNameOf(violation('平衡', 5))).toBe('violation-5.trace.json');
@@ -112,7 +119,7 @@ test('describes a violation with its rule, history, faults and the command that 
   );
   expect(text).toMatch(/^Seed 6 violates the invariant "Linearizability":\n {2}how Linearizability broke\n/);
   expect(text).toContain(
-    'the smallest that still breaks the rule, after 17 runs: 3 members, 0 operations, 1 fault, 1 frame',
+    'shrunk to a minimal trace in 17 runs: 3 members, 0 operations, 1 fault, 1 frame',
   );
   expect(text).toContain('p4 read k → nothing');
   expect(text).toContain('member 2 loses power');
@@ -126,8 +133,8 @@ test('describes a violation with its rule, history, faults and the command that 
 test('the progress has the seeds, the speed and the expected events', () => {
   const session = { seeds: 50, events: 1_000_000, simulatedUs: 200_000_000 };
   const pace = { report: REPORT, session, sessionMs: 2_000, fraction: 0.5 };
-  expect(paceText(pace, false)).toBe(
+  expect(formatProgress(pace, false)).toBe(
     '50 %  200 seeds  25.0 seeds/s  500,000 events/s  100x real time  seen 2/2  no violation',
   );
-  expect(paceText(pace, true)).toMatch(/^\[█{10}░{10}\] 200 seeds/);
+  expect(formatProgress(pace, true)).toMatch(/^\[█{10}░{10}\] 200 seeds/);
 });

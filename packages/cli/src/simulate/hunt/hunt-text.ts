@@ -23,11 +23,11 @@ export interface HuntResult {
 }
 
 /** Campaigns with fewer seeds do not fail if an expected event never occurred. */
-export const SEEDS_TO_SEE_ALL = 100;
+export const MIN_SEEDS_FOR_COVERAGE = 100;
 
 /** Returns the expected events that never occurred, if the campaign had enough seeds. */
-export function blamedFor(report: CampaignReport): readonly string[] {
-  return report.seeds >= SEEDS_TO_SEE_ALL ? unseen(report) : [];
+export function missedExpectations(report: CampaignReport): readonly string[] {
+  return report.seeds >= MIN_SEEDS_FOR_COVERAGE ? unseen(report) : [];
 }
 
 export function huntJson(result: HuntResult): string {
@@ -61,17 +61,17 @@ export function huntSummary(result: HuntResult): string {
   const rows: readonly (readonly [string, string])[] = [
     [
       'events',
-      `${grouped(events)}, ${grouped(perSecond(events, realSeconds))} a second ${threads === null ? 'in each part' : `on ${plural(threads, 'thread')}`}`,
+      `${grouped(events)}, ${grouped(perSecond(events, realSeconds))} per second ${threads === null ? 'in each part' : `on ${plural(threads, 'thread')}`}`,
     ],
     [
       'simulated',
       `${grouped(simulatedSeconds)} s in ${realSeconds.toFixed(1)} s${speedText(simulatedSeconds, realSeconds)}`,
     ],
-    ['operations', `${grouped(ok)} done, ${grouped(fail)} failed, ${grouped(info)} unknown`],
+    ['operations', `${grouped(ok)} ok, ${grouped(fail)} failed, ${grouped(info)} unknown`],
     ['frames', `${grouped(frames.sent)} sent, ${damage}`],
     ['faults', countList(faults, FAULT_LABELS)],
     ['reached', countList(counts)],
-    ['stopped', `${plural(report.stopped, 'member')} could not continue at the end`],
+    ['stopped', `${plural(report.stopped, 'member')} halted before the end`],
   ];
   return [
     `${verdict(report)}${interrupted ? ' (interrupted)' : ''}`,
@@ -83,7 +83,7 @@ export function huntSummary(result: HuntResult): string {
   ].join('\n');
 }
 
-/** Describes a violation: its story, and the commands that show it again. */
+/** Formats a violation: its explanation, and the commands that reproduce it. */
 export function findingText(
   finding: WrittenFinding,
   again: { readonly page: string | null; readonly replay: string; readonly lab: string | null },
@@ -91,7 +91,7 @@ export function findingText(
   return [
     storyText(finding, finding.trace.violation ?? finding.violation, finding.violation.seed),
     '',
-    ...(again.page === null ? [] : [`The same as a page for a browser: ${again.page}`]),
+    ...(again.page === null ? [] : [`HTML report: ${again.page}`]),
     `The trace is ${finding.file}. Replay it with:`,
     `  ${again.replay}`,
     ...(again.lab === null ? [] : ['Watch it in the lab, and change what happens:', `  ${again.lab}`]),
@@ -99,7 +99,7 @@ export function findingText(
   ].join('\n');
 }
 
-/** Tells a shrunk run: the broken rule, what happened, and the history with its faults. */
+/** Formats a shrunk run: the violated invariant, the events that led to it, and the history with its faults. */
 export function storyText(
   { trace, report, story, runs, size }: Pick<WrittenFinding, 'trace' | 'report' | 'story' | 'runs' | 'size'>,
   violation: Pick<FoundViolation, 'rule' | 'sentence'>,
@@ -126,19 +126,19 @@ export function violationHeading({ rule, sentence }: Pick<FoundViolation, 'rule'
 function sizeText(size: WrittenFinding['size'], runs: number): string {
   switch (size) {
     case 'minimal':
-      return `the smallest that still breaks the rule, after ${plural(runs, 'run')}`;
+      return `shrunk to a minimal trace in ${plural(runs, 'run')}`;
     case 'smaller':
-      return `made smaller in ${plural(runs, 'run')}, not yet the smallest (raise --shrink-for to go on)`;
+      return `shrunk in ${plural(runs, 'run')}, not yet minimal (raise --shrink-for to continue)`;
     case 'whole':
-      return 'complete, because another run of it does not repeat the violation';
+      return 'not shrunk, because a replay does not reproduce the violation';
     case 'interrupted':
-      return runs === 0 ? 'complete, because there was no time to shrink it' : sizeText('smaller', runs);
+      return runs === 0 ? 'not shrunk, because there was no time' : sizeText('smaller', runs);
     default:
       return size satisfies never;
   }
 }
 
-export interface Pace {
+export interface HuntProgress {
   readonly report: CampaignReport;
   /** Counts of this session only. The report includes earlier ones. */
   readonly session: { readonly seeds: number; readonly events: number; readonly simulatedUs: number };
@@ -148,7 +148,7 @@ export interface Pace {
 }
 
 /** Returns a line such as `[██░░] 412 seeds  38.0 seeds/s  512,000 events/s  320x real time  seen 5/6  no violation`. */
-export function paceText({ report, session, sessionMs, fraction }: Pace, bar: boolean): string {
+export function formatProgress({ report, session, sessionMs, fraction }: HuntProgress, bar: boolean): string {
   const seconds = Math.max(sessionMs, 1) / 1_000;
   const wanted = Object.keys(report.sometimes).length;
   const filled = Math.round(Math.min(1, Math.max(0, fraction)) * 20);
@@ -184,18 +184,18 @@ function violationList(violations: CampaignReport['violations']): string {
 function undecidedLines({ undecided, firstUndecided: first }: CampaignReport): string[] {
   if (undecided === 0) return [];
   return [
-    `  ${'undecided'.padEnd(12)}${grouped(undecided)} ${undecided === 1 ? 'history' : 'histories'} could not be judged`,
+    `  ${'undecided'.padEnd(12)}${grouped(undecided)} ${undecided === 1 ? 'history' : 'histories'} could not be checked`,
     ...(first === undefined ? [] : [`${' '.repeat(14)}seed ${first.seed}: ${first.reason}`]),
   ];
 }
 
-/** A search that ends at a violation has too few seeds to miss anything. */
+/** Lists faults that were never injected. A search that stopped at a violation has too few seeds for that to matter. */
 function idleLines(report: CampaignReport): string[] {
   const idle = idleFaults(report);
   if (idle.length === 0 || report.seeds === 0 || report.violations.length > 0) return [];
   return [
-    `These faults never happened, so nothing is known about them: ${idle.join(', ')}.`,
-    '  Run more seeds, or give them what they need, such as a second member or one that says that it leads.',
+    `These faults were never injected, so they are untested: ${idle.join(', ')}.`,
+    '  Run more seeds, or meet their preconditions, such as a second member or one that reports itself as leader.',
   ];
 }
 
@@ -210,9 +210,9 @@ function sometimesLines(report: CampaignReport): string[] {
   const missing = unseen(report);
   if (missing.length === 0) return ['seen:', ...lines];
   const held =
-    report.seeds >= SEEDS_TO_SEE_ALL
-      ? 'The campaign has failed, because it did not test these cases'
-      : `Fewer than ${SEEDS_TO_SEE_ALL} seeds: too few to fail for this`;
+    report.seeds >= MIN_SEEDS_FOR_COVERAGE
+      ? 'The campaign fails, because it did not cover these cases'
+      : `This fails a campaign only with ${MIN_SEEDS_FOR_COVERAGE} or more seeds`;
   return ['seen:', ...lines, `Never seen: ${missing.join('; ')}. ${held}.`];
 }
 

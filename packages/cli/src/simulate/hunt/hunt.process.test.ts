@@ -84,21 +84,21 @@ test.each([
 
 test('tells the story on a new thread if a smaller trace ends the first', async () => {
   const { code, out, progress } = await hunt('exitsWhenShort');
-  expect(progress).toContain('Shrinking has ended early');
+  expect(progress).toContain('Shrinking stopped early');
   expect(out).toContain('This violates the invariant "Never".');
   expect([code, saved().seed]).toEqual([1, 1]);
 });
 
 test('prints the violation if a check never returns, neither while it shrinks nor while it tells the story', async () => {
   const { code, out, progress } = await hunt('spinsWhenShort');
-  expect(progress).toMatch(/Shrinking has ended early: Seed 1 does not end.*The story cannot be told: .* at own\.mjs/s);
+  expect(progress).toMatch(/Shrinking stopped early: Seed 1 hangs.*Cannot explain the run: .* at own\.mjs/s);
   expect(out).toContain('Seed 1 violates the invariant "Never":');
   expect([code, saved().seed]).toEqual([1, 1]);
 });
 
 test('leaves out smaller traces with which the scenario throws', async () => {
   const { code, out } = await hunt('throwsWhenShort');
-  expect(out).toMatch(/the smallest that still breaks the rule.* 6 operations/);
+  expect(out).toMatch(/shrunk to a minimal trace.* 6 operations/);
   expect(out).toContain('This violates the invariant "Never".');
   expect(code).toBe(1);
 });
@@ -112,9 +112,9 @@ test('a later seed that cannot run does not take an earlier violation with it', 
 
 test('shrinking has a limit of time, and `replay --shrink` goes on from there', async () => {
   const { out } = await hunt('plain', '--shrink-for 1ms');
-  expect(out).toContain('not yet the smallest');
+  expect(out).toContain('not yet minimal');
   const again = await polder('replay polder-traces/never-1.trace.json --scenario own.mjs --export plain --shrink');
-  expect(again.out).toContain('the smallest that still breaks the rule');
+  expect(again.out).toContain('shrunk to a minimal trace');
 });
 
 test('several threads leave only the files of the lowest seed', async () => {
@@ -124,12 +124,14 @@ test('several threads leave only the files of the lowest seed', async () => {
 
 test('a history that is too hard is undecided, and no function of the user is blamed', async () => {
   const { code, out } = await hunt('hard', '--seeds 1');
-  expect(out).toMatch(/undecided +1 history could not be judged\n +seed 1: Linearizability: key "x": no answer within/);
+  expect(out).toMatch(
+    /undecided +1 history could not be checked\n +seed 1: Linearizability: key "x": no answer within/,
+  );
   expect(code).toBe(0);
 });
 
 test('names the faults that never happened', async () => {
-  expect((await hunt('idle')).out).toMatch(/These faults never happened.*: leader churn\./);
+  expect((await hunt('idle')).out).toMatch(/These faults were never injected.*: leader churn\./);
 });
 
 test('the scenario of --init runs, and a busy loop of its program is named by its own line', async () => {
@@ -144,5 +146,5 @@ test('the scenario of --init runs, and a busy loop of its program is named by it
   const [, command = ''] = /polder (hunt .*)/.exec((await polder('hunt --init')).out) ?? [];
   expect((await polder(`${command} --threads 1 --shrink-for 1ms`)).out).toContain('GET /broken was answered with 500');
   writeFileSync(join(folder, 'server.cjs'), service('for (const end = Date.now() + 5; Date.now() < end; );'));
-  expect((await polder(`${command} --threads 1`)).progress).toMatch(/does not end: .*, at server\.cjs:3\./);
+  expect((await polder(`${command} --threads 1`)).progress).toMatch(/hangs: .*, at server\.cjs:3\./);
 });

@@ -11,10 +11,18 @@ import { flagsOf, type ScenarioFlags, type ScenarioSource, sourceOf } from '../s
 import type { Result } from '../threads/jobs.ts';
 import { Interrupted, type WorkerThread, withThreads } from '../threads/worker-thread.ts';
 import { Campaign } from './campaign.ts';
-import { Findings, firstOfEachRule, pageOf, type WrittenFinding, writePage } from './findings.ts';
-import { blamedFor, findingText, type HuntResult, huntJson, huntSummary, type Pace, paceText } from './hunt-text.ts';
+import { Findings, firstPerRule, reportPathOf, type WrittenFinding, writePage } from './findings.ts';
+import {
+  findingText,
+  formatProgress,
+  type HuntProgress,
+  type HuntResult,
+  huntJson,
+  huntSummary,
+  missedExpectations,
+} from './hunt-text.ts';
 import { mergeAdvice, type Part, type PartOfAll, partOf, pathOf } from './part.ts';
-import { type CampaignProgress, demandSame, readResumeFile, writeResumeFile } from './resume-file.ts';
+import { assertSameCampaign, type CampaignProgress, readResumeFile, writeResumeFile } from './resume-file.ts';
 
 export interface HuntFlags extends ScenarioFlags {
   readonly seeds?: number;
@@ -44,8 +52,8 @@ export async function hunt(flags: HuntFlags, terminal: Terminal, signal: AbortSi
   );
   terminal.data(flags.json === true ? huntJson(result) : huntSummary(result));
   if (part !== undefined) terminal.progress(mergeAdvice(part, flags));
-  // One part may miss what the others have seen.
-  const blamed = part === undefined ? blamedFor(result.report) : [];
+  // A single part may miss expected events that other parts reach.
+  const blamed = part === undefined ? missedExpectations(result.report) : [];
   return result.report.violations.length > 0 || blamed.length > 0 ? ExitCode.failure : ExitCode.ok;
 }
 
@@ -71,7 +79,7 @@ class Hunt {
     this.#terminal = terminal;
     this.#signal = signal;
     const { out: directory, keepGoing: ofEachRule = false, shrinkFor: shrinkForMs } = flags;
-    this.#findings = new Findings({ source, directory, ofEachRule, shrinkForMs, terminal, signal });
+    this.#findings = new Findings({ source, directory, perRule: ofEachRule, shrinkForMs, terminal, signal });
   }
 
   async run(threads: readonly WorkerThread[]): Promise<HuntResult> {
@@ -86,10 +94,10 @@ class Hunt {
       keepGoing: this.#flags.keepGoing ?? false,
       before,
       onChunk: save,
-      onViolation: (violation, thread) => this.#findings.keep(violation, thread, (text) => line.say(text)),
+      onViolation: (violation, thread) => this.#findings.record(violation, thread, (text) => line.print(text)),
     });
     const line: ProgressLine = new ProgressLine(this.#terminal, (bar) =>
-      paceText(paceOf(campaign.progress, before, { ...this.#flags, seeds }), bar),
+      formatProgress(measureProgress(campaign.progress, before, { ...this.#flags, seeds }), bar),
     );
     try {
       await campaign.run(threads);
@@ -100,7 +108,7 @@ class Hunt {
     const { failure } = campaign;
     if (failure === null) save(campaign.progress);
     else if (report.violations.length === 0) throw failure;
-    else this.#terminal.progress(`The search has ended early: ${messageOf(failure)}`);
+    else this.#terminal.progress(`The search stopped early: ${messageOf(failure)}`);
     const known = new Set(before.report.violations.map(({ seed }) => seed));
     const findings = await this.#write(this.#toExplain(report, known), known, first as WorkerThread);
     return {
@@ -135,7 +143,7 @@ class Hunt {
     const fresh: CampaignProgress = { done: [], report: empty, realMs: 0 };
     if (path === undefined) return { before: fresh, save: () => {} };
     const identity = { scenario: flagsOf(this.#source).join(' '), hash, hashOfSeed, ...(part && { part }) };
-    if (saved !== null) demandSame(path, saved, identity);
+    if (saved !== null) assertSameCampaign(path, saved, identity);
     const before = saved === null ? fresh : { ...saved, report: addReports(empty, saved.report) };
     return { before, save: (progress) => writeResumeFile(path, identity, progress) };
   }
@@ -146,9 +154,9 @@ class Hunt {
     // An earlier session may have ended before it had shrunk a trace. The page is written last.
     const open = (violation: FoundViolation): boolean => {
       const file = this.#findings.fileOf(violation);
-      return !known.has(violation.seed) || !existsSync(file) || !existsSync(pageOf(file));
+      return !known.has(violation.seed) || !existsSync(file) || !existsSync(reportPathOf(file));
     };
-    if (this.#flags.keepGoing === true) return firstOfEachRule(violations).filter(open);
+    if (this.#flags.keepGoing === true) return firstPerRule(violations).filter(open);
     const fresh = violations.filter(({ seed }) => !known.has(seed));
     return [...fresh, ...violations.filter(open)].slice(0, 1);
   }
@@ -161,7 +169,7 @@ class Hunt {
     const findings: WrittenFinding[] = [];
     for (const violation of violations) {
       const written = await this.#findings.explain(violation, thread);
-      if (written === 'gone') this.#onGone(violation, known.has(violation.seed));
+      if (written === 'gone') this.#onNotReproduced(violation, known.has(violation.seed));
       if (written === null || written === 'gone') continue;
       findings.push(written);
       const replay = this.#commandFor('replay', written.file);
@@ -173,27 +181,33 @@ class Hunt {
     return findings;
   }
 
-  /** Someone may have repaired the code since an earlier session, which `--resume` continues. */
-  #onGone({ seed, rule }: FoundViolation, isEarlier: boolean): void {
+  /**
+   * The code may have been fixed since the session that `--resume` continues. Otherwise the scenario is
+   * nondeterministic.
+   */
+  #onNotReproduced({ seed, rule }: FoundViolation, isEarlier: boolean): void {
     if (!isEarlier) {
       const why = 'a scenario must use only the random numbers that it is given, and keep no state between seeds';
-      throw new CommandError(ExitCode.unknown, `Seed ${seed} had a violation, but not when it ran again: ${why}.`);
+      throw new CommandError(
+        ExitCode.unknown,
+        `Seed ${seed} had a violation that a second run did not reproduce: ${why}.`,
+      );
     }
-    this.#terminal.progress(`Seed ${seed} broke ${rule} in an earlier session. With the present code it does not.`);
+    this.#terminal.progress(`Seed ${seed} violated "${rule}" in an earlier session, but passes with the current code.`);
   }
 
   #commandFor(command: 'replay' | 'lab', file: string): string {
     const { type } = this.#source;
     const words = [command, file, ...(type === 'file' ? flagsOf(this.#source) : [])];
-    return `${polderCommand()} ${words.map(quoted).join(' ')}`;
+    return `${polderCommand()} ${words.map(quotePath).join(' ')}`;
   }
 }
 
-function paceOf(
+function measureProgress(
   { report, realMs }: CampaignProgress,
   before: CampaignProgress,
   flags: Pick<HuntFlags, 'for'> & { readonly seeds: number },
-): Pace {
+): HuntProgress {
   const sessionMs = realMs - before.realMs;
   const session = {
     seeds: report.seeds - before.report.seeds,
@@ -205,7 +219,7 @@ function paceOf(
 }
 
 /** Shortens a path relative to the working directory, and quotes it for a shell. */
-function quoted(word: string): string {
+function quotePath(word: string): string {
   const near = isAbsolute(word) ? relative('.', word) : word;
   const short = near.length < word.length ? near : word;
   return shellWord(short);

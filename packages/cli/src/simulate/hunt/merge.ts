@@ -1,25 +1,25 @@
-/** `polder hunt merge`: joins the results of the parts of a campaign. */
+/** `polder hunt merge`: merges the results of a campaign's parts (shards). */
 import { addReports, type CampaignReport } from '@polder/core/simulation';
 import { CommandError, ExitCode } from '../../exit-code.ts';
 import { polderCommand, shellWord } from '../../shell-word.ts';
 import type { Terminal } from '../../terminal.ts';
 import { plural } from '../duration.ts';
-import { flagsIn } from '../scenarios.ts';
-import { blamedFor, type HuntResult, huntJson, huntSummary } from './hunt-text.ts';
+import { splitFlags } from '../scenarios.ts';
+import { type HuntResult, huntJson, huntSummary, missedExpectations } from './hunt-text.ts';
 import type { Part } from './part.ts';
-import { readResumeFile, type Saved } from './resume-file.ts';
+import { type ResumeFile, readResumeFile } from './resume-file.ts';
 
-interface PartFile extends Saved {
+interface PartFile extends ResumeFile {
   readonly path: string;
   readonly part: Part;
 }
 
-/** Parts whose results cannot be counted, or not completely. */
-interface Doubts {
+/** Parts that are missing, incomplete or excluded from the merge. */
+interface MergeProblems {
   readonly missing: readonly number[];
   /** Files of other campaigns, with the reason. */
   readonly foreign: readonly string[];
-  /** Files of a part that another file also has. */
+  /** Duplicate files for one part. */
   readonly repeated: readonly string[];
   /** Parts that ended before their last seed, although they found nothing. */
   readonly unfinished: readonly string[];
@@ -27,7 +27,7 @@ interface Doubts {
 
 /** Returns 1 for a violation, else 2 if seeds are missing, else what `polder hunt` returns for the whole campaign. */
 export function mergeParts(paths: readonly string[], flags: { readonly json?: boolean }, terminal: Terminal): ExitCode {
-  const { own, doubts } = sorted(paths.map(readPart));
+  const { own, doubts } = selectParts(paths.map(readPart));
   const report = own.map((file) => file.report).reduce((sum, each) => addReports(sum, each));
   const violations = [...report.violations].sort((a, b) => a.seed - b.seed);
   const result: HuntResult = {
@@ -40,12 +40,12 @@ export function mergeParts(paths: readonly string[], flags: { readonly json?: bo
   terminal.data(
     flags.json === true ? JSON.stringify({ ...JSON.parse(huntJson(result)), ...doubts }) : huntSummary(result),
   );
-  for (const line of linesOf(doubts, own)) terminal.progress(line);
-  for (const line of repeatLines(result.report, own[0] as PartFile)) terminal.progress(line);
+  for (const line of formatProblems(doubts, own)) terminal.progress(line);
+  for (const line of formatRerunHint(result.report, own[0] as PartFile)) terminal.progress(line);
   if (violations.length > 0) return ExitCode.failure;
   const { repeated: _, ...serious } = doubts;
   if (Object.values(serious).some((list) => list.length > 0)) return ExitCode.unknown;
-  return blamedFor(result.report).length > 0 ? ExitCode.failure : ExitCode.ok;
+  return missedExpectations(result.report).length > 0 ? ExitCode.failure : ExitCode.ok;
 }
 
 function readPart(path: string): PartFile {
@@ -64,7 +64,7 @@ function unreadable(path: string, why: string): CommandError {
 }
 
 /** Chooses the campaign to which most files belong, and one file for each of its parts. */
-function sorted(files: readonly PartFile[]): { own: PartFile[]; doubts: Doubts } {
+function selectParts(files: readonly PartFile[]): { own: PartFile[]; doubts: MergeProblems } {
   const sameAs = (file: PartFile): PartFile[] => files.filter((other) => campaignOf(other) === campaignOf(file));
   const main = files.map(sameAs).reduce((most, each) => (each.length > most.length ? each : most));
   const first = main[0] as PartFile;
@@ -104,20 +104,20 @@ function differenceOf(file: PartFile, first: PartFile): string {
   return `it ran other code, in which seed ${file.hashOfSeed} runs differently`;
 }
 
-function linesOf({ missing, foreign, repeated, unfinished }: Doubts, own: readonly PartFile[]): string[] {
+function formatProblems({ missing, foreign, repeated, unfinished }: MergeProblems, own: readonly PartFile[]): string[] {
   const count = own[0]?.part.count ?? 0;
   return [
     ...(missing.length === 0 ? [] : [`Missing: part ${missing.join(', ')} of ${count}.`]),
-    ...foreign.map((file) => `Left out, because it belongs to another campaign: ${file}.`),
-    ...repeated.map((path) => `Left out, because another file has the same part: ${path}.`),
+    ...foreign.map((file) => `Skipped, because it belongs to another campaign: ${file}.`),
+    ...repeated.map((path) => `Skipped, because another file has the same part: ${path}.`),
     ...unfinished.map((part) => `Not finished: ${part}.`),
   ];
 }
 
-/** The parts have written traces, but perhaps on machines that are gone. */
-function repeatLines({ violations }: CampaignReport, { scenario }: PartFile): string[] {
+/** Prints a command that reproduces the first violation, because the traces may be on machines that no longer exist. */
+function formatRerunHint({ violations }: CampaignReport, { scenario }: PartFile): string[] {
   const [first] = violations;
   if (first === undefined) return [];
-  const flags = flagsIn(scenario).map(shellWord).join(' ');
+  const flags = splitFlags(scenario).map(shellWord).join(' ');
   return [`Run it again: ${polderCommand()} hunt ${flags} --seeds 1 --from ${shellWord(String(first.seed))}`];
 }

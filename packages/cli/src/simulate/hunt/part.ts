@@ -1,4 +1,4 @@
-/** Splits a campaign into parts, for any number of machines. Together they run each of its seeds once. */
+/** Shards a campaign into parts, for any number of machines. Together they run each seed exactly once. */
 import { join } from 'node:path';
 import { InvalidArgumentError } from 'commander';
 import { CommandError, ExitCode } from '../../exit-code.ts';
@@ -13,7 +13,7 @@ interface Seeds {
 }
 
 export interface PartOfAll {
-  /** From 1. */
+  /** 1-based. */
   readonly index: number;
   readonly count: number;
 }
@@ -39,9 +39,12 @@ export function partFlag(text: string): PartOfAll {
 export function partOf({ index, count }: PartOfAll, { from, seeds }: Partial<Seeds> & Pick<Seeds, 'from'>): Part {
   const name = `--part ${index}/${count}`;
   if (seeds === undefined) {
-    throw usage(`${name} needs --seeds, the number of seeds of all parts together, because each part runs its share.`);
+    throw usageError(
+      `${name} needs --seeds, the number of seeds of all parts together, because each part runs its share.`,
+    );
   }
-  if (seeds < count) throw usage(`${name} needs at least ${count} seeds, so that each part has one. Use fewer parts.`);
+  if (seeds < count)
+    throw usageError(`${name} needs at least ${count} seeds, so that each part has one. Use fewer parts.`);
   const [first, next] = [index - 1, index].map((before) => Math.floor((before * seeds) / count)) as [number, number];
   return { index, count, from: from + first, seeds: next - first, whole: { from, seeds } };
 }
@@ -58,7 +61,7 @@ export function pathOf({ index, count }: PartOfAll, directory: string): string {
   return join(directory, `part-${index}-of-${count}.json`);
 }
 
-/** Says what to do with the file of a part. */
+/** Returns the hint that tells users how to merge the parts. */
 export function mergeAdvice(
   part: PartOfAll,
   { resume, out }: { readonly resume?: string; readonly out: string },
@@ -67,6 +70,6 @@ export function mergeAdvice(
   return `The result of part ${part.index} of ${part.count} is ${file}. When all are done: ${polderCommand()} hunt merge ${shellWord(out)}/part-*.json`;
 }
 
-function usage(message: string): CommandError {
+function usageError(message: string): CommandError {
   return new CommandError(ExitCode.unknown, message);
 }

@@ -1,4 +1,4 @@
-/** Writes a run into the page that the lab saves runs in. It opens without a server. */
+/** Embeds a run in the lab's report page, which opens without a server. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { deflateSync } from 'node:zlib';
@@ -9,12 +9,12 @@ export interface Reported {
   readonly trace: Trace;
   readonly report: RunReport;
   readonly steps: readonly StoryStep[];
-  /** Where one can go on, such as commands. */
+  /** Suggested next steps, such as commands. */
   readonly hints: readonly string[];
 }
 
-/** Stands in the page where the run belongs. */
-const PLACE = 'NOTHING</script>';
+/** The placeholder in the template that the run replaces. */
+const PLACEHOLDER = 'NOTHING</script>';
 
 /** Returns null if the lab's page is not built. */
 export function reportPage({ trace, report, steps, hints }: Reported): string | null {
@@ -24,8 +24,8 @@ export function reportPage({ trace, report, steps, hints }: Reported): string | 
   const name = `${trace.scenario}, seed ${trace.seed}`;
   const told = { name, members, steps, history, violation, unplayed: [], broken: trace.violation };
   const content = JSON.stringify({ shown: { told }, hints, link: '' });
-  // Packed text cannot end the script that contains it.
-  return template.replace(PLACE, () => `${deflateSync(content).toString('base64')}</script>`);
+  // Base64 cannot close the script element that contains it.
+  return template.replace(PLACEHOLDER, () => `${deflateSync(content).toString('base64')}</script>`);
 }
 
 function templateOf(path: string): string | null {

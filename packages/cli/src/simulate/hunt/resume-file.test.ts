@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { emptyReport, generalRaft } from '@polder/core/simulation';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { beforeEach, expect, test } from 'vitest';
-import { demandSame, readResumeFile, writeResumeFile } from './resume-file.ts';
+import { assertSameCampaign, readResumeFile, writeResumeFile } from './resume-file.ts';
 
 const identity = { scenario: '--protocol raft', hash: 'abc', hashOfSeed: 1 };
 const progress = { done: [[1, 40]] as const, report: emptyReport(generalRaft().spec), realMs: 1_500 };
@@ -28,11 +28,11 @@ test('refuses the progress of another scenario or of changed code', () => {
   writeResumeFile(path, identity, progress);
   const saved = readResumeFile(path);
   if (saved === null) throw new Error('it was written');
-  expect(() => demandSame(path, saved, identity)).not.toThrow();
-  expect(() => demandSame(path, saved, { ...identity, scenario: '--scenario x' })).toThrow(
+  expect(() => assertSameCampaign(path, saved, identity)).not.toThrow();
+  expect(() => assertSameCampaign(path, saved, { ...identity, scenario: '--scenario x' })).toThrow(
     'belongs to another campaign',
   );
-  expect(() => demandSame(path, saved, { ...identity, hash: 'def' })).toThrow('seed 1 runs differently');
+  expect(() => assertSameCampaign(path, saved, { ...identity, hash: 'def' })).toThrow('seed 1 runs differently');
 });
 
 test('refuses an incomplete file, and files of other versions and programs', () => {

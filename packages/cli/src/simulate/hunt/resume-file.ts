@@ -27,29 +27,26 @@ export interface CampaignProgress {
   readonly realMs: number;
 }
 
-export type Saved = Identified & CampaignProgress & { readonly polder: 'hunt'; readonly version: typeof VERSION };
+export type ResumeFile = Identified & CampaignProgress & { readonly polder: 'hunt'; readonly version: typeof VERSION };
 
-/**
- * Returns null if there is no file yet. Throws a `CommandError` if the file is invalid, which `refuse` makes of the path
- * and the reason.
- */
-export function readResumeFile(path: string, refuse = unusable): Saved | null {
+/** Returns null if there is no file yet. If the file is invalid, throws the error that `createError` returns. */
+export function readResumeFile(path: string, createError = unusable): ResumeFile | null {
   if (!existsSync(path)) return null;
-  let saved: Partial<Saved>;
+  let saved: Partial<ResumeFile>;
   try {
-    saved = JSON.parse(readTextFile(path)) as Partial<Saved>;
+    saved = JSON.parse(readTextFile(path)) as Partial<ResumeFile>;
   } catch (cause) {
-    throw refuse(path, messageOf(cause));
+    throw createError(path, messageOf(cause));
   }
-  if (saved?.polder !== 'hunt') throw refuse(path, 'it was not written by "polder hunt --resume" or "--part"');
-  if (saved.version !== VERSION) throw refuse(path, `it has version ${String(saved.version)}, not ${VERSION}`);
+  if (saved?.polder !== 'hunt') throw createError(path, 'it was not written by "polder hunt --resume" or "--part"');
+  if (saved.version !== VERSION) throw createError(path, `it has version ${String(saved.version)}, not ${VERSION}`);
   const whole = Array.isArray(saved.done) && typeof saved.report === 'object' && Number.isFinite(saved.realMs);
-  if (!whole || typeof saved.hash !== 'string') throw refuse(path, 'parts of it are missing');
-  return saved as Saved;
+  if (!whole || typeof saved.hash !== 'string') throw createError(path, 'parts of it are missing');
+  return saved as ResumeFile;
 }
 
 /** Throws a `CommandError` if the file belongs to another campaign. */
-export function demandSame(path: string, saved: Identified, now: Identified): void {
+export function assertSameCampaign(path: string, saved: Identified, now: Identified): void {
   if (saved.scenario !== now.scenario) throw unusable(path, `it belongs to another campaign, with ${saved.scenario}`);
   if (JSON.stringify(saved.part) !== JSON.stringify(now.part)) {
     throw unusable(path, `it belongs to ${partText(saved.part)}, not to ${partText(now.part)}`);
@@ -58,9 +55,9 @@ export function demandSame(path: string, saved: Identified, now: Identified): vo
   throw unusable(path, `the code has changed since, because seed ${saved.hashOfSeed} runs differently`);
 }
 
-/** Writes another file and renames it, so that readers never see half a file. */
+/** Writes the file atomically, by renaming a temporary one. */
 export function writeResumeFile(path: string, identity: Identified, progress: CampaignProgress): void {
-  const saved: Saved = { polder: 'hunt', version: VERSION, ...identity, ...progress };
+  const saved: ResumeFile = { polder: 'hunt', version: VERSION, ...identity, ...progress };
   const temporary = `${path}.${process.pid}.tmp`;
   writeFileSync(temporary, `${JSON.stringify(saved, null, 1)}\n`, { flush: true });
   replaceFile(temporary, path);

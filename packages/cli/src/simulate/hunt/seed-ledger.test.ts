@@ -21,7 +21,7 @@ test('hands out each open seed once, in order, in chunks of any size', () => {
         const taken: number[] = [];
         for (let i = 0; ; i++) {
           expect(ledger.left).toBe(wanted.length - taken.length);
-          const piece = ledger.take(pieces[i % pieces.length] ?? 1);
+          const piece = ledger.claim(pieces[i % pieces.length] ?? 1);
           if (piece === null) break;
           taken.push(...seedsOf([[piece.from, piece.from + piece.seeds - 1]]));
           ledger.finish(piece.from, piece.seeds);
@@ -35,11 +35,11 @@ test('hands out each open seed once, in order, in chunks of any size', () => {
 
 test('unfinished seeds are not done, so a killed campaign runs them again', () => {
   const ledger = new SeedLedger(1, Number.POSITIVE_INFINITY);
-  expect(ledger.take(5)).toEqual({ from: 1, seeds: 5 });
-  expect(ledger.take(5)).toEqual({ from: 6, seeds: 5 });
+  expect(ledger.claim(5)).toEqual({ from: 1, seeds: 5 });
+  expect(ledger.claim(5)).toEqual({ from: 6, seeds: 5 });
   ledger.finish(6, 5);
   expect(ledger.done).toEqual([[6, 10]]);
   const resumed = new SeedLedger(1, Number.POSITIVE_INFINITY, ledger.done);
-  expect(resumed.take(100)).toEqual({ from: 1, seeds: 5 });
-  expect(resumed.take(100)).toEqual({ from: 11, seeds: 100 });
+  expect(resumed.claim(100)).toEqual({ from: 1, seeds: 5 });
+  expect(resumed.claim(100)).toEqual({ from: 11, seeds: 100 });
 });

@@ -1,4 +1,4 @@
-/** Keeps track of the seeds that are open, running and done. */
+/** Tracks which seeds are pending, running and done. */
 
 /** An inclusive range. */
 export type SeedRange = readonly [first: number, last: number];
@@ -9,11 +9,11 @@ export class SeedLedger {
   #next: number;
   #left: number;
 
-  /** Covers `seeds` seeds from `from` on, or all for Infinity, without those already done. */
+  /** Covers `seeds` seeds (which may be Infinity) starting at `from`, except those already done. */
   constructor(from: number, seeds: number, done: readonly SeedRange[] = []) {
     this.#next = from;
     this.#last = from + seeds - 1;
-    this.#done = merged(done);
+    this.#done = mergeRanges(done);
     const within = this.#done.map(([first, last]) => Math.min(last, this.#last) - Math.max(first, from) + 1);
     this.#left = seeds - within.reduce((sum, count) => sum + Math.max(0, count), 0);
   }
@@ -28,13 +28,13 @@ export class SeedLedger {
     return this.#done;
   }
 
-  /** Returns the next range, with at most `most` seeds. null if there are no more. */
-  take(most: number): { readonly from: number; readonly seeds: number } | null {
+  /** Claims the next range, of at most `max` seeds. Returns null if there are no more. */
+  claim(max: number): { readonly from: number; readonly seeds: number } | null {
     const inside = this.#done.find(([first, last]) => first <= this.#next && this.#next <= last);
     if (inside !== undefined) this.#next = inside[1] + 1;
     const from = this.#next;
     const ahead = this.#done.find(([first]) => first > from)?.[0] ?? Number.POSITIVE_INFINITY;
-    const seeds = Math.min(Math.max(1, most), this.#last - from + 1, ahead - from);
+    const seeds = Math.min(Math.max(1, max), this.#last - from + 1, ahead - from);
     if (seeds <= 0) return null;
     this.#next = from + seeds;
     this.#left -= seeds;
@@ -42,11 +42,11 @@ export class SeedLedger {
   }
 
   finish(from: number, seeds: number): void {
-    if (seeds > 0) this.#done = merged([...this.#done, [from, from + seeds - 1]]);
+    if (seeds > 0) this.#done = mergeRanges([...this.#done, [from, from + seeds - 1]]);
   }
 }
 
-function merged(ranges: readonly SeedRange[]): SeedRange[] {
+function mergeRanges(ranges: readonly SeedRange[]): SeedRange[] {
   const result: SeedRange[] = [];
   for (const [first, last] of [...ranges].sort((a, b) => a[0] - b[0])) {
     const before = result.at(-1);

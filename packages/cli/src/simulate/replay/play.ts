@@ -12,7 +12,7 @@ import { investigate, play, replay, tellRun } from '@polder/testing';
 import type { AnyScenario } from '../scenarios.ts';
 import type { Divergence, Replayed } from '../threads/jobs.ts';
 
-/** How often a trace that no longer breaks its rule is tried with its steps at slightly other times. */
+/** How many timing variations are tried when a trace no longer reproduces its violation. */
 const VARIATIONS = 100;
 
 /** Runs the trace. Throws `TraceDoesNotFit` if it belongs to another scenario. */

@@ -26,13 +26,13 @@ function result(recorded: string | null, now: string | null, change: Partial<Rep
 }
 
 test('reports whether the same rule is still broken', () => {
-  expect(replayText(result('A', 'A'))).toContain('x.trace.json still breaks A\n  how A broke\n');
+  expect(replayText(result('A', 'A'))).toContain('x.trace.json still violates "A"\n  how A broke\n');
   expect(replayText(result('A', 'A', { varied: true }))).toContain(
-    'x.trace.json still breaks A, if its steps happen at slightly other times\n  how A broke\n',
+    'x.trace.json still violates "A", with slightly different timing\n  how A broke\n',
   );
-  expect(replayText(result('A', 'B'))).toContain('x.trace.json breaks B; it was recorded breaking A');
-  expect(replayText(result('A', null))).toContain('x.trace.json no longer breaks A, nor any other rule');
-  expect(replayText(result(null, null))).toContain('x.trace.json breaks no rule');
+  expect(replayText(result('A', 'B'))).toContain('x.trace.json violates "B"; when recorded, it violated "A"');
+  expect(replayText(result('A', null))).toContain('x.trace.json no longer violates "A" or any other invariant');
+  expect(replayText(result(null, null))).toContain('x.trace.json has no violation');
   expect(replayText(result(null, 'B'))).toMatch(/^x\.trace\.json breaks B\n/);
 });
 
@@ -51,9 +51,7 @@ test('lists what the trace names and the run did not have', () => {
   const unplayed = ['The protocol has no message "ask". It has "request".'];
   const lacking = { ...whole, report: { ...whole.report, unplayed } };
   const text = replayText(lacking);
-  expect(text).toContain(
-    'x.trace.json could not be played as it was recorded, and broke no rule\n  The protocol has no',
-  );
+  expect(text).toContain('x.trace.json could not be replayed as recorded, and had no violation\n  The protocol has no');
   expect(text).toContain('rename it in the trace');
   expect(text).not.toContain('no longer breaks');
   expect(JSON.parse(replayJson(lacking))).toMatchObject({ outcome: 'none', unplayed });

@@ -13,7 +13,7 @@ export interface ReplayResult extends Replayed {
   readonly out: string | null;
 }
 
-/** Whether the trace breaks the same rule as when it was recorded, another one, or none. */
+/** Whether the trace violates the same invariant as when it was recorded, another one, or none. */
 export function outcomeOf({ trace, report }: Pick<ReplayResult, 'trace' | 'report'>): 'same' | 'other' | 'none' {
   if (report.violation === null) return 'none';
   return report.violation.rule === trace.violation?.rule ? 'same' : 'other';
@@ -43,8 +43,8 @@ export function replayText(result: ReplayResult): string {
   const shown = shrunk ?? { trace: result.varied ? (report.trace ?? trace) : trace, report };
   return [
     verdict(result),
-    ...(report.violation === null ? lacking(report.unplayed) : [`  ${report.violation.sentence}`]),
-    ...(divergence === null ? sameRun(result) : [diverged(divergence)]),
+    ...(report.violation === null ? formatUnplayed(report.unplayed) : [`  ${report.violation.sentence}`]),
+    ...(divergence === null ? sameRun(result) : [formatDivergence(divergence)]),
     '',
     picture({ ...shown.report, story: result.story }),
     ...frameLines(shown.trace.frames, result.story).map((line) => `  ${line}`),
@@ -57,17 +57,17 @@ function verdict(result: ReplayResult): string {
   const recorded = trace.violation?.rule;
   switch (outcomeOf(result)) {
     case 'same':
-      return `${path} still breaks ${recorded}${result.varied ? ', if its steps happen at slightly other times' : ''}`;
+      return `${path} still violates "${recorded}"${result.varied ? ', with slightly different timing' : ''}`;
     case 'other':
-      return `${path} breaks ${report.violation?.rule}${recorded === undefined ? '' : `; it was recorded breaking ${recorded}`}`;
+      return `${path} violates "${report.violation?.rule}"${recorded === undefined ? '' : `; when recorded, it violated "${recorded}"`}`;
     default:
-      if (report.unplayed.length > 0) return `${path} could not be played as it was recorded, and broke no rule`;
-      return `${path} ${recorded === undefined ? 'breaks no rule' : `no longer breaks ${recorded}, nor any other rule`}`;
+      if (report.unplayed.length > 0) return `${path} could not be replayed as recorded, and had no violation`;
+      return `${path} ${recorded === undefined ? 'has no violation' : `no longer violates "${recorded}" or any other invariant`}`;
   }
 }
 
-/** Lists what the trace names and the run did not have. */
-function lacking(unplayed: readonly string[]): string[] {
+/** Lists the steps of the trace that did not occur in the run. */
+function formatUnplayed(unplayed: readonly string[]): string[] {
   if (unplayed.length === 0) return [];
   const more = unplayed.length - MAX_UNPLAYED;
   return [
@@ -88,7 +88,7 @@ function sameRun({ trace, report }: ReplayResult): string[] {
   ];
 }
 
-function diverged({ afterEvent, beforeEvent, afterUs, beforeUs }: Divergence): string {
+function formatDivergence({ afterEvent, beforeEvent, afterUs, beforeUs }: Divergence): string {
   const from = afterEvent === 0 ? 'from its beginning' : `after event ${grouped(afterEvent)} (${at(afterUs)})`;
   const to = beforeUs === null ? 'before it ends' : `by event ${grouped(beforeEvent)} (${at(beforeUs)})`;
   const caution = 'A run without a violation does not show that the bug is fixed.';
@@ -101,9 +101,9 @@ function at(us: number | null): string {
 
 function shrunkText({ size, runs }: NonNullable<Replayed['shrunk']>, out: string | null): string {
   const how = {
-    minimal: 'the smallest that still breaks the rule',
-    smaller: 'smaller, not yet the smallest',
-    whole: 'whole',
+    minimal: 'minimal',
+    smaller: 'shrunk, but not yet minimal',
+    whole: 'not shrunk',
   };
-  return `Written to ${out}: ${how[size]}, after ${plural(runs, 'run')}. Above is its run.`;
+  return `Written to ${out}: ${how[size]}, after ${plural(runs, 'run')}. Its run is shown above.`;
 }

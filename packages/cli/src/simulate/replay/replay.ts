@@ -29,7 +29,7 @@ export async function replay(
   if (flags.out !== undefined && flags.shrink !== true) {
     throw new CommandError(
       ExitCode.unknown,
-      '--out requires --shrink, because it names the file of the smaller trace.',
+      '--out requires --shrink, because it names the file for the shrunk trace.',
     );
   }
   const trace = readTrace(path);
@@ -62,7 +62,7 @@ async function play(
           progress = shrinkingText(update);
           const out = flags.out ?? shrunkPathOf(path);
           writeTrace(out, update.best);
-          saved = ` The smallest trace so far that breaks ${update.best.violation?.rule} is ${out}.`;
+          saved = ` The smallest trace so far that violates "${update.best.violation?.rule}" is ${out}.`;
         },
       ),
     );

@@ -21,7 +21,7 @@ export type SimEvent =
     }
   | { readonly type: 'fault'; readonly atUs: number; readonly fault: Fault; readonly words: string }
   | { readonly type: 'elected'; readonly atUs: number; readonly member: number; readonly term: number }
-  /** The member stopped by itself, for example because its disk failed or the cluster removed it. */
+  /** The member stopped itself, for example because its disk failed or the cluster removed it. */
   | { readonly type: 'stopped'; readonly atUs: number; readonly member: number; readonly why: string }
   | { readonly type: 'status'; readonly atUs: number; readonly members: readonly MemberLine[] }
   /** The end of the faults. The cluster must make progress from here on. */
@@ -29,5 +29,5 @@ export type SimEvent =
   | { readonly type: 'violation'; readonly atUs: number; readonly rule: string; readonly sentence: string }
   | { readonly type: 'end'; readonly atUs: number; readonly report: SimReport };
 
-/** The counts of a run, and the verdict. */
+/** The statistics and the verdict of a run. */
 export type SimReport = Omit<RunReport, 'history' | 'faultTimes' | 'hashes' | 'trace' | 'unplayed'>;

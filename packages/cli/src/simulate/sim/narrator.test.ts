@@ -38,7 +38,7 @@ test('starts with the seed, and ends with the counts and the verdict', () => {
   expect(last).toContain('no violation');
   // `why` of each stop has the reason, which may be another one than a damaged disk.
   const two = eventText({ type: 'end', atUs: 0, report: { ...report, stopped: 2 } });
-  expect(two).toContain('  stopped     2 members could not continue at the end\n');
+  expect(two).toContain('  stopped     2 members halted before the end\n');
   expect(events.filter((event) => event.type === 'healed').map(({ atUs }) => atUs)).toEqual([6_000_000]);
 });
 
@@ -52,7 +52,7 @@ test('reports why a member stopped by itself', () => {
   for (let seed = 1; seed <= 30; seed++) {
     const stopped = narrated(seed, 3, 3_000_000).events.find((event) => event.type === 'stopped');
     if (stopped === undefined) continue;
-    expect(eventText(stopped)).toMatch(/■ member \d stops by itself: .+/);
+    expect(eventText(stopped)).toMatch(/■ member \d stops itself: .+/);
     return;
   }
   throw new Error('no member stopped in 30 seeds');

@@ -13,7 +13,7 @@ import type { MemberLine, SimEvent, SimReport } from './events.ts';
 
 export const STATUS_EVERY_US = 5_000_000;
 
-export interface Narrated {
+export interface NarrateOptions {
   readonly members: number;
   /** Simulated time during which faults occur. */
   readonly forUs: number;
@@ -22,9 +22,12 @@ export interface Narrated {
   readonly protocol?: BuiltIn;
 }
 
-/** Runs the seed, then reports its events by time. They come after the run, because a run reports its faults only at its end. */
+/**
+ * Runs the seed, then emits its events in time order. They cannot be streamed, because a run reports its faults only
+ * when it ends.
+ */
 export function narrate(
-  { members, forUs, seed, protocol = 'raft' }: Narrated,
+  { members, forUs, seed, protocol = 'raft' }: NarrateOptions,
   emit: (event: SimEvent) => void,
 ): RunReport {
   const run = new Run(scenarioOf(protocol, members, forUs).spec, seed);
@@ -38,11 +41,11 @@ export function narrate(
   for (const event of inOrder([...faults, ...healing(report, forUs), ...seen.events])) emit(event);
   const { violation } = report;
   if (violation !== null) emit({ type: 'violation', ...violation });
-  emit({ type: 'end', atUs: report.simulatedUs, report: exercised(report) });
+  emit({ type: 'end', atUs: report.simulatedUs, report: summarize(report) });
   return report;
 }
 
-function exercised(report: RunReport): SimReport {
+function summarize(report: RunReport): SimReport {
   const { seed, members, sources, hash, events, simulatedUs, counts, faults, operations, frames } = report;
   const { stopped, seen, violation, unknown, healedAtUs } = report;
   const happened = { seed, members, sources, hash, events, simulatedUs, counts, faults, operations, frames };
@@ -82,7 +85,7 @@ class Narrator {
   }
 
   onEvent(atUs: number): void {
-    // Nothing has happened since that time, so the present status is right.
+    // No event has occurred since the status was due, so the current status is still correct.
     while (atUs >= this.#nextStatusUs) {
       this.events.push({ type: 'status', atUs: this.#nextStatusUs, members: this.#status() });
       this.#nextStatusUs += STATUS_EVERY_US;

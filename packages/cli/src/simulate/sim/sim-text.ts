@@ -15,13 +15,13 @@ export function eventText(event: SimEvent): string {
     case 'elected':
       return line(event.atUs, `★ member ${event.member} leads in term ${event.term}`);
     case 'stopped':
-      return line(event.atUs, `■ member ${event.member} stops by itself: ${event.why}`);
+      return line(event.atUs, `■ member ${event.member} stops itself: ${event.why}`);
     case 'status':
       return statusTable(event);
     case 'healed':
       return line(event.atUs, '✓ the faults end; all links and members work, so the cluster must make progress');
     case 'violation':
-      return line(event.atUs, `◀ ${event.rule} is broken: ${event.sentence}`);
+      return line(event.atUs, `◀ the invariant "${event.rule}" is violated: ${event.sentence}`);
     case 'end':
       return endText(event.report);
     default:
@@ -56,15 +56,15 @@ function endText(report: SimReport): string {
       ? `violation: ${violation.rule}`
       : unknown !== null
         ? `no violation found, but the check is incomplete: ${unknown}`
-        : 'no violation: the members agree, and some order of the operations explains every answer';
+        : 'no violation: the members agree, and the history is linearizable';
   return [
     `exercised, in ${grouped(events)} events and ${formatSeconds(simulatedUs)}:`,
-    `  trouble     ${sources.join(', ')}`,
+    `  nemeses     ${sources.join(', ')}`,
     `  faults      ${list(faults)}`,
-    `  operations  ${grouped(operations.ok)} done, ${grouped(operations.fail)} failed, ${grouped(operations.info)} unknown`,
+    `  operations  ${grouped(operations.ok)} ok, ${grouped(operations.fail)} failed, ${grouped(operations.info)} unknown`,
     `  frames      ${list(frames)}`,
     `  reached     ${list(counts)}`,
-    `  stopped     ${plural(stopped, 'member')} could not continue at the end`,
+    `  stopped     ${plural(stopped, 'member')} halted before the end`,
     `  seen        ${seen.length === 0 ? 'none of the expected events' : seen.join('; ')}`,
     verdict,
   ].join('\n');

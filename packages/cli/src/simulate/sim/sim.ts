@@ -36,10 +36,10 @@ export async function sim(flags: SimFlags, terminal: Terminal, signal: AbortSign
       ),
     );
     if (!json && report.violation !== null) terminal.data(`\n${picture(report)}\n`);
-    if (!json) terminal.data(`Repeat it with:\n  ${again}`);
+    if (!json) terminal.data(`Reproduce it with:\n  ${again}`);
     return report.violation === null ? ExitCode.ok : ExitCode.failure;
   } catch (error) {
     if (!(error instanceof Interrupted)) throw error;
-    throw new CommandError(ExitCode.failure, `Interrupted before the end. To repeat the run: ${again}`);
+    throw new CommandError(ExitCode.failure, `Interrupted before the end. To run it again: ${again}`);
   }
 }

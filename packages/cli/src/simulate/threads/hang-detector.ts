@@ -32,5 +32,5 @@ export async function detectHang(worker: Worker, stepCounter: Int32Array, signal
 
 function describe({ seed, member, callback, location }: ThreadSample, sinceMs: number): string {
   const what = callback === '' ? 'a function of the scenario' : `member ${member}'s callback ${callback}`;
-  return `${seed === null ? 'The scenario' : `Seed ${seed}`} does not end: ${what} has not returned for ${sinceMs / 1_000} s${location === '' ? '' : `, at ${location}`}.`;
+  return `${seed === null ? 'The scenario' : `Seed ${seed}`} hangs: ${what} has not returned for ${sinceMs / 1_000} s${location === '' ? '' : `, at ${location}`}.`;
 }

@@ -27,15 +27,15 @@ interface Frame {
   readonly location: { readonly scriptId: string; readonly lineNumber: number; readonly columnNumber: number };
 }
 
-/** Files of Polder and of Node. Any other file on the stack belongs to the user. */
+/** Polder's and Node's files. Any other file on the stack belongs to the user. */
 const OWN_FILES = /^$|^node:|\/(?:@polder|packages)\/(?:core|testing|cli)\/(?:dist|src)\//;
-/** Polder's checkers may compute for long, but they end by themselves. */
+/** Polder's checkers may run for a long time, but they always terminate. */
 const CHECKERS = /\/core\/(?:dist|src)\/verification\/checkers\//;
 const DRIVEN_SIMULATION = call(findDrivenSimulation);
 
 /**
- * Interrupts a thread for a moment. Returns null if it runs no code of the user, waits for one of Polder's checkers, or
- * does not answer within the limit. The thread must not be terminated before this returns: a paused thread never ends.
+ * Pauses a thread briefly. Returns null if it is running no user code, is inside one of Polder's checkers, or does not
+ * respond within the limit. Do not terminate the thread before this returns: a paused thread never exits.
  */
 export function sampleThread(worker: Worker, limitMs: number): Promise<ThreadSample | null> {
   const sample = previousSample.then(() => sampleNow(worker, limitMs));
@@ -67,7 +67,7 @@ async function sampleNow(worker: Worker, limitMs: number): Promise<ThreadSample 
     if (sessionId === null) return null;
     const thread = new ThreadDebugger(session, sessionId);
     const found = await Promise.race([pauseAndDescribe(thread), timedOut, exited]);
-    // This lets a paused thread go on and withdraws a pause that has not begun. Disconnecting does neither.
+    // This resumes a paused thread and cancels a pending pause. Disconnecting does neither.
     await Promise.race([thread.request('Debugger.disable'), exited]);
     return found;
   } finally {
@@ -138,7 +138,7 @@ function literal(value: string): Expression<string> {
   return { source: JSON.stringify(value) };
 }
 
-/** Speaks the debugger's protocol with one thread. */
+/** A client of the inspector protocol for one thread. */
 class ThreadDebugger {
   /** The call stack, innermost first, once the thread is paused. */
   readonly paused: Promise<readonly Frame[]>;

@@ -22,7 +22,7 @@ interface Jobs {
       readonly hash: string;
       /** How many members the first seed has. */
       readonly members: number;
-      /** Whether one can go back in time in its runs, as the lab does. Asynchronous code cannot. */
+      /** Whether its runs can be rewound, which the lab requires. Runs of asynchronous code cannot. */
       readonly isInLab: boolean;
     };
   };
@@ -36,13 +36,13 @@ interface Jobs {
     readonly updates: never;
     readonly result: CampaignReport;
   };
-  /** Records the run of one seed. The result is null if the run breaks no rule. */
+  /** Records the run of one seed. The result is null if the run has no violation. */
   readonly record: {
     readonly request: { readonly source: ScenarioSource; readonly seed: number };
     readonly updates: never;
     readonly result: Trace | null;
   };
-  /** Shrinks a trace for at most this real time, and tells its story. */
+  /** Shrinks a trace for at most `forMs` of wall-clock time, and explains the result. */
   readonly shrink: {
     readonly request: { readonly source: ScenarioSource; readonly trace: Trace; readonly forMs: number };
     readonly updates: ShrinkProgress;
@@ -59,7 +59,7 @@ interface Jobs {
     readonly updates: { readonly tried: number };
     readonly result: Detected;
   };
-  /** Tells the story of a seed that catches this bug. The run of a search is first shrunk, for at most this real time. */
+  /** Explains a seed that catches this bug. A run found by random search is first shrunk, for at most `forMs`. */
   readonly explain: {
     readonly request: { readonly bug: string; readonly seed: number; readonly forMs: number };
     readonly updates: ShrinkProgress;
@@ -85,16 +85,16 @@ export type Result<Type extends JobType> = Jobs[Type]['result'];
 
 export interface Replayed {
   readonly report: RunReport;
-  /** What happened, as far as the violation depends on it. Empty if there is none. */
+  /** The events on which the violation depends. Empty if there is no violation. */
   readonly story: readonly StoryStep[];
-  /** Whether the trace itself breaks no rule, but does so with its steps at slightly other times. */
+  /** Whether the violation only occurs when the timing of the trace's steps is perturbed. */
   readonly varied: boolean;
   readonly divergence: Divergence | null;
   /** null if not requested, or if there is no violation. */
   readonly shrunk: Finding | null;
 }
 
-/** The run differs from the recorded one, from somewhere between these two events. */
+/** The range of events in which the run first differs from the recorded one. */
 export interface Divergence {
   readonly afterEvent: number;
   readonly beforeEvent: number;

@@ -64,7 +64,7 @@ async function traceOf({ source, seed }: Job<'record'>): Promise<Result<'record'
 
 function findBug(id: string): Bug {
   const bug = BUGS.find((known) => known.id === id);
-  if (bug === undefined) throw new CommandError(ExitCode.unknown, `The zoo has no bug ${id}.`);
+  if (bug === undefined) throw new CommandError(ExitCode.unknown, `Unknown bug "${id}".`);
   return bug;
 }
 

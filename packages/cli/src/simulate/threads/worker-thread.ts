@@ -26,7 +26,6 @@ export class WorkerThread {
   #watching: Promise<void> = Promise.resolve();
 
   constructor() {
-    // Searches are no faster with other limits for the young generation, or with the simulator in one bundle.
     this.#worker = new Worker(entry(), { execArgv: flags(), workerData: this.#stepCounter });
     this.#worker.on('message', (message: FromWorker) => this.#onMessage(message));
     this.#worker.on('error', (error) => this.#end(failure(`A worker thread failed: ${error.message}`)));
@@ -49,7 +48,7 @@ export class WorkerThread {
     }).finally(() => done.abort());
   }
 
-  /** Ends the thread if it is caught in an endless call. */
+  /** Terminates the thread if a function of the scenario hangs. */
   async #watch(signal: AbortSignal): Promise<void> {
     const sentence = await detectHang(this.#worker, this.#stepCounter, signal);
     if (sentence === null) return;
@@ -57,7 +56,7 @@ export class WorkerThread {
     await this.#worker.terminate();
   }
 
-  /** Whether the thread takes no more jobs, for example after a crash or an endless call. */
+  /** Whether the thread accepts no more jobs, for example after a crash or a hang. */
   get hasEnded(): boolean {
     return this.#ended !== null;
   }
@@ -77,7 +76,7 @@ export class WorkerThread {
     else pending.reject(failure(message.message));
   }
 
-  /** An error of the receiver ends the job, and not the process. */
+  /** An error thrown by the progress callback fails the job, not the process. */
   #update(pending: PendingJob, update: unknown): void {
     try {
       pending.update(update as never);

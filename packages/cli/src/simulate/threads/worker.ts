@@ -11,7 +11,7 @@ if (port === null) throw new Error('this module is a worker thread: it is starte
 // Events, messages and effects have more than the four shapes for which V8 compiles a fast path. Searches gain 5 to 10 %.
 setFlagsFromString('--max-valid-polymorphic-map-count=16');
 
-// Where simulations count their steps (`endless-call.ts`).
+// Simulations write their current step to this global, which `hang-detector.ts` watches.
 Object.assign(globalThis, { [Symbol.for('polder.pulse')]: workerData });
 
 port.on('message', ({ id, job }: ToWorker) => {

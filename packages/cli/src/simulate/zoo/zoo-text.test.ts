@@ -42,7 +42,7 @@ test('the table shows which bugs were caught, and the score', () => {
   expect(table).toMatch(/^rare +yes +1 +0\.1 +directed\n +what rare breaks\n +directed: chance is rare\n +◀ /m);
   expect(table).toMatch(/^never +NO +- +100\.0 +general\n +what never breaks\nnot-reached +not tried +- +- /m);
   expect(table).toContain(
-    "2 of 4 caught (50 %); by the general campaign 1 of the 4 in production's code (25 %); 1 not tried to the end",
+    '2 of 4 caught (50 %); the general campaign caught 1 of the 4 in production code (25 %); 1 incomplete',
   );
 });
 

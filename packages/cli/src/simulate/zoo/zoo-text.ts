@@ -6,23 +6,23 @@ import { storyText, violationHeading } from '../hunt/hunt-text.ts';
 import { picture } from '../picture.ts';
 import type { Detected, Explained } from '../threads/jobs.ts';
 
-/** More than for a shrunk run, because a schedule needs all of its phases to be understood. */
+/** A higher limit than for a shrunk run, because a hand-written schedule only makes sense with all of its phases. */
 const MAX_SCHEDULE_MOMENTS = 150;
 
 export type Trial = Detected;
 
-/** The combined result of all repetitions for one bug. */
+/** The combined result of all trials for one bug. */
 export interface Tally {
   readonly bug: Pick<Bug, 'id' | 'pitfalls' | 'breaks' | 'caughtBy'>;
-  /** The number of repetitions: requested, completed, and successful. */
+  /** The number of trials: requested, completed, and successful. */
   readonly starts: number;
   readonly tried: number;
   readonly caught: number;
-  /** The median number of seeds that it took. null if the median repetition did not catch the bug. */
+  /** The median number of seeds until detection. null if the median trial missed the bug. */
   readonly seedsToDetection: number | null;
-  /** The median duration. null if no repetition was completed. */
+  /** The median duration. null if no trial was completed. */
   readonly seconds: number | null;
-  /** The violation of the repetition that needed the fewest seeds. */
+  /** The violation of the trial that needed the fewest seeds. */
   readonly violation: Trial['violation'];
   /** The seed that caused that violation, or null. */
   readonly seed: number | null;
@@ -43,7 +43,7 @@ export function tallyOf(bug: Tally['bug'], trials: readonly Trial[], starts: num
   };
 }
 
-/** Whether every requested repetition caught the bug. */
+/** Whether every requested trial caught the bug. */
 export function isCaught({ starts, caught }: Tally): boolean {
   return caught === starts;
 }
@@ -85,7 +85,7 @@ export function zooTable(tallies: readonly Tally[]): string {
   return [head, ...table, '', scoreText(tallies)].join('\n');
 }
 
-/** Tells the run that caught a bug, as `polder hunt` tells a violation. */
+/** Explains the run that caught a bug, in the format of `polder hunt`. */
 export function zooStory({ violation, seed }: Tally, explained: Explained): string {
   assert(violation !== null && seed !== null, 'only a caught bug has a story');
   if (explained.type === 'search') return storyText(explained, explained.trace.violation ?? violation, seed);
@@ -125,8 +125,8 @@ function scoreOf(tallies: readonly Tally[]): Score {
 function scoreText(tallies: readonly Tally[]): string {
   const { bugs, caught, ofSeed, byGeneral, notTried } = scoreOf(tallies);
   const percent = (count: number, of: number): string => `${Math.round((count / of) * 100)} %`;
-  const unfinished = notTried === 0 ? '' : `; ${notTried} not tried to the end`;
-  const general = `by the general campaign ${byGeneral} of the ${bugs - ofSeed} in production's code (${percent(byGeneral, bugs - ofSeed)})`;
+  const unfinished = notTried === 0 ? '' : `; ${notTried} incomplete`;
+  const general = `the general campaign caught ${byGeneral} of the ${bugs - ofSeed} in production code (${percent(byGeneral, bugs - ofSeed)})`;
   return `${caught} of ${bugs} caught (${percent(caught, bugs)}); ${general}${unfinished}`;
 }
 
@@ -138,6 +138,6 @@ function caughtText(tally: Tally): string {
 
 /** Returns the median. For an even number of values, the lower of the two in the middle. */
 function median(values: readonly number[]): number {
-  assert(values.length > 0, 'a median is of something');
+  assert(values.length > 0, 'the median needs at least one value');
   return values.toSorted((a, b) => a - b)[(values.length - 1) >> 1] ?? Number.NaN;
 }

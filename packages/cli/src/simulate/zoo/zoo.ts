@@ -1,4 +1,4 @@
-/** `polder zoo`: tests whether the simulator catches each known bug. */
+/** `polder zoo`: mutation testing for the simulator. Checks that it catches each injected bug. */
 import { availableParallelism } from 'node:os';
 import { BUGS } from '@polder/core/simulation';
 import { CommandError, ExitCode } from '../../exit-code.ts';
@@ -13,15 +13,15 @@ import { isCaught, type Tally, type Trial, tallyOf, zooJson, zooStory, zooTable 
 export interface ZooFlags {
   readonly bug?: string;
   readonly seeds: number;
-  readonly starts: number;
+  readonly trials: number;
   /** Real time in milliseconds for shrinking the run of `bug`. */
   readonly shrinkFor: number;
   readonly threads?: number;
   readonly json?: boolean;
 }
 
-/** The distance between the first seeds of two repetitions, so that they share no seeds. */
-const START_APART = 1_000_000;
+/** The distance between the first seeds of two trials, so that they share no seeds. */
+const SEEDS_BETWEEN_TRIALS = 1_000_000;
 
 interface Task {
   readonly bug: string;
@@ -34,13 +34,13 @@ export async function zoo(flags: ZooFlags, terminal: Terminal, signal: AbortSign
   if (bugs.length === 0) {
     throw new CommandError(
       ExitCode.unknown,
-      `The zoo has no bug ${flags.bug}. It has ${BUGS.map(({ id }) => id).join(', ')}.`,
+      `Unknown bug "${flags.bug}". Use one of ${BUGS.map(({ id }) => id).join(', ')}.`,
     );
   }
-  const starts = Array.from({ length: flags.starts }, (_, start) => 1 + start * START_APART);
+  const starts = Array.from({ length: flags.trials }, (_, start) => 1 + start * SEEDS_BETWEEN_TRIALS);
   const tasks = bugs.flatMap(({ id }) => starts.map((from): Task => ({ bug: id, from })));
   const count = Math.min(flags.threads ?? availableParallelism(), tasks.length);
-  const trials = await withThreads(count, signal, (threads) => tryAll(tasks, flags.seeds, threads, terminal));
+  const trials = await withThreads(count, signal, (threads) => runTrials(tasks, flags.seeds, threads, terminal));
   const tallies = bugs.map((bug) => tallyOf(bug, trials.get(bug.id) ?? [], starts.length));
   if (flags.json !== true) terminal.data(zooTable(tallies));
   const single = flags.bug === undefined ? undefined : tallies[0];
@@ -50,7 +50,7 @@ export async function zoo(flags: ZooFlags, terminal: Terminal, signal: AbortSign
   return tallies.every(isCaught) ? ExitCode.ok : ExitCode.failure;
 }
 
-/** Runs the seed that caught the bug again, for its story. Returns null if there is none, or after Ctrl-C. */
+/** Reruns the seed that caught the bug, to explain it. Returns null if there is no such seed, or after Ctrl-C. */
 async function explain(
   { bug, seed }: Tally,
   forMs: number,
@@ -75,30 +75,30 @@ async function explain(
 }
 
 /** Returns the completed trials by bug. Some are missing if the threads were terminated. */
-async function tryAll(
+async function runTrials(
   tasks: readonly Task[],
   seeds: number,
   threads: readonly WorkerThread[],
   terminal: Terminal,
 ): Promise<ReadonlyMap<string, readonly Trial[]>> {
   const trials = new Map<string, Trial[]>();
-  const underway = new Map<WorkerThread, string>();
+  const running = new Map<WorkerThread, string>();
   const waiting = [...tasks];
   let done = 0;
   const line = new ProgressLine(terminal, () => {
-    return [`${done} of ${plural(tasks.length, 'trial')}`, ...underway.values()].join('  ');
+    return [`${done} of ${plural(tasks.length, 'trial')}`, ...running.values()].join('  ');
   });
   const lane = async (thread: WorkerThread): Promise<void> => {
     for (let task = waiting.shift(); task !== undefined; task = waiting.shift()) {
       const { bug, from } = task;
-      underway.set(thread, bug);
+      running.set(thread, bug);
       const trial = await thread.run<'detect'>({ type: 'detect', bug, from, seeds }, ({ tried }) => {
-        underway.set(thread, `${bug}: seed ${tried} of ${seeds}`);
+        running.set(thread, `${bug}: seed ${tried} of ${seeds}`);
       });
       trials.set(bug, [...(trials.get(bug) ?? []), trial]);
       done++;
     }
-    underway.delete(thread);
+    running.delete(thread);
   };
   try {
     await Promise.all(threads.map(lane));

@@ -88,7 +88,7 @@ simulated cluster, and runs seeds until a guarantee breaks. A simulator that fin
 \`\`\`
 npx polder zoo                                # all: about 5 minutes on two cores
 npx polder zoo --bug r1-commits-by-counting   # one, with the story of the run that catches it
-npx polder zoo --starts 5                     # with other seeds; gives medians
+npx polder zoo --trials 5                     # with other seeds; gives medians
 \`\`\`
 
 All ${BUGS.length} are caught:

@@ -1,4 +1,4 @@
-/** The members that `polder chaos` starts itself. New ones can join them. */
+/** The cluster that `polder chaos` starts itself. New members can join it. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fetchStatus, knowsLeader, readsAllData } from '../cluster/member-http.ts';
 import { CommandError, messageOf } from '../exit-code.ts';
@@ -6,11 +6,11 @@ import { performMembership } from '../member/membership-call.ts';
 import { findFreePorts } from '../up/free-ports.ts';
 import { writeFounderConfig, writeJoinerConfig } from '../up/member-config.ts';
 import { HOST, newPlan, type Plan } from '../up/plan.ts';
-import { BrokenMember } from './broken-member.ts';
+import { ChaosMember } from './chaos-member.ts';
 import { Cluster, type ClusterFault } from './cluster.ts';
 import { obstacleToDamage } from './damage.ts';
 import { MEMBERS_MAX } from './fault-script.ts';
-import { until } from './script.ts';
+import { pollUntil } from './script.ts';
 
 const POLL_MS = 100;
 const SETTINGS = { breakable: true, logLevel: 'info', certificates: null, autoReplace: true };
@@ -18,27 +18,27 @@ const ADD_TIMEOUT_MS = 5_000;
 
 export interface ClusterObserver {
   /** Called with each member that joins, before it starts. */
-  onJoining(member: BrokenMember): void;
+  onJoining(member: ChaosMember): void;
   onStarted(member: string): void;
   onLeads(member: string, term: number): void;
   onStopped(member: string, lastLines: string, excuse: string | null): void;
 }
 
-export class BrokenCluster extends Cluster<BrokenMember> {
+export class ChaosCluster extends Cluster<ChaosMember> {
   readonly #directory: string;
   readonly #plan: Plan;
   readonly #observer: ClusterObserver;
-  /** The members that were asked for join one after the other. */
+  /** Serializes the joins, so that one member joins at a time. */
   #joining: Promise<void> = Promise.resolve();
   #joiners = 0;
   /** Why a member could not join yet, or null. */
   #notJoined: string | null = null;
   #isStopping = false;
-  /** The member whose files were damaged, until it is known to be whole again. */
-  #damaged: BrokenMember | null = null;
+  /** The member whose files were damaged, until it is known to be repaired. */
+  #damaged: ChaosMember | null = null;
 
-  private constructor(directory: string, plan: Plan, stretch: number, observer: ClusterObserver) {
-    super([], stretch);
+  private constructor(directory: string, plan: Plan, slowdown: number, observer: ClusterObserver) {
+    super([], slowdown);
     this.#directory = directory;
     this.#plan = plan;
     this.#observer = observer;
@@ -48,22 +48,22 @@ export class BrokenCluster extends Cluster<BrokenMember> {
     }
   }
 
-  /** Starts the members on free ports, with their data in this directory. `stretch` also applies to delays. */
+  /** Starts the members on free ports, with their data in this directory. `slowdown` also scales link delays. */
   static async start(
     directory: string,
     count: number,
-    stretch: number,
+    slowdown: number,
     observer: ClusterObserver,
-  ): Promise<BrokenCluster> {
-    const cluster = new BrokenCluster(directory, await newPlan(count, undefined), stretch, observer);
+  ): Promise<ChaosCluster> {
+    const cluster = new ChaosCluster(directory, await newPlan(count, undefined), slowdown, observer);
     for (const member of cluster.members) member.start();
     return cluster;
   }
 
-  #newMember(entry: Plan['members'][number], data: string): BrokenMember {
+  #newMember(entry: Plan['members'][number], data: string): ChaosMember {
     const { name } = entry;
     const observer = this.#observer;
-    return new BrokenMember(this.#directory, entry, data, {
+    return new ChaosMember(this.#directory, entry, data, {
       onStarted: () => observer.onStarted(name),
       onLeads: (term) => observer.onLeads(name, term),
       onStopped: (lastLines, excuse) => observer.onStopped(name, lastLines, excuse),
@@ -79,18 +79,18 @@ export class BrokenCluster extends Cluster<BrokenMember> {
   }
 
   /**
-   * Waits until the damaged member, if there is one, votes again and can read all its data. That also makes it notice
-   * rot which nobody has read yet. Returns what is missing after the time limit, or null.
+   * Waits until the damaged member, if there is one, votes again and can read all its data. The read also makes it
+   * detect latent bit rot. Returns null, or after the time limit the reason why it is not repaired.
    */
-  async untilWhole(limitMs: number, signal: AbortSignal): Promise<string | null> {
+  async waitForRepair(limitMs: number, signal: AbortSignal): Promise<string | null> {
     const damaged = this.#damaged;
     if (damaged === null) return null;
-    const isWhole = async (): Promise<boolean> => {
+    const isRepaired = async (): Promise<boolean> => {
       const status = await fetchStatus(damaged.url);
       const votes = status?.members.some(({ id, isLearner }) => id === status.id && !isLearner) === true;
       return votes && !status.configuration.joint && knowsLeader(status) && readsAllData(damaged.url);
     };
-    if ((await until(isWhole, { limitMs, signal })) === null) return `${damaged.name} has not repaired itself`;
+    if ((await pollUntil(isRepaired, { limitMs, signal })) === null) return `${damaged.name} has not repaired itself`;
     this.#damaged = null;
     return null;
   }
@@ -106,7 +106,7 @@ export class BrokenCluster extends Cluster<BrokenMember> {
     return this.#notJoined === null ? [] : [`a new member could not join: ${this.#notJoined}`];
   }
 
-  /** Starts a new member as soon as the others have reserved a place for it, which needs a leader. */
+  /** Starts a new member as soon as the cluster has added it to its configuration, which needs a leader. */
   async #join(): Promise<void> {
     const [clientPort = 0, peerPort = 0] = await findFreePorts(2);
     const request = { type: 'add', host: HOST, port: peerPort, keepsPlaceFor: 'voter' } as const;
@@ -114,7 +114,7 @@ export class BrokenCluster extends Cluster<BrokenMember> {
     while (!this.#isStopping) {
       const members = this.members.map(({ name, url }) => ({ name, url, pid: null }));
       try {
-        // If an earlier request was successful after all, this returns the same number.
+        // The request is idempotent: if an earlier attempt succeeded after all, this returns the same ID.
         const id = await performMembership({ local: null, members }, request, ADD_TIMEOUT_MS);
         const entry = { name: `m${id}`, id, peerHost: HOST, peerPort, clientHost: HOST, clientPort, pid: null };
         writeJoinerConfig(this.#directory, this.#plan, entry, SETTINGS);

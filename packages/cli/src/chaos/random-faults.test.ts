@@ -1,14 +1,14 @@
 import { type Fault, membersOf } from '@polder/core/simulation';
 import { expect, test } from 'vitest';
-import { drawFaults } from './drawn-faults.ts';
-import { brokenIn, type TimedFault } from './fault-script.ts';
+import { countFaults, type TimedFault } from './fault-script.ts';
+import { generateFaults } from './random-faults.ts';
 import { PROCESS_FAULTS } from './workload/process-faults.ts';
 
 test('draws the wanted number of faults of every kind, and the same ones for the same seed', () => {
-  const drawn = drawFaults(5, 3, { faults: 200 });
-  expect(brokenIn(drawn)).toBe(200);
-  expect(drawFaults(5, 3, { faults: 200 })).toEqual(drawn);
-  expect(drawFaults(6, 3, { faults: 200 })).not.toEqual(drawn);
+  const drawn = generateFaults(5, 3, { faults: 200 });
+  expect(countFaults(drawn)).toBe(200);
+  expect(generateFaults(5, 3, { faults: 200 })).toEqual(drawn);
+  expect(generateFaults(6, 3, { faults: 200 })).not.toEqual(drawn);
   const types = new Set(
     drawn.faults.map(({ fault }) => (fault.type === 'crash' && fault.power ? 'power' : fault.type)),
   );
@@ -35,7 +35,7 @@ test('draws the wanted number of faults of every kind, and the same ones for the
 });
 
 test('lets clients work in between: after every ten faults everything is repaired', () => {
-  const { faults } = drawFaults(7, 5, { faults: 40 });
+  const { faults } = generateFaults(7, 5, { faults: 40 });
   const down = new Set<number>();
   let [since, repairs] = [0, 0];
   for (const { fault } of faults) {
@@ -47,7 +47,7 @@ test('lets clients work in between: after every ten faults everything is repaire
       expect(since).toBeLessThanOrEqual(10);
       [since, repairs] = [0, repairs + 1];
     }
-    since += brokenIn({ faults: [{ atUs: 0, fault }] });
+    since += countFaults({ faults: [{ atUs: 0, fault }] });
   }
   expect(repairs).toBe(3);
 });
@@ -55,31 +55,31 @@ test('lets clients work in between: after every ten faults everything is repaire
 test('damages one member between two repairs of everything, and none in a cluster that could not repair it', () => {
   const isDamage = ({ fault }: TimedFault) => fault.type === 'wipe' || fault.type === 'storeRot';
   const counts = [0];
-  for (const step of drawFaults(7, 3, { faults: 100 }).faults) {
+  for (const step of generateFaults(7, 3, { faults: 100 }).faults) {
     if (step.fault.type === 'heal' && step.fault.all === true) counts.push(0);
     if (isDamage(step)) counts.push((counts.pop() ?? 0) + 1);
   }
   expect(counts).toEqual(Array(10).fill(1));
-  expect(drawFaults(7, 2, { faults: 100 }).faults.filter(isDamage)).toEqual([]);
+  expect(generateFaults(7, 2, { faults: 100 }).faults.filter(isDamage)).toEqual([]);
 });
 
 test('a single member has no links to cut', () => {
-  const types = drawFaults(1, 1, { faults: 50 }).faults.map(({ fault }) => fault.type);
+  const types = generateFaults(1, 1, { faults: 50 }).faults.map(({ fault }) => fault.type);
   expect(types).not.toContain('partition');
 });
 
 test('with a workload, fills the time with faults of members and every fault of processes', () => {
-  const { faults } = drawFaults(3, 3, { forMs: 300_000 }, 2);
+  const { faults } = generateFaults(3, 3, { forMs: 300_000 }, 2);
   expect(faults.at(-1)?.atUs).toBeGreaterThanOrEqual(300_000_000);
   const ofProcesses = faults.flatMap(({ fault }) => ('process' in fault ? [fault] : []));
   expect(new Set(ofProcesses.map(({ type }) => type))).toEqual(new Set(Object.keys(PROCESS_FAULTS)));
   expect(new Set(ofProcesses.map(({ process }) => process))).toEqual(new Set([1, 2]));
   expect(faults.map(({ fault }) => fault.type)).toContain('crash');
-  expect(brokenIn(drawFaults(3, 3, { faults: 25 }, 2))).toBe(25);
+  expect(countFaults(generateFaults(3, 3, { faults: 25 }, 2))).toBe(25);
 });
 
 test('with a workload, no fault follows a repair of everything for half a minute', () => {
-  const { faults } = drawFaults(3, 3, { forMs: 300_000 }, 2);
+  const { faults } = generateFaults(3, 3, { forMs: 300_000 }, 2);
   const gapsUs = faults.flatMap(({ atUs, fault }, i) =>
     fault.type === 'heal' && fault.all === true ? (faults[i + 1]?.atUs ?? 0) - atUs : [],
   );

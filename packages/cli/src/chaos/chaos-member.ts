@@ -1,4 +1,4 @@
-/** One real member of `polder chaos`, with everything that can be done to it. */
+/** One real member of `polder chaos`, with the faults that can be injected into it. */
 import { rmSync } from 'node:fs';
 import { constants } from 'node:os';
 import { join } from 'node:path';
@@ -14,13 +14,13 @@ import { flipStoreBit } from './damage.ts';
 import type { DiskFailure, FromMember, ToMember } from './member/messages.ts';
 import { UnsyncedData } from './member/unsynced-data.ts';
 
-/** Always the compiled file, as for other members. */
+/** Members always run the compiled file, also in tests. */
 const PROGRAM = fileURLToPath(new URL('../../dist/chaos/member/main.js', import.meta.url));
 const HEALTHY: ToMember = {
   disk: { isFull: false, times: 1, stalledPrefix: null },
   clock: { driftPpm: 0, aheadMs: 0 },
 };
-/** As a service manager does. */
+/** A member that exits is restarted after this delay, as a service manager would do. */
 const RESTART_AFTER_MS = 1_000;
 const LINKS_RETRY_MS = 200;
 const LINKS_WAIT_MS = 1_000;
@@ -28,11 +28,11 @@ const LINKS_WAIT_MS = 1_000;
 export interface MemberObserver {
   readonly onStarted: () => void;
   readonly onLeads: (term: number) => void;
-  /** The member has ended without being killed. `excuse`: the fault that allows that. */
+  /** Called when the member exits without being killed. `excuse` is the fault that explains the exit, if any. */
   readonly onStopped: (lastLines: string, excuse: string | null) => void;
 }
 
-export class BrokenMember implements ClusterMember {
+export class ChaosMember implements ClusterMember {
   readonly entry: MemberEntry;
   readonly url: string;
   readonly #process: MemberProcess;
@@ -40,14 +40,14 @@ export class BrokenMember implements ClusterMember {
   readonly #observer: MemberObserver;
   #conditions: ToMember = HEALTHY;
   #excuse: string | null = null;
-  /** A flipped bit in the structure of LMDB's file can end the process. Its next start then repairs the store. */
+  /** A flipped bit in LMDB's own structures can crash the process. The next start then repairs the store. */
   #hasRot = false;
-  #wanted = false;
+  #shouldRun = false;
   #serves = false;
   #restart: NodeJS.Timeout | null = null;
   #rules: readonly LinkFault[] = [];
 
-  /** `directory` has the member's configuration and its log, and `data` is a directory in it. */
+  /** `directory` holds the member's configuration and log file; `data` names its data directory inside it. */
   constructor(directory: string, entry: MemberEntry, data: string, observer: MemberObserver) {
     this.entry = entry;
     this.url = `http://${entry.clientHost}:${entry.clientPort}`;
@@ -60,7 +60,7 @@ export class BrokenMember implements ClusterMember {
       (_, code) => this.#onExit(code),
       {
         path: PROGRAM,
-        arguments: [syncedOf(this.#directory)],
+        arguments: [syncRecordPathOf(this.#directory)],
         onMessage: (message) => this.#onMessage(message as FromMember),
       },
     );
@@ -82,7 +82,7 @@ export class BrokenMember implements ClusterMember {
     return this.#process.paused;
   }
 
-  /** Whether the process has read its log since its last start. */
+  /** Whether the process has replayed its write-ahead log since its last start. */
   get serves(): boolean {
     return this.#serves;
   }
@@ -91,7 +91,7 @@ export class BrokenMember implements ClusterMember {
   start(): void {
     if (this.#restart !== null) clearTimeout(this.#restart);
     this.#restart = null;
-    this.#wanted = true;
+    this.#shouldRun = true;
     if (this.isUp) return;
     // A disk that is still full may stop it again.
     this.#excuse = this.#conditions.disk.isFull ? 'its disk is full' : null;
@@ -103,9 +103,9 @@ export class BrokenMember implements ClusterMember {
     const { disk, clock } = this.#conditions;
     switch (fault.type) {
       case 'crash':
-        this.#wanted = false;
+        this.#shouldRun = false;
         if (this.isUp) await this.#process.kill();
-        if (fault.power) new UnsyncedData(this.#directory, syncedOf(this.#directory)).losePower();
+        if (fault.power) new UnsyncedData(this.#directory, syncRecordPathOf(this.#directory)).losePower();
         break;
       case 'restart':
         this.start();
@@ -118,7 +118,7 @@ export class BrokenMember implements ClusterMember {
         this.#resume();
         break;
       case 'clock':
-        // The step moves the wall clock from where it is.
+        // The step is relative to the wall clock's current offset.
         this.#set({ disk, clock: { driftPpm: fault.driftPpm, aheadMs: clock.aheadMs + fault.stepMs } });
         break;
       case 'diskFull':
@@ -132,9 +132,10 @@ export class BrokenMember implements ClusterMember {
         this.#set({ clock, disk: { ...disk, stalledPrefix: fault.stalled ? fault.prefix : null } });
         break;
       case 'wipe':
-        this.#wanted = false;
+        this.#shouldRun = false;
         if (this.isUp) await this.#process.kill();
-        for (const path of [this.#directory, syncedOf(this.#directory)]) rmSync(path, { recursive: true, force: true });
+        for (const path of [this.#directory, syncRecordPathOf(this.#directory)])
+          rmSync(path, { recursive: true, force: true });
         break;
       case 'storeRot':
         if (!flipStoreBit(this.#directory, fault.pick)) return 'the member has no store yet';
@@ -158,7 +159,10 @@ export class BrokenMember implements ClusterMember {
     this.#set(HEALTHY);
   }
 
-  /** Resolves when the member has these rules, or soon if it cannot be asked now. It then gets them later. */
+  /**
+   * Resolves when the member has applied these rules, or after a short wait if it is unreachable. They are then sent
+   * later.
+   */
   async setLinks(rules: readonly LinkFault[]): Promise<void> {
     this.#rules = rules;
     await Promise.race([this.#sendRules(), sleep(LINKS_WAIT_MS)]);
@@ -166,7 +170,7 @@ export class BrokenMember implements ClusterMember {
 
   /** Asks the member to stop, and waits for it. */
   async stop(): Promise<void> {
-    this.#wanted = false;
+    this.#shouldRun = false;
     if (this.#restart !== null) clearTimeout(this.#restart);
     await this.#process.stop();
   }
@@ -188,7 +192,7 @@ export class BrokenMember implements ClusterMember {
       try {
         return await postLinks({ name: this.entry.name, url: this.url }, rules, null);
       } catch {
-        // It is busy, or has just been killed.
+        // The member is busy, or has just been killed.
         await sleep(LINKS_RETRY_MS);
       }
     }
@@ -204,7 +208,7 @@ export class BrokenMember implements ClusterMember {
   /** `code` is null if a signal ended the process. */
   #onExit(code: number | null): void {
     this.#serves = false;
-    if (!this.#wanted) return;
+    if (!this.#shouldRun) return;
     const excuse = this.#excuse ?? (this.#hasRot && code === null ? 'a bit of its store has flipped' : null);
     this.#hasRot = false;
     this.#observer.onStopped(readableLog(this.#process.logTail()), excuse);
@@ -212,7 +216,7 @@ export class BrokenMember implements ClusterMember {
   }
 }
 
-/** Beside the member's data: see `UnsyncedData`. */
-function syncedOf(directory: string): string {
+/** The directory in which `UnsyncedData` tracks what was synced, next to the member's data. */
+function syncRecordPathOf(directory: string): string {
   return `${directory}-synced`;
 }

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
-import { Wire } from './broken-process.ts';
+import { TcpProxy } from './chaos-process.ts';
 
 /** A member that says what it hears. */
 async function open() {
@@ -12,9 +12,9 @@ async function open() {
   });
   await once(member.listen(0, '127.0.0.1'), 'listening');
   const { port } = member.address() as AddressInfo;
-  const [wire, other] = await Promise.all([new Wire(port).listen(), new Wire(port).listen()]);
+  const [wire, other] = await Promise.all([new TcpProxy(port).listen(), new TcpProxy(port).listen()]);
   onTestFinished(() => [wire, other, member].forEach((each) => void each.close()));
-  const dial = ({ endpoint }: Wire): Socket =>
+  const dial = ({ endpoint }: TcpProxy): Socket =>
     connect(Number(endpoint.split(':')[1]), '127.0.0.1').on('error', () => undefined);
   /** Bytes that were sent before have arrived by then, unless they are held back. */
   const roundTrips = async (): Promise<void> => {

@@ -1,4 +1,4 @@
-/** Draws faults from a seed, with the fault sources of the simulator. */
+/** Generates random faults from a seed, with the simulator's fault sources. */
 import {
   blackout,
   clock,
@@ -17,67 +17,67 @@ import {
   restartAll,
   scenario,
 } from '@polder/core/simulation';
-import { endsFor } from '../simulate/fault-spans.ts';
+import { endsFault } from '../simulate/fault-spans.ts';
 import { obstacleToDamage } from './damage.ts';
-import { brokenIn, type FaultScript, repairs, type TimedFault } from './fault-script.ts';
-import { Concern, SeededStream } from './seeded-stream.ts';
+import { countFaults, type FaultScript, repairs, type TimedFault } from './fault-script.ts';
+import { SeededStream, StreamPurpose } from './seeded-stream.ts';
 import { CUTS, type ProcessFault } from './workload/process-faults.ts';
 
 /** The average time from one fault to the next. Members need about two seconds to elect a leader. */
 const EVERY_US = 1_000_000;
-/** With a workload, whose processes have faults too and need a cluster that serves to be hurt by them. */
+/** The same with a workload. Its processes have their own faults, which only matter while the cluster is available. */
 const WORKLOAD_EVERY_US = 8_000_000;
-/** With a workload, no fault follows a repair of everything for this long, so that its check can judge liveness. */
+/** With a workload, a full repair is followed by this long without faults, so that its check can verify liveness. */
 const WORKLOAD_CALM_US = 30_000_000;
 /** The longest time between two faults of a process, and the longest fault. */
 const PROCESS_CALM_US = 20_000_000;
 const PROCESS_FAULT_US = 8_000_000;
-/** Half of the drift that the client's leases allow for. */
+/** Half of the drift that the client's leases tolerate. */
 const PROCESS_DRIFT_PPM = 50_000;
-/** A job that a fast clock has delayed keeps the end of the run waiting for this long. */
+/** Kept small, because a job delayed by a fast clock holds up the end of the run for this long. */
 const PROCESS_JUMP_MS = 30_000;
-/** After so many faults, everything is repaired, so that clients get some work done. */
+/** After this many faults everything is repaired, so that clients make progress. */
 const FAULTS_AT_A_TIME = 10;
-/** Early, so that most of the other faults hit the member's repair. */
+/** Data is damaged early in each round, so that most of the other faults hit the member's repair. */
 const FAULTS_BEFORE_DAMAGE = 2;
-/** The largest drift that leases allow for. */
+/** The largest drift that leases tolerate. */
 const DRIFT_PPM = 500;
 const JUMP_MS = 3_600_000;
-/** How much time is drawn at first. Most seeds have enough faults in it. */
-const DRAWN_US = 600_000_000;
+/** The simulated time for which faults are generated at first. It is doubled if that yields too few. */
+const INITIAL_SPAN_US = 600_000_000;
 
-/** Takes no part in anything: only the faults of its run are wanted. */
-class Bystander implements Participant<Message> {
+/** A participant that does nothing: the simulation runs only to produce a fault schedule. */
+class IdleParticipant implements Participant<Message> {
   state = {};
   onStart(): void {}
   onMessage(): void {}
   onOperation(): void {}
 }
 
-/** A number of faults, or a time that they fill. */
+/** A number of faults, or a duration to fill with faults. */
 export type Amount = { readonly faults: number } | { readonly forMs: number };
 
 type MemberFault = TimedFault & { readonly fault: Fault };
 
-/** Returns faults, and the repairs between them. `processes`: how many the workload has. */
-export function drawFaults(seed: number, members: number, amount: Amount, processes = 0): FaultScript {
+/** Returns faults and the repairs between them. `processes` is the number of workload processes. */
+export function generateFaults(seed: number, members: number, amount: Amount, processes = 0): FaultScript {
   const everyUs = processes === 0 ? EVERY_US : WORKLOAD_EVERY_US;
   const count = 'faults' in amount ? amount.faults : Math.ceil((amount.forMs * 1_000) / everyUs);
   let drawn: MemberFault[] = [];
-  for (let faultPhaseUs = DRAWN_US; brokenIn({ faults: drawn }) < count; faultPhaseUs *= 2) {
-    drawn = withPauses(faultsOf(seed, members, faultPhaseUs), count, damageOf(seed, members));
+  for (let faultPhaseUs = INITIAL_SPAN_US; countFaults({ faults: drawn }) < count; faultPhaseUs *= 2) {
+    drawn = insertRepairs(faultsOf(seed, members, faultPhaseUs), count, damageOf(seed, members));
   }
-  // Some seeds draw faults five times as often as others.
-  const stretch = (count * everyUs) / (drawn.at(-1)?.atUs ?? 1);
+  // Rescales the times, because some seeds generate faults five times as often as others.
+  const slowdown = (count * everyUs) / (drawn.at(-1)?.atUs ?? 1);
   const merged = [
-    ...drawn.map(({ atUs, fault }) => ({ atUs: Math.round(atUs * stretch), fault })),
+    ...drawn.map(({ atUs, fault }) => ({ atUs: Math.round(atUs * slowdown), fault })),
     ...processFaultsOf(seed, members, processes, count * everyUs),
   ].sort((a, b) => a.atUs - b.atUs);
   const faults = processes === 0 ? merged : withCalmPeriods(merged);
   let broken = 0;
   const last =
     'faults' in amount ? faults.findIndex(({ fault }) => !repairs(fault) && ++broken === count) : faults.length;
-  return { members, faults: faults.slice(0, last + 1), stretch: 1 };
+  return { members, faults: faults.slice(0, last + 1), slowdown: 1 };
 }
 
 function withCalmPeriods(faults: readonly TimedFault[]): TimedFault[] {
@@ -89,10 +89,10 @@ function withCalmPeriods(faults: readonly TimedFault[]): TimedFault[] {
   });
 }
 
-/** Each process has one fault at a time, whatever happens to the others. */
+/** Each process has at most one fault at a time, independently of the other processes. */
 function processFaultsOf(seed: number, members: number, processes: number, untilUs: number): TimedFault[] {
-  const random = new SeededStream(seed, Concern.processes);
-  const within = (most: number): number => random.below(2 * most + 1) - most;
+  const random = new SeededStream(seed, StreamPurpose.processes);
+  const within = (max: number): number => random.below(2 * max + 1) - max;
   const ids = Array.from({ length: members }, (_, i) => i + 1);
   const faults: TimedFault[] = [];
   for (let process = 1; process <= processes; process++) {
@@ -131,7 +131,7 @@ function processFaultsOf(seed: number, members: number, processes: number, until
 function faultsOf(seed: number, members: number, faultPhaseUs: number): MemberFault[] {
   const { trace } = scenario({
     name: 'chaos',
-    replicas: participants({ name: 'bystanders', members, messages: [], create: () => new Bystander() }),
+    replicas: participants({ name: 'bystanders', members, messages: [], create: () => new IdleParticipant() }),
     faultPhaseUs,
     paceUs: EVERY_US,
   })
@@ -151,9 +151,9 @@ function faultsOf(seed: number, members: number, faultPhaseUs: number): MemberFa
   return (trace?.script ?? []).flatMap((step) => (step.do === 'fault' ? [{ atUs: step.atUs, fault: step.fault }] : []));
 }
 
-/** Returns a function that draws damage to one member's files: rot in its store, or the loss of its directory. */
+/** Returns a generator of damage to one member's files: bit rot in its store, or the loss of its directory. */
 function damageOf(seed: number, members: number): () => Fault[] {
-  const random = new SeededStream(seed, Concern.damage);
+  const random = new SeededStream(seed, StreamPurpose.damage);
   return () => {
     const member = 1 + random.below(members);
     if (obstacleToDamage(member, members, null) !== null) return [];
@@ -166,17 +166,17 @@ function damageOf(seed: number, members: number): () => Fault[] {
 }
 
 /**
- * Keeps the first `count` faults that change something, and adds the repairs after every few of them. One member is
+ * Keeps the first `count` faults that have an effect, and inserts a full repair after every few of them. One member is
  * damaged between two such repairs.
  */
-function withPauses(drawn: readonly MemberFault[], count: number, damage: () => Fault[]): MemberFault[] {
+function insertRepairs(drawn: readonly MemberFault[], count: number, damage: () => Fault[]): MemberFault[] {
   const kept: MemberFault[] = [];
   const stopped = new Map<number, string>();
   let broken = 0;
   const queue = drawn.toReversed();
   for (let next = queue.pop(); next !== undefined; next = queue.pop()) {
     const { atUs, fault } = next;
-    // Each one is another process until the end.
+    // At most one member joins, because each adds a process for the rest of the run.
     const isOneTooMany = fault.type === 'join' && kept.some((earlier) => earlier.fault.type === 'join');
     if (isOneTooMany || !changesSomething(fault, stopped)) continue;
     kept.push({ atUs, fault });
@@ -202,14 +202,16 @@ function withPauses(drawn: readonly MemberFault[], count: number, damage: () => 
   return kept;
 }
 
-/** What ends the state of a member that does not run. */
+/** The faults that bring a paused or crashed member back. */
 const STARTS: readonly string[] = ['resume', 'restart'];
 
-/** Also keeps track of the members that do not run, with what would end that. */
+/**
+ * Whether the fault has any effect. Also updates `stopped`, which maps each halted member to the fault that revives it.
+ */
 function changesSomething(fault: Fault, stopped: Map<number, string>): boolean {
   const { until = fault.type } = FAULTS[fault.type];
   if (!('member' in fault)) {
-    for (const [member, end] of stopped) if (endsFor(fault, end, [member])) stopped.delete(member);
+    for (const [member, end] of stopped) if (endsFault(fault, end, [member])) stopped.delete(member);
     return fault.type !== 'partition' || fault.links.length > 0;
   }
   if (fault.type === 'wipe') stopped.set(fault.member, 'restart');

@@ -1,21 +1,21 @@
-/** The files of a member whose disk `polder chaos` can fill, slow down, stall and make fail. */
+/** A file system wrapper with which `polder chaos` makes a member's disk full, slow, stalled or failing. */
 import { basename, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type FileSystem, LmdbStorage, type OpenFile, realFileSystem } from '@polder/server';
 import type { DiskConditions, DiskFailure } from './messages.ts';
 import type { UnsyncedData } from './unsynced-data.ts';
 
-/** What the sync of a healthy disk takes. A disk that is `times` as slow takes this much longer each time. */
+/** The assumed fsync time of a healthy disk. A slow disk adds `times - 1` of these to each sync. */
 const SYNC_MS = 1;
 /** What a nearly full disk of 1 GiB reports. */
 const FULL = { freeBytes: 0, totalBytes: 2 ** 30 };
 const PLENTY = { freeBytes: 2 ** 40, totalBytes: 2 ** 40 };
 
-export class BreakableDisk {
+export class FaultyDisk {
   readonly #unsynced: UnsyncedData;
   #conditions: DiskConditions = { isFull: false, times: 1, stalledPrefix: null };
   #failure: DiskFailure | null = null;
-  /** Operations that wait for other conditions. */
+  /** Stalled operations, which wake up when the conditions change. */
   readonly #stalled: (() => void)[] = [];
 
   constructor(unsynced: UnsyncedData) {
@@ -27,8 +27,8 @@ export class BreakableDisk {
     for (const wake of this.#stalled.splice(0)) wake();
   }
 
-  /** Resolves when no stall concerns the file with this name. The directory has the empty name. */
-  async #untilAnswering(name: string): Promise<void> {
+  /** Resolves when the file with this name is not stalled. The directory itself has the empty name. */
+  async #waitWhileStalled(name: string): Promise<void> {
     while (this.#conditions.stalledPrefix !== null && name.startsWith(this.#conditions.stalledPrefix)) {
       await new Promise<void>((wake) => this.#stalled.push(wake));
     }
@@ -39,7 +39,7 @@ export class BreakableDisk {
     this.#failure = failure;
   }
 
-  /** For the member's check of its free space. */
+  /** Reports the free space to the member's disk space check. */
   async spaceOf(): Promise<typeof FULL> {
     return this.#conditions.isFull ? FULL : PLENTY;
   }
@@ -48,7 +48,7 @@ export class BreakableDisk {
   newStorage(options: ConstructorParameters<typeof LmdbStorage>[0]): LmdbStorage {
     return new LmdbStorage({
       ...options,
-      deliver: (token, result) => void this.#untilAnswering('store-').then(() => options.deliver(token, result)),
+      deliver: (token, result) => void this.#waitWhileStalled('store-').then(() => options.deliver(token, result)),
     });
   }
 
@@ -82,7 +82,7 @@ export class BreakableDisk {
       sync: async () => {
         this.#mayFail('syncDirectory');
         const onSynced = this.#unsynced.onDirectorySync(path);
-        await this.#slowly('', () => directory.sync());
+        await this.#syncSlowly('', () => directory.sync());
         onSynced();
       },
     };
@@ -92,7 +92,7 @@ export class BreakableDisk {
     const synced = async (sync: () => Promise<void>): Promise<void> => {
       this.#mayFail('sync');
       const { size } = await file.stat();
-      await this.#slowly(name, sync);
+      await this.#syncSlowly(name, sync);
       this.#unsynced.onSynced(inode, size);
     };
     return {
@@ -102,9 +102,9 @@ export class BreakableDisk {
         if (this.#conditions.isFull) throw failure('ENOSPC');
         return file.write(bytes, offset, length);
       },
-      read: async (...place) => {
+      read: async (...args) => {
         this.#mayFail('read');
-        return file.read(...place);
+        return file.read(...args);
       },
       datasync: () => synced(() => file.datasync()),
       sync: () => synced(() => file.sync()),
@@ -116,8 +116,8 @@ export class BreakableDisk {
     };
   }
 
-  async #slowly(name: string, sync: () => Promise<void>): Promise<void> {
-    await this.#untilAnswering(name);
+  async #syncSlowly(name: string, sync: () => Promise<void>): Promise<void> {
+    await this.#waitWhileStalled(name);
     const { times } = this.#conditions;
     if (times > 1) await sleep((times - 1) * SYNC_MS);
     await sync();
@@ -134,7 +134,7 @@ export class BreakableDisk {
 function methodsOf(file: OpenFile): OpenFile {
   return {
     write: (...bytes) => file.write(...bytes),
-    read: (...place) => file.read(...place),
+    read: (...args) => file.read(...args),
     datasync: () => file.datasync(),
     sync: () => file.sync(),
     stat: () => file.stat(),
@@ -144,5 +144,5 @@ function methodsOf(file: OpenFile): OpenFile {
 }
 
 function failure(code: string): Error {
-  return Object.assign(new Error(`${code}: "polder chaos" lets this fail`), { code });
+  return Object.assign(new Error(`${code}: failure injected by "polder chaos"`), { code });
 }

@@ -1,4 +1,4 @@
-/** One process of a workload, with its connections to the members and everything that can be done to both. */
+/** One process of a workload, with its connections to the members, and the faults that can be injected into both. */
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { constants } from 'node:os';
@@ -9,17 +9,17 @@ import { HOST } from '../../up/plan.ts';
 import type { ClockConditions } from '../member/messages.ts';
 import type { Cut, ProcessFault } from './process-faults.ts';
 
-/** Always the compiled file, as for members. */
+/** Processes always run the compiled file, also in tests. */
 const PROGRAM = fileURLToPath(new URL('../../../dist/chaos/workload/main.js', import.meta.url));
-const RIGHT_CLOCK: ClockConditions = { driftPpm: 0, aheadMs: 0 };
-/** As a service manager does. */
+const UNSHIFTED_CLOCK: ClockConditions = { driftPpm: 0, aheadMs: 0 };
+/** A process that exits is restarted after this delay, as a service manager would do. */
 const RESTART_AFTER_MS = 1_000;
 
-/** What the command tells a process. The first message starts the workload. */
+/** The IPC message from the command to a process. The first one starts the workload. */
 export interface ToProcess {
   readonly name: string;
   readonly endpoints: readonly string[];
-  /** The time of the system's monotonic clock from which events count. */
+  /** The reading of the system's monotonic clock to which event times are relative. */
   readonly originMs: number;
   readonly clock: ClockConditions;
   readonly isEnding: boolean;
@@ -34,27 +34,27 @@ interface ProcessOptions {
   readonly ports: readonly number[];
   readonly originMs: number;
   readonly onAnswer: () => void;
-  /** Called when the process has ended although nobody killed it and its work was not done. */
+  /** Called when the process exits before its work is done, without having been killed. */
   readonly onStopped: (lastLines: string) => void;
 }
 
-export class BrokenProcess {
+export class ChaosProcess {
   readonly name: string;
   readonly eventsPath: string;
   readonly #process: MemberProcess;
-  readonly #wires: readonly Wire[];
+  readonly #proxies: readonly TcpProxy[];
   readonly #options: ProcessOptions;
-  #clock = RIGHT_CLOCK;
+  #clock = UNSHIFTED_CLOCK;
   #starts = 0;
-  #isWanted = false;
+  #shouldRun = false;
   #isEnding = false;
   #restart: NodeJS.Timeout | undefined;
 
-  private constructor(name: string, wires: readonly Wire[], options: ProcessOptions) {
+  private constructor(name: string, wires: readonly TcpProxy[], options: ProcessOptions) {
     const { path, directory, onAnswer } = options;
     this.name = name;
     this.eventsPath = join(directory, `${name}.jsonl`);
-    this.#wires = wires;
+    this.#proxies = wires;
     this.#options = options;
     this.#process = new MemberProcess(name, path, join(directory, `${name}.log`), (_, code) => this.#onExit(code), {
       path: PROGRAM,
@@ -63,9 +63,9 @@ export class BrokenProcess {
     });
   }
 
-  static async start(name: string, options: ProcessOptions): Promise<BrokenProcess> {
-    const wires = await Promise.all(options.ports.map((port) => new Wire(port).listen()));
-    const started = new BrokenProcess(name, wires, options);
+  static async start(name: string, options: ProcessOptions): Promise<ChaosProcess> {
+    const wires = await Promise.all(options.ports.map((port) => new TcpProxy(port).listen()));
+    const started = new ChaosProcess(name, wires, options);
     started.#start();
     return started;
   }
@@ -74,11 +74,11 @@ export class BrokenProcess {
     return this.#process.pid !== null;
   }
 
-  /** Returns why the fault cannot be done, or null. */
+  /** Returns why the fault cannot be injected, or null. */
   async apply(fault: ProcessFault): Promise<string | null> {
     switch (fault.type) {
       case 'killProcess':
-        this.#unwant();
+        this.#cancelRestart();
         if (this.isUp) await this.#process.kill();
         break;
       case 'startProcess':
@@ -92,10 +92,11 @@ export class BrokenProcess {
         if (this.#process.paused) this.#process.resume();
         break;
       case 'cutOff':
-        for (const [i, wire] of this.#wires.entries()) if (fault.members?.includes(i + 1) ?? true) wire.set(fault.how);
+        for (const [i, wire] of this.#proxies.entries())
+          if (fault.members?.includes(i + 1) ?? true) wire.set(fault.how);
         break;
       case 'reconnect':
-        for (const wire of this.#wires) wire.set(null);
+        for (const wire of this.#proxies) wire.set(null);
         break;
       case 'shiftClock':
         this.#clock = { driftPpm: fault.driftPpm, aheadMs: fault.aheadMs };
@@ -107,8 +108,8 @@ export class BrokenProcess {
 
   /** Ends all its faults. */
   repair(): void {
-    for (const wire of this.#wires) wire.set(null);
-    this.#clock = RIGHT_CLOCK;
+    for (const wire of this.#proxies) wire.set(null);
+    this.#clock = UNSHIFTED_CLOCK;
     this.#tell();
     if (this.#process.paused) this.#process.resume();
     this.#start();
@@ -121,29 +122,29 @@ export class BrokenProcess {
   }
 
   async stop(): Promise<void> {
-    this.#unwant();
+    this.#cancelRestart();
     if (this.isUp) await this.#process.kill();
-    for (const wire of this.#wires) wire.close();
+    for (const wire of this.#proxies) wire.close();
   }
 
   #start(): void {
     clearTimeout(this.#restart);
-    this.#isWanted = true;
+    this.#shouldRun = true;
     if (this.isUp) return;
     this.#starts++;
     this.#process.start();
     this.#tell();
   }
 
-  #unwant(): void {
-    this.#isWanted = false;
+  #cancelRestart(): void {
+    this.#shouldRun = false;
     clearTimeout(this.#restart);
   }
 
   #tell(): void {
     const message: ToProcess = {
       name: `${this.name}.${this.#starts}`,
-      endpoints: this.#wires.map(({ endpoint }) => endpoint),
+      endpoints: this.#proxies.map(({ endpoint }) => endpoint),
       originMs: this.#options.originMs,
       clock: this.#clock,
       isEnding: this.#isEnding,
@@ -152,22 +153,25 @@ export class BrokenProcess {
   }
 
   #onExit(code: number | null): void {
-    if (!this.#isWanted || (this.#isEnding && code === 0)) return;
+    if (!this.#shouldRun || (this.#isEnding && code === 0)) return;
     this.#options.onStopped(this.#process.logTail());
     if (!this.#isEnding) this.#restart = setTimeout(() => this.#start(), RESTART_AFTER_MS);
   }
 }
 
-/** Carries the connections of one process to one member. Bytes that a cut holds back arrive after it, as with TCP. */
-export class Wire {
-  readonly #server = createServer({ noDelay: true }, (socket) => this.#carry(socket));
+/**
+ * A TCP proxy between one process and one member. Bytes held back during a cut are delivered after it, as TCP
+ * retransmission would.
+ */
+export class TcpProxy {
+  readonly #server = createServer({ noDelay: true }, (socket) => this.#accept(socket));
   readonly #port: number;
-  /** Each socket of the process, with the one to the member. */
+  /** Maps each socket from the process to its upstream socket to the member. */
   readonly #pairs = new Map<Socket, Socket>();
   #cut: Cut | null = null;
   #endpoint = '';
 
-  /** `port` is the member's. */
+  /** `port` is the member's client port. */
   constructor(port: number) {
     this.#port = port;
   }
@@ -185,7 +189,7 @@ export class Wire {
   /** null ends the cut. */
   set(cut: Cut | null): void {
     this.#cut = cut;
-    for (const [near, far] of this.#pairs) this.#join(near, far);
+    for (const [near, far] of this.#pairs) this.#updatePipes(near, far);
   }
 
   close(): void {
@@ -193,7 +197,7 @@ export class Wire {
     this.#server.close();
   }
 
-  #carry(near: Socket): void {
+  #accept(near: Socket): void {
     const far = connect({ port: this.#port, host: HOST, noDelay: true });
     this.#pairs.set(near, far);
     const end = (): void => {
@@ -202,10 +206,10 @@ export class Wire {
       far.destroy();
     };
     for (const socket of [near, far]) socket.on('error', end).on('close', end);
-    this.#join(near, far);
+    this.#updatePipes(near, far);
   }
 
-  #join(near: Socket, far: Socket): void {
+  #updatePipes(near: Socket, far: Socket): void {
     near.unpipe(far);
     far.unpipe(near);
     if (this.#cut === 'reset') near.destroy();

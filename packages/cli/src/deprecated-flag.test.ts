@@ -1,0 +1,35 @@
+import { Command } from 'commander';
+import { expect, test } from 'vitest';
+import { addDeprecatedAlias } from './deprecated-flag.ts';
+import { integer } from './integer-flag.ts';
+import { buildProgram } from './program.ts';
+import { processTerminal } from './terminal.ts';
+
+function parse(...args: string[]): unknown {
+  const command = new Command()
+    .exitOverride()
+    .configureOutput({ writeErr: () => {} })
+    .option('--trials <n>', '', integer(1, 9), 1)
+    .action(() => {});
+  addDeprecatedAlias(command, '--starts <n>', '--trials');
+  return command.parse(args, { from: 'user' }).getOptionValue('trials');
+}
+
+test('a deprecated flag sets the current one, with the same validation', () => {
+  expect([parse(), parse('--trials', '2'), parse('--starts', '3')]).toEqual([1, 2, 3]);
+  expect(() => parse('--starts', '10')).toThrow(expect.objectContaining({ code: 'commander.invalidArgument' }));
+});
+
+test('giving both flags is an error', () => {
+  const error = expect.objectContaining({ code: 'commander.conflictingOption' });
+  expect(() => parse('--trials', '2', '--starts', '3')).toThrow(error);
+});
+
+test.each([
+  ['zoo', '--starts'],
+  ['chaos', '--stretch'],
+])('polder %s still accepts %s, and hides it', async (name, flag) => {
+  const program = await buildProgram(name, processTerminal(), () => {});
+  const command = program.commands.find((each) => each.name() === name);
+  expect(command?.options.find(({ long }) => long === flag)?.hidden).toBe(true);
+});
