@@ -31,7 +31,7 @@ function traceWith(fields: object): string {
 
 test('replay escapes the rule that a trace names', async () => {
   const output = await outputOf('replay', traceWith({ violation: { rule: CONTROLS, sentence: '' } }));
-  expect(output).toContain(`no longer breaks ${ESCAPED}`);
+  expect(output).toContain(`no longer violates "${ESCAPED}`);
 });
 
 test('an error escapes what it quotes from a file', async () => {

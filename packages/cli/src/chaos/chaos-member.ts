@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import type { MemberEntry } from '../cluster/cluster-file.ts';
 import { type LinkFault, postLinks } from '../cluster/member-http.ts';
-import { readableLog } from '../up/log-lines.ts';
+import { formatLogTail } from '../up/log-lines.ts';
 import { configPath } from '../up/member-config.ts';
 import { MemberProcess } from '../up/member-process.ts';
 import type { ClusterMember, MemberFault } from './cluster.ts';
@@ -211,7 +211,7 @@ export class ChaosMember implements ClusterMember {
     if (!this.#shouldRun) return;
     const excuse = this.#excuse ?? (this.#hasRot && code === null ? 'a bit of its store has flipped' : null);
     this.#hasRot = false;
-    this.#observer.onStopped(readableLog(this.#process.logTail()), excuse);
+    this.#observer.onStopped(formatLogTail(this.#process.logTail()), excuse);
     this.#restart = setTimeout(() => this.start(), RESTART_AFTER_MS);
   }
 }

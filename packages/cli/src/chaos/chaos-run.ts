@@ -181,8 +181,8 @@ export class ChaosRun {
       }),
     );
     const line = new ProgressLine(this.#terminal, () => this.#progress());
-    const apply = async (fault: AnyFault, says: string): Promise<void> => {
-      const text = await this.#inject(cluster, fault, says);
+    const apply = async (fault: AnyFault, description: string): Promise<void> => {
+      const text = await this.#inject(cluster, fault, description);
       if (faults.length <= MAX_PRINTED_FAULTS) line.print(text);
     };
     try {

@@ -132,9 +132,9 @@ test('the workload jobs finds a worker that ignores job.held, a lost job, and a 
   const { code, told, result } = await withWorkload('mistakes', [[25, { type: 'heal' }]]);
   expect(code, told).toBe(1);
   for (const finding of [
-    / is doubled: it was done 2 times/,
+    / is duplicated: it was done 2 times/,
     /^The keyed job p3\.1-1 is lost/,
-    /^Two held the lock at once: p2\.1 /,
+    /^Two held the lock at the same time: p2\.1 /,
     /^p2\.1 wrote under the lock with token \d+ at revision \d+, after a holder/,
   ]) {
     expect(result.failures).toContainEqual(expect.stringMatching(finding));

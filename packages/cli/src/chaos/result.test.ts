@@ -42,7 +42,7 @@ test.each([
   ['an answer that no order explains', { history: historyOf('v3') }, 1, 'NOT linearizable'],
   ['a member that stopped by itself', { failures: ['m2 exited unexpectedly.'] }, 1, 'm2 exited unexpectedly.'],
   ['an interrupted run', { interrupted: true }, 2, 'Interrupted, with no violation so far'],
-  ['a run in which clients got nearly no answers (D5)', { history: historyOf('w199').slice(0, 60) }, 2, 'Undecided'],
+  ['a run in which clients got nearly no answers (D5)', { history: historyOf('w199').slice(0, 60) }, 2, 'Inconclusive'],
 ] as const)('%s decides the exit code', (_, changes, code, said) => {
   const result = checkRun(record(changes));
   expect(resultText(result)).toContain(said);

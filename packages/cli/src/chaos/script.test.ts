@@ -8,13 +8,13 @@ const step = (fault: string, afterMs = 0): Step<string> => ({ description: fault
 test('does the faults of a step before it waits for what follows, and goes on after a step that fails', async () => {
   const seen: string[] = [];
   const steps = [
-    { says: 'cut', do: async () => ['a', 'b'], expects: async () => `after ${seen.join()}` },
+    { description: 'cut', do: async () => ['a', 'b'], expects: async () => `after ${seen.join()}` },
     failing,
     step('c'),
   ];
   await runScript(steps, {
     apply: (fault) => seen.push(fault),
-    onStep: (says, { isOk, text }) => seen.push(`${says} ${isOk} ${text}`),
+    onStep: (description, { isOk, text }) => seen.push(`${description} ${isOk} ${text}`),
   });
   expect(seen).toEqual(['a', 'b', 'cut true after a,b', 'fail false it did not follow', 'c', 'c true ']);
 });

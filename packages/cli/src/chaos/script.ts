@@ -29,9 +29,9 @@ export interface Outcome {
 }
 
 export interface ScriptTarget<Fault> {
-  readonly apply: (fault: Fault, says: string) => unknown;
+  readonly apply: (fault: Fault, description: string) => unknown;
   /** Called after each step. Without it, a step that throws ends the script. */
-  readonly onStep?: (says: string, outcome: Outcome) => void;
+  readonly onStep?: (description: string, outcome: Outcome) => void;
   /** The script ends after this time, or with this signal. A step that has begun is finished. */
   readonly forMs?: number | undefined;
   readonly signal?: AbortSignal;

@@ -8,8 +8,6 @@ import type { LocatedCluster } from './locate.ts';
 export const STATUS_TIMEOUT_MS = 1_000;
 const HASH_TIMEOUT_MS = 30_000;
 const MAX_BODY_CHARACTERS = 1_000_000;
-/** Part of a member's answer. Other requests are refused with the same status, 403. */
-const NOT_BREAKABLE = 'not breakable';
 
 /** The answer to GET /polder/status. */
 export interface MemberStatus {
@@ -156,7 +154,7 @@ export async function postLinks(
   }
   const body = await response.text();
   if (response.ok) return;
-  if (response.status !== 403 || !body.includes(NOT_BREAKABLE)) {
+  if (!isFaultInjectionOff(body)) {
     throw new CommandError(ExitCode.failure, `${member.name} rejected the request: ${response.status} ${body.trim()}`);
   }
   const text =
@@ -164,4 +162,13 @@ export async function postLinks(
       ? `${member.name} does not allow fault injection. Start it with --breakable.`
       : faultInjectionIsOff(local);
   throw new CommandError(ExitCode.failure, text);
+}
+
+/** Whether this error body of `/polder/links` comes from a member that was started without --breakable. */
+export function isFaultInjectionOff(body: string): boolean {
+  try {
+    return JSON.parse(body).breakable === false;
+  } catch {
+    return false;
+  }
 }

@@ -13,7 +13,7 @@ import { clusterCommand } from './command.ts';
 import { MEMBER_ACTIONS, sendControlRequest } from './control.ts';
 import { type ClusterFlags, type LocatedCluster, locate } from './locate.ts';
 import { fetchStatus, type LinkFault } from './member-http.ts';
-import { unreachableError } from './no-answer.ts';
+import { unreachableError } from './unreachable.ts';
 
 const RECOVER_TIMEOUT_MS = 120_000;
 const POLL_MS = 50;

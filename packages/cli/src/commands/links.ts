@@ -1,7 +1,7 @@
 /** Turns a partition into faults on the members' links, and clears such faults. */
 import type { LocatedCluster } from '../cluster/locate.ts';
 import { fetchStatus, type LinkFault, postLinks } from '../cluster/member-http.ts';
-import { unreachableError } from '../cluster/no-answer.ts';
+import { unreachableError } from '../cluster/unreachable.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 
 export type LinkPlan = ReadonlyMap<string, readonly LinkFault[]>;

@@ -8,7 +8,7 @@ import {
 } from '@polder/client/etcd';
 import { clientFor } from '../cluster/clients.ts';
 import type { LocatedCluster } from '../cluster/locate.ts';
-import { quorumAdvice, unreachableError } from '../cluster/no-answer.ts';
+import { quorumAdvice, unreachableError } from '../cluster/unreachable.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 
 /** What to print for refusals whose text from the server does not say what to do. */

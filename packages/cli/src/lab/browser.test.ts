@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
-import { hasScreen, type Surroundings } from './browser.ts';
+import { hasScreen, type ProcessInfo } from './browser.ts';
 
-const DESKTOP: Surroundings = { env: { DISPLAY: ':0' }, platform: 'linux', stdout: { isTTY: true } };
+const DESKTOP: ProcessInfo = { env: { DISPLAY: ':0' }, platform: 'linux', stdout: { isTTY: true } };
 
-test.each<[string, Partial<Surroundings>]>([
+test.each<[string, Partial<ProcessInfo>]>([
   ['on X11', {}],
   ['on Wayland', { env: { WAYLAND_DISPLAY: 'wayland-0' } }],
   ['on macOS', { env: {}, platform: 'darwin' }],
@@ -12,7 +12,7 @@ test.each<[string, Partial<Surroundings>]>([
   expect(hasScreen({ ...DESKTOP, ...surroundings })).toBe(true);
 });
 
-test.each<[string, Partial<Surroundings>]>([
+test.each<[string, Partial<ProcessInfo>]>([
   ['if a program reads the address', { stdout: {} }],
   ['without a desktop', { env: { DISPLAY: '' } }],
   ['in CI', { env: { DISPLAY: ':0', CI: 'true' } }],

@@ -1,17 +1,17 @@
 /** Shows the page in the user's browser. */
 
-export interface Surroundings {
+export interface ProcessInfo {
   readonly env: NodeJS.ProcessEnv;
   readonly platform: NodeJS.Platform;
   readonly stdout: { readonly isTTY?: boolean };
 }
 
-/** Whether a person sits at this machine's screen. Scripts, tests and remote shells must not open windows. */
-export function hasScreen({ env, platform, stdout }: Surroundings): boolean {
+/** Whether this is an interactive desktop session. Scripts, tests and remote shells must not open windows. */
+export function hasScreen({ env, platform, stdout }: ProcessInfo): boolean {
   const hasAny = (...names: string[]): boolean => names.some((name) => (env[name] ?? '') !== '');
   if (stdout.isTTY !== true || env['NODE_ENV'] === 'test') return false;
   if (hasAny('CI', 'VITEST', 'NODE_TEST_CONTEXT', 'SSH_CONNECTION')) return false;
-  // Without a desktop, xdg-open starts a browser for text, which cannot run the page.
+  // Without a desktop, xdg-open starts a text browser, which cannot run the page.
   return platform === 'darwin' || platform === 'win32' || hasAny('DISPLAY', 'WAYLAND_DISPLAY', 'WSL_DISTRO_NAME');
 }
 

@@ -2,6 +2,6 @@
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 
-export function builtPage(): string {
+export function labDistDirectory(): string {
   return join(dirname(createRequire(import.meta.url).resolve('@polder/lab/package.json')), 'dist');
 }

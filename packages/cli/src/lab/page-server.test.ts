@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { LiveView } from './live/live-view.ts';
-import { opened } from './opened.ts';
 import { type PageServer, servePage } from './page-server.ts';
+import { prepareFiles } from './served-files.ts';
 
 let page: PageServer;
 
@@ -68,7 +68,7 @@ test('the address for the browser has no secret, and leads to the secrets only o
 });
 
 test('lets no other page run the code of a scenario', async () => {
-  const { fragment, files } = opened(null, { name: 'a&b', members: 3, code: Buffer.from('export {};') });
+  const { fragment, files } = prepareFiles(null, { name: 'a&b', members: 3, code: Buffer.from('export {};') });
   const fields = new URLSearchParams(fragment.split('?')[1]);
   expect(Object.fromEntries(fields)).toMatchObject({ own: '3', scenario: 'a&b' });
   const server = await servePage(0, { opened: files });
@@ -84,7 +84,7 @@ test('lets no other page run the code of a scenario', async () => {
 });
 
 test('serves a file only to those who know its address', async () => {
-  const { fragment, files } = opened(import.meta.filename, null);
+  const { fragment, files } = prepareFiles(import.meta.filename, null);
   const server = await servePage(0, { opened: files });
   try {
     const [path = '', name] = (new URLSearchParams(fragment.split('?')[1]).get('view') ?? '').split('/');
@@ -94,5 +94,5 @@ test('serves a file only to those who know its address', async () => {
   } finally {
     server.close();
   }
-  expect(() => opened('/missing', null)).toThrow(/^Cannot read \/missing: no such file or directory$/);
+  expect(() => prepareFiles('/missing', null)).toThrow(/^Cannot read \/missing: no such file or directory$/);
 });

@@ -1,4 +1,4 @@
-/** Serves the lab's page on loopback: files that never change while it runs, and what a real cluster does. */
+/** Serves the lab on loopback: its static files, and the Live view's API for a real cluster. */
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { readdirSync, readFileSync } from 'node:fs';
@@ -6,7 +6,7 @@ import { createServer, type IncomingMessage, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { extname, join, sep } from 'node:path';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
-import { builtPage } from './built-page.ts';
+import { labDistDirectory } from './built-page.ts';
 import type { LiveView } from './live/live-view.ts';
 
 const TYPES: Readonly<Record<string, string>> = {
@@ -42,20 +42,20 @@ export interface PageServer {
   /** The URL for people, with the secret that the page needs to watch a real cluster. */
   readonly address: string;
   /**
-   * Returns a URL that leads to `address` and this fragment, but only once. Every user of the machine can read a browser's
-   * command line, so the secrets in the address must not stand there.
+   * Returns a single-use URL that redirects to `address` with this fragment. Every user of the machine can read a
+   * browser's command line, so the secrets in the address must not appear there.
    */
   invite(fragment: string): string;
   close(): void;
 }
 
-/** Names of this machine that no web page can point elsewhere. */
+/** Loopback host names, which DNS rebinding cannot produce. */
 const OWN_HOST = /^(127\.0\.0\.1|localhost|\[::1\])(:\d+)?$/;
 const CONNECTIONS_MAX = 256;
 /** The page takes the first of these that is free, so that links and bookmarks still open after a restart. */
-const USUAL_PORTS = Array.from({ length: 10 }, (_, i) => 7653 + i);
+const DEFAULT_PORTS = Array.from({ length: 10 }, (_, i) => 7653 + i);
 
-/** Whether another web page sent the request, or one that made its own host name point here (DNS rebinding). */
+/** Whether the request is cross-origin, or uses a foreign host name that resolves to this machine (DNS rebinding). */
 function isForeign({ headers: { host = '', origin } }: IncomingMessage): boolean {
   return !OWN_HOST.test(host) || (origin !== undefined && origin !== `http://${host}`);
 }
@@ -76,7 +76,7 @@ export interface Served {
 }
 
 /**
- * Starts the server. Port 0 stands for any free one, and no port for the usual one. Throws a `CommandError` if the page is
+ * Starts the server. Port 0 means any free port; no port means the default ones. Throws a `CommandError` if the page is
  * not built or the given port is taken.
  */
 export async function servePage(port?: number, { live = null, opened = new Map() }: Served = {}): Promise<PageServer> {
@@ -113,7 +113,7 @@ export async function servePage(port?: number, { live = null, opened = new Map()
     response.writeHead(200, { ...HEADERS, ...about }).end(request.method === 'HEAD' ? undefined : file.content);
   });
   server.maxConnections = CONNECTIONS_MAX;
-  await (port === undefined ? listenAsUsual(server) : listen(server, port));
+  await (port === undefined ? listenOnDefaultPort(server) : listen(server, port));
   const { port: chosen } = server.address() as AddressInfo;
   const url = `http://127.0.0.1:${chosen}/`;
   const query = live === null ? '' : `?secret=${live.secret}`;
@@ -143,8 +143,8 @@ export async function listen(server: Server, port: number): Promise<void> {
   }
 }
 
-async function listenAsUsual(server: Server): Promise<void> {
-  for (const port of USUAL_PORTS) {
+async function listenOnDefaultPort(server: Server): Promise<void> {
+  for (const port of DEFAULT_PORTS) {
     try {
       return await listen(server, port);
     } catch {
@@ -161,9 +161,9 @@ interface PageFile {
 
 /** Reads all files of the page, by their paths in its address. */
 function pageFiles(): ReadonlyMap<string, PageFile> {
-  const folder = builtPage();
+  const folder = labDistDirectory();
   const files = new Map<string, PageFile>();
-  for (const name of namesIn(folder)) {
+  for (const name of listFiles(folder)) {
     const type = TYPES[extname(name)];
     if (type !== undefined)
       files.set(`/${name.replaceAll(sep, '/')}`, { type, content: readFileSync(join(folder, name)) });
@@ -172,7 +172,7 @@ function pageFiles(): ReadonlyMap<string, PageFile> {
   throw new CommandError(ExitCode.failure, 'The page of the lab is not built. Run "npm run build" in the repository.');
 }
 
-function namesIn(folder: string): string[] {
+function listFiles(folder: string): string[] {
   try {
     return readdirSync(folder, { recursive: true, encoding: 'utf8' });
   } catch {

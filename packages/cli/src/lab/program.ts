@@ -8,11 +8,11 @@ import type { ScenarioFlags } from '../simulate/scenarios.ts';
 import type { Terminal } from '../terminal.ts';
 import { hasScreen, openBrowser } from './browser.ts';
 import { LiveView } from './live/live-view.ts';
-import { opened } from './opened.ts';
 import { servePage } from './page-server.ts';
 import type { ServedScenario } from './scenario-code.ts';
+import { prepareFiles } from './served-files.ts';
 
-/** Without a user: the page asks for it. */
+/** There are no user flags, because the page asks for the login. */
 type LabFlags = Omit<ClusterFlags, 'user' | 'passwordFile'> &
   Pick<ScenarioFlags, 'scenario' | 'export'> & { readonly port?: number; readonly open: boolean };
 
@@ -34,7 +34,7 @@ export function addLab(program: Command, terminal: Terminal, setExit: (code: Exi
     .optionsGroup('Options:')
     .action(async (file: string | undefined, { port, open, ...flags }: LabFlags) => {
       const own = await ownScenario(flags);
-      const { fragment, files } = opened(file ?? null, own);
+      const { fragment, files } = prepareFiles(file ?? null, own);
       const find = await clusterOf(flags, terminal);
       const server = await servePage(port, { live: find && new LiveView(find), opened: files });
       terminal.data(server.address + fragment);
@@ -69,8 +69,8 @@ async function ownScenario(flags: ScenarioFlags): Promise<ServedScenario | null>
 }
 
 /**
- * Returns a function that finds the cluster's present members. null: none was named, and the one started last does not run.
- * The other views of the page need no cluster.
+ * Returns a function that finds the cluster's current members, or null if no cluster was named and the last one started
+ * is not running. Only the Live view needs a cluster.
  */
 async function clusterOf(flags: ClusterFlags, terminal: Terminal): Promise<(() => LocatedCluster) | null> {
   const isNamed = flags.endpoints !== undefined || flags.data !== undefined;

@@ -1,4 +1,4 @@
-/** Turns people's own scenario into one file that a browser can run. */
+/** Bundles a user's scenario into one file that a browser can run. */
 import { isBuiltin } from 'node:module';
 import { basename } from 'node:path';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
@@ -17,7 +17,7 @@ export interface ServedScenario {
 
 /** Throws a `CommandError` if the file has no scenario, or one that browsers cannot run. */
 export async function scenarioCode(source: ScenarioFile, signal: AbortSignal): Promise<ServedScenario> {
-  // Loads it like `polder hunt`, so that mistakes get the same explanation.
+  // Loads the scenario as `polder hunt` does, so that errors are explained the same way.
   const { empty, members, isInLab } = await withThreads(1, signal, ([thread]) =>
     (thread as NonNullable<typeof thread>).run<'describe'>({ type: 'describe', source, hashOfSeed: null }),
   ).catch((error) => {
@@ -27,17 +27,17 @@ export async function scenarioCode(source: ScenarioFile, signal: AbortSignal): P
   });
   if (!isInLab) {
     const what = `The lab cannot run ${source.path}, because its members use promises or are whole programs.`;
-    const why = 'The lab goes back in time with copies of the members, and a promise that waits cannot be copied.';
+    const why = 'The lab rewinds by copying the state of the members, and a pending promise cannot be copied.';
     const advice = 'writes a page for each violation, in which you can move through time';
     const command = `${polderCommand()} hunt --scenario ${shellWord(source.path)}${source.exported === 'default' ? '' : ` --export ${shellWord(source.exported)}`}`;
     throw new CommandError(ExitCode.unknown, `${what} ${why} Instead, this command ${advice}: ${command}`);
   }
-  return { name: empty.scenario, members, code: await bundled(source) };
+  return { name: empty.scenario, members, code: await bundle(source) };
 }
 
 const ENTRY = '\0scenario';
 
-async function bundled({ path, exported }: ScenarioFile): Promise<Buffer> {
+async function bundle({ path, exported }: ScenarioFile): Promise<Buffer> {
   const { rolldown } = await import('rolldown').catch((cause) => {
     const advice = 'Install it, and try again: npm install --save-dev rolldown';
     throw new CommandError(
@@ -55,7 +55,7 @@ async function bundled({ path, exported }: ScenarioFile): Promise<Buffer> {
   };
   try {
     const built = await rolldown({ input: ENTRY, platform: 'browser', plugins: [plugin], logLevel: 'silent' });
-    // With the source map, the browser's debugger shows the file as people wrote it.
+    // With the source map, the browser's debugger shows the original source.
     const { output } = await built.generate({ format: 'esm', codeSplitting: false, sourcemap: 'inline' });
     await built.close();
     const { code, imports } = output[0];

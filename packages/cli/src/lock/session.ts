@@ -2,8 +2,8 @@
 import { ClientError, type ConnectionEvent, type Store } from '@polder/client';
 import { commandErrorOf } from '../cluster/clients.ts';
 import type { LocatedCluster } from '../cluster/locate.ts';
-import { unreachableError } from '../cluster/no-answer.ts';
 import { connectStore } from '../cluster/store.ts';
+import { unreachableError } from '../cluster/unreachable.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import type { Terminal } from '../terminal.ts';
 

@@ -7,7 +7,7 @@ import {
   type MemberStatus,
   STATUS_TIMEOUT_MS,
 } from '../cluster/member-http.ts';
-import { unreachableError } from '../cluster/no-answer.ts';
+import { unreachableError } from '../cluster/unreachable.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 
 /** The membership as the leader knows it, or else the member with the newest configuration. */

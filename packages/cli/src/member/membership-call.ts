@@ -2,7 +2,7 @@ import { ClientError, type MembershipRequest, type Reply } from '@polder/client/
 import { memberAt } from '../cluster/clients.ts';
 import type { LocatedCluster } from '../cluster/locate.ts';
 import { membersByPreference } from '../cluster/member-http.ts';
-import { quorumAdvice, unreachableError } from '../cluster/no-answer.ts';
+import { quorumAdvice, unreachableError } from '../cluster/unreachable.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { polderCommand } from '../shell-word.ts';
 

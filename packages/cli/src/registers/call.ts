@@ -2,7 +2,7 @@
 import { ClientError, type RegisterAnswer, type RegisterOperation, type Reply } from '@polder/client/polder';
 import { memberAt } from '../cluster/clients.ts';
 import type { LocatedCluster } from '../cluster/locate.ts';
-import { unreachableError } from '../cluster/no-answer.ts';
+import { unreachableError } from '../cluster/unreachable.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 
 /** Time limit for the search of a key in the other store, which only helps to explain its absence. */

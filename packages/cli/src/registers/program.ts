@@ -4,7 +4,7 @@ import type { RegisterAnswer, RegisterOperation } from '@polder/client/polder';
 import { type Command, Option } from 'commander';
 import { clusterCommand } from '../cluster/command.ts';
 import { type ClusterFlags, type LocatedCluster, locate } from '../cluster/locate.ts';
-import { unreachableError } from '../cluster/no-answer.ts';
+import { unreachableError } from '../cluster/unreachable.ts';
 import { WRITE_EXIT_CODES, withExitCodes } from '../command-help.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { readTextFile } from '../files/text-file.ts';

@@ -1,4 +1,7 @@
-/** The tour: a script that breaks the members of `polder up` step by step. Then it checks the history of all clients. */
+/**
+ * The tour: a script that injects faults into the members of `polder up` step by step, and then checks the clients'
+ * history.
+ */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { formatHistory } from '@polder/core/checkers';
@@ -12,9 +15,9 @@ import { type LocalCluster, startCommand } from '../cluster/local-cluster.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { polderCommand, shellWord } from '../shell-word.ts';
 import { formatMs, type Terminal } from '../terminal.ts';
-import { GivenMember } from './given-member.ts';
-import { LiarsAct } from './liars-act.ts';
-import { RegistersAct, type Side } from './registers-act.ts';
+import { ByzantineSteps } from './byzantine-steps.ts';
+import { ExternalMember } from './external-member.ts';
+import { RegisterSteps, type Side } from './register-steps.ts';
 
 const MINORITY_TIMEOUT_MS = 3_000;
 const CONTENTS_TIMEOUT_MS = 6_000;
@@ -30,7 +33,7 @@ export class Tour {
   readonly #runId = Date.now().toString(36);
   readonly #prefix = `tour/${this.#runId}/`;
   readonly #clients: Clients;
-  readonly #registers = new RegistersAct(`${this.#prefix}register`);
+  readonly #registers = new RegisterSteps(`${this.#prefix}register`);
   #killed: ClusterMember | null = null;
   /** The two sides of the partition, with the leader first. null before it. */
   #sides: { readonly minority: Members; readonly majority: Members } | null = null;
@@ -42,7 +45,7 @@ export class Tour {
     const { file } = local;
     this.#local = local;
     this.#terminal = terminal;
-    this.#cluster = new Cluster(file.members.map((entry) => new GivenMember(entry, clientUrl(file, entry), local)));
+    this.#cluster = new Cluster(file.members.map((entry) => new ExternalMember(entry, clientUrl(file, entry), local)));
     this.#clients = new Clients(this.#cluster.members, this.#prefix);
   }
 
@@ -59,10 +62,10 @@ export class Tour {
     // An interrupted tour may have left faults behind.
     await this.#cluster.repair();
     await this.#play(this.#cluster, this.#script);
-    const liars = new LiarsAct();
-    await this.#play(liars.cluster, liars.steps);
-    await liars.close();
-    // A busy machine does fewer operations.
+    const byzantine = new ByzantineSteps();
+    await this.#play(byzantine.cluster, byzantine.steps);
+    await byzantine.close();
+    // A busy machine needs longer to complete enough operations.
     await pollUntil(() => isEnough(this.#clients.history));
     await this.#clients.pause();
     await this.#play(this.#cluster, [
@@ -82,7 +85,7 @@ export class Tour {
       description: 'kill -9 the leader (process death)',
       afterMs: CALM_MS,
       do: () => this.#killLeader(),
-      expects: (killedMs) => this.#othersGoOn(killedMs),
+      expects: (killedMs) => this.#expectFailover(killedMs),
     },
     {
       description: 'start it again on the same data',
@@ -95,12 +98,12 @@ export class Tour {
       do: () => this.#isolateLeader(),
       expects: (cutMs) => this.#onlyTheMajorityWrites(cutMs),
     },
-    { description: 'write one register at each level on both sides', expects: () => this.#eachLevelKeepsItsWord() },
+    { description: 'write one register at each level on both sides', expects: () => this.#expectLevelGuarantees() },
     {
       description: 'heal the network: the members become equal',
       afterMs: CALM_MS / 2,
       do: () => [{ type: 'heal' }],
-      expects: (healedMs) => this.#allBecomeEqual(healedMs),
+      expects: (healedMs) => this.#expectConvergence(healedMs),
     },
     {
       description: 'the register is one again',
@@ -122,16 +125,16 @@ export class Tour {
       const obstacle = await cluster.apply(fault);
       if (obstacle !== null) throw new Error(obstacle);
     };
-    await runScript(steps, { apply, onStep: (says, outcome) => this.#tell(says, outcome) });
+    await runScript(steps, { apply, onStep: (description, outcome) => this.#printStep(description, outcome) });
   }
 
   /** Prints the sentence of a step, with its table below it, if any. */
-  #tell(says: string, { isOk, text, tookMs }: Outcome): void {
+  #printStep(description: string, { isOk, text, tookMs }: Outcome): void {
     if (!isOk) this.#failedSteps++;
     const mark = isOk ? this.#terminal.style('green', 'ok  ') : this.#terminal.style('red', 'FAIL');
     const took = this.#terminal.style('dim', `(${formatMs(tookMs)})`);
     const [sentence = '', ...table] = text.split('\n');
-    this.#terminal.progress(`${mark} ${++this.#steps}. ${says}: ${sentence} ${took}`);
+    this.#terminal.progress(`${mark} ${++this.#steps}. ${description}: ${sentence} ${took}`);
     for (const row of table) this.#terminal.progress(`        ${row}`);
   }
 
@@ -176,7 +179,7 @@ export class Tour {
     return this.#killed;
   }
 
-  async #othersGoOn(killedMs: number): Promise<string> {
+  async #expectFailover(killedMs: number): Promise<string> {
     const { by } = await this.#clients.writeUntilAcknowledged(
       this.#cluster.members.filter((each) => each !== this.#victim),
     );
@@ -211,14 +214,14 @@ export class Tour {
     return `${cutOff} acknowledged no write; ${by} of the majority acknowledged one after ${gap}`;
   }
 
-  async #eachLevelKeepsItsWord(): Promise<string> {
+  async #expectLevelGuarantees(): Promise<string> {
     const { minority, majority } = this.#partition;
     const table = await this.#registers.duringPartition(sideOf(minority), sideOf(majority));
     return `strong needs a majority, the others serve; the caller chooses\n${table}`;
   }
 
   /** Waits until all members have the same commit index, revision, and keys of this tour. */
-  async #allBecomeEqual(healedMs: number): Promise<string> {
+  async #expectConvergence(healedMs: number): Promise<string> {
     const { members } = this.#cluster;
     this.#registersAgree = this.#registers.afterPartition(
       members.map(({ url }) => url),

@@ -1,7 +1,10 @@
 import { connect, createServer, type Server } from 'node:net';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
 
-/** Below the range for outgoing connections on Linux and macOS, which could take a port before its member listens. */
+/**
+ * Below the ephemeral port range of Linux and macOS, where an outgoing connection could take a port before its member
+ * listens.
+ */
 const LOWEST_PORT = 15_000;
 const HIGHEST_PORT = 32_000;
 const TRIES_PER_PORT = 100;
@@ -40,7 +43,7 @@ export async function lockPort(port: number): Promise<(() => void) | null> {
   return () => void server.close();
 }
 
-/** Throws if a port is taken. `explain` says what that means for the caller. */
+/** Throws if a port is taken. `explain` returns the error message. */
 export async function checkFree(
   ports: readonly number[],
   explain: (port: number, reason: string) => string,

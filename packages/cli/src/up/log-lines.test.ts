@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { readableLog } from './log-lines.ts';
+import { formatLogTail } from './log-lines.ts';
 
 test('shows the messages of a log, and lines that are not JSON as they are', () => {
   const log = [
@@ -8,5 +8,5 @@ test('shows the messages of a log, and lines that are not JSON as they are', () 
     'error: m1 stopped',
     '',
   ].join('\n');
-  expect(readableLog(log)).toBe('  starting\n  cannot start: the port is taken\n  error: m1 stopped');
+  expect(formatLogTail(log)).toBe('  starting\n  cannot start: the port is taken\n  error: m1 stopped');
 });

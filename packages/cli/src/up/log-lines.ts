@@ -1,4 +1,4 @@
-/** What a member's log says, without the fields that only help programs. */
+/** Formats a member's JSON log for people. */
 
 interface LogEntry {
   readonly msg?: unknown;
@@ -7,17 +7,17 @@ interface LogEntry {
 
 const SHOWN_LINES = 10;
 
-/** The last messages of a log of JSON lines. Lines that are not JSON, such as a crash of Node, stay as they are. */
-export function readableLog(log: string): string {
+/** Returns the last messages of a log. Lines that are not JSON, such as Node's crash output, are kept unchanged. */
+export function formatLogTail(log: string): string {
   return log
     .split('\n')
     .filter((line) => line.trim() !== '')
     .slice(-SHOWN_LINES)
-    .map((line) => `  ${readable(line)}`)
+    .map((line) => `  ${formatLogLine(line)}`)
     .join('\n');
 }
 
-function readable(line: string): string {
+function formatLogLine(line: string): string {
   let entry: LogEntry | null;
   try {
     entry = JSON.parse(line) as LogEntry | null;

@@ -29,9 +29,9 @@ export function configPath(directory: string, name: string): string {
 }
 
 /**
- * Writes the file of a member that exists when `polder up` starts. The cluster's first members, and whether this member
- * joined later, stay as they were written first. Only the settings of this start change. Returns a function that restores
- * the previous file, if there was one.
+ * Writes the file of a member that exists when `polder up` starts. The initial members, and whether this member joined
+ * later, stay as first written; only the settings of this start change. Returns a function that restores the previous
+ * file, if there was one.
  */
 export function writeFounderConfig(
   directory: string,
@@ -39,11 +39,11 @@ export function writeFounderConfig(
   member: MemberEntry,
   settings: Settings,
 ): () => void {
-  const previous = relocated(read(directory, member.name), directory);
+  const previous = relocatePaths(read(directory, member.name), directory);
   const dataDirectory = join(directory, member.name);
   const fresh = { name: member.name, cluster, members: members.map(addressesOf), dataDirectory };
   const config = { ...(previous ?? fresh), ...fieldsOf(settings, member.name, previous) };
-  // The founder of a cluster that has grown since would found another one if it lost its directory.
+  // If the only initial member lost its directory after the cluster had grown, it would bootstrap a second cluster.
   const isListedAlone = 'members' in config && Array.isArray(config.members) && config.members.length === 1;
   write(
     directory,
@@ -65,7 +65,7 @@ export function writeJoinerConfig(
   const { name, id } = member;
   const dataDirectory = join(directory, `${name}-${id}`);
   const all = [...members.filter((other) => other.id !== id), member].map(addressesOf);
-  // The first start chose the protocol. A cluster that runs PBFT refuses when it is asked to add a member, so that one need not know.
+  // The first start chose the protocol. PBFT needs no entry here, because a PBFT cluster rejects new members.
   const founder: Partial<Settings> = read(directory, members[0]?.name ?? name) ?? {};
   const { consensus: _, ...others } = settings;
   const consensus = CRASH_TOLERANT_PROTOCOLS.find((name) => name === founder.consensus);
@@ -77,7 +77,10 @@ export function writeJoinerConfig(
   });
 }
 
-/** The fields that a start changes. The protocol, `autoReplace` and each kind of bucket stay if not given; the event log ends. */
+/**
+ * Returns the fields that a start overwrites. The protocol, `autoReplace` and the buckets persist if not given; the
+ * event log does not.
+ */
 function fieldsOf(
   { breakable, logLevel, consensus, eventLog: directory, certificates, signing, ...settings }: Settings,
   name: string,
@@ -110,7 +113,7 @@ function fieldsOf(
  * The file's paths are absolute. If the cluster's directory was moved or copied, they must follow it, or the member would start
  * empty or write to the original. A member whose data is not beside its file was placed elsewhere on purpose, and stays there.
  */
-function relocated(config: { readonly dataDirectory?: string } | null, directory: string): object | null {
+function relocatePaths(config: { readonly dataDirectory?: string } | null, directory: string): object | null {
   const data = config?.dataDirectory;
   if (data === undefined || !isAbsolute(data) || !existsSync(join(directory, basename(data)))) return config;
   const from = dirname(data) + sep;

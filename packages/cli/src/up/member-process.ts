@@ -18,7 +18,7 @@ export function memberEnvironment(environment: NodeJS.ProcessEnv): NodeJS.Proces
   return Object.fromEntries(Object.entries(environment).filter(([name]) => !name.startsWith('POLDER_')));
 }
 
-/** Another program than `polder serve`, which exchanges messages with this process. */
+/** A program to run instead of `polder serve`. It exchanges IPC messages with this process. */
 export interface OtherProgram {
   readonly path: string;
   readonly arguments: readonly string[];
@@ -81,16 +81,16 @@ export class MemberProcess {
     this.#paused = false;
   }
 
-  /** Sends a message to another program than `polder serve`. A paused one reads it when it continues. */
+  /** Sends an IPC message to an `OtherProgram`. A paused process reads it when it resumes. */
   send(message: object): void {
-    // A process that ends meanwhile needs no message.
+    // Errors are ignored, because the process may have exited in the meantime.
     if (this.#child?.connected === true) this.#child.send(message, () => undefined);
   }
 
   /** Sends SIGKILL: the member cannot write anything more. */
   async kill(): Promise<void> {
     const child = this.#running();
-    const ended = exited(child);
+    const ended = waitForExit(child);
     child.kill('SIGKILL');
     await ended;
   }
@@ -117,7 +117,7 @@ export class MemberProcess {
   async stop(): Promise<void> {
     const child = this.#child;
     if (child === null) return;
-    const ended = exited(child);
+    const ended = waitForExit(child);
     child.stdin?.end();
     // A paused process notices it only after SIGCONT.
     if (this.#paused) child.kill('SIGCONT');
@@ -152,7 +152,7 @@ export class MemberProcess {
   }
 }
 
-function exited(child: ChildProcess): Promise<void> {
+function waitForExit(child: ChildProcess): Promise<void> {
   if (child.exitCode !== null || child.signalCode !== null) return Promise.resolve();
   return new Promise((resolve) => child.once('exit', () => resolve()));
 }

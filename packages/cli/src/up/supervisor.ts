@@ -23,7 +23,7 @@ import { makeDirectory } from '../files/make-directory.ts';
 import { polderCommand, shellWord } from '../shell-word.ts';
 import { type LocalCertificates, makeCertificates } from './certificates.ts';
 import { accepts, areFree, checkFree, findFreePorts } from './free-ports.ts';
-import { readableLog } from './log-lines.ts';
+import { formatLogTail } from './log-lines.ts';
 import { configPath, writeFounderConfig, writeJoinerConfig } from './member-config.ts';
 import { MemberProcess } from './member-process.ts';
 import { HOST, newPlan, type Plan, reserveDefaultPorts } from './plan.ts';
@@ -128,15 +128,15 @@ export class Supervisor {
   }
 
   /**
-   * Waits until every member answers and knows a leader, or waits to be added. Throws with the end of the log if a member
-   * dies before.
+   * Waits until every member responds and knows a leader, or waits to be added. If a member exits first, throws with
+   * the tail of its log.
    */
   async ready(): Promise<void> {
     const deadline = performance.now() + READY_TIMEOUT_MS;
     for (;;) {
       const dead = this.#members.find(({ process: member }) => member.pid === null)?.process;
       if (dead !== undefined) {
-        const lines = readableLog(dead.logTail());
+        const lines = formatLogTail(dead.logTail());
         const text = `Member ${dead.name} failed to start. Last lines of its log (${dead.logPath}):\n${lines}`;
         const command = `${polderCommand()} up --data ${shellWord(this.directory)} --auto-replace`;
         const mayHelp = this.#options.autoReplace !== true && this.#members.length > 2;
@@ -151,10 +151,7 @@ export class Supervisor {
     }
   }
 
-  /**
-   * Members that start need the processor. So this only tries to connect to them, one after the other, before it loads what
-   * asks for their status.
-   */
+  /** Starting members need the CPU, so this only probes their ports, one at a time, before it loads the HTTP client. */
   async #isReady(): Promise<boolean> {
     for (const { entry } of this.#members) if (!(await accepts(entry.clientHost, entry.clientPort))) return false;
     const { fetchStatus, isMember, knowsLeader } = await import('../cluster/member-http.ts');
@@ -175,7 +172,10 @@ export class Supervisor {
     throw this.#rejectSettings(`${why}\nThe previous prefixes are restored. Start again without the prefix flags.`);
   }
 
-  /** Later starts inherit the protocol and the buckets, and must not inherit those with which this one has failed. */
+  /**
+   * Restores the previous configuration, so that later starts do not inherit the protocol or buckets that made this one
+   * fail.
+   */
   #rejectSettings(text: string): CommandError {
     for (const restore of this.#restoreConfigs) restore();
     return new CommandError(ExitCode.failure, text);
@@ -226,7 +226,7 @@ export class Supervisor {
     this.#writeFile();
   }
 
-  /** Starts a process that waits to be added. A process that already runs with this ID continues. */
+  /** Starts a process that waits to be added. Idempotent: a process that already has this ID keeps running. */
   async #join(name: string, id: number): Promise<void> {
     const present = this.#members.find(({ entry }) => entry.name === name);
     if (present !== undefined) {
@@ -292,7 +292,7 @@ function prepareDirectory(data: string | undefined): string {
 }
 
 /** The members of a `polder up` that was killed hold their ports until they have shut down. */
-async function untilEnded(members: readonly MemberEntry[]): Promise<void> {
+async function waitForShutdown(members: readonly MemberEntry[]): Promise<void> {
   const deadline = performance.now() + SHUTDOWN_TIMEOUT_MS;
   for (const { pid, clientPort, peerPort } of members) {
     const holdsPorts = async (): Promise<boolean> =>
@@ -313,7 +313,7 @@ async function planCluster(directory: string, options: UpOptions): Promise<Plan>
       const text = `This cluster is already running: "${command}" was started in another terminal.`;
       throw new CommandError(ExitCode.failure, text);
     }
-    await untilEnded(existing.members);
+    await waitForShutdown(existing.members);
     if (usesDefaultPorts(existing)) await reserveDefaultPorts(existing.members.length);
     const ports = existing.members.flatMap((member) => [member.peerPort, member.clientPort]);
     await checkFree(

@@ -36,7 +36,7 @@ export async function up(options: UpCommand, terminal: Terminal): Promise<ExitCo
   };
   try {
     const done = work();
-    // After a signal this may still fail, only because the members stop.
+    // After a signal, this may still reject merely because the members stop.
     done.catch(() => undefined);
     const code = await Promise.race([done, interrupted]);
     if (code !== 'stay') return code;
@@ -49,14 +49,14 @@ export async function up(options: UpCommand, terminal: Terminal): Promise<ExitCo
   }
 }
 
-/** Loaded when the members are ready, because they need the processor until then. */
+/** The page is loaded only when the members are ready, because they need the CPU until then. */
 async function openPage(directory: string): Promise<PageServer | null> {
   const [{ LiveView }, { servePage }, { locate }] = await Promise.all([
     import('../lab/live/live-view.ts'),
     import('../lab/page-server.ts'),
     import('../cluster/locate.ts'),
   ]);
-  // Without its page, which may not be built, the cluster is as good.
+  // The page is optional: the cluster also works if it is not built.
   return servePage(undefined, { live: new LiveView(() => locate({ data: directory })) }).catch(() => null);
 }
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { type Added, judgeJobs, KINDS, type Stored } from './jobs-check.ts';
+import { type Added, checkJobs, KINDS, type Stored } from './jobs-check.ts';
 import type { WorkloadEvent } from './workload.ts';
 
 type Sketch = Omit<WorkloadEvent, 'atMs'>;
@@ -37,7 +37,7 @@ const a = new Set(['a']);
 
 function judge(sketches: readonly Sketch[], stored: Partial<Stored>) {
   const events = sketches.map((sketch, atMs) => ({ ...sketch, atMs }));
-  return judgeJobs(
+  return checkJobs(
     { events, calm: [] },
     { done: new Map(), orders: new Set(), left: new Set(), failed: new Set(), ...stored },
   );
@@ -47,20 +47,20 @@ test.each<[string, Sketch[], Partial<Stored>]>([
   ['job a is lost', add('ok', 'a'), {}],
   ['job a is lost', add('info', 'a', { kind: 'transacted' }), { orders: a }],
   ['job a is lost', [...add('info', 'a'), { process: 'p2.1', type: 'ok', f: 'done', value: { name: 'a' } }], {}],
-  ['job a is doubled: it was done 2 times', add('ok', 'a'), done('a', 'a')],
-  ['job a is doubled', add('invoke', 'a'), done('a', 'a')],
+  ['job a is duplicated: it was done 2 times', add('ok', 'a'), done('a', 'a')],
+  ['job a is duplicated', add('invoke', 'a'), done('a', 'a')],
   ['job a is stuck', add('ok', 'a'), { left: a }],
   ['job a is done, and still in the queue', add('ok', 'a'), { ...done('a'), left: a }],
-  ['job a was given up', add('ok', 'a'), { failed: a }],
+  ['job a was dead-lettered', add('ok', 'a'), { failed: a }],
   ['job a exists, although adding it failed', add('fail', 'a'), done('a')],
   ['job a exists without its order', add('ok', 'a', { kind: 'transacted' }), done('a')],
   ['job b was done before a', [...keyed('a', 1), ...keyed('b', 2, 'p2.1')], done('b', 'a')],
   ['job b was done before a', [...keyed('a', 9), ...keyed('b', 2)], done('b', 'a')],
   ['job b was done before a', bulk(1, 'a', 'b'), done('b', 'a')],
   ['job c was done before a, b', bulk(2, 'a', 'b', 'c'), done('c', 'a', 'b')],
-  ['4 held key 1 at once', holdsOfThree([0, 9], [1, 9], [2, 9], [3, 9]), {}],
-  ['Two held the lock at once', [hold('p1.1', 0, 5), hold('p2.1', 10, 20), hold('p1.1', 0, 30)], {}],
-  ['Two held key 1 at once', [hold('p1.1', 0, 15, 'key 1'), hold('p1.1', 10, 20, 'key 1')], {}],
+  ['4 held key 1 at the same time', holdsOfThree([0, 9], [1, 9], [2, 9], [3, 9]), {}],
+  ['Two held the lock at the same time', [hold('p1.1', 0, 5), hold('p2.1', 10, 20), hold('p1.1', 0, 30)], {}],
+  ['Two held key 1 at the same time', [hold('p1.1', 0, 15, 'key 1'), hold('p1.1', 10, 20, 'key 1')], {}],
   ['with token 3 at revision 9, after a holder with token 5', [write(3, 9), write(5, 8)], {}],
 ])('finds: %s', (said, events, stored) => {
   expect(judge(events, stored).findings).toEqual([expect.stringContaining(said)]);

@@ -1,20 +1,25 @@
-/** Judges a run of the workload `jobs`. The safety rules here have no time limit, so a slow machine cannot break one. */
+/**
+ * Checks a run of the `jobs` workload. The safety rules here have no time limit, so a slow machine cannot violate them.
+ */
 import { grouped, plural } from '../../simulate/duration.ts';
-import { eventsOf, judgeLiveness, seconds, type Work } from './jobs-liveness.ts';
+import { checkLiveness, eventsOf, seconds, type Work } from './jobs-liveness.ts';
 import type { EndedRun, WorkloadEvent, WorkloadVerdict } from './workload.ts';
 
-/** Each job writes the key of its name here, in the transaction that completes it. */
+/** Each job writes a key with its name under this prefix, in the transaction that completes it. */
 export const DONE = 'chaos/done/';
-/** A job of the kind `transacted` is added in one transaction with the key of its name here. */
+/** A `transacted` job is added in one transaction with a key under this prefix. */
 export const ORDERS = 'chaos/orders/';
-/** `repeated`: added with an id, again and again until a member answers. */
+/** A `repeated` job is added with a dedup ID, and retried until a member responds. */
 export const KINDS = ['plain', 'keyed', 'delayed', 'repeated', 'transacted'] as const;
-/** With fewer jobs of a kind that are done, or fewer writes under the lock, a run shows too little. */
-const ENOUGH = 3;
+/** With fewer completed jobs of any kind, or fewer writes under the lock, a run is inconclusive. */
+const MIN_COMPLETED = 3;
 /** A process keeps the order of its own jobs unless its clock is set back by about a minute. */
 const SET_BACK_MS = 59_000;
 
-/** The value of the events `add`. `wallMs`: the process's clock, before the call in `invoke` and after its start in the others. */
+/**
+ * The value of `add` events. `wallMs` is the process's clock: before the call for `invoke`, just after its start
+ * otherwise.
+ */
 export interface Added {
   readonly name: string;
   /** `bulk`: one of the jobs of an `addAll`, which all have the same `batch`. */
@@ -27,34 +32,34 @@ export interface Added {
   readonly wallMs: number;
 }
 
-/** The value of the events `hold`: the process was sure to have the lock, a job or a slot of a group during this time. */
+/** The value of `hold` events: during this interval the process knew that it held the lock, a job or a group's slot. */
 export interface Hold {
   readonly what: string;
-  /** Number of holders that it may have at a time. Default: 1. */
+  /** Maximum number of concurrent holders. Default: 1. */
   readonly limit?: number | undefined;
   readonly token: number;
   readonly fromMs: number;
   readonly toMs: number;
 }
 
-/** The value of the events `write`: a transaction under the lock's `held`. */
+/** The value of `write` events: a transaction fenced by the lock's `held`. */
 export interface Written {
   readonly token: number;
   readonly revision: number;
 }
 
-/** What the store has at the end, by the names of the jobs. */
+/** The final state of the store, by job name. */
 export interface Stored {
   readonly done: ReadonlyMap<string, { readonly version: number; readonly createRevision: number }>;
   readonly orders: ReadonlySet<string>;
-  /** Jobs that wait or are taken. */
+  /** Jobs that are waiting or claimed. */
   readonly left: ReadonlySet<string>;
   readonly failed: ReadonlySet<string>;
 }
 
 type Event<Value> = WorkloadEvent & { readonly value: Value };
 
-export function judgeJobs({ events, calm }: Pick<EndedRun, 'events' | 'calm'>, stored: Stored): WorkloadVerdict {
+export function checkJobs({ events, calm }: Pick<EndedRun, 'events' | 'calm'>, stored: Stored): WorkloadVerdict {
   const all = <Value>(f: string): Event<Value>[] => eventsOf(events, f);
   const adds = all<Added>('add');
   // The last event of each job. If that is its `invoke`, its process was killed, and the outcome is unknown.
@@ -69,13 +74,13 @@ export function judgeJobs({ events, calm }: Pick<EndedRun, 'events' | 'calm'>, s
   const lost = all<Hold>('lost');
   const lostLocks = lost.filter(({ value }) => value.what === 'the lock').length;
   const stops = all<Work>('work').filter(({ type }) => type === 'info');
-  const liveness = judgeLiveness(events, calm);
+  const liveness = checkLiveness(events, calm);
   return {
     findings: [
-      ...jobs.flatMap((job) => mistakeOf(job, completed, stored) ?? []),
-      ...overlaps(all<Hold>('hold')),
-      ...lateWrites(writes),
-      ...overtaken(adds, stored),
+      ...jobs.flatMap((job) => checkJob(job, completed, stored) ?? []),
+      ...findOverlaps(all<Hold>('hold')),
+      ...findFencingViolations(writes),
+      ...findOrderViolations(adds, stored),
       ...liveness.findings,
     ],
     summary: [
@@ -84,22 +89,26 @@ export function judgeJobs({ events, calm }: Pick<EndedRun, 'events' | 'calm'>, s
       `${plural(writes.length, 'write')} under the lock`,
       `holders were told of ${plural(lostLocks, 'lost lock')} and ${plural(lost.length - lostLocks, 'lost job')}`,
       `${plural(stops.length, 'worker')} stopped gracefully, ${grouped(stops.filter(({ value }) => value.running > 0).length)} with jobs in flight`,
-      `liveness was judged for ${grouped(Math.round(liveness.judgedMs / 1_000))} s; the longest wait beside a free slot was ${seconds(liveness.longestWaitMs)}`,
+      `liveness was checked for ${grouped(Math.round(liveness.judgedMs / 1_000))} s; the longest wait with a free slot was ${seconds(liveness.longestWaitMs)}`,
     ],
-    isEnough: writes.length >= ENOUGH && kinds.every(({ kind, done }) => kind === 'bulk' || done >= ENOUGH),
+    isEnough:
+      writes.length >= MIN_COMPLETED && kinds.every(({ kind, done }) => kind === 'bulk' || done >= MIN_COMPLETED),
   };
 }
 
-/** A job is done once if it was added, never if it was refused, and at most once if nobody knows. */
-function mistakeOf({ type, value }: Event<Added>, completed: ReadonlySet<string>, stored: Stored): string | null {
+/**
+ * A job must complete exactly once if it was added, never if its add was rejected, and at most once if the outcome is
+ * unknown.
+ */
+function checkJob({ type, value }: Event<Added>, completed: ReadonlySet<string>, stored: Stored): string | null {
   const { name, kind } = value;
   const job = `The ${kind} job ${name}`;
   const times = stored.done.get(name)?.version ?? 0;
-  if (times > 1) return `${job} is doubled: it was done ${times} times.`;
-  if (stored.failed.has(name)) return `${job} was given up.`;
+  if (times > 1) return `${job} is duplicated: it was done ${times} times.`;
+  if (stored.failed.has(name)) return `${job} was dead-lettered.`;
   const isLeft = stored.left.has(name);
   if (isLeft && times === 1) return `${job} is done, and still in the queue.`;
-  // An addition without an answer may arrive after the last worker has ended.
+  // An add with an unknown outcome may be applied after the last worker has ended, so only acknowledged ones count.
   if (isLeft && type === 'ok') return `${job} is stuck: it is still in the queue, and no worker did it.`;
   const exists = isLeft || times === 1;
   if (exists && type === 'fail') return `${job} exists, although adding it failed with "notApplied".`;
@@ -108,8 +117,8 @@ function mistakeOf({ type, value }: Event<Added>, completed: ReadonlySet<string>
   return isKnown ? `${job} is lost: it was added, and is neither done nor in the queue.` : null;
 }
 
-/** Finds times in which more were sure to have the same thing than its limit allows. */
-function overlaps(events: readonly Event<Hold>[]): string[] {
+/** Finds intervals in which something had more concurrent holders than its limit allows. */
+function findOverlaps(events: readonly Event<Hold>[]): string[] {
   // Each record of a holder extends its earlier ones.
   const holds = new Map(
     events.map(({ process, value }) => [`${process} ${value.what} ${value.fromMs}`, { process, ...value }]),
@@ -124,13 +133,15 @@ function overlaps(events: readonly Event<Hold>[]): string[] {
     const who = holders.map(
       ({ process, token, fromMs, toMs }) => `${process} (token ${token}) from ${seconds(fromMs)} to ${seconds(toMs)}`,
     );
-    findings.push(`${holders.length === 2 ? 'Two' : holders.length} held ${what} at once: ${who.join(', and ')}.`);
+    findings.push(
+      `${holders.length === 2 ? 'Two' : holders.length} held ${what} at the same time: ${who.join(', and ')}.`,
+    );
   }
   return findings;
 }
 
-/** Finds writes of a holder that came after those of a later holder. */
-function lateWrites(writes: readonly Event<Written>[]): string[] {
+/** Finds fencing violations: writes with a token that is older than that of an earlier write. */
+function findFencingViolations(writes: readonly Event<Written>[]): string[] {
   let newest = 0;
   return writes
     .toSorted((a, b) => a.value.revision - b.value.revision)
@@ -146,7 +157,7 @@ function lateWrites(writes: readonly Event<Written>[]): string[] {
  * other one was added, or precedes it in an `addAll` that succeeded. Between processes, their clocks must say so too. A clock that
  * was set back counts with the latest time that it has shown.
  */
-function overtaken(adds: readonly Event<Added>[], { done }: Stored): string[] {
+function findOrderViolations(adds: readonly Event<Added>[], { done }: Stored): string[] {
   const groups = new Map<string, (Added & { process: string; revision: number; latestMs: number })[]>();
   const latest = new Map<string, number>();
   const farBack = new Set<string>();

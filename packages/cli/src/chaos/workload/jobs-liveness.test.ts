@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { CONCURRENCY, judgeLiveness, PROBE_EVERY_MS } from './jobs-liveness.ts';
+import { CONCURRENCY, checkLiveness, PROBE_EVERY_MS } from './jobs-liveness.ts';
 import type { Interval, WorkloadEvent } from './workload.ts';
 
 /** The helpers take times in seconds. */
@@ -35,7 +35,7 @@ function probes(worker: string, lateMs: (at: number) => number = () => 0, aheadM
 /** Judges the events beside the healthy worker `w1`. */
 function judge(events: readonly WorkloadEvent[], calm: Interval[] = [{ fromMs: 0, toMs: END * 1_000 }]) {
   const all = [event(0, 'invoke', 'work', { worker: 'w1' }), ...probes('w1'), ...events];
-  return judgeLiveness(
+  return checkLiveness(
     all.sort((a, b) => a.atMs - b.atMs),
     calm,
   );

@@ -1,46 +1,51 @@
 /// <reference lib="es2024.collection" />
 /**
- * Checks the queue's invariant Q8 (packages/client/src/queue/SPEC.md): once faults have ended, no job is ready for more than
- * two seconds while a healthy worker has a free slot.
+ * Checks the queue's invariant Q8 (packages/client/src/queue/SPEC.md): once faults have ended, no job is ready for more
+ * than two seconds while a healthy worker has a free slot.
  *
- * Time is cut into ticks. A tick counts against the queue only in a calm period, and only if the probes of all workers were
- * fast. So a starved machine makes the check judge less, but cannot make it fail.
+ * Time is divided into ticks. A tick counts against the queue only in a fault-free period, and only if the probes of
+ * all workers were fast. So an overloaded machine reduces the checked time, but cannot cause a failure.
  */
 import type { Interval, WorkloadEvent } from './workload.ts';
 
 /** Settings of the workers, on which the check relies. */
 export const CONCURRENCY = 4;
-/** Shorter than many faults, so that they cost leases. */
+/** Shorter than many faults, so that those make leases expire. */
 export const TTL_MS = 3_000;
 export const RETRY_DELAY_MS = 1_000;
 export const PROBE_EVERY_MS = 200;
 
 const MAX_WAIT_MS = 2_000;
 const TICK_MS = 50;
-/** The time of a probe that is later than this does not count. */
+/** Ticks are not counted while a probe is later than this. */
 const SLOW_PROBE_MS = 100;
 /** A probe that is later than this may have come with an election, a timeout or a lost lease, so it counts as a fault. */
 const STALLED_PROBE_MS = 1_000;
 /** Time after a fault in which leases expire, and the client's longest backoff of 2 s ends. */
 const SETTLE_MS = TTL_MS + 3_000;
-/** A slot is not idle this long before a start: its worker is claiming the job. */
+/** For this long before a job starts, its slot counts as claiming rather than idle. */
 const CLAIM_MS = 200;
 
-/** The value of the events `probe`: one round trip over the worker's connection has ended. `wallMs`: the process's clock. */
+/**
+ * The value of `probe` events: a round trip over the worker's connection has ended. `wallMs` is the process's clock.
+ */
 export interface Probe {
   readonly worker: string;
   readonly isOk: boolean;
   readonly wallMs: number;
 }
 
-/** The value of the events `work`: `invoke` when the worker starts, and `info` when it is asked to stop. */
+/** The value of `work` events: `invoke` when the worker starts, and `info` when it is asked to stop. */
 export interface Work {
   readonly worker: string;
   /** Number of its attempts in flight. */
   readonly running: number;
 }
 
-/** The value of the events `attempt`: `invoke` at its start, `info` when it has returned, and `fail` when it has thrown. */
+/**
+ * The value of `attempt` events: `invoke` at the start, `info` when the handler has returned, and `fail` when it has
+ * thrown.
+ */
 export interface Attempted {
   readonly name: string;
   readonly worker: string;
@@ -48,7 +53,7 @@ export interface Attempted {
   readonly wallMs: number;
 }
 
-/** What the check needs of the events `add`. */
+/** The fields of `add` events that this check needs. */
 interface Addition {
   readonly name: string;
   readonly key?: string | undefined;
@@ -71,7 +76,7 @@ interface Attempt {
 }
 
 interface JobHistory extends Addition {
-  /** null: the add was not acknowledged, so nobody knows when the job was stored. */
+  /** null if the add was not acknowledged, so that it is unknown when the job was stored. */
   added: Readiness | null;
   readonly attempts: Attempt[];
 }
@@ -98,7 +103,7 @@ export interface Liveness {
 
 type Event<Value> = WorkloadEvent & { readonly value: Value };
 
-export function judgeLiveness(events: readonly WorkloadEvent[], calm: readonly Interval[]): Liveness {
+export function checkLiveness(events: readonly WorkloadEvent[], calm: readonly Interval[]): Liveness {
   const jobs = collectJobs(events);
   const ticks = new Ticks(events, calm);
   const workers = collectWorkers(events, jobs);
@@ -109,7 +114,7 @@ export function judgeLiveness(events: readonly WorkloadEvent[], calm: readonly I
     ),
   );
   const stalls = waits.filter(({ countedMs }) => countedMs > MAX_WAIT_MS).sort((a, b) => a.fromMs - b.fromMs);
-  // One stall of the queue holds up many jobs beside several workers.
+  // One stall of the queue delays many jobs at several workers, and is reported once.
   let reportedUntilMs = 0;
   const findings = stalls.flatMap(({ name, worker, fromMs, toMs, countedMs }) => {
     const isReported = fromMs < reportedUntilMs;
@@ -124,7 +129,7 @@ export function judgeLiveness(events: readonly WorkloadEvent[], calm: readonly I
   return { findings, judgedMs: ticks.judgedMs, longestWaitMs };
 }
 
-/** What the calm periods and the probes say about each tick. */
+/** Classifies each tick, from the fault-free periods and the probes. */
 class Ticks {
   readonly #states: ('disturbed' | 'slow' | 'judged')[];
   /** How far the slowest clock was ahead of the shared one. */
@@ -220,7 +225,7 @@ function collectWorkers(events: readonly WorkloadEvent[], jobs: readonly JobHist
   );
 }
 
-/** Returns the times in which the job waited for a start. A job that never starts is the business of the safety check. */
+/** Returns the intervals in which the job waited to start. Jobs that never start are left to the safety check. */
 function waitsOf(job: JobHistory, group: readonly JobHistory[]): (Readiness & { readonly toMs: number })[] {
   const [first] = job.attempts;
   const retries = job.attempts
@@ -228,15 +233,15 @@ function waitsOf(job: JobHistory, group: readonly JobHistory[]): (Readiness & { 
     .map(({ fromMs }, at) => ({ ...(job.attempts[at] as Attempt).end, toMs: fromMs }));
   if (first === undefined || job.added === null) return retries;
   const { atMs, dueWallMs } = job.added;
-  const withRoom = intervalsWithRoom(group, job.limit ?? 1, { fromMs: atMs, toMs: first.fromMs });
-  return [...withRoom.map(({ fromMs, toMs }) => ({ atMs: fromMs, dueWallMs, toMs })), ...retries];
+  const withFreeSlot = intervalsWithFreeSlot(group, job.limit ?? 1, { fromMs: atMs, toMs: first.fromMs });
+  return [...withFreeSlot.map(({ fromMs, toMs }) => ({ atMs: fromMs, dueWallMs, toMs })), ...retries];
 }
 
 /**
  * Returns the parts of `within` in which the group had a free slot and none of its jobs took one. A job keeps its slot from its
  * first start to the end of its last attempt.
  */
-function intervalsWithRoom(group: readonly JobHistory[], limit: number, within: Interval): Interval[] {
+function intervalsWithFreeSlot(group: readonly JobHistory[], limit: number, within: Interval): Interval[] {
   const changes = group.flatMap(({ attempts }) => {
     const [fromMs = 0, toMs = 0] = [attempts[0]?.fromMs, attempts.at(-1)?.end.atMs];
     if (toMs <= within.fromMs || fromMs >= within.toMs) return [];
@@ -248,7 +253,7 @@ function intervalsWithRoom(group: readonly JobHistory[], limit: number, within: 
   const intervals: Interval[] = [];
   let [fromMs, held] = [within.fromMs, 0];
   for (const { atMs, change } of [...changes.sort((a, b) => a.atMs - b.atMs), { atMs: within.toMs, change: 0 }]) {
-    // A job that ends beside a free slot does not interrupt the wait.
+    // A job that ends while a slot is already free does not interrupt the wait.
     if (held >= limit || change >= 0) {
       if (held < limit) intervals.push({ fromMs, toMs: atMs });
       fromMs = atMs;
@@ -258,7 +263,7 @@ function intervalsWithRoom(group: readonly JobHistory[], limit: number, within: 
   return intervals;
 }
 
-/** Returns the worst slowdown before `toMs` in which the job was ready and the worker was never full. */
+/** Returns the longest interval before `toMs` in which the job was ready and the worker was never full. */
 function longestStall(name: string, ready: Readiness, toMs: number, slots: WorkerSlots, ticks: Ticks): Stall | null {
   const { worker, firstTick, states } = slots;
   const endTick = Math.min(tickOf(toMs), firstTick + states.length);

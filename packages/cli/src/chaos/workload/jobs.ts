@@ -1,11 +1,11 @@
 /**
- * The workload `jobs`: each process adds jobs, works them off and takes turns at a lock, with `@polder/client` as a program
- * would. It also keeps replacing its worker, as rolling deployments do. `jobs-check.ts` and `jobs-liveness.ts` say what the
- * events mean and judge them.
+ * The `jobs` workload: each process adds and processes jobs and contends for a lock, using `@polder/client` as an
+ * application would. It also keeps replacing its worker, like a rolling deployment. `jobs-check.ts` and
+ * `jobs-liveness.ts` define the events and check them.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect, type Job, put, type Queue, type Store } from '@polder/client';
-import { type Added, DONE, type Hold, judgeJobs, KINDS, ORDERS, type Stored, type Written } from './jobs-check.ts';
+import { type Added, checkJobs, DONE, type Hold, KINDS, ORDERS, type Stored, type Written } from './jobs-check.ts';
 import { type Attempted, CONCURRENCY, RETRY_DELAY_MS, TTL_MS, type Work } from './jobs-liveness.ts';
 import { runProbes } from './jobs-probe.ts';
 import { expectTransient, RETRY_PAUSE_MS, retryUntilAnswered } from './jobs-retry.ts';
@@ -14,7 +14,7 @@ import type { EndedRun, Workload, WorkloadProcess } from './workload.ts';
 const QUEUE = 'chaos';
 const LOCK = 'chaos/lock';
 const LOCKED_KEY = 'chaos/locked';
-/** The following times are upper limits. Each use draws a random time. */
+/** The following times are maximums. Each use picks a random time below them. */
 const BETWEEN_ADDS_MS = 1_400;
 const DELAY_MS = 5_000;
 const JOB_MS = 1_200;
@@ -22,18 +22,18 @@ const LONG_JOB_MS = 12_000;
 const HOLD_MS = 2_000;
 const BETWEEN_LOCKS_MS = 1_000;
 const BETWEEN_DEPLOYMENTS_MS = 30_000;
-/** How often a holder looks whether it still holds. */
-const LOOK_MS = 100;
-/** The limit of each group that single adds use. */
+/** How often a holder checks that it still holds its lock or job. */
+const HOLD_CHECK_MS = 100;
+/** The concurrency limits of the groups that single adds use. */
 const GROUP_LIMITS = [1, 1, 1, 3];
-/** Share of the jobs whose first attempt throws. */
-const FAILING = 0.05;
-/** Share of the jobs that are long, so that they keep a stopping worker alive. */
-const LONG = 0.04;
-/** Share of the adds after which a backlog is added in bulk. With a limit of 1, its last jobs wait for half a minute. */
-const BACKLOGS = 0.015;
+/** Fraction of jobs whose first attempt throws. */
+const FAILING_FRACTION = 0.05;
+/** Fraction of jobs that are long enough to keep a stopping worker alive. */
+const LONG_FRACTION = 0.04;
+/** Fraction of adds that are followed by a bulk backlog. With a limit of 1, its last jobs wait for half a minute. */
+const BACKLOG_FRACTION = 0.015;
 const BACKLOG_JOBS = 30;
-/** More than faults can use up, so a job that is given up is a finding. */
+/** More attempts than faults can use up, so a dead-lettered job is a finding. */
 const ATTEMPTS = 1_000;
 const PAGE = 5_000;
 
@@ -44,7 +44,7 @@ interface Task extends Pick<Added, 'name' | 'key' | 'limit'> {
 
 type NewJob = Omit<Added, 'wallMs'>;
 
-/** `change` lets tests put mistakes between the workload and its store. */
+/** `change` lets tests inject bugs between the workload and its store. */
 export function jobsWorkload(change: (store: Store) => Store = (store) => store): Workload {
   return {
     async run(process) {
@@ -52,7 +52,7 @@ export function jobsWorkload(change: (store: Store) => Store = (store) => store)
       await using store = await open();
       await new Service(store, open, process).run();
     },
-    check: async (run) => judgeJobs(run, await readStored(run)),
+    check: async (run) => checkJobs(run, await readStored(run)),
   };
 }
 
@@ -76,7 +76,7 @@ class Service {
     const empty = new AbortController();
     await Promise.all([
       this.#deploy(empty.signal),
-      this.#takeTurns(),
+      this.#contendForLock(),
       this.#produce()
         .then(() => this.#untilEmpty())
         .then(() => empty.abort()),
@@ -86,11 +86,11 @@ class Service {
   async #produce(): Promise<void> {
     const { name: process, ending } = this.#process;
     for (let count = 1; !ending.aborted; count++) {
-      const job = drawJob(`${process}-${count}`, KINDS[count % KINDS.length] as Added['kind']);
+      const job = randomJob(`${process}-${count}`, KINDS[count % KINDS.length] as Added['kind']);
       await this.#recordAdd([job], () => this.#add(job));
-      if (Math.random() < BACKLOGS) {
-        const backlog = drawBacklog(job.name);
-        const jobs = backlog.map((each) => ({ value: drawTask(each), key: each.key, concurrency: each.limit }));
+      if (Math.random() < BACKLOG_FRACTION) {
+        const backlog = randomBacklog(job.name);
+        const jobs = backlog.map((each) => ({ value: randomTask(each), key: each.key, concurrency: each.limit }));
         await this.#recordAdd(backlog, () => this.#queue.addAll(jobs));
       }
       await sleep(Math.random() * BETWEEN_ADDS_MS);
@@ -103,7 +103,7 @@ class Service {
     };
     recordAll('invoke', Date.now());
     const adding = add();
-    // The queue has read the clock by now, and no fault can have set it in between.
+    // The queue has read the clock synchronously, so no clock fault can have occurred in between.
     const wallMs = Date.now();
     try {
       await adding;
@@ -114,7 +114,7 @@ class Service {
   }
 
   #add(job: NewJob): Promise<unknown> {
-    const task = drawTask(job);
+    const task = randomTask(job);
     if (job.kind === 'repeated') return retryUntilAnswered(() => this.#queue.add(task, { id: task.name }));
     if (job.kind !== 'transacted')
       return this.#queue.add(task, { key: job.key, concurrency: job.limit, after: job.afterMs });
@@ -124,7 +124,7 @@ class Service {
     });
   }
 
-  /** Replaces the worker again and again. Its successor starts either while it finishes its jobs, or after it has ended. */
+  /** Replaces the worker repeatedly. Its successor starts either while it drains its jobs, or after it has ended. */
   async #deploy(end: AbortSignal): Promise<void> {
     const workers: Promise<void>[] = [];
     for (let count = 1; !end.aborted; count++) {
@@ -176,7 +176,8 @@ class Service {
     const { name, key, limit, failsOnce, forMs } = job.value;
     await this.#hold({ what: key ?? `job ${name}`, limit }, job, forMs);
     if (failsOnce && job.attempt === 1) throw new Error('The first attempt fails on purpose.');
-    // Whatever the signal says: `held` alone must keep a late attempt from writing. The key's version counts the writes.
+    // Ignores the job's signal on purpose: the fencing condition `held` alone must stop a stale attempt from writing.
+    // The key's version counts the writes.
     await retryUntilAnswered(() =>
       store.transact(async (transaction) => {
         transaction.include(job.held, job.done);
@@ -186,7 +187,7 @@ class Service {
     this.#process.record('ok', 'done', { name, attempt: job.attempt });
   }
 
-  async #takeTurns(): Promise<void> {
+  async #contendForLock(): Promise<void> {
     const { ending, record } = this.#process;
     while (!ending.aborted) {
       try {
@@ -202,8 +203,8 @@ class Service {
   }
 
   /**
-   * Works for a while, and records for how long the process was sure to be a holder. Each time is taken before the look
-   * at the signal, so a pause or a busy machine can only make the record shorter than the truth.
+   * Simulates work, and records for how long the process knew that it was the holder. Each timestamp is taken before
+   * the signal is checked, so a pause can only make the recorded interval too short.
    */
   async #hold(
     { what, limit }: Pick<Hold, 'what' | 'limit'>,
@@ -212,8 +213,8 @@ class Service {
   ): Promise<void> {
     const { record, nowMs } = this.#process;
     const fromMs = nowMs();
-    for (let leftMs = forMs; leftMs > 0; leftMs -= LOOK_MS) {
-      await sleep(Math.min(leftMs, LOOK_MS));
+    for (let leftMs = forMs; leftMs > 0; leftMs -= HOLD_CHECK_MS) {
+      await sleep(Math.min(leftMs, HOLD_CHECK_MS));
       const toMs = nowMs();
       if (signal.aborted) return record('info', 'lost', { what, token });
       record('info', 'hold', { what, limit, token, fromMs, toMs } satisfies Hold);
@@ -231,7 +232,7 @@ class Service {
   }
 }
 
-function drawJob(name: string, kind: Added['kind']): NewJob {
+function randomJob(name: string, kind: Added['kind']): NewJob {
   if (kind === 'delayed') return { name, kind, afterMs: Math.ceil(Math.random() * DELAY_MS) };
   if (kind !== 'keyed') return { name, kind };
   const group = Math.floor(Math.random() * GROUP_LIMITS.length);
@@ -239,15 +240,15 @@ function drawJob(name: string, kind: Added['kind']): NewJob {
 }
 
 /** Returns jobs without a group, or the jobs of one new group. */
-function drawBacklog(batch: string): NewJob[] {
+function randomBacklog(batch: string): NewJob[] {
   const limit = [undefined, 1, 1, 3][Math.floor(Math.random() * 4)];
   const key = limit === undefined ? undefined : `backlog ${batch}`;
   return Array.from({ length: BACKLOG_JOBS }, (_, at) => ({ name: `${batch}-${at}`, kind: 'bulk', batch, key, limit }));
 }
 
-function drawTask({ name, key, limit }: NewJob): Task {
-  const forMs = Math.random() * (Math.random() < LONG ? LONG_JOB_MS : JOB_MS);
-  return { name, key, limit, failsOnce: Math.random() < FAILING, forMs };
+function randomTask({ name, key, limit }: NewJob): Task {
+  const forMs = Math.random() * (Math.random() < LONG_FRACTION ? LONG_JOB_MS : JOB_MS);
+  return { name, key, limit, failsOnce: Math.random() < FAILING_FRACTION, forMs };
 }
 
 async function readStored({ endpoints, signal }: EndedRun): Promise<Stored> {

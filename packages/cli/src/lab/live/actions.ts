@@ -15,7 +15,7 @@ export async function act(located: LocatedCluster, visitor: Visitor, action: Liv
   const { local, members } = located;
   if (local === null) throw new LiveError(409, 'Only "polder up" can stop and start its members.');
   if (!members.some(({ name }) => name === action.member)) throw new LiveError(404, 'There is no such member.');
-  // Processes know no users, so a member is asked whether this visitor may cause faults. An empty list causes none.
+  // The supervisor knows no users, so a member is asked to authorize the visitor, with an empty list of faults.
   const answering = names.findIndex((name) => name !== null);
   if (answering >= 0) await sendFaults(visitor, members[answering]?.url ?? '', []);
   await sendControlRequest(local, action.type === 'stop' ? 'fail' : 'recover', action.member);
@@ -28,8 +28,8 @@ async function cut(
   visitor: Visitor,
   links: readonly (readonly [number, number])[],
 ): Promise<void> {
-  const block = (place: number, direction: 'in' | 'out'): LinkFault[] => {
-    const peer = names[place - 1] ?? members[place - 1]?.name;
+  const block = (index: number, direction: 'in' | 'out'): LinkFault[] => {
+    const peer = names[index - 1] ?? members[index - 1]?.name;
     return peer === undefined ? [] : [{ peer, direction, mode: 'block' }];
   };
   const sent = members.map(async ({ url }, i) => {
@@ -47,7 +47,7 @@ async function sendFaults(visitor: Visitor, url: string, faults: readonly LinkFa
   const response = await visitor.memberAt(url).fetch('/polder/links', { json: JSON.stringify(faults), signal });
   const text = await response.text();
   if (response.ok) return;
-  throw new LiveError(response.status === 401 ? 401 : 403, `A member refused: ${reasonOf(text)}`);
+  throw new LiveError(response.status === 401 ? 401 : 403, `A member rejected the request: ${reasonOf(text)}`);
 }
 
 function reasonOf(text: string): string {
@@ -62,7 +62,7 @@ function reasonOf(text: string): string {
   }
 }
 
-/** Returns null if this is no action. */
+/** Returns null if the body is not a valid action. */
 export function parseAction(text: string): LiveAction | null {
   try {
     const { type, member, links } = JSON.parse(text) as Record<string, unknown>;

@@ -1,4 +1,4 @@
-/** Reads keys, values and leases in small pieces, because a store can be larger than the page's memory. */
+/** Reads keys, values and leases in pages, because a store can be larger than the browser's memory. */
 import { ClientError } from '@polder/client';
 import { afterPrefix, type EtcdClient, type EtcdResponse } from '@polder/client/etcd';
 import type { LiveHistory, LiveKey, LiveKeys, LiveLeases, LiveValue } from '@polder/lab/live-api.d.ts';
@@ -16,7 +16,9 @@ const TIMEOUT_MS = 8_000;
 
 type KeyValue = EtcdResponse<'range'>['kvs'][number];
 
-/** Returns the keys with this prefix, from `from` on. Keys that continue with the same text up to a `/` are one row. */
+/**
+ * Lists the keys with this prefix, starting at `from`. Keys that share the next segment, up to a `/`, become one row.
+ */
 export async function listKeys(
   client: EtcdClient,
   prefix: Buffer,
@@ -92,7 +94,7 @@ function valueOf({ value, modRevision, version, lease }: KeyValue): LiveValue {
   };
 }
 
-/** `isCut`: the last character may be incomplete. */
+/** `isCut` says that the bytes were truncated, so the last character may be incomplete. */
 function textOf(bytes: Uint8Array, isCut = false): { readonly text: string; readonly isText: boolean } {
   try {
     return { text: new TextDecoder('utf-8', { fatal: true }).decode(bytes, { stream: isCut }), isText: true };
@@ -119,7 +121,7 @@ export async function listLeases(client: EtcdClient, signal: AbortSignal): Promi
   return { leases: all.filter((lease) => lease.remainingSeconds >= 0), more: Math.max(0, leases.length - LEASES) };
 }
 
-/** As etcdctl writes it. */
+/** Formats a lease ID as etcdctl does. */
 function idOf(lease: bigint): string {
   return lease.toString(16).padStart(16, '0');
 }

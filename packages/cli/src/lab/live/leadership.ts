@@ -2,26 +2,26 @@
 import type { LeaderPeriod } from '@polder/lab/live-api.d.ts';
 
 export const HOUR_MS = 3_600_000;
-/** Observations further apart than this leave open what happened between them. */
-const APART_MS = 5_000;
-const MAX_REIGNS = 500;
+/** The leader is unknown between observations that are further apart than this. */
+const MAX_GAP_MS = 5_000;
+const MAX_PERIODS = 500;
 
 export class Leadership {
-  #reigns: LeaderPeriod[] = [];
+  #periods: LeaderPeriod[] = [];
 
-  get reigns(): readonly LeaderPeriod[] {
-    return this.#reigns;
+  get periods(): readonly LeaderPeriod[] {
+    return this.#periods;
   }
 
-  /** `leader` '' : nobody led. */
-  note(atMs: number, leader: string, term: number): void {
-    const last = this.#reigns.at(-1);
-    const isWatched = last !== undefined && atMs - last.toMs <= APART_MS;
+  /** Records an observation. `leader` is '' if there is none. */
+  record(atMs: number, leader: string, term: number): void {
+    const last = this.#periods.at(-1);
+    const isWatched = last !== undefined && atMs - last.toMs <= MAX_GAP_MS;
     // A term has only one leader, so it also led while nobody watched.
     const isSame = last?.leader === leader && (leader === '' ? isWatched : last.term === term);
     // The previous leader may have led until now, but not longer.
-    if (last !== undefined && (isSame || isWatched)) this.#reigns[this.#reigns.length - 1] = { ...last, toMs: atMs };
-    if (!isSame) this.#reigns.push({ fromMs: atMs, toMs: atMs, leader, term });
-    this.#reigns = this.#reigns.filter(({ toMs }) => toMs >= atMs - HOUR_MS).slice(-MAX_REIGNS);
+    if (last !== undefined && (isSame || isWatched)) this.#periods[this.#periods.length - 1] = { ...last, toMs: atMs };
+    if (!isSame) this.#periods.push({ fromMs: atMs, toMs: atMs, leader, term });
+    this.#periods = this.#periods.filter(({ toMs }) => toMs >= atMs - HOUR_MS).slice(-MAX_PERIODS);
   }
 }

@@ -191,7 +191,7 @@ test('with authentication on, shows each visitor what the members let this user 
     (await fetch(`${page.url}live/act`, { method: 'POST', body, headers })).status;
   expect([await act(OWN), await act(ann), await act(login('root', 'root:pass'))]).toEqual([401, 403, 200]);
   const refused = await fetch(`${page.url}live/act`, { method: 'POST', body, headers: ann });
-  expect(await refused.json()).toEqual({ error: 'A member refused: etcdserver: permission denied' });
+  expect(await refused.json()).toEqual({ error: 'A member rejected the request: etcdserver: permission denied' });
 });
 
 test('shows the members of a cluster that has stopped as down, although something answers at their addresses', async () => {
@@ -201,7 +201,7 @@ test('shows the members of a cluster that has stopped as down, although somethin
   };
   const states: LiveState[] = [];
   const watch = new ClusterWatch(() => located ?? expect.fail('The cluster is not running.'));
-  onTestFinished(watch.watch({ onState: (state) => void states.push(state), onLocked: () => undefined }));
+  onTestFinished(watch.watch({ onState: (state) => void states.push(state), onLoginRequired: () => undefined }));
   await expect.poll(() => states.at(-1)?.members[0]?.role).toBe('leader');
   located = null;
   await expect.poll(() => states.at(-1)?.members[0]?.role).toBeNull();

@@ -1,4 +1,4 @@
-/** What the page of the lab may ask about a real cluster: all paths below `/live/`. */
+/** The HTTP API of the lab's Live view: all paths below `/live/`. */
 import { randomBytes, timingSafeEqual } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { text as readText } from 'node:stream/consumers';
@@ -10,23 +10,27 @@ import { listKeys, listLeases, readHistory } from './keys.ts';
 import { LiveError, Visitor } from './visitor.ts';
 import { ClusterWatch } from './watch.ts';
 
-/** Carries the secret. Forms and links cannot send this header, and browsers ask before a foreign page may. */
+/**
+ * The header that carries the secret. Forms and links cannot send it, and cross-origin requests need a CORS preflight.
+ */
 export const PAGE_HEADER = 'x-polder-lab';
 const STREAMS_MAX = 32;
-const QUESTIONS_MAX = 8;
+const QUERIES_MAX = 8;
 const ACTION_MAX_BYTES = 65_536;
-/** The page then asks again, with its login. So a login that was withdrawn ends, and none has to be kept. */
+/**
+ * Streams are closed after this time, and the page reconnects with its login. So a revoked login stops working, and
+ * none has to be stored.
+ */
 const STREAM_MS = 300_000;
 
-const QUESTIONS: Readonly<
-  Record<string, (client: EtcdClient, asked: URLSearchParams, signal: AbortSignal) => unknown>
-> = {
-  '/live/keys': (client, asked, signal) =>
-    listKeys(client, bytesOf(asked.get('prefix')), asked.has('from') ? bytesOf(asked.get('from')) : null, signal),
-  '/live/key': (client, asked, signal) =>
-    readHistory(client, bytesOf(asked.get('key')), Number(asked.get('before')) || null, signal),
-  '/live/leases': (client, _, signal) => listLeases(client, signal),
-};
+const QUERIES: Readonly<Record<string, (client: EtcdClient, asked: URLSearchParams, signal: AbortSignal) => unknown>> =
+  {
+    '/live/keys': (client, asked, signal) =>
+      listKeys(client, bytesOf(asked.get('prefix')), asked.has('from') ? bytesOf(asked.get('from')) : null, signal),
+    '/live/key': (client, asked, signal) =>
+      readHistory(client, bytesOf(asked.get('key')), Number(asked.get('before')) || null, signal),
+    '/live/leases': (client, _, signal) => listLeases(client, signal),
+  };
 
 export class LiveView {
   /**
@@ -37,14 +41,14 @@ export class LiveView {
   readonly #find: () => LocatedCluster;
   readonly #watch: ClusterWatch;
   readonly #streams = new Set<ServerResponse>();
-  #questions = 0;
+  #queriesInFlight = 0;
 
   constructor(find: () => LocatedCluster) {
     this.#find = find;
     this.#watch = new ClusterWatch(find);
   }
 
-  /** `headers`: for each answer. */
+  /** `headers` are added to every response. */
   async serve(
     request: IncomingMessage,
     response: ServerResponse,
@@ -57,7 +61,7 @@ export class LiveView {
     };
     try {
       const url = new URL(request.url ?? '/', 'http://localhost');
-      if (!this.#knows(request.headers[PAGE_HEADER]))
+      if (!this.#isSecret(request.headers[PAGE_HEADER]))
         throw new LiveError(403, 'Open this page by the address that the command printed.');
       const method = url.pathname === '/live/act' ? 'POST' : 'GET';
       if (request.method !== method) throw new LiveError(405, `Use ${method}.`);
@@ -66,19 +70,19 @@ export class LiveView {
       if (url.pathname === '/live/state') return await this.#stream(visitor, response, headers);
       if (url.pathname === '/live/act') {
         const action = parseAction(await bodyOf(request));
-        if (action === null) throw new LiveError(400, 'This is no action.');
-        await visitor.enter();
+        if (action === null) throw new LiveError(400, 'Invalid action.');
+        await visitor.authenticate();
         await act(located, visitor, action);
-        this.#watch.hurry();
+        this.#watch.pollNow();
         return answer(200, {});
       }
-      answer(200, (await this.#ask(url, visitor, response)) as object);
+      answer(200, (await this.#query(url, visitor, response)) as object);
     } catch (error) {
-      answer(statusOf(error), { error: sentenceOf(error) });
+      answer(statusOf(error), { error: describeError(error) });
     }
   }
 
-  #knows(secret: string | string[] | undefined): boolean {
+  #isSecret(secret: string | string[] | undefined): boolean {
     const [given, wanted] = [Buffer.from(String(secret)), Buffer.from(this.secret)];
     return given.length === wanted.length && timingSafeEqual(given, wanted);
   }
@@ -87,21 +91,21 @@ export class LiveView {
     for (const stream of this.#streams) stream.destroy();
   }
 
-  async #ask(url: URL, visitor: Visitor, response: ServerResponse): Promise<unknown> {
-    const question = QUESTIONS[url.pathname];
-    if (question === undefined) throw new LiveError(404, 'There is no such path.');
-    if (this.#questions >= QUESTIONS_MAX) throw new LiveError(503, 'Too many questions at once. Try again.');
-    this.#questions++;
+  async #query(url: URL, visitor: Visitor, response: ServerResponse): Promise<unknown> {
+    const query = QUERIES[url.pathname];
+    if (query === undefined) throw new LiveError(404, 'There is no such path.');
+    if (this.#queriesInFlight >= QUERIES_MAX) throw new LiveError(503, 'Too many concurrent requests. Try again.');
+    this.#queriesInFlight++;
     const gone = new AbortController();
     response.once('close', () => gone.abort());
     let client: EtcdClient | null = null;
     try {
-      await visitor.enter();
+      await visitor.authenticate();
       client = visitor.client();
-      return await question(client, url.searchParams, gone.signal);
+      return await query(client, url.searchParams, gone.signal);
     } finally {
       client?.close();
-      this.#questions--;
+      this.#queriesInFlight--;
     }
   }
 
@@ -111,7 +115,7 @@ export class LiveView {
     this.#streams.add(response);
     response.once('close', () => this.#streams.delete(response));
     try {
-      await visitor.enter();
+      await visitor.authenticate();
     } catch (error) {
       this.#streams.delete(response);
       throw error;
@@ -119,15 +123,15 @@ export class LiveView {
     if (response.destroyed) return;
     response.writeHead(200, { ...headers, 'content-type': 'text/event-stream', 'cache-control': 'no-store' });
     response.flushHeaders();
-    // Not the visitor, whose password would stay in memory as long as the stream.
+    // The closures must not capture the visitor, whose password would stay in memory as long as the stream.
     const { isAnonymous } = visitor;
     const stop = this.#watch.watch({
-      // Each state is complete. A slow browser misses some, so that none has to be kept for it.
+      // Each state is complete, so under backpressure states are dropped instead of buffered.
       onState: (state) => {
         if (!response.writableNeedDrain && !response.writableEnded)
           response.write(`data: ${JSON.stringify(state)}\n\n`);
       },
-      onLocked: () => {
+      onLoginRequired: () => {
         if (isAnonymous) response.end();
       },
     });
@@ -144,7 +148,8 @@ function bytesOf(encoded: string | null): Buffer {
 }
 
 async function bodyOf(request: IncomingMessage): Promise<string> {
-  if (!(Number(request.headers['content-length']) <= ACTION_MAX_BYTES)) throw new LiveError(413, 'This is too long.');
+  if (!(Number(request.headers['content-length']) <= ACTION_MAX_BYTES))
+    throw new LiveError(413, 'The request body is too large.');
   return readText(request);
 }
 
@@ -154,7 +159,7 @@ function statusOf(error: unknown): number {
   return error.code === 'Unauthenticated' ? 401 : error.code === 'PermissionDenied' ? 403 : 503;
 }
 
-function sentenceOf(error: unknown): string {
+function describeError(error: unknown): string {
   if (error instanceof LiveError || error instanceof CommandError) return error.message;
   if (!(error instanceof ClientError)) return messageOf(error);
   switch (error.code) {
@@ -165,7 +170,7 @@ function sentenceOf(error: unknown): string {
     case 'NoAnswer':
     case 'NoLeader':
     case 'Timeout':
-      return 'Nobody can read now: more than half of the members must run and reach each other.';
+      return 'Reads are unavailable: more than half of the members must run and reach each other.';
     default:
       return error.message;
   }

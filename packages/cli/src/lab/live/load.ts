@@ -1,4 +1,4 @@
-/** How fast the members answer, from their counters at `/metrics`. */
+/** Computes throughput and latency from the members' `/metrics`. */
 
 import type { LatencySample, LiveLoad } from '@polder/lab/live-api.d.ts';
 import { HOUR_MS } from './leadership.ts';
@@ -35,7 +35,7 @@ export function parseCounters(metrics: string, atMs: number): Counters {
   return { atMs, writes: found.proposal, reads: found.read, id, roundTrips };
 }
 
-/** Returns what came since `before`. A member that has restarted begins again at 0. */
+/** Returns the increase since `before`. The counters of a restarted member begin again at 0. */
 export function since(before: Histogram | undefined, now: Histogram): Histogram {
   const isNew = before === undefined || total(before) > total(now);
   return isNew ? now : new Map([...now].map(([bound, count]) => [bound, count - (before.get(bound) ?? 0)]));
@@ -53,7 +53,7 @@ function total(histogram: Histogram): number {
   return histogram.get(Number.POSITIVE_INFINITY) ?? 0;
 }
 
-/** Returns the duration that this share of the cases did not exceed, estimated within its bucket. null without cases. */
+/** Estimates a quantile by linear interpolation within its bucket. Returns null for an empty histogram. */
 export function quantileMs(histogram: Histogram, share: number): number | null {
   const wanted = total(histogram) * share;
   if (wanted === 0) return null;
@@ -68,7 +68,7 @@ export function quantileMs(histogram: Histogram, share: number): number | null {
   return 1_000 * lower;
 }
 
-/** Compares the members' counters with those before, and keeps an hour of what was slow. */
+/** Computes rates from successive counter readings, and keeps an hour of latency samples. */
 export class Load {
   #before: ReadonlyMap<string, Counters> = new Map();
   #slowness: LatencySample[] = [];
@@ -83,19 +83,19 @@ export class Load {
     return this.#slowness;
   }
 
-  /** Returns the time from `leader` to another member and back. Both are named by their URLs. */
+  /** Returns the round-trip time between `leader` and another member. Both are given by URL. */
   roundTripMs(leader: string, member: string): number | null {
     return this.#roundTrips.get(`${leader} ${member}`) ?? null;
   }
 
-  /** Called when polling begins again: what happened meanwhile belongs to no moment. */
+  /** Called when polling resumes, because the increase during the gap cannot be attributed to any interval. */
   forget(): void {
     this.#before = new Map();
     this.#load = null;
   }
 
-  /** `counters`: of the members that answered, by their URLs. */
-  note(counters: ReadonlyMap<string, Counters>, atMs: number): void {
+  /** `counters` has the readings of the members that responded, by URL. */
+  record(counters: ReadonlyMap<string, Counters>, atMs: number): void {
     const pairs = [...counters].flatMap(([url, now]) => {
       const before = this.#before.get(url);
       return before === undefined ? [] : [{ url, before, now }];
@@ -131,8 +131,8 @@ export class Load {
     const last = this.#slowness.at(-1);
     if (last?.atMs !== pieceMs) this.#slowness.push({ atMs: pieceMs, slowestMs, slow });
     else {
-      const most = Math.max(last.slowestMs, slowestMs);
-      this.#slowness[this.#slowness.length - 1] = { atMs: pieceMs, slowestMs: most, slow: last.slow + slow };
+      const max = Math.max(last.slowestMs, slowestMs);
+      this.#slowness[this.#slowness.length - 1] = { atMs: pieceMs, slowestMs: max, slow: last.slow + slow };
     }
     this.#slowness = this.#slowness.filter((each) => each.atMs >= atMs - HOUR_MS);
   }

@@ -1,4 +1,4 @@
-/** From the members' answers to what the page shows. */
+/** Converts the members' statuses to the state that the page shows. */
 
 import type { LiveMember, LiveRole, LiveState } from '@polder/lab/live-api.d.ts';
 import type { LocatedCluster } from '../../cluster/locate.ts';
@@ -10,7 +10,7 @@ export interface Observed {
   readonly majority: number;
 }
 
-/** `statuses`: in the order of `members`; null: no answer. `last`: what each member answered last, by its URL. */
+/** `statuses` is in the order of `members`, with null for no response. `last` has each member's last status, by URL. */
 export function observe(
   { local, members }: LocatedCluster,
   statuses: readonly (MemberStatus | null)[],
@@ -18,7 +18,7 @@ export function observe(
   roundTripMs: (leader: string, member: string) => number | null,
 ): Observed {
   const names = members.map(({ name, url }) => last.get(url)?.name ?? name);
-  const placeOf = (name: string | number | null): number => names.indexOf(String(name)) + 1;
+  const indexOf = (name: string | number | null): number => names.indexOf(String(name)) + 1;
   const answers = statuses.filter((status) => status !== null);
   const newest = answers.filter(isMember).sort((a, b) => b.configuration.index - a.configuration.index)[0];
   const voters = (newest?.members ?? []).filter(({ isLearner }) => !isLearner).map(({ name }) => name);
@@ -26,7 +26,7 @@ export function observe(
   const leaderUrl = members[terms.indexOf(Math.max(0, ...terms))]?.url ?? '';
   return {
     majority: Math.floor((voters.length || members.length) / 2) + 1,
-    cuts: cutsOf(statuses, placeOf),
+    cuts: cutsOf(statuses, indexOf),
     members: members.map(({ url, pid }, i) => {
       const status = statuses[i] ?? null;
       const known = last.get(url);
@@ -38,12 +38,12 @@ export function observe(
         isRunning: status !== null || (local === null ? null : pid !== null),
         isVoter,
         term: known?.term ?? 0,
-        leader: placeOf(status?.leader ?? null),
+        leader: indexOf(status?.leader ?? null),
         commit: known?.commit ?? 0,
         applied: known?.applied ?? 0,
         lastIndex: known?.lastIndex ?? 0,
         keys: known?.keys ?? 0,
-        reaches: status === null ? [] : [i + 1, ...status.peersReachable.map(placeOf).filter((place) => place > 0)],
+        reaches: status === null ? [] : [i + 1, ...status.peersReachable.map(indexOf).filter((index) => index > 0)],
         whyNoSpace: status?.whyNoSpace ?? null,
         roundTripMs: roundTripMs(leaderUrl, url),
       };
@@ -52,10 +52,10 @@ export function observe(
 }
 
 /**
- * Returns whom a majority of the voters follows, with the latest term. null: nobody. So a leader that is too busy to answer
- * this server still leads.
+ * Returns the leader that a quorum of voters follows, or null. A leader that is too busy to respond to this server thus
+ * still counts.
  */
-export function followed(
+export function findLeader(
   members: readonly LiveMember[],
   majority: number,
 ): { readonly name: string; readonly term: number } | null {
@@ -79,12 +79,12 @@ function roleOf(status: MemberStatus, isVoter: boolean): LiveRole {
 }
 
 /** A link is cut if either end blocks it. A fault reads `m2 out block`. */
-function cutsOf(statuses: readonly (MemberStatus | null)[], placeOf: (name: string) => number): LiveState['cuts'] {
+function cutsOf(statuses: readonly (MemberStatus | null)[], indexOf: (name: string) => number): LiveState['cuts'] {
   const cuts = new Map<string, readonly [number, number]>();
   for (const [i, status] of statuses.entries()) {
     for (const fault of status?.faults ?? []) {
       const [, peer = '', direction] = /^(.+) (in|out) block$/.exec(String(fault)) ?? [];
-      const other = placeOf(peer);
+      const other = indexOf(peer);
       if (other === 0) continue;
       const link = direction === 'out' ? ([i + 1, other] as const) : ([other, i + 1] as const);
       cuts.set(link.join(), link);

@@ -4,30 +4,30 @@ import type { LiveMember, LiveState } from '@polder/lab/live-api.d.ts';
 import { expect, test } from 'vitest';
 import { HOUR_MS, Leadership } from './leadership.ts';
 import { Load, parseCounters, quantileMs, since } from './load.ts';
-import { followed } from './observe.ts';
+import { findLeader } from './observe.ts';
 import { ClusterWatch } from './watch.ts';
 
 test('remembers an hour of who led, and for how long nobody did', () => {
   const past = new Leadership();
-  past.note(1_000, 'm1', 1);
-  past.note(2_000, 'm1', 1);
-  past.note(3_000, '', 0);
-  past.note(5_000, 'm2', 2);
-  expect(past.reigns).toEqual([
+  past.record(1_000, 'm1', 1);
+  past.record(2_000, 'm1', 1);
+  past.record(3_000, '', 0);
+  past.record(5_000, 'm2', 2);
+  expect(past.periods).toEqual([
     { fromMs: 1_000, toMs: 3_000, leader: 'm1', term: 1 },
     { fromMs: 3_000, toMs: 5_000, leader: '', term: 0 },
     { fromMs: 5_000, toMs: 5_000, leader: 'm2', term: 2 },
   ]);
-  past.note(HOUR_MS + 4_000, 'm2', 2);
-  expect(past.reigns.map(({ leader }) => leader)).toEqual(['', 'm2']);
+  past.record(HOUR_MS + 4_000, 'm2', 2);
+  expect(past.periods.map(({ leader }) => leader)).toEqual(['', 'm2']);
 });
 
 test('knows who led while nobody watched only if the term is the same', () => {
   const past = new Leadership();
-  past.note(0, 'm1', 1);
-  past.note(600_000, 'm1', 1);
-  past.note(1_200_000, 'm1', 3);
-  expect(past.reigns).toEqual([
+  past.record(0, 'm1', 1);
+  past.record(600_000, 'm1', 1);
+  past.record(1_200_000, 'm1', 3);
+  expect(past.periods).toEqual([
     { fromMs: 0, toMs: 600_000, leader: 'm1', term: 1 },
     { fromMs: 1_200_000, toMs: 1_200_000, leader: 'm1', term: 3 },
   ]);
@@ -37,8 +37,8 @@ test('a leader that is too busy to answer still leads if a majority with it foll
   const member = (name: string, leader: number, role: LiveMember['role'] = 'follower') =>
     ({ name, leader, role, term: role === null ? 1 : 2, isVoter: true }) as LiveMember;
   const members = [member('m1', 0, null), member('m2', 1), member('m3', 1), member('m4', 0), member('m5', 0)];
-  expect(followed(members, 3)).toEqual({ name: 'm1', term: 2 });
-  expect(followed([member('m1', 0, 'follower'), ...members.slice(1)], 3)).toBeNull();
+  expect(findLeader(members, 3)).toEqual({ name: 'm1', term: 2 });
+  expect(findLeader([member('m1', 0, 'follower'), ...members.slice(1)], 3)).toBeNull();
 });
 
 test('asks the members only while somebody watches', async () => {
@@ -54,11 +54,11 @@ test('asks the members only while somebody watches', async () => {
           stop();
           resolve(state);
         },
-        onLocked: () => undefined,
+        onLoginRequired: () => undefined,
       });
     });
   await nextState();
-  watch.hurry();
+  watch.pollNow();
   await new Promise((resolve) => setImmediate(resolve));
   expect(rounds).toBe(1);
   await nextState();
@@ -82,7 +82,7 @@ test('measures load, slow requests and round trips between two readings', () => 
   const load = new Load();
   const read = (atMs: number, ...counts: readonly [number, number, number]): void => {
     const counters = ['a', 'b'].map((id) => [id, parseCounters(metrics(id, ...counts), atMs)] as const);
-    load.note(new Map(counters), atMs);
+    load.record(new Map(counters), atMs);
   };
   read(0, 100, 0, 0);
   expect(load.now).toBeNull();

@@ -1,4 +1,4 @@
-/** Who asks: the login of one request. It is forwarded to the members, which decide what it may do, and never stored. */
+/** The login of one request. It is forwarded to the members, which authorize it, and is never stored. */
 import type { IncomingMessage } from 'node:http';
 import type { User } from '@polder/client';
 import { EtcdClient } from '@polder/client/etcd';
@@ -7,7 +7,7 @@ import { credentialsFor } from '../../cluster/credentials.ts';
 import type { LocatedCluster } from '../../cluster/locate.ts';
 import { STATUS_TIMEOUT_MS } from '../../cluster/member-http.ts';
 
-/** A refusal that the page shows. */
+/** An error with an HTTP status, whose message the page shows. */
 export class LiveError extends Error {
   override readonly name = 'LiveError';
   readonly status: number;
@@ -34,11 +34,11 @@ export class Visitor {
   }
 
   /** Throws a `LiveError` unless the members let this visitor use the cluster. */
-  async enter(): Promise<void> {
-    // Checking a password takes long on a busy machine, and checks take turns.
+  async authenticate(): Promise<void> {
+    // Password checks are serialized, and slow on a busy machine.
     const signal = AbortSignal.timeout(this.isAnonymous ? STATUS_TIMEOUT_MS : LOGIN_TIMEOUT_MS);
-    const asked = this.#members.map(({ url }) => isWelcome(this.memberAt(url), signal));
-    // The first answer is enough. Without any, there is nothing to show but that nobody answers.
+    const asked = this.#members.map(({ url }) => isAuthorized(this.memberAt(url), signal));
+    // The first response decides. If no member responds, the page only shows that, which needs no login.
     if (await Promise.any(asked).catch(() => true)) return;
     throw new LiveError(
       401,
@@ -64,16 +64,16 @@ function userOf(authorization: string | undefined): User | undefined {
     const [name, password] = JSON.parse(Buffer.from(encoded, 'base64url').toString()) as unknown[];
     if (typeof name === 'string' && name !== '' && typeof password === 'string') return { name, password };
   } catch {
-    // Answered below, as any other text that is no login.
+    // Rejected below, like any other malformed header.
   }
-  throw new LiveError(400, 'The header Authorization is no login of this page.');
+  throw new LiveError(400, 'Malformed Authorization header.');
 }
 
 /**
- * Whether the user of `member` may use the cluster at all. Members list themselves to everybody who may. Throws if there
- * is no answer.
+ * Whether the user of `member` may use the cluster at all, which listing the members reveals. Throws if there is no
+ * response.
  */
-export async function isWelcome(member: PolderMember, signal: AbortSignal): Promise<boolean> {
+export async function isAuthorized(member: PolderMember, signal: AbortSignal): Promise<boolean> {
   const response = await member.fetch('/v3/cluster/member/list', { json: '{}', signal });
   await response.body?.cancel();
   if (response.status >= 500) throw new LiveError(503, 'The member does not serve now.');

@@ -1,28 +1,26 @@
-/** Asks the members how they are, as long as somebody wants to know. */
+/** Polls the members' status while at least one page is watching. */
 import { PolderMember } from '@polder/client/polder';
 import type { LiveState } from '@polder/lab/live-api.d.ts';
 import { credentialsFor } from '../../cluster/credentials.ts';
 import type { LocatedCluster } from '../../cluster/locate.ts';
-import { fetchStatus, type MemberStatus } from '../../cluster/member-http.ts';
+import { fetchStatus, isFaultInjectionOff, type MemberStatus } from '../../cluster/member-http.ts';
 import { Leadership } from './leadership.ts';
 import { type Counters, Load, parseCounters } from './load.ts';
-import { followed, observe } from './observe.ts';
-import { isWelcome } from './visitor.ts';
+import { findLeader, observe } from './observe.ts';
+import { isAuthorized } from './visitor.ts';
 
 const EVERY_MS = 1_000;
-/** Counters are 150 KB of text for each member, so they are read only in every fifth round. */
+/** Metrics are 150 KB per member, so they are scraped only in every fifth round. */
 const COUNTERS_EVERY = 5;
-/** On a busy machine, members that are well take their time. */
+/** On a busy machine, even healthy members respond slowly. */
 const STATUS_TIMEOUT_MS = 2_000;
 const TIMEOUT_MS = 3_000;
-/** Part of the answer of members that inject no faults. */
-const NOT_BREAKABLE = 'not breakable';
 
 export interface Watcher {
   /** Called about once a second. */
   readonly onState: (state: LiveState) => void;
   /** Called every few seconds while the members require a login. */
-  readonly onLocked: () => void;
+  readonly onLoginRequired: () => void;
 }
 
 export class ClusterWatch {
@@ -34,7 +32,7 @@ export class ClusterWatch {
   #located: LocatedCluster | null = null;
   #polling: AbortController | null = null;
   #wake = (): void => undefined;
-  /** Only for clusters without a file that says so. */
+  /** Used only for clusters without a cluster.json. */
   #isBreakable = false;
 
   /** `find` is called for each round, because members can join and leave. */
@@ -58,15 +56,15 @@ export class ClusterWatch {
     };
   }
 
-  /** Asks at once, because somebody has just changed something. */
-  hurry(): void {
+  /** Polls immediately, after an action has changed the cluster. */
+  pollNow(): void {
     this.#wake();
   }
 
   async #poll(signal: AbortSignal): Promise<void> {
     this.#load.forget();
     for (let round = 0; !signal.aborted; round++) {
-      const state = await this.#ask(round).catch(() => null);
+      const state = await this.#pollOnce(round).catch(() => null);
       if (signal.aborted) return;
       if (state !== null) for (const { onState } of this.#watchers) onState(state);
       await new Promise<void>((resolve) => {
@@ -79,12 +77,12 @@ export class ClusterWatch {
     }
   }
 
-  async #ask(round: number): Promise<LiveState> {
+  async #pollOnce(round: number): Promise<LiveState> {
     const { located, isRunning } = this.#locate();
     const { local, members } = located;
     // Not awaited, because a member that hangs would delay all others. The second reading gives the first rates.
     if (isRunning && (round % COUNTERS_EVERY === 0 || round === 1))
-      void this.#readSlowly(located).catch(() => undefined);
+      void this.#scrapeMetrics(located).catch(() => undefined);
     const statuses = await Promise.all(
       members.map(async ({ url }) => (isRunning ? fetchStatus(url, STATUS_TIMEOUT_MS) : null)),
     );
@@ -93,15 +91,15 @@ export class ClusterWatch {
     }
     const atMs = Date.now();
     const observed = observe(located, statuses, this.#last, (...pair) => this.#load.roundTripMs(...pair));
-    const leader = followed(observed.members, observed.majority);
-    this.#leadership.note(atMs, leader?.name ?? '', leader?.term ?? 0);
+    const leader = findLeader(observed.members, observed.majority);
+    this.#leadership.record(atMs, leader?.name ?? '', leader?.term ?? 0);
     const isBreakable = local?.file.breakable ?? this.#isBreakable;
     return {
       ...observed,
       atMs,
       may: { cut: isBreakable, stop: isBreakable && local !== null },
       load: this.#load.now,
-      past: { reigns: this.#leadership.reigns, slowness: this.#load.slowness },
+      past: { reigns: this.#leadership.periods, slowness: this.#load.slowness },
     };
   }
 
@@ -116,30 +114,30 @@ export class ClusterWatch {
     }
   }
 
-  async #readSlowly({ members }: LocatedCluster): Promise<void> {
+  async #scrapeMetrics({ members }: LocatedCluster): Promise<void> {
     const counters = new Map<string, Counters>();
     const read = members.map(async ({ url }) => {
       const signal = AbortSignal.timeout(TIMEOUT_MS);
-      const response = await nobodyAt(url).fetch('/metrics', { signal });
+      const response = await anonymousClientFor(url).fetch('/metrics', { signal });
       counters.set(url, parseCounters(await response.text(), Date.now()));
     });
     await Promise.allSettled(read);
-    this.#load.note(counters, Date.now());
+    this.#load.record(counters, Date.now());
     const [url] = counters.keys();
     if (url === undefined) return;
     this.#isBreakable = await isBreakable(url);
-    const isOpen = await isWelcome(nobodyAt(url), AbortSignal.timeout(TIMEOUT_MS));
-    if (!isOpen) for (const { onLocked } of this.#watchers) onLocked();
+    const isOpen = await isAuthorized(anonymousClientFor(url), AbortSignal.timeout(TIMEOUT_MS));
+    if (!isOpen) for (const { onLoginRequired: onLocked } of this.#watchers) onLocked();
   }
 }
 
 /** An empty list of faults changes nothing. */
 async function isBreakable(url: string): Promise<boolean> {
   const signal = AbortSignal.timeout(TIMEOUT_MS);
-  const response = await nobodyAt(url).fetch('/polder/links', { json: '[]', signal });
-  return response.ok || !(await response.text()).includes(NOT_BREAKABLE);
+  const response = await anonymousClientFor(url).fetch('/polder/links', { json: '[]', signal });
+  return response.ok || !isFaultInjectionOff(await response.text());
 }
 
-function nobodyAt(url: string): PolderMember {
+function anonymousClientFor(url: string): PolderMember {
   return new PolderMember(url, { tls: credentialsFor(url) });
 }

@@ -18,8 +18,8 @@ function report(
 }
 
 test('names what was judged, and nothing for a report of an earlier version', () => {
-  expect(evidenceLines(report({}))).toEqual(['  judged      Unique']);
-  expect(evidenceLines(report({ judged: [] }))).toEqual(['  judged      nothing']);
+  expect(evidenceLines(report({}))).toEqual(['  checked     Unique']);
+  expect(evidenceLines(report({ judged: [] }))).toEqual(['  checked     nothing']);
   const { evidence: _, ...earlier } = report({});
   expect([evidenceLines(earlier), evidenceJson(earlier)]).toEqual([[], {}]);
 });
@@ -55,7 +55,7 @@ test('lists the statuses of each route, and warns if no request succeeded', () =
   expect(evidenceLines({ ...report({}), responses })).toEqual([
     '  responses   GET /: 3 × 404',
     '              POST /orders: 2 × 401, 1,200 × 404',
-    '  judged      Unique',
+    '  checked     Unique',
     expect.stringContaining('No request succeeded'),
   ]);
 });

@@ -50,9 +50,9 @@ test('the JSON has seeds, violations, speed, times and expected events', () => {
 test('the summary has the result, the speed and the counts', () => {
   const text = huntSummary(result({}));
   expect(text).toContain('raft: 200 seeds, no violation\n');
-  expect(text).toContain('300,000 a second on 2 threads');
+  expect(text).toContain('300,000 per second on 2 threads');
   expect(text).toContain('80× real time');
-  expect(text).toContain('5,000 done, 40 failed, 3 unknown');
+  expect(text).toContain('5,000 ok, 40 failed, 3 unknown');
   expect(text).toMatch(/the leader changes +in 180 of 200 seeds/);
   expect(huntSummary(result({}, { interrupted: true }))).toContain('no violation (interrupted)');
   expect(huntSummary(result({ undecided: 2 }))).toContain('2 histories could not be checked');

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { deflateSync } from 'node:zlib';
 import type { RunReport, StoryStep, Trace } from '@polder/core/simulation';
-import { builtPage } from '../../lab/built-page.ts';
+import { labDistDirectory } from '../../lab/built-page.ts';
 
 export interface Reported {
   readonly trace: Trace;
@@ -18,7 +18,7 @@ const PLACEHOLDER = 'NOTHING</script>';
 
 /** Returns null if the lab's page is not built. */
 export function reportPage({ trace, report, steps, hints }: Reported): string | null {
-  const template = templateOf(join(builtPage(), 'report.html'));
+  const template = templateOf(join(labDistDirectory(), 'report.html'));
   if (template === null) return null;
   const { members, history, violation } = report;
   const name = `${trace.scenario}, seed ${trace.seed}`;

@@ -53,7 +53,7 @@ test('lists what the trace names and the run did not have', () => {
   const text = replayText(lacking);
   expect(text).toContain('x.trace.json could not be replayed as recorded, and had no violation\n  The protocol has no');
   expect(text).toContain('rename it in the trace');
-  expect(text).not.toContain('no longer breaks');
+  expect(text).not.toContain('no longer violates');
   expect(JSON.parse(replayJson(lacking))).toMatchObject({ outcome: 'none', unplayed });
   const many = { ...whole, report: { ...whole.report, unplayed: Array.from({ length: 9 }, (_, i) => `No ${i}.`) } };
   expect(replayText(many)).toContain('  No 4.\n  and 4 more\n');

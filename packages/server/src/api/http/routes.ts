@@ -178,7 +178,10 @@ async function snapshot(request: HttpRequest, response: HttpResponse, { store }:
 async function links(request: HttpRequest, response: HttpResponse, context: RouteContext): Promise<void> {
   if (context.faults === null) {
     request.resume();
-    return sendJson(response, 403, { error: 'this member is not breakable: start it with --breakable' });
+    return sendJson(response, 403, {
+      error: 'this member is not breakable: start it with --breakable',
+      breakable: false,
+    });
   }
   const body = await jsonBody(request, response);
   if (body === null) return;

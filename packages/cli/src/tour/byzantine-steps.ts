@@ -1,6 +1,6 @@
 /**
- * The steps of the tour about members that lie. They have a cluster of their own: four members in this process, which run PBFT as
- * `polder serve` does, on real connections.
+ * The tour's steps about Byzantine members. They use their own cluster: four PBFT members in this process, on real
+ * connections.
  */
 import { generateKeyPairSync } from 'node:crypto';
 import { checkLinearizable } from '@polder/core/checkers';
@@ -12,16 +12,16 @@ import { clientUrl } from '../cluster/cluster-file.ts';
 import { fetchStatus, knowsLeader } from '../cluster/member-http.ts';
 import { formatMs } from '../terminal.ts';
 import { newPlan } from '../up/plan.ts';
-import { GivenMember } from './given-member.ts';
+import { ExternalMember } from './external-member.ts';
 
-/** The fewest members that survive one that lies. */
+/** The smallest cluster that tolerates one Byzantine member. */
 const MEMBERS = 4;
-/** By each honest member. */
+/** Number of writes by each honest member. */
 const WRITES = 4;
 const TIMEOUT_MS = 5_000;
 
-/** Its first step starts the members. Call `close` after the last one. */
-export class LiarsAct {
+/** The first step starts the members. Call `close` after the last one. */
+export class ByzantineSteps {
   readonly cluster = new Cluster<ClusterMember>([]);
   readonly steps: readonly Step<ClusterFault>[] = [
     {
@@ -31,18 +31,18 @@ export class LiarsAct {
         await this.#clients.writeUntilAcknowledged(this.cluster.members.slice(0, 1), TIMEOUT_MS);
         return this.#corrupt(await this.#primary());
       },
-      expects: (liedMs) => this.#nothingBreaks(liedMs),
+      expects: (liedMs) => this.#expectLinearizable(liedMs),
     },
     {
       description: 'two of four lie, which is one too many',
       do: () => this.#corruptTwo(),
-      expects: () => this.#somethingBreaks(),
+      expects: () => this.#expectViolation(),
     },
   ];
   readonly #clients = new Clients(this.cluster.members, '');
   #running: readonly Member[] = [];
-  /** The first one was the primary when it began to lie. */
-  #liars: readonly ClusterMember[] = [];
+  /** The Byzantine members. The first one was the primary when it was corrupted. */
+  #byzantine: readonly ClusterMember[] = [];
 
   async close(): Promise<void> {
     await Promise.all(this.#running.map((member) => member.close({ handOver: false })));
@@ -64,10 +64,10 @@ export class LiarsAct {
         return startMember({ cluster, name, members: addresses, consensus: 'pbft', signing, breakable: true });
       }),
     );
-    this.cluster.members.push(...members.map((entry) => new GivenMember(entry, clientUrl({}, entry), null)));
+    this.cluster.members.push(...members.map((entry) => new ExternalMember(entry, clientUrl({}, entry), null)));
   }
 
-  async #nothingBreaks(liedMs: number): Promise<string> {
+  async #expectLinearizable(liedMs: number): Promise<string> {
     const honest = this.#honest();
     await Promise.all(
       honest.map(async (writer, i) => {
@@ -83,22 +83,25 @@ export class LiarsAct {
     const { result, violation } = checkLinearizable(history);
     if (result !== 'valid') throw new Error(violation?.sentence ?? 'the checker gave up');
     const { length } = history.filter(({ type }) => type === 'ok');
-    return `${namesOf(this.#liars)}, the primary, tells half of the others something else; then ${next.name} leads, and after ${took} ${namesOf(honest)} have done ${length} writes and reads, which are linearizable`;
+    return `${namesOf(this.#byzantine)}, the primary, tells half of the others something else; then ${next.name} leads, and after ${took} ${namesOf(honest)} have done ${length} writes and reads, which are linearizable`;
   }
 
-  /** The primary and a member of the other half. A liar tells members with an even place something else than the others. */
+  /**
+   * Corrupts the primary and a member of the other half. An equivocating member sends one message to members with even
+   * IDs, and another to the rest.
+   */
   async #corruptTwo(): Promise<ClusterFault[]> {
     const primary = await this.#primary();
     const companion = this.cluster.members.find((other) => !isSameHalf(other, primary));
     return this.#corrupt(primary, companion as ClusterMember);
   }
 
-  /** Returns what the checker says about the clients' history. */
-  #somethingBreaks(): Promise<string> {
+  /** Retries until the clients' history violates linearizability, and returns the checker's explanation. */
+  #expectViolation(): Promise<string> {
     const attempt = async (): Promise<string | null> => {
       // The primary may have changed since the last attempt.
       for (const fault of await this.#corruptTwo()) await this.cluster.apply(fault);
-      const [primary] = this.#liars as [ClusterMember];
+      const [primary] = this.#byzantine as [ClusterMember];
       const [writer, reader] = [true, false].map((isSame) =>
         this.#honest().find((member) => isSameHalf(member, primary) === isSame),
       ) as [ClusterMember, ClusterMember];
@@ -106,23 +109,26 @@ export class LiarsAct {
       if (written !== null) await this.#clients.at(reader, (client, at) => client.read(at, written.key, TIMEOUT_MS));
       const { violation } = checkLinearizable(this.#clients.history);
       if (violation === undefined) return null;
-      return `${namesOf(this.#liars)} lie, and the answers are no longer linearizable. The checker: "${violation.sentence}"`;
+      return `${namesOf(this.#byzantine)} lie, and the answers are no longer linearizable. The checker: "${violation.sentence}"`;
     };
     return expectEventually(attempt, () => 'they have broken nothing');
   }
 
-  /** Returns no fault if these members lie already. */
+  /** Returns no fault if exactly these members are already Byzantine. */
   #corrupt(...liars: readonly ClusterMember[]): ClusterFault[] {
-    const isNew = liars.length !== this.#liars.length || liars.some((liar) => !this.#liars.includes(liar));
-    this.#liars = liars;
+    const isNew = liars.length !== this.#byzantine.length || liars.some((liar) => !this.#byzantine.includes(liar));
+    this.#byzantine = liars;
     return isNew ? [{ type: 'lie', members: liars.map(({ id }) => id) }] : [];
   }
 
   #honest(): ClusterMember[] {
-    return this.cluster.members.filter((member) => !this.#liars.includes(member));
+    return this.cluster.members.filter((member) => !this.#byzantine.includes(member));
   }
 
-  /** The primary according to an honest member. One that asks for another primary alone knows none until the others follow. */
+  /**
+   * Returns the primary according to an honest member. A member that has started a view change alone knows no primary
+   * until the others follow.
+   */
   #primary(): Promise<ClusterMember> {
     const look = async (): Promise<ClusterMember | null> => {
       const statuses = await Promise.all(this.#honest().map(({ url }) => fetchStatus(url)));

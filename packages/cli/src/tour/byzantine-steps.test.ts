@@ -1,10 +1,10 @@
 /** Runs these steps of the tour by themselves. */
 import { expect, onTestFinished, test } from 'vitest';
 import { runScript } from '../chaos/script.ts';
-import { LiarsAct } from './liars-act.ts';
+import { ByzantineSteps } from './byzantine-steps.ts';
 
 test('four members survive a primary that lies, and the checker names what two liars break', async () => {
-  const act = new LiarsAct();
+  const act = new ByzantineSteps();
   onTestFinished(() => act.close());
   const told: string[] = [];
   await runScript(act.steps, { apply: (fault) => act.cluster.apply(fault), onStep: (_, { text }) => told.push(text) });

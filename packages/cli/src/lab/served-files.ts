@@ -1,19 +1,19 @@
-/** What `polder lab` serves beside the page, and the address that opens it. */
+/** The files that `polder lab` serves in addition to the page, and the URL fragment that opens them. */
 import { randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { basename } from 'node:path';
 import { CommandError, ExitCode, systemReason } from '../exit-code.ts';
 import type { ServedScenario } from './scenario-code.ts';
 
-export interface Opened {
-  /** The end of the page's address. */
+export interface ServedFiles {
+  /** The URL fragment, with its `#`. */
   readonly fragment: string;
-  /** Their paths are secret, so that only those who know the whole address can read them. */
+  /** The files by path. The paths are unguessable, so only someone with the full URL can read them. */
   readonly files: ReadonlyMap<string, Buffer>;
 }
 
 /** Throws a `CommandError` if the file cannot be read. */
-export function opened(file: string | null, scenario: ServedScenario | null): Opened {
+export function prepareFiles(file: string | null, scenario: ServedScenario | null): ServedFiles {
   const files = new Map<string, Buffer>();
   const fields: string[] = [];
   if (scenario !== null) {

@@ -1,4 +1,4 @@
-/** A member that the tour has not started as a process: one of `polder up`, or one in this process. */
+/** A member whose process the tour does not own: one started by `polder up`, or one that runs in this process. */
 import type { ClusterMember, MemberFault } from '../chaos/cluster.ts';
 import { pollUntil } from '../chaos/script.ts';
 import { sendControlRequest } from '../cluster/control.ts';
@@ -7,13 +7,13 @@ import { fetchStatus, type LinkFault, postLinks } from '../cluster/member-http.t
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { polderCommand } from '../shell-word.ts';
 
-export class GivenMember implements ClusterMember {
+export class ExternalMember implements ClusterMember {
   readonly id: number;
   readonly name: string;
   readonly url: string;
   readonly #local: LocalCluster | null;
 
-  /** `local` controls the member's process. Without it, only the member's links can be broken. */
+  /** `local` controls the member's process. Without it, only network faults can be injected. */
   constructor({ id, name }: Pick<ClusterMember, 'id' | 'name'>, url: string, local: LocalCluster | null) {
     this.id = id;
     this.name = name;
@@ -28,26 +28,28 @@ export class GivenMember implements ClusterMember {
     return null;
   }
 
-  /** Also ends the faults that other commands have left. A member that is down has none after its start. */
+  /**
+   * Also clears faults left by other commands. A member that is down can be skipped, because it restarts without any.
+   */
   async setLinks(rules: readonly LinkFault[]): Promise<void> {
     const faults = rules.filter(({ mode }) => mode !== 'clear');
     try {
       await postLinks(this, [{ peer: '*', direction: 'both', mode: 'clear' }, ...faults], this.#local);
     } catch (error) {
-      if (faults.length > 0 || (await this.#answers())) throw error;
+      if (faults.length > 0 || (await this.#isReachable())) throw error;
     }
   }
 
   async revive(): Promise<void> {
-    if (this.#local === null || (await this.#answers())) return;
-    // The member is either paused or dead. The command for the other state is refused without harm.
+    if (this.#local === null || (await this.#isReachable())) return;
+    // The member is either paused or dead. The command for the other state is rejected harmlessly.
     await sendControlRequest(this.#local, 'resume', this.name).catch(() => undefined);
     await sendControlRequest(this.#local, 'recover', this.name).catch(() => undefined);
-    if ((await pollUntil(() => this.#answers())) !== null) return;
+    if ((await pollUntil(() => this.#isReachable())) !== null) return;
     throw new CommandError(ExitCode.noCluster, `Not all members answer. Check: ${polderCommand()} status`);
   }
 
-  async #answers(): Promise<boolean> {
+  async #isReachable(): Promise<boolean> {
     return (await fetchStatus(this.url)) !== null;
   }
 }

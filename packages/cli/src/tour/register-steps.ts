@@ -28,11 +28,11 @@ const LEVELS: readonly Level[] = [
   { level: 'strong', degradeTo: 'eventual' },
 ];
 /** Time limit for strong requests that must fail. Short, to keep the tour short. */
-const REFUSED_AFTER_MS = 800;
+const MINORITY_TIMEOUT_MS = 800;
 const TIMEOUT_MS = 5_000;
 const ATTEMPTS = 5;
 
-export class RegistersAct {
+export class RegisterSteps {
   readonly #key: string;
   readonly #sessions = new Map<string, string>();
 
@@ -44,14 +44,17 @@ export class RegistersAct {
   async begin(url: string): Promise<void> {
     let refusal = '';
     const isWritten = async (): Promise<boolean> => {
-      const reply = await this.#ask(url, 'write', { level: 'strong', value: 'before' });
+      const reply = await this.#request(url, 'write', { level: 'strong', value: 'before' });
       if (reply.type === 'refused') refusal = reply.refusal.code;
       return reply.type === 'answered';
     };
     await expectEventually(isWritten, () => `no strong write has succeeded: ${refusal}`);
   }
 
-  /** Returns a table with a row for each level and a column for each side. Throws if a side breaks the promise of a level. */
+  /**
+   * Returns a table with a row for each level and a column for each side. Throws if a side violates the guarantee of a
+   * level.
+   */
   async duringPartition(smaller: Side, larger: Side): Promise<string> {
     const sides = await Promise.all([this.#onSide(smaller, false), this.#onSide(larger, true)]);
     const total = smaller.size + larger.size;
@@ -87,12 +90,12 @@ export class RegistersAct {
   async #atLevel({ name, url }: Side, hasMajority: boolean, asked: Level): Promise<string> {
     const value = `${nameOf(asked)} at ${name}`;
     const beganMs = performance.now();
-    const timeoutMs = hasMajority ? TIMEOUT_MS : REFUSED_AFTER_MS;
+    const timeoutMs = hasMajority ? TIMEOUT_MS : MINORITY_TIMEOUT_MS;
     const expected = hasMajority || asked.level !== 'strong' ? asked.level : (asked.degradeTo ?? null);
-    let reply = await this.#ask(url, 'write', { ...asked, value }, timeoutMs);
+    let reply = await this.#request(url, 'write', { ...asked, value }, timeoutMs);
     // Retries because a degraded request has only half of the time limit, which a busy machine may exceed.
     for (let attempt = 1; attempt < ATTEMPTS && reply.type === 'refused' && expected !== null; attempt++) {
-      reply = await this.#ask(url, 'write', { ...asked, value }, timeoutMs);
+      reply = await this.#request(url, 'write', { ...asked, value }, timeoutMs);
     }
     const took = `${Math.round(performance.now() - beganMs)} ms`;
     if (reply.type === 'refused') {
@@ -108,12 +111,12 @@ export class RegistersAct {
   }
 
   async #read(url: string, level: string): Promise<string | null> {
-    const reply = await this.#ask(url, 'read', { level });
+    const reply = await this.#request(url, 'read', { level });
     return reply.type === 'answered' ? (reply.answer.value ?? null) : null;
   }
 
   /** Sends a request. All requests to a member belong to one session. */
-  async #ask(
+  async #request(
     url: string,
     operation: 'read' | 'write',
     request: object,

@@ -1,7 +1,7 @@
 /** Runs this step of the tour with three members in this process. */
 import { LocalNetwork, type Member, startMember } from '@polder/server';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { RegistersAct, type Side } from './registers-act.ts';
+import { RegisterSteps, type Side } from './register-steps.ts';
 
 const network = new LocalNetwork();
 const members = [1, 2, 3].map((id) => ({ name: `m${id}`, id, clientPort: 0 }));
@@ -20,7 +20,7 @@ afterAll(async () => {
 const side = (index: number, size: number): Side => ({ name: `m${index + 1}`, url: urls[index] ?? '', size });
 
 test('shows each level on both sides of a partition, and the same value on all members after it', async () => {
-  const act = new RegistersAct('tour/register');
+  const act = new RegisterSteps('tour/register');
   await act.begin(urls[0] ?? '');
   network.cut('m1');
   const [heads = '', ...rows] = (await act.duringPartition(side(0, 1), side(1, 2))).split('\n');
@@ -38,6 +38,6 @@ test('shows each level on both sides of a partition, and the same value on all m
 });
 
 test('fails if a strong write succeeds without a majority', async () => {
-  const act = new RegistersAct('tour/uncut');
+  const act = new RegisterSteps('tour/uncut');
   await expect(act.duringPartition(side(0, 1), side(1, 2))).rejects.toThrow(/without a majority|was written/);
 });
