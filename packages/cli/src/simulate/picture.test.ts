@@ -113,5 +113,5 @@ test('describes frames by link, kind and number', () => {
     'append number 12 from member 1 to 2 arrives after 1.5 ms and 30 ms',
   ]);
   const many = frameLines(Array.from({ length: 50 }, () => ({ ...frame, delaysUs: [] })));
-  expect(many.at(-1)).toBe('and so on: 30 more frames');
+  expect(many.at(-1)).toBe('and 30 more frames');
 });

@@ -118,9 +118,7 @@ test('describes a violation with its rule, history, faults and the command that 
     },
   );
   expect(text).toMatch(/^Seed 6 violates the invariant "Linearizability":\n {2}how Linearizability broke\n/);
-  expect(text).toContain(
-    'shrunk to a minimal trace in 17 runs: 3 members, 0 operations, 1 fault, 1 frame',
-  );
+  expect(text).toContain('shrunk to a minimal trace in 17 runs: 3 members, 0 operations, 1 fault, 1 frame');
   expect(text).toContain('p4 read k → nothing');
   expect(text).toContain('member 2 loses power');
   expect(text).toContain('append number 1 from member 1 to 2 is lost');
