@@ -34,7 +34,7 @@ test('says whether the last seeds still showed something new', () => {
   const of = (seeds: readonly number[]): string | undefined =>
     evidenceLines(report({ orders: seeds.map((seed, hash) => [hash, seed]) }))[1];
   expect(of([1, 1, 2, 60])).toMatch(
-    /variety +4 different orders .* 25 % of them new .*, so more seeds will show more$/,
+    /coverage +4 distinct sequences .* 25 % of them new .*, so more seeds will show more$/,
   );
   expect(of([1, 1, 2, 50])).toMatch(/none of them new in the last half of the seeds$/);
 });

@@ -33,7 +33,7 @@ test('reports whether the same rule is still broken', () => {
   expect(replayText(result('A', 'B'))).toContain('x.trace.json violates "B"; when recorded, it violated "A"');
   expect(replayText(result('A', null))).toContain('x.trace.json no longer violates "A" or any other invariant');
   expect(replayText(result(null, null))).toContain('x.trace.json has no violation');
-  expect(replayText(result(null, 'B'))).toMatch(/^x\.trace\.json breaks B\n/);
+  expect(replayText(result(null, 'B'))).toMatch(/^x\.trace\.json violates "B"\n/);
 });
 
 test('reports where the run starts to differ from the recorded one', () => {
