@@ -26,10 +26,10 @@ const completed = check('Completed', (history, _model, states) => {
   return { result: 'invalid', sentence: `${lost.key} was added, and never completed` };
 });
 
-export async function working(keeps: NonNullable<RedisOptions['keeps']>) {
+export async function working(persistence: NonNullable<RedisOptions['persistence']>) {
   const replicas = await program<State>(new URL('bullmq.mjs', import.meta.url), {
     members: 2,
-    hosts: { redis: redis({ keeps }) },
+    hosts: { redis: redis({ persistence }) },
     operation: async ({ f, key }, { fetch }) => {
       const { status } = await fetch(`http://localhost:8080/${f}/${key}`, { method: 'POST' });
       if (status !== 201) throw new Error(`status ${status}`);

@@ -7,7 +7,7 @@ const SERVERS = ['redis-a', 'redis-b', 'redis-c'];
 export async function contending(way: 'using' | 'acquire') {
   const replicas = await program<{ holds: boolean }>(new URL('redlock.mjs', import.meta.url), {
     members: 2,
-    hosts: Object.fromEntries(SERVERS.map((name) => [name, redis({ keeps: 'always' })])),
+    hosts: Object.fromEntries(SERVERS.map((name) => [name, redis({ persistence: 'always' })])),
     env: () => ({ WAY: way, SERVERS: SERVERS.map((name) => `redis://${name}`).join() }),
     operation: () => null,
     always: [

@@ -43,8 +43,8 @@ export interface HostFile extends HostOptions, LoadOptions {
 }
 
 /**
- * A host whose code the simulator does not load, such as a database that a package provides. The code sees Node's real globals, so
- * it must take time, random numbers, sockets and files from `host` and `load`.
+ * A host whose code the simulator does not load, such as a database that a package provides. The code sees Node's real
+ * globals, so it must take time, random numbers, sockets and files from `host` and `load`.
  */
 export interface HostService extends HostOptions {
   /** Sentences for the search summary about bugs that no search with this host can find. */
@@ -252,7 +252,7 @@ interface ConnectError {
   readonly port?: number;
 }
 
-/** Names the member's ports if the client asked it on another one, which is usually a mistake in the scenario. */
+/** Names the member's ports if the client asked it on another one, which is usually a bug in the scenario. */
 function describeRefusal({ address = '', port = 0 }: ConnectError, ports: readonly number[]): string {
   if (!isLoopback(address) || ports.length === 0 || ports.includes(port)) return 'connection refused';
   return `connection refused: nothing listens on port ${port}, but the program listens on port ${ports.join(' and ')}`;

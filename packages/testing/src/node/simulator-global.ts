@@ -17,7 +17,7 @@ declare global {
   var polder: Simulator | undefined;
 }
 
-/** Returns the global of one life, and a function that returns what the program exposes. */
+/** Returns the global of one incarnation, and a function that returns what the program exposes. */
 export function simulatorOf(host: Host): { readonly polder: Simulator; readonly state: () => Json } {
   let exposed: () => unknown = () => null;
   const polder: Simulator = {

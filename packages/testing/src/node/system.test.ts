@@ -118,7 +118,7 @@ describe('what would act on the real system', () => {
     [`process.env.TZ = 'Antarctica/Troll';`, "process.env.TZ = 'Antarctica/Troll'", 1],
     [`Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1);`, 'Atomics.wait', 1],
     [`\nnew EventSource('http://localhost');`, 'EventSource', 2],
-  ])('is refused by name, with the line that calls it: %s', async (source, name, line) => {
+  ])('is rejected by name, with the line that calls it: %s', async (source, name, line) => {
     const { report } = await linesOf(source);
     expect(report.violation).toMatchObject({
       rule: 'No crash',
@@ -233,7 +233,7 @@ it('gives its network to the clients of a scenario, also as the global `fetch`',
   expect(report.history).toContainEqual(expect.objectContaining({ type: 'ok', value: '5' }));
 });
 
-it('refuses the same to the clients of a scenario', async () => {
+it('rejects the same to the clients of a scenario', async () => {
   const { report } = await linesOf('', { operation: () => readFile('/etc/hosts', 'utf8') });
   expect(report.violation?.sentence).toContain('NotSimulated: fs/promises.readFile is not simulated');
 });

@@ -1,4 +1,4 @@
-/** Node as one life of a member sees it: the global names, and the modules that a program imports. */
+/** Node as one incarnation of a member sees it: the global names, and the modules that a program imports. */
 import type { EventEmitter } from 'node:events';
 import { builtinModules, isBuiltin } from 'node:module';
 import { type Opener, openerOf } from '../databases/sqlite/connection.ts';

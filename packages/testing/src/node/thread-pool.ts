@@ -1,4 +1,7 @@
-/** Stands in for libuv's thread pool. Work is computed in the simulator's thread, and completes after a random virtual time. */
+/**
+ * Stands in for libuv's thread pool. Work is computed in the simulator's thread, and completes after a random virtual
+ * time.
+ */
 import { AsyncResource } from 'node:async_hooks';
 import type { Host } from '../runtime/host.ts';
 

@@ -1,4 +1,7 @@
-/** Compression and the compiler of WebAssembly. Node runs both in other threads, and here they use the simulated thread pool. */
+/**
+ * Compression and the compiler of WebAssembly. Node runs both in other threads, and here they use the simulated thread
+ * pool.
+ */
 import { Duplex, type Transform } from 'node:stream';
 import zlib from 'node:zlib';
 import { nodeError, wrongType } from './errors.ts';

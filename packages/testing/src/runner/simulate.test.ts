@@ -32,7 +32,10 @@ function messageOf(tested: Promise<void>): Promise<string> {
   );
 }
 
-test('is the function of a test, which passes if no seed breaks a rule', simulate({ scenario: right, seeds: 2 }));
+test(
+  'is the function of a test, which passes if no seed violates an invariant',
+  simulate({ scenario: right, seeds: 2 }),
+);
 
 test('fails with the seed, the story and the command of the runner, and says what broke before it shrinks', async () => {
   const message = await messageOf(simulate({ scenario: hasty, out })(IN_VITEST));
@@ -101,7 +104,7 @@ test('warns of faults that never happened', async () => {
   expect(warned).toHaveBeenCalledWith(expect.stringContaining('never happened in 1 seeds: leader churn'));
 });
 
-test('refuses wrong options by name', async () => {
+test('rejects wrong options by name', async () => {
   expect(() => simulate(right as never)).toThrow('needs a scenario');
   expect(() => simulate({ scenario: right, seed: 3 } as never)).toThrow('no option "seed"');
   expect(() => simulate({ scenario: right, seeds: 0 })).toThrow('`seeds` is 0');

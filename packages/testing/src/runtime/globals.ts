@@ -25,7 +25,7 @@ let installed = false;
 export function globalsOf(host: Host, fetch: unknown = notSimulated('fetch')): (code: () => void) => void {
   routeGlobals();
   const run = (code: () => void): void => current.run(simulated, code);
-  // The simulator calls back from outside of the member's code.
+  // The simulator calls back from outside the member's code.
   const setTimer: Host['setTimer'] = (afterUs, expired) => host.setTimer(afterUs, () => run(expired));
   const simulated = { ...simulatedFor({ ...host, setTimer }), fetch };
   return run;

@@ -49,7 +49,7 @@ export interface RunState {
   readonly waiting: Incarnation<never, never>[];
   /** The incarnation whose code is running. */
   active: Incarnation<never, never> | null;
-  /** Describes what a member did outside of any event. Once set, the run ends. */
+  /** Describes what a member did outside any event. Once set, the run ends. */
   stray: string | null;
   /** How often the members have reached each situation that they mark. */
   readonly marks: Map<string, number>;
@@ -80,7 +80,7 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
   #timers = new Map<number, Timer>();
   #lastTimer = 0;
   #lastToken = 0;
-  /** The calls of `Host.step` in the present event. */
+  /** The calls of `Host.step` in the current event. */
   #steps = 0;
   readonly #submitted = new Map<number, (result: DiskResult) => void>();
   #answers: { readonly id: number; readonly answer: Answer }[] = [];
@@ -96,7 +96,7 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
     const hostname = options.hostname?.(environment.member);
     this.#traced = {
       name: `member ${environment.member}${hostname === undefined ? '' : ` (${hostname})`}`,
-      tell: (activity) => {
+      report: (activity) => {
         if (!this.#ended && this.#stopped === null) environment.onActivity?.(activity);
       },
     };

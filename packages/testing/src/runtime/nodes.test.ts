@@ -146,7 +146,7 @@ describe('a simulated node', () => {
     expect(new Set(values)).toEqual(new Set(['["n1","n2",0]']));
   });
 
-  test('can refuse an operation and name the node to ask, which the client then asks', async () => {
+  test('can reject an operation and name the node to ask, which the client then asks', async () => {
     const program: NodeProgram = (node) =>
       node.on('ask', () => {
         if (node.id !== 'n2') throw new RpcError(11, 'n2 leads', 'n2');
@@ -157,7 +157,7 @@ describe('a simulated node', () => {
     expect(fail).toBe(0);
   });
 
-  test('forgets everything in a crash except what it has saved, and its earlier lives never act again', async () => {
+  test('forgets everything in a crash except what it has saved, and its earlier incarnations never act again', async () => {
     const acts: { readonly node: string; readonly start: number; readonly life: number }[] = [];
     let starts = 0;
     await ask((node) => {

@@ -99,8 +99,8 @@ function send(host: Host, dest: string, body: Body, receive: (src: string, body:
 }
 
 /**
- * Answers a client with the reply's `value`. If the reply has none, the answer is all its fields, or the operation's own
- * value if there are no fields.
+ * Answers a client with the reply's `value`. If the reply has none, the answer is all its fields, or the operation's
+ * own value if there are no fields.
  */
 function answer(host: Host, asked: Map<number, Json>, { type, in_reply_to: id = 0, ...fields }: Body): void {
   const { value = Object.keys(fields).length === 0 ? (asked.get(id) ?? null) : fields } = fields;

@@ -19,7 +19,7 @@ interface Exchange {
 interface Message {
   readonly body: () => Uint8Array;
   /** Reports the message unless it was reported before, and returns the number of that action. */
-  readonly tell: () => number;
+  readonly report: () => number;
 }
 
 /** Returns a function that stops watching. */
@@ -48,7 +48,7 @@ function onSending(tracer: Tracer, callSite: CallSite, request: ClientRequest): 
   const line = `${request.method} ${request.path}`;
   const peer = String(request.getHeader('host') ?? request.host);
   const asked = written(request, (data) =>
-    tracer.tell(callSite, { type: 'request', action: 'send', peer, line, data }, { isFollowed: true }),
+    tracer.report(callSite, { type: 'request', action: 'send', peer, line, data }, { isFollowed: true }),
   );
   const exchange: Exchange = { from: null, callSite, line, asked, answer: null };
   const received = { type: 'response', action: 'receive', peer, line } as const;
@@ -56,12 +56,17 @@ function onSending(tracer: Tracer, callSite: CallSite, request: ClientRequest): 
   const onError = ({ code, name }: { readonly code?: unknown; readonly name?: unknown }): void => {
     if (isOver) return;
     isOver = true;
-    asked.tell();
-    tracer.tell(callSite, { ...received, status: 0, data: '', error: String(typeof code === 'string' ? code : name) });
+    asked.report();
+    tracer.report(callSite, {
+      ...received,
+      status: 0,
+      data: '',
+      error: String(typeof code === 'string' ? code : name),
+    });
   };
   const onResponse = ({ statusCode: status = 0 }: IncomingMessage, data: Uint8Array | string): void => {
     // If the server is not Node's own, only its answer shows that the request has arrived.
-    tracer.tell(callSite, { ...received, status, data }, { sent: (exchange.answer ?? asked).tell() });
+    tracer.report(callSite, { ...received, status, data }, { sent: (exchange.answer ?? asked).report() });
   };
   // The event `error` comes only after the program has gone on.
   before(request, 'destroy', (error) => error && onError(error));
@@ -95,7 +100,7 @@ function onReceived(
   const task = tracer.newTask(from?.task.operation);
   onArrival(request, task, (body) => {
     const deed = { type: 'request', action: 'receive', peer, line, data: exchange?.asked.body() ?? body } as const;
-    tracer.tell({ incarnation, task, lines: [] }, deed, { sent: exchange?.asked.tell() });
+    tracer.report({ incarnation, task, lines: [] }, deed, { sent: exchange?.asked.report() });
   });
   // Node calls the program's handler next, and the listeners for the body later.
   tracer.tasks.enterWith(task);
@@ -104,7 +109,7 @@ function onReceived(
     // The program may respond from another task's context.
     const { lines = [] } = tracer.callSite() ?? {};
     const status = response.statusCode;
-    return tracer.tell(
+    return tracer.report(
       { incarnation, task, lines },
       { type: 'response', action: 'send', peer, line, status, data: body },
       { isFollowed: exchange !== undefined },
@@ -130,13 +135,13 @@ function take(
 }
 
 /** Calls `report` once: when the whole message has arrived, or before the task does anything else. */
-function onArrival(message: IncomingMessage, task: Task, tell: (body: Uint8Array) => void): void {
+function onArrival(message: IncomingMessage, task: Task, report: (body: Uint8Array) => void): void {
   const chunks: Uint8Array[] = [];
   let isTold = false;
   const tellOnce = (rest = '…'): void => {
     if (isTold) return;
     isTold = true;
-    tell(Buffer.concat([...chunks, Buffer.from(rest)]));
+    report(Buffer.concat([...chunks, Buffer.from(rest)]));
   };
   const { 'content-length': length, 'transfer-encoding': encoding } = message.headers;
   const isEmptyRequest = Boolean(message.method) && encoding === undefined && Number(length ?? 0) === 0;
@@ -149,10 +154,10 @@ function onArrival(message: IncomingMessage, task: Task, tell: (body: Uint8Array
 }
 
 /** Collects the body of a message, and reports the message when it ends. */
-function written(message: OutgoingMessage, tell: (body: Uint8Array) => number): Message {
+function written(message: OutgoingMessage, report: (body: Uint8Array) => number): Message {
   const chunks: Uint8Array[] = [];
   let number: number | null = null;
-  const told: Message = { body: () => Buffer.concat(chunks), tell: () => (number ??= tell(told.body())) };
+  const told: Message = { body: () => Buffer.concat(chunks), report: () => (number ??= report(told.body())) };
   const collect = (chunk: unknown, encoding: unknown): void => {
     const known = Buffer.isEncoding(String(encoding)) ? (encoding as BufferEncoding) : 'utf8';
     if (chunk instanceof Uint8Array) chunks.push(Uint8Array.from(chunk));
@@ -161,7 +166,7 @@ function written(message: OutgoingMessage, tell: (body: Uint8Array) => number): 
   before(message, 'write', collect);
   before(message, 'end', (chunk, encoding) => {
     collect(chunk, encoding);
-    told.tell();
+    told.report();
   });
   return told;
 }

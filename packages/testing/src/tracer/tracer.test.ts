@@ -37,7 +37,7 @@ async function scenarioOf<State>(source: string, options: Partial<ProgramOptions
   return (options.operation === undefined ? built : built.workload(asking)) as unknown as Scenario<ProtocolTypes>;
 }
 
-/** Tells the first seed that breaks a rule, with each moment in one line and `p` as the name of the program. */
+/** Tells the first seed that violates an invariant, with each moment in one line and `p` as the name of the program. */
 async function storyOf(broken: Scenario<ProtocolTypes>, widthColumns = 2_000): Promise<string> {
   const [found] = (await run(broken, { seeds: 50, onSeed: ({ violation }) => violation === null })).violations;
   const { story } = await tellRun(broken, found?.seed ?? 0);
@@ -226,7 +226,7 @@ describe('a program that shows its state and marks situations', () => {
     expect([report.counts, unseen(report)]).toEqual([{ 'a start': 4 }, ['end']]);
   });
 
-  it('refuses names of situations that contain ever new values', async () => {
+  it('rejects names of situations that contain ever new values', async () => {
     const { violation } = await play(await scenarioOf('for (let i = 0; i < 201; i++) polder.reached("n" + i);'), 1);
     expect(violation?.sentence).toContain('a run marks at most 200 situations');
   });

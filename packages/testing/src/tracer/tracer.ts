@@ -5,7 +5,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { promiseHooks } from 'node:v8';
 import type { Activity, ProgramAction, SourceLine } from '@polder/core/simulator';
-import { RedisTalk } from '../databases/redis/story.ts';
+import { RespDecoder } from '../databases/redis/story.ts';
 import type { ReportAction } from '../runtime/host.ts';
 import { watchHttp } from './http.ts';
 import { SourceLines, type StackInfo } from './source-lines.ts';
@@ -36,7 +36,7 @@ export interface Task {
 export interface TracedIncarnation {
   /** The member's name in stories. */
   readonly name: string;
-  readonly tell: (activity: Activity) => void;
+  readonly report: (activity: Activity) => void;
 }
 
 /** The incarnation, task and source lines at which something began. */
@@ -93,11 +93,11 @@ export class Tracer {
    * one.
    */
   readonly #heard = new Map<TracedIncarnation, number>();
-  /** The last deed of each incarnation. */
+  /** The last action of each incarnation. */
   readonly #latest = new Map<TracedIncarnation, number>();
-  readonly #redis = new RedisTalk();
+  readonly #redis = new RespDecoder();
   readonly #promises = new WeakMap<object, PromiseInfo>();
-  /** The source lines from before the running promise reaction; null outside of reactions. */
+  /** The source lines from before the running promise reaction; null outside reactions. */
   #continued: readonly SourceLine[] | null = null;
   #callers: readonly SourceLine[] = [];
   /** Statements with unknown senders, by the route on which their responses arrive. */
@@ -190,11 +190,11 @@ export class Tracer {
     // Earlier ones were pipelined, or had callbacks. They stay with whoever sent them.
     for (const { number, statement } of orphans.splice(0).slice(-1)) {
       const lines = this.#lines.ofStatement(statement, waiter.lines);
-      this.#incarnation?.tell({ type: 'attributed', number, operation: waiter.task.operation, lines });
+      this.#incarnation?.report({ type: 'attributed', number, operation: waiter.task.operation, lines });
     }
   }
 
-  /** Returns the program's current call site, or null outside of an event. */
+  /** Returns the program's current call site, or null outside an event. */
   callSite(): (CallSite & StackInfo) | null {
     if (this.#incarnation === null) return null;
     const task = this.tasks.getStore() ?? this.#fallbackTask;
@@ -212,14 +212,14 @@ export class Tracer {
     return (deed) => {
       if (deed.type === 'timer') this.#onTimer(callSite, callSite.isDirect, deed);
       else if (deed.type === 'socket') this.#onSocket(callSite, deed);
-      else if (deed.type !== 'command') this.tell(callSite, deed);
+      else if (deed.type !== 'command') this.report(callSite, deed);
       else this.#onStatement(callSite, deed);
     };
   }
 
   #onStatement(callSite: CallSite, deed: Extract<RawAction, { type: 'command' }>): void {
     const statement = Buffer.from(deed.data).toString();
-    const number = this.tell({ ...callSite, lines: this.#lines.ofStatement(statement, callSite.lines) }, deed);
+    const number = this.report({ ...callSite, lines: this.#lines.ofStatement(statement, callSite.lines) }, deed);
     callSite.task.orphans?.push({ number, statement });
   }
 
@@ -228,21 +228,21 @@ export class Tracer {
     const callSite = this.callSite();
     const lines = error instanceof Error ? this.#lines.of(error).lines : [];
     const data = error instanceof Error ? `${error.name}: ${error.message}` : String(error);
-    if (callSite !== null) this.tell(lines.length > 0 ? { ...callSite, lines } : callSite, { type: 'throw', data });
+    if (callSite !== null) this.report(lines.length > 0 ? { ...callSite, lines } : callSite, { type: 'throw', data });
   }
 
   /** Adds an action to the story and returns its number. Core's `ActionReport` explains the options. */
-  tell({ incarnation, task, lines }: CallSite, deed: RawAction, { sent = -1, isFollowed = false } = {}): number {
-    const tellTimer = this.#reportTimer;
+  report({ incarnation, task, lines }: CallSite, deed: RawAction, { sent = -1, isFollowed = false } = {}): number {
+    const reportTimer = this.#reportTimer;
     this.#reportTimer = null;
-    tellTimer?.();
-    for (const tellArrival of task.arriving.splice(0)) tellArrival();
+    reportTimer?.();
+    for (const reportArrival of task.arriving.splice(0)) reportArrival();
     const { operation, byClient } = task;
     const after = this.#heard.get(incarnation) ?? task.last;
     this.#heard.delete(incarnation);
     task.last = this.#actionCount++;
     this.#latest.set(incarnation, task.last);
-    incarnation.tell({
+    incarnation.report({
       type: 'did',
       name: incarnation.name,
       deed,
@@ -262,8 +262,9 @@ export class Tracer {
       callSite.task.lines = callSite.lines;
       this.tasks.enterWith(callSite.task);
     }
-    if (isDirect && deed.isLimit !== true) this.tell(callSite, deed);
-    else if (deed.action === 'expire' && callSite.lines.length > 0) this.#reportTimer = () => this.tell(callSite, deed);
+    if (isDirect && deed.isLimit !== true) this.report(callSite, deed);
+    else if (deed.action === 'expire' && callSite.lines.length > 0)
+      this.#reportTimer = () => this.report(callSite, deed);
   }
 
   #onSocket(callSite: CallSite, deed: Extract<RawAction, { type: 'socket' }>): void {
@@ -276,10 +277,10 @@ export class Tracer {
       this.#orphans.set(reversed(route), []);
     }
     const silent = action === 'close' ? undefined : this.#silent.get(key);
-    const told = silent === undefined ? this.#redis.told(deed) : null;
+    const told = silent === undefined ? this.#redis.decode(deed) : null;
     if (action !== 'receive') {
       const { task, lines, incarnation } = callSite;
-      const number = told === null ? (this.#latest.get(incarnation) ?? -1) : this.tell(callSite, told);
+      const number = told === null ? (this.#latest.get(incarnation) ?? -1) : this.report(callSite, told);
       if (action !== 'send') return;
       const { operation, isBorrowed = false } = task;
       all.push({ from: offset, to: offset + Math.max(data.length, 1), number, operation, lines, isBorrowed });
@@ -291,7 +292,7 @@ export class Tracer {
     const task = this.newTask(written?.operation, callSite.task.byClient);
     this.tasks.enterWith(task);
     if (told !== null)
-      this.tell({ incarnation: callSite.incarnation, task, lines: [] }, told, { sent: written?.number });
+      this.report({ incarnation: callSite.incarnation, task, lines: [] }, told, { sent: written?.number });
     else if (silent === 'from server') {
       this.#heard.set(callSite.incarnation, written?.number ?? -1);
       this.#attributeAnswer();

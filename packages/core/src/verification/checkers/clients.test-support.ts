@@ -27,7 +27,7 @@ const ORDERED: readonly string[] = ['enqueue', 'append'];
 
 /**
  * Clients of an object that is linearizable by construction. Some operations time out, and happen later or never;
- * one that cannot happen at present, such as a swap of another value, is refused.
+ * one that cannot happen at present, such as a swap of another value, is rejected.
  */
 export function clientsOf(
   naive: Naive,

@@ -24,8 +24,9 @@ import { columnsOf } from './linearizable/columns.ts';
 import { type Found, KeySearch, type SearchOptions } from './linearizable/key-search.ts';
 
 /**
- * POLDER_CAMPAIGN=100000 npx vitest run --project long --testTimeout 3600000 packages/core/src/verification/checkers/every-model.test.ts
- * runs so many random histories of each kind for each model.
+ * POLDER_CAMPAIGN=100000 npx vitest run --project long --testTimeout 3600000
+ * packages/core/src/verification/checkers/every-model.test.ts runs so many random histories of each kind for each
+ * model.
  */
 const CAMPAIGN = Number(process.env['POLDER_CAMPAIGN'] ?? 0);
 const RANDOM_RUNS = CAMPAIGN || 1000;

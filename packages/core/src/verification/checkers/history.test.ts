@@ -57,13 +57,13 @@ for (const [name, lines, message] of MALFORMED) {
   });
 }
 
-test('a line cut short is refused with its number, counting empty lines (H1)', () => {
+test('a line cut short is rejected with its number, counting empty lines (H1)', () => {
   const error = errorOf(() => parseHistory(`${JSON.stringify(LINE)}\n\n{"index":1,"pro`));
   expect(error.code).toBe('MalformedHistory');
   expect(error.message).toMatch(/^line 3 is not JSON: /);
 });
 
-test('the checker refuses events that do not fit together, and names the position (H2)', () => {
+test('the checker rejects events that do not fit together, and names the position (H2)', () => {
   const events = [{ ...LINE, type: 'ok' }] as HistoryEvent[];
   expect(errorOf(() => checkLinearizable(events)).message).toMatch(/^the event at position 0 completes/);
 });

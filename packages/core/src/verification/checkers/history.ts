@@ -5,9 +5,9 @@ import { integerOf } from '../../base/exact-json.ts';
 import { checkEvents } from './arguments.ts';
 
 /**
- * One line of a history, in the form of Jepsen's operations. The events are in the order in which clients saw them.
- * `invoke` starts an operation of a process. `ok` says that it happened, `fail` that it certainly did not, and `info`
- * that nobody knows, as after a time-out: the operation may take effect at any later time, or never.
+ * One event of a history, in Jepsen's format. Events are in the order in which clients observed them. `invoke` starts
+ * an operation of a process. `ok` means that it happened, `fail` that it definitely did not, and `info` that the
+ * outcome is unknown, as after a timeout: the operation may take effect at any later time, or never.
  */
 export interface HistoryEvent {
   readonly index: number;
@@ -21,15 +21,12 @@ export interface HistoryEvent {
   readonly f: string;
   /** The object that the operation uses. Histories of a single object use an empty key. */
   readonly key: string;
-  /**
-   * In an `invoke`, what the client asked for, such as the value to write. In an `ok`, the answer, such as the value
-   * read.
-   */
+  /** In an `invoke`, the argument, such as the value to write. In an `ok`, the result, such as the value read. */
   readonly value: unknown;
   readonly time: number;
 }
 
-/** How an operation ended; `info` means that nobody knows whether it happened. */
+/** How an operation ended; `info` means that the outcome is unknown. */
 export type Outcome = 'ok' | 'fail' | 'info';
 
 /** An invocation with its completion. An operation that never completed has the outcome `info` (zoo rule D6). */
@@ -49,11 +46,11 @@ export interface Operation {
   readonly completeIndex: number | null;
   /** Positions in the history. They decide which operation came first. */
   readonly invokedAt: number;
-  /** Infinity for `info`, because such an operation stays open for ever. */
+  /** Infinity for `info`, because such an operation stays open forever. */
   readonly completedAt: number;
 }
 
-/** Says where people find a position of the history, such as "line 7". */
+/** Formats a position in the history for error messages, such as "line 7". */
 export type Where = (position: number) => string;
 
 export const byPosition: Where = (position) => `the event at position ${position}`;
@@ -77,7 +74,7 @@ export function formatHistory(history: readonly HistoryEvent[]): string {
   return lines;
 }
 
-/** Checks one event after the other, and throws `MalformedHistory` if an event does not fit those before it. */
+/** Pairs invocations with completions. Throws `MalformedHistory` if an event is inconsistent with earlier ones. */
 export class EventPairs {
   readonly #where: Where;
   readonly #open = new Map<number, { position: number; invoke: HistoryEvent }>();
@@ -238,7 +235,7 @@ export function canonical(given: unknown): string {
   return textOf(storedAs(given));
 }
 
-/** Does the same for what `storedAs` has returned. Its own `toJSON`, if it has one, does not count, as in JSON. */
+/** Like `canonical`, for a result of `storedAs`. As in JSON, the value's own `toJSON` is not applied again. */
 export function textOf(value: unknown): string {
   if (typeof value === 'number' && Number.isSafeInteger(value)) return `${value}`;
   if (Array.isArray(value)) return `[${value.map(canonical).join(',')}]`;

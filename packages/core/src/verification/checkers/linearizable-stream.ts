@@ -2,7 +2,7 @@ import { checkArgument, fields, orNull } from '../../base/argument-checks.ts';
 import { assert } from '../../base/assert.ts';
 import { MODEL, POSITIVE, SEARCH_OPTIONS } from './arguments.ts';
 import { byPosition, EventPairs, type HistoryEvent, type Outcome, operationOf, type Where } from './history.ts';
-import { callOf, complain } from './linearizable/columns.ts';
+import { callOf, validateCall } from './linearizable/columns.ts';
 import { failedSentence, unexplained, whyMaybeEarlier, whyUnknown } from './linearizable/explain.ts';
 import { FrontierSearch, type Pending } from './linearizable/frontier-search.ts';
 import { machineOf } from './linearizable/machine.ts';
@@ -20,9 +20,9 @@ export interface StreamOptions extends FirstValues {
    */
   readonly maxStates?: number;
   /**
-   * For how many returns of its key an operation may stay open before the checker gives up its answer. The verdict can
-   * then be `unknown` at best. While an answer is awaited, the checker keeps everything that the answer may still
-   * explain. Default: 100,000.
+   * For how many returns on its key an operation may stay open before the checker ignores its result. The verdict can
+   * then be `unknown` at best. While a result is pending, the checker keeps all state that it may need. Default:
+   * 100,000.
    */
   readonly maxOpenReturns?: number;
   /** As for `checkLinearizable`. */
@@ -41,12 +41,12 @@ const DEFAULT_MAX_STATES = 100_000;
 const DEFAULT_MAX_OPEN_RETURNS = 100_000;
 
 /**
- * Checks a history for linearizability while it is being recorded, event by event. It forgets what is settled. So its
- * memory grows with the operations in progress, with the unknown ones that may still take effect and with the number of
- * keys, but not with the length of the history.
+ * An online linearizability checker, which consumes a history event by event. It discards settled state, so its memory
+ * grows with the operations in flight, the indeterminate operations and the number of keys, but not with the length of
+ * the history.
  *
- * The verdict is that on a history which ends here. A violation is reported at the first event after which nothing that
- * may follow could explain the answers. This can be a `fail` if the operation's effect was seen before.
+ * The verdict is for the history so far. A violation is reported at the first event after which no continuation could
+ * explain the responses. That can be a `fail` whose effect was observed earlier.
  */
 export class LinearizabilityChecker {
   readonly #maxStates: number;
@@ -142,7 +142,7 @@ export class LinearizabilityChecker {
     const begun = this.#begun.get(event.process);
     assert(begun !== undefined, 'a completion was paired with an invocation');
     this.#begun.delete(event.process);
-    if (event.type === 'ok') complain(model, begun.event, event, position, this.#where);
+    if (event.type === 'ok') validateCall(model, begun.event, event, position, this.#where);
     this.#countOf(event.f)[event.type]++;
     if (this.#violation !== null) return;
     const { object, pending } = begun;
@@ -161,7 +161,7 @@ export class LinearizabilityChecker {
   }
 
   #invoke(event: HistoryEvent, position: number, model: Model): void {
-    complain(model, event, null, position, this.#where);
+    validateCall(model, event, null, position, this.#where);
     const key = model.partitioned ? event.key : '';
     let object = this.#objects.get(key);
     if (object === undefined) {
@@ -171,7 +171,7 @@ export class LinearizabilityChecker {
       this.#objects.set(key, object);
     }
     const kind = model.functions[event.f];
-    assert(kind !== undefined, 'the model has not complained of this function');
+    assert(kind !== undefined, 'the model has accepted this function');
     const pending = object.invoke(callOf(event, null, model), kind.answers, kind.reads);
     this.#begun.set(event.process, { event, position, object, pending });
   }

@@ -241,7 +241,7 @@ describe('unknown outcomes (L2)', () => {
     expect(checkLinearizable(again).result).toBe('invalid');
   });
 
-  test('a failed write certainly did not happen', () => {
+  test('a failed write definitely did not happen', () => {
     const verdict = checkLinearizable(history([1, 'invoke', 'write', 1], [1, 'fail', 'write', 1], ...read(2, 1)));
     expect(verdict.result).toBe('invalid');
     expect(verdict.violation?.sentence).toContain('had failed');
@@ -349,7 +349,7 @@ describe('histories of clients (L3)', () => {
 });
 
 describe('an operation that changes nothing is not placed just for that reason (L7)', () => {
-  test('a write of the present value may have overwritten another one first', () => {
+  test('a write of the current value may have overwritten another one first', () => {
     const { result } = checkLinearizable(
       history(
         [1, 'invoke', 'cas', [null, 3]],
@@ -365,7 +365,7 @@ describe('an operation that changes nothing is not placed just for that reason (
     expect(result).toBe('valid');
   });
 
-  test('a write of the present value may come later, where its value is needed again', () => {
+  test('a write of the current value may come later, where its value is needed again', () => {
     const events = history(
       [1, 'invoke', 'write', 1],
       [1, 'ok', 'write', 1],
@@ -471,7 +471,7 @@ describe('objects that were not empty before the first event (L9)', () => {
     expect(checkLinearizable(used, { firstValue: 0, firstValues: new Map([['b', 'old']]) }).result).toBe('valid');
     expect(checkLinearizable(used, { firstValue: 0 })).toMatchObject({ result: 'invalid', violation: { key: 'b' } });
     expect(() => checkLinearizable(used.slice(0, 2), { model: 'counter', firstValue: 'x' })).toThrow(
-      /no first value for the model/,
+      /not a valid first value for the model/,
     );
   });
 

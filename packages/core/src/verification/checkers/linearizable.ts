@@ -59,16 +59,18 @@ export interface Verdict {
 /** Where a history stops being linearizable. */
 export interface Violation {
   readonly key: string;
-  /** Length of a prefix of the history that cannot be explained. It is the shortest, unless the verdict has a `reason`. */
+  /**
+   * Length of a prefix of the history that cannot be explained. It is the shortest, unless the verdict has a `reason`.
+   */
   readonly prefixLength: number;
-  /** The first operation that fits into no order. */
+  /** The first operation that cannot be linearized. */
   readonly operation: Operation;
   /**
    * Operations of the key in a legal order that explains every answer before that operation. Empty if finding it would
    * have taken more than `maxStates`.
    */
   readonly order: readonly Operation[];
-  /** Describes the violation to people. */
+  /** A human-readable description of the violation. */
   readonly sentence: string;
 }
 
@@ -79,7 +81,7 @@ const DEFAULT_STATES_PER_EVENT = 10;
 
 /**
  * Checks whether a history is linearizable (Herlihy and Wing, 1990): some order of the operations, each between its
- * invocation and its return, must explain every answer. Keys are checked separately if the model says that they are
+ * invocation and its return, must explain every response. Keys are checked separately if the model says that they are
  * independent (section 3.3). Throws `MalformedHistory` and `UnknownModel`.
  */
 export function checkLinearizable(recorded: readonly HistoryEvent[], options: CheckOptions = {}): Verdict {

@@ -52,8 +52,8 @@ export function identityOf(given: unknown): unknown {
   return typeof value === 'object' && value !== null ? `\u0000${textOf(value)}` : (value ?? null);
 }
 
-/** Returns a value as people read it. */
-export function shown(value: unknown): string {
+/** Formats a value for messages. */
+export function formatValue(value: unknown): string {
   return value === null || value === undefined ? 'nothing' : canonical(value);
 }
 
@@ -62,9 +62,9 @@ export function atKey(key: string): string {
 }
 
 /** Describes an operation, for example: process 1's write of 2 to "x" (event 4). */
-export function described(operation: RecordedOperation): string {
+export function describeOperation(operation: RecordedOperation): string {
   const { f, key, value, invokedAt } = operation;
-  return `process ${clientOf(operation)}'s ${f} of ${shown(value)} at ${atKey(key)} (event ${invokedAt})`;
+  return `process ${clientOf(operation)}'s ${f} of ${formatValue(value)} at ${atKey(key)} (event ${invokedAt})`;
 }
 
 export function malformedOperation(operation: RecordedOperation, what: string): PolderError {
@@ -101,29 +101,29 @@ export function whyAmbiguous(operations: readonly RecordedOperation[]): string |
   for (const operation of operations) {
     if (operation.outcome === 'fail' || operation.f === 'read') continue;
     const value = writtenBy(operation) ?? null;
-    if (value === null) return `${described(operation)} looks like the initial value: write a value, also to delete`;
+    if (value === null)
+      return `${describeOperation(operation)} looks like the initial value: write a value, also to delete`;
     const name = canonical([operation.key, value]);
     const other = writers.get(name);
     if (other !== undefined) {
-      const both = `${described(other)} and ${described(operation)}`;
-      return `${both} write the same: write each value of a key once, so that a read shows whose it is`;
+      const both = `${describeOperation(other)} and ${describeOperation(operation)}`;
+      return `${both} write the same: write each value of a key once, so that a read identifies its writer`;
     }
     writers.set(name, operation);
   }
   return null;
 }
 
-/** Returns why a history shows nothing about its writes, or null if it does. */
+/** Returns why a history proves nothing about its writes, or null if it does. */
 export function whyNothing(operations: readonly RecordedOperation[]): string | null {
   const ok = operations.filter(({ outcome }) => outcome === 'ok');
   if (ok.length === 0) return 'no operation succeeded: run for longer';
-  if (ok.every(({ f }) => f === 'write'))
-    return 'no read succeeded, so that nothing shows what the writes did: add reads';
+  if (ok.every(({ f }) => f === 'write')) return 'no read succeeded, so nothing shows what the writes did: add reads';
   return null;
 }
 
-/** Describes an answer that nobody can have caused. */
+/** Describes a thin-air read. */
 export function thinAir(operation: RecordedOperation): string {
-  const start = described(operation);
+  const start = describeOperation(operation);
   return `${start.slice(0, 1).toUpperCase()}${start.slice(1)} saw what no operation can have written.`;
 }

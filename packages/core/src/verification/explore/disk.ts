@@ -33,7 +33,7 @@ export function withEntry(entries: readonly Entry[], entry: Entry): readonly Ent
 }
 
 export function outOfScope(what: string): PolderError {
-  return new PolderError('OutOfScope', `exploration does not cover ${what}: take fewer entries, or simulate instead`);
+  return new PolderError('OutOfScope', `exploration does not cover ${what}: use fewer entries, or simulate instead`);
 }
 
 /** What a crash leaves, except what is the same for all members. */

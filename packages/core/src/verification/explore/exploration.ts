@@ -17,7 +17,7 @@ export interface ExplorationBounds {
   readonly crashes?: number;
   /**
    * Maximum number of messages that arrive twice. Default: 0. There is no bound for losses, because any message may
-   * stay in flight for ever.
+   * stay in flight forever.
    */
   readonly duplicates?: number;
   /** What clients request, in this order; each request may go to any member that accepts it. Raft only counts them. */

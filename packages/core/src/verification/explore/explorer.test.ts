@@ -163,7 +163,9 @@ describe('a state from which no other state follows', () => {
   });
 });
 
-/** Three equal workers, each a small random machine that also sees how many are in state 0; they are interchangeable. */
+/**
+ * Three equal workers, each a small random machine that also sees how many are in state 0; they are interchangeable.
+ */
 function workers(
   edges: readonly (readonly number[])[],
   bad: number,

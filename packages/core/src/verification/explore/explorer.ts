@@ -41,7 +41,7 @@ export interface Walk<State, Action> {
   readonly state: State;
 }
 
-/** A shortest walk to a state that breaks a promise. */
+/** A shortest counterexample: a walk to a state that violates a property. */
 export interface Violation<State, Action> extends Walk<State, Action> {
   readonly property: string;
   readonly sentence: string;
@@ -85,7 +85,7 @@ export function explore<State, Action>(
   return explorer.result();
 }
 
-/** Explores like `explore`, but in pieces, for programs that must draw or handle an interruption in between. */
+/** An incremental `explore`, for programs that must render or handle interrupts between steps. */
 export class Explorer<State, Action> {
   readonly #model: Model<State, Action>;
   readonly #options: ExploreOptions;

@@ -1,6 +1,6 @@
 /**
  * Computes the states of single members, and the steps between them. A system has far fewer local states than global
- * ones, and a replica's next state follows from its present state and the event. So each local state is stored once,
+ * ones, and a replica's next state follows from its current state and the event. So each local state is stored once,
  * and each step is computed once.
  */
 

@@ -1,12 +1,12 @@
 /** What the explorer walks over: initial states, the actions possible in each state, and what must hold. */
 
 /**
- * A state as text or as 32-bit integers (a byte array counts, too). Two states have equal encodings exactly if they are
- * equal.
+ * A state as a string or as 32-bit integers (a byte array counts, too). Two states have equal encodings exactly if they
+ * are equal.
  */
 export type Encoding = string | ArrayLike<number>;
 
-/** A promise about states, with its name. */
+/** A named invariant over states. */
 export interface Property<State> {
   readonly name: string;
   /** Explains the violation to a reader who does not know the model. */

@@ -1,4 +1,4 @@
-/** A protocol that is not Raft: one election, once. The member with a majority of votes leads, for ever. */
+/** A protocol that is not Raft: one election, once. The member with a majority of votes leads, forever. */
 import { describe, expect, it } from 'vitest';
 import { assert } from '../../base/assert.ts';
 import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
@@ -159,14 +159,14 @@ describe('a custom protocol that only implements the interface of replicas', () 
     expect(walk(five, { timeouts: 2 })).toMatchObject({ complete: true, violation: null });
     const { violation } = walk(five, { timeouts: 2, duplicates: 2 });
     expect(violation?.property).toBe('one leader');
-    expect(violation?.described.filter((action) => action.endsWith('and stays under way'))).not.toEqual([]);
+    expect(violation?.described.filter((action) => action.endsWith('and stays in flight'))).not.toEqual([]);
   });
 
   it('reports a failed assertion as a violation, with its message (E16)', () => {
     const { violation } = walk(election({ asserts: true }), { timeouts: 2 });
     expect(violation).toMatchObject({
       property: 'Assertions',
-      sentence: 'member 1 met what it holds to be impossible: not so that nobody else asks once this member leads',
+      sentence: 'member 1 failed an assertion: nobody else asks once this member leads',
     });
   });
 

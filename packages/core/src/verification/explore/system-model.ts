@@ -186,7 +186,7 @@ export class SystemModel<Message> implements Model<SystemState, SystemAction> {
       case 'duplicate':
       case 'drop': {
         const { from, to, message } = this.#locals.envelope(action.envelope);
-        const how = { deliver: '', duplicate: ', and stays under way', drop: ', and is lost' }[action.type];
+        const how = { deliver: '', duplicate: ', and stays in flight', drop: ', and is lost' }[action.type];
         return `${from} → ${to}: ${this.#system.describe(message)}${how}`;
       }
       default:
@@ -211,7 +211,7 @@ const ASSERTIONS: Property<SystemView> = {
   sentence: ({ members }) =>
     members
       .filter((member) => member.failure !== null)
-      .map(({ member, failure }) => `member ${member} met what it holds to be impossible: not so that ${failure}`)
+      .map(({ member, failure }) => `member ${member} failed an assertion: ${failure}`)
       .join('; '),
   holds: ({ members }) => members.every((member) => member.failure === null),
 };

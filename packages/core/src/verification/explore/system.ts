@@ -7,9 +7,9 @@ import type { Goal, Property } from './model.ts';
  * disk: it steps a replica, keeps what the replica persists, sends and applies, and tries every order of these actions.
  *
  * Equal states must give equal saved bytes; otherwise the explorer visits the same state twice. If the saved bytes
- * contain times, set all time-outs and random draws to 0. Then every timer is always due, no clock moves, and the
- * explorer tries every schedule of the timers. With other time-outs, each member has its own clock, which only its own
- * time-outs advance.
+ * contain times, set all timeouts and random draws to 0. Then every timer is always due, no clock moves, and the
+ * explorer tries every schedule of the timers. With other timeouts, each member has its own clock, which only its own
+ * timeouts advance.
  */
 export interface ExplorableSystem<Message> {
   readonly members: readonly number[];
@@ -47,7 +47,7 @@ export interface ExplorableSystem<Message> {
 
 /** Limits on what may happen in one walk. An exploration says nothing about behaviour beyond them. */
 export interface SystemBounds {
-  /** Maximum number of time-outs that expire, counted over all members. */
+  /** Maximum number of timeouts that expire, counted over all members. */
   readonly timeouts: number;
   readonly proposals: number;
   /**
@@ -58,7 +58,7 @@ export interface SystemBounds {
   /** Maximum number of messages that are delivered and stay in flight, to be delivered again. */
   readonly duplicates: number;
   /**
-   * Maximum number of lost messages. 0 is usually enough: any message may stay in flight for ever, so explicit losses
+   * Maximum number of lost messages. 0 is usually enough: any message may stay in flight forever, so explicit losses
    * add states but no new behaviour of the members.
    */
   readonly drops: number;
@@ -83,7 +83,8 @@ export interface MemberView {
 }
 
 /**
- * Something that was true of a member at some time. The state remembers it, because some promises are about the past.
+ * Something that was once true of a member. The state records it, like a history variable in TLA+, because some
+ * properties are about the past.
  */
 export type Fact =
   | { readonly type: 'led'; readonly term: number; readonly member: number }

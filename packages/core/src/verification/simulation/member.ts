@@ -198,7 +198,7 @@ export class SimulatedMember<Types extends ProtocolTypes> extends Archived {
       world: this.world,
       files: this.world.files,
       answer: onAnswered,
-      // A process of an earlier life can no longer stop the member.
+      // A process of an earlier incarnation can no longer stop the member.
       stop: (error) => {
         if (epoch === this.world.epoch) onStopped(error);
       },

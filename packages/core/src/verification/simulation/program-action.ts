@@ -40,7 +40,7 @@ export type ProgramAction<Data = string> =
       readonly action: 'read' | 'write' | 'append' | 'truncate' | 'begin to sync' | 'sync' | 'rename' | 'remove';
       readonly path: string;
       readonly data?: Data;
-      /** The position of a write inside of the file, or the length after `truncate`. */
+      /** The position of a write inside the file, or the length after `truncate`. */
       readonly offset?: number;
       /** The new path after `rename`. */
       readonly to?: string;

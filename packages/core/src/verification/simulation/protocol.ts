@@ -175,7 +175,9 @@ export interface RunContext {
   readonly violated: (rule: string, sentence: string, details?: ViolationDetails) => void;
 }
 
-/** The facts of a violation as fields, so that programs need not parse its sentence. Each rule sets those that apply. */
+/**
+ * The facts of a violation as fields, so that programs need not parse its sentence. Each rule sets those that apply.
+ */
 export interface ViolationDetails {
   /** The members that violate the rule. */
   readonly members?: readonly number[];

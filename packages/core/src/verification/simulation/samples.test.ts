@@ -1,5 +1,5 @@
 /**
- * Runs a few seeds of each campaign and a few mistakes of the zoo, so that every test run has some. `npm run test:long`
+ * Runs a few seeds of each campaign and a few bugs of the zoo, so that every test run has some. `npm run test:long`
  * runs all of them.
  */
 import { describe, expect, it } from 'vitest';

@@ -52,9 +52,9 @@ export class Timeline<Types extends ProtocolTypes> implements Strand {
    * times in a row.
    */
   #near: Checkpoint | null = null;
-  /** How many logged steps come before the present position. */
+  /** How many logged steps come before the current position. */
   #steps = 0;
-  /** Whether nothing has happened since the present event. */
+  /** Whether nothing has happened since the current event. */
   #exact = true;
 
   /** `begin` creates the run, the same one each time: `() => new Run(spec, seed)`. */
@@ -114,7 +114,7 @@ export class Timeline<Types extends ProtocolTypes> implements Strand {
   }
 
   /**
-   * Alters the run at the present position, for example with `run.inject(fault)` or `run.simulation.setWeather(...)`.
+   * Alters the run at the current position, for example with `run.inject(fault)` or `run.simulation.setWeather(...)`.
    * What was known about the future is dropped. Throws `RunIsOver` at the end of the run.
    */
   change(alter: (run: Run<Types>) => void): void {

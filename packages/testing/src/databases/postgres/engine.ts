@@ -1,7 +1,7 @@
 /**
- * PGlite, which is PostgreSQL as WebAssembly, with a clock and random numbers from outside. It has one session. Its
- * memory and files are copied once, and each run begins from that copy: so even table and transaction numbers do not
- * depend on earlier runs.
+ * Wraps PGlite, which is PostgreSQL compiled to WebAssembly, with an injected clock and random source. It has one
+ * session. Its memory and files are snapshotted once and each run starts from that snapshot, so even table OIDs and
+ * transaction IDs do not depend on earlier runs.
  */
 import { mkdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
@@ -9,18 +9,18 @@ import { dirname, join } from 'node:path';
 import { threadId } from 'node:worker_threads';
 import { PolderError } from '@polder/core/base';
 import { type AwaitedLock, type Globals, LockProbe } from './lock-probe.ts';
-import { bytesOf, type Message, message, messagesIn } from './messages.ts';
+import { bytesOf, type Message, message, parseMessages } from './messages.ts';
 
-/** What the engine takes from the simulator. */
-export interface Surroundings {
+/** The services that the engine needs from the simulator. */
+export interface EngineEnvironment {
   /** The wall clock in microseconds. */
   nowUs(): number;
   randomByte(): number;
-  /** Answers the SQL function `polder_ask`. */
+  /** Handles a call of the SQL function `polder_ask`. */
   ask(question: string): string;
 }
 
-/** The parts of Emscripten's file system that the copy needs. */
+/** The parts of Emscripten's file system that the snapshot needs. */
 interface FileNode {
   readonly mode: number;
   contents?: Uint8Array | Record<string, FileNode>;
@@ -66,7 +66,7 @@ const ANSWER = '/tmp/answer';
 /** The time at which the schema is created: before every run. */
 const SCHEMA_US = Date.UTC(2020, 0) * 1_000;
 const PAGE_BYTES = 65_536;
-/** Small buffers make the copy small. */
+/** Small buffers keep the snapshot small. */
 const SETTINGS = [
   'shared_buffers=4MB',
   'wal_buffers=256kB',
@@ -78,7 +78,7 @@ const SETTINGS = [
 ];
 
 export class Engine {
-  surroundings: Surroundings = fixedSurroundings();
+  surroundings: EngineEnvironment = fixedEnvironment();
   #pglite!: Instance;
   #restore: (() => void) | null = null;
   #loadedLate = false;
@@ -115,15 +115,15 @@ export class Engine {
     return engine;
   }
 
-  /** Hands whole messages of the protocol to PostgreSQL, and returns its answers. */
+  /** Sends complete protocol messages to PostgreSQL, and returns its responses. */
   exchange(messages: readonly Message[]): Message[] {
     if (messages.length === 0) return [];
     const parts: Uint8Array[] = [];
     const onRawData = (bytes: Uint8Array): void => void parts.push(bytes.slice());
-    // The function has done its work when it returns. If PostgreSQL ends, the caller misses the answer.
+    // The call completes synchronously. If PostgreSQL exits, the caller notices the missing response.
     this.#pglite.execProtocolRawStream(bytesOf(messages), { syncToFs: false, onRawData }).catch(() => {});
     this.#awaited = this.#probe?.take() ?? null;
-    return messagesIn(Buffer.concat(parts)).messages;
+    return parseMessages(Buffer.concat(parts)).messages;
   }
 
   /** The lock that the last `exchange` would have waited for. Its statement was cancelled instead. */
@@ -135,15 +135,17 @@ export class Engine {
     this.#pglite.Module.FS.writeFile(path, data);
   }
 
-  /** Whether PostgreSQL has tried to load a library since `keep`. That fails, because `reset` could not undo it. */
+  /**
+   * Whether PostgreSQL has tried to load a library since `checkpoint`. That fails, because `reset` could not undo it.
+   */
   get loadedLate(): boolean {
     return this.#loadedLate;
   }
 
-  /** Makes the present state the one to which `reset` returns. */
-  keep(): void {
+  /** Saves the current state as the one to which `reset` returns. */
+  checkpoint(): void {
     const { FS, HEAPU8 } = this.#pglite.Module;
-    const [restoreMemory, restoreFiles] = [keptMemory(HEAPU8), keptFiles(FS)];
+    const [restoreMemory, restoreFiles] = [snapshotMemory(HEAPU8), snapshotFiles(FS)];
     this.#restore = () => {
       restoreMemory(this.#pglite.Module.HEAPU8);
       restoreFiles();
@@ -174,7 +176,7 @@ export class Engine {
         new Uint8Array(memory(), at, length).set(Array.from({ length }, () => this.surroundings.randomByte()));
         return 0;
       },
-      // Statements take no virtual time, so no limit of PostgreSQL's own expires.
+      // Statements take no virtual time, so none of PostgreSQL's own timeouts expire.
       _setitimer_js: () => {
         this.#probe?.onTimer();
         return 0;
@@ -210,7 +212,7 @@ function memoryOf({ env = {} }: Imports): ArrayBuffer {
   return (env['memory'] as { readonly buffer: ArrayBuffer }).buffer;
 }
 
-function fixedSurroundings(): Surroundings {
+function fixedEnvironment(): EngineEnvironment {
   let [nowUs, state] = [SCHEMA_US, 1];
   return {
     nowUs: () => nowUs++,
@@ -237,7 +239,7 @@ async function extensionsOf(names: readonly string[]): Promise<Record<string, un
   return Object.assign({}, ...(await Promise.all(modules)));
 }
 
-/** Returns the files of a new database. `initdb` takes seconds, so they are kept in `node_modules/.cache`. */
+/** Returns the files of a new database. `initdb` takes seconds, so they are cached in `node_modules/.cache`. */
 async function emptyDatabase({ PGlite }: Library, folder: string, pgliteWasmModule: object): Promise<Blob> {
   const { version } = JSON.parse(await readFile(join(folder, '../package.json'), 'utf8'));
   const file = join(folder, `../../../.cache/polder/pglite-${version}.tar`);
@@ -258,19 +260,19 @@ async function emptyDatabase({ PGlite }: Library, folder: string, pgliteWasmModu
   return new Blob([bytes]);
 }
 
-/** Returns a function that brings back the present content of the memory, which may have grown by then. */
-function keptMemory(memory: Uint8Array): (memory: Uint8Array) => void {
+/** Returns a function that restores the current content of the memory, which may have grown by then. */
+function snapshotMemory(memory: Uint8Array): (memory: Uint8Array) => void {
   const zeros = Buffer.alloc(PAGE_BYTES);
   const pageOf = (bytes: Uint8Array, at: number): Uint8Array => bytes.subarray(at, at + PAGE_BYTES);
   let used = memory.length;
   while (zeros.equals(pageOf(memory, used - PAGE_BYTES))) used -= PAGE_BYTES;
   const kept = memory.slice(0, used);
-  // What lies beyond has not been allocated, and `malloc` promises nothing about its content.
+  // Memory beyond the snapshot is unallocated, and `malloc` guarantees nothing about its content.
   return (now) => now.set(kept);
 }
 
-/** Returns a function that brings back the present files and descriptors. A file is copied before its first change. */
-function keptFiles(files: Files): () => void {
+/** Returns a function that restores the current files and descriptors. Files are copied on write. */
+function snapshotFiles(files: Files): () => void {
   const fields = new Map<object, object>();
   const folders = new Map<FileNode, Record<string, FileNode>>();
   const shared = new Set<unknown>();

@@ -1,10 +1,10 @@
 /**
- * Replaces the functions of PostgreSQL that concern other connections or that wait. The new ones call `polder_ask`, which
- * the server answers for the connection whose statement runs.
+ * Replaces the PostgreSQL functions that involve other connections or that wait. The replacements call `polder_ask`,
+ * which the simulated server handles on behalf of the current connection.
  */
 import { QUESTION } from './engine.ts';
 
-/** An answer that begins with `!` is the code and sentence of an error. One with `?` is a warning, and stands for false. */
+/** A result that begins with `!` is an error's SQLSTATE and message. One with `?` is a warning, and means false. */
 const ASK = `
   create function pg_catalog.polder_ask(variadic words text[]) returns text language plpgsql security definer as $$
   declare answer text := pg_read_file('${QUESTION}' || encode(convert_to(array_to_json(words)::text, 'UTF8'), 'hex'));
@@ -51,7 +51,7 @@ const OWN_LOCKS = `pg_lock_status() l join pg_class c on c.oid = l.relation wher
 const UNLOCKED_SEQUENCES = `pg_sequence where seqrelid not in (select relation from pg_lock_status()
   where relation is not null and mode like '%ExclusiveLock' and mode <> 'RowExclusiveLock')`;
 
-/** What `Multiplexer` asks of the engine. */
+/** The helper functions that `Multiplexer` calls. */
 const MULTIPLEXING = [
   internal(
     'inspect(out isolation text, out is_pinned boolean, out locks json)',

@@ -1,6 +1,6 @@
 /**
  * Cancels a statement when it begins to wait for a lock. The engine runs synchronously and nobody could release the
- * lock, so it would spin for ever. PostgreSQL reads the clock before each such wait (`ProcSleep`), which is when `check`
+ * lock, so it would spin forever. PostgreSQL reads the clock before each such wait (`ProcSleep`), which is when `check`
  * looks at the backend's `PGPROC` in the engine's memory.
  */
 import { assert } from '@polder/core/base';

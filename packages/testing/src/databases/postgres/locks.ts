@@ -1,4 +1,4 @@
-/** Advisory locks, which the simulator keeps itself, and the graph of waits for locks of any kind. */
+/** Advisory locks, which the simulator manages itself, and the wait-for graph of all locks. */
 import type { Lock, Session } from './session.ts';
 
 /** Errors that end a wait: the SQLSTATE, followed by the message. */

@@ -6,7 +6,7 @@ export interface Message {
   readonly body: Buffer;
 }
 
-/** Builds a message. Text ends with a zero, and numbers have four bytes. */
+/** Builds a message. Strings are NUL-terminated, and numbers have four bytes. */
 export function message(type: string, ...parts: readonly (string | number | Uint8Array)[]): Message {
   const bytes = parts.map((part) => {
     if (typeof part === 'string') return Buffer.from(`${part}\0`);
@@ -25,8 +25,8 @@ export function bytesOf(messages: readonly Message[]): Buffer {
   );
 }
 
-/** Returns the whole messages at the beginning of these bytes, and what is left. */
-export function messagesIn(bytes: Buffer): { readonly messages: Message[]; readonly rest: Buffer } {
+/** Returns the complete messages at the start of these bytes, and the remainder. */
+export function parseMessages(bytes: Buffer): { readonly messages: Message[]; readonly rest: Buffer } {
   const messages: Message[] = [];
   let at = 0;
   while (at + 5 <= bytes.length) {
@@ -38,14 +38,14 @@ export function messagesIn(bytes: Buffer): { readonly messages: Message[]; reado
   return { messages, rest: bytes.subarray(at) };
 }
 
-/** Returns the text at the beginning of these bytes, and what follows its zero. */
-export function textIn(bytes: Buffer): readonly [string, Buffer] {
+/** Returns the NUL-terminated string at the start of these bytes, and the remainder. */
+export function readCString(bytes: Buffer): readonly [string, Buffer] {
   const end = bytes.includes(0) ? bytes.indexOf(0) : bytes.length;
   return [bytes.toString('utf8', 0, end), bytes.subarray(end + 1)];
 }
 
 /** Returns the values of a row or of `Bind`, which begin with their count. */
-export function valuesIn(bytes: Buffer): (Buffer | null)[] {
+export function parseValues(bytes: Buffer): (Buffer | null)[] {
   const values: (Buffer | null)[] = [];
   for (let [left, at] = [bytes.length < 2 ? 0 : bytes.readUInt16BE(0), 2]; left > 0 && at + 4 <= bytes.length; left--) {
     const length = bytes.readInt32BE(at);
@@ -55,7 +55,7 @@ export function valuesIn(bytes: Buffer): (Buffer | null)[] {
   return values;
 }
 
-/** Returns the fields of an error or notice by their letters: `C` is the code, and `M` the sentence. */
+/** Returns the fields of an error or notice by their letters: `C` is the SQLSTATE, and `M` the message. */
 export function fieldsOf({ body }: Message): Readonly<Record<string, string>> {
   const fields = body.toString().split('\0').filter(Boolean);
   return Object.fromEntries(fields.map((field) => [field[0], field.slice(1)]));

@@ -1,6 +1,6 @@
 /**
- * Shares the engine's one session among open transactions. A transaction is suspended by rolling it back, and resumed by
- * replaying its log.
+ * Shares the engine's one session among open transactions. A transaction is suspended by rolling it back, and resumed
+ * by replaying its log.
  *
  * - Under READ COMMITTED, queries that have neither written nor locked rows leave nothing behind, so they are pruned.
  * - Otherwise the transaction is left as a prepared transaction, its guard. The guard holds the real row and table
@@ -13,7 +13,7 @@
  */
 import type { Engine } from './engine.ts';
 import type { AwaitedLock } from './lock-probe.ts';
-import { fieldsOf, type Message, message, textIn } from './messages.ts';
+import { fieldsOf, type Message, message, readCString } from './messages.ts';
 import { requiredKeys } from './plain-statements.ts';
 import { Divergence, FAILING_MESSAGE, FAILING_QUERY, replay } from './replay.ts';
 import { type Session, tagsIn } from './session.ts';
@@ -29,7 +29,7 @@ import {
   type Transaction,
 } from './transaction.ts';
 
-/** What is kept for a transaction from its first suspension to its end. */
+/** The state of a transaction from its first suspension to its end. */
 interface Suspension {
   /** The IDs of its prepared transactions. `tableGuard` holds `tableLocks` while another transaction runs DDL. */
   guard: number | null;
@@ -39,16 +39,16 @@ interface Suspension {
   isGuardComplete: boolean;
   /** `LOCK TABLE` statements for the locks of pruned queries. */
   readonly tableLocks: Set<string>;
-  /** The OIDs of the sequences that it has drawn from, which a replay rewinds. */
+  /** The OIDs of the sequences that the transaction has advanced, which a replay rewinds. */
   readonly drawn: Set<string>;
   isolation: string;
   /** A digest of the rows that it has written, which a replay must reproduce. */
   digest: string | null;
   /** A checksum of the rows that it has deleted, which a function or trigger may do without a result that shows it. */
   deleted: { readonly tables: string; readonly checksum: bigint } | null;
-  /** What a replay could not reproduce after a write of another transaction. */
+  /** What a replay could not reproduce after another transaction writes, or null. */
   fragility: string | null;
-  /** Why it cannot be resumed. */
+  /** Why the transaction cannot be resumed, or null. */
   divergence: Divergence | null;
 }
 
@@ -66,7 +66,9 @@ export class Multiplexer {
   readonly #suspensions = new Map<Transaction, Suspension>();
   /** The engine's settings as `Settings.apply` returned them. Null if they have changed since. */
   #applied: string | null = null;
-  /** The sequences and the seed of `random()` when the running transaction got the engine, and its log's length then. */
+  /**
+   * The sequences and the seed of `random()` when the running transaction got the engine, and its log's length then.
+   */
   #checkpoint: { readonly sequences: Map<string, string>; readonly seed: number; readonly at: number } | null = null;
   #lastGid = 0;
   readonly #gids = new Map<number, string>();
@@ -119,8 +121,8 @@ export class Multiplexer {
   }
 
   /**
-   * Whether the running transaction has run only plain statements on plain tables, so that no write of another can change
-   * its replay. Under SERIALIZABLE a replay may meet conflicts that the original would not have met.
+   * Whether the running transaction has run only plain statements on plain tables, so that no write of another can
+   * change its replay. Under SERIALIZABLE a replay may meet conflicts that the original would not have met.
    */
   isPlain(transaction: Transaction): boolean {
     const { log, status, hasCommitted, unsyncedFrom } = transaction;
@@ -150,8 +152,8 @@ export class Multiplexer {
   }
 
   /**
-   * Takes the engine from the running transaction. `aborted` is the SQL of a message that the engine has failed and that
-   * is not in the log. Returns the transaction's `statement_timeout` and `lock_timeout` in that case.
+   * Takes the engine from the running transaction. `aborted` is the SQL of a message that the engine has failed and
+   * that is not in the log. Returns the transaction's `statement_timeout` and `lock_timeout` in that case.
    */
   suspend(transaction: Transaction, aborted: string | null): string[] {
     const isAborted = aborted !== null;
@@ -186,8 +188,8 @@ export class Multiplexer {
   }
 
   /**
-   * Gives the engine back to a suspended transaction. `ending` is the statement that it runs next, if that ends it.
-   * Returns why the transaction cannot go on, or null.
+   * Gives the engine back to a suspended transaction. `ending` is its next statement, if that ends it. Returns why the
+   * transaction cannot continue, or null.
    */
   resume(transaction: Transaction, ending: 'commit' | 'rollback' | null): Divergence | null {
     const suspension = this.#suspensionOf(transaction);
@@ -209,10 +211,10 @@ export class Multiplexer {
       const synced = transaction.log.slice(0, transaction.unsyncedFrom);
       this.#replay(transaction, synced);
       if (suspension.digest !== null && horizon === null && suspension.digest !== this.#digest()) {
-        throw new Divergence('it has other rows to write when the simulator replays it');
+        throw new Divergence('it writes different rows when the simulator replays it');
       }
       if (deleted !== null && this.#positions(deleted.tables) !== remaining) {
-        throw new Divergence('it has other rows to delete when the simulator replays it');
+        throw new Divergence('it deletes different rows when the simulator replays it');
       }
       if (sequences !== null) this.#restart(transaction, sequences);
       if (transaction.status === 'E') this.#engine.exchange([FAILING_QUERY]);
@@ -339,7 +341,9 @@ export class Multiplexer {
     if (suspension.guard === null) suspension.fragility = 'a temporary table, `NOTIFY` or a deferred constraint';
   }
 
-  /** Prepares the running transaction, and returns its ID. Rolls it back and returns null if PostgreSQL rejects that. */
+  /**
+   * Prepares the running transaction, and returns its ID. Rolls it back and returns null if PostgreSQL rejects that.
+   */
   #prepare(): number | null {
     const gid = `polder ${++this.#lastGid}`;
     const answers = this.#engine.exchange([message('Q', `select pg_current_xact_id(); prepare transaction '${gid}'`)]);
@@ -449,7 +453,7 @@ export class Multiplexer {
     return seed;
   }
 
-  /** Logs how to rewind what the transaction has drawn since it got the engine, and returns the present sequences. */
+  /** Logs how to rewind what the transaction has drawn since it got the engine, and returns the current sequences. */
   #closeSegment(transaction: Transaction): Map<string, string> {
     const present = this.#readSequences();
     if (this.#checkpoint === null) return present;
@@ -498,6 +502,6 @@ function rewindSql(sequences: ReadonlyMap<string, string>, seed: number): string
 /** A cursor or a suspended portal keeps the snapshot of its query. */
 function hasCursor(log: readonly LogEntry[]): boolean {
   const opens = ({ type, body }: Message): boolean =>
-    type === 's' || (type === 'C' && textIn(body)[0] === 'DECLARE CURSOR');
+    type === 's' || (type === 'C' && readCString(body)[0] === 'DECLARE CURSOR');
   return log.some((entry) => isStep(entry) && entry.answers.some(opens));
 }

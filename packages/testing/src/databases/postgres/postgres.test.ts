@@ -123,17 +123,20 @@ it.each([
   [`create sequence s; select nextval('s')\nselect 1\nselect currval('s')`, '`currval` or `lastval`'],
   [`select convert_to('ä', 'LATIN2')`, 'The library that'],
   [`do $$ begin listen jobs; end $$`, '`LISTEN` inside'],
-])('refuses %j by name', async (sql, name) => {
+])('rejects %j by name', async (sql, name) => {
   expect((await talk('statements', { sql })).at(-1)).toContain(`NotSimulated: ${name}`);
 });
 
 it.each([
-  ['begin; insert into kept select max(n) + 1 from kept', 'has other rows'],
-  ['begin; delete from kept', '`begin; delete from kept` has another result'],
-  ['begin; select txid_current()', '`begin; select txid_current()` has another result'],
-  [`begin; update shows set id = id; select pg_notify('c', count(*)::text) from kept`, 'another notification'],
-  [`begin; update shows set id = id; select set_config('app.n', count(*)::text, true) from kept`, 'has another result'],
-  ['begin; do $$ begin delete from kept; end $$', 'other rows to delete'],
+  ['begin; insert into kept select max(n) + 1 from kept', 'writes different rows'],
+  ['begin; delete from kept', '`begin; delete from kept` has a different result'],
+  ['begin; select txid_current()', '`begin; select txid_current()` has a different result'],
+  [`begin; update shows set id = id; select pg_notify('c', count(*)::text) from kept`, 'a different notification'],
+  [
+    `begin; update shows set id = id; select set_config('app.n', count(*)::text, true) from kept`,
+    'has a different result',
+  ],
+  ['begin; do $$ begin delete from kept; end $$', 'deletes different rows'],
   ['begin; declare c cursor for table kept', 'it has a cursor'],
 ])('rejects %j by name if a write of another connection changes its replay', async (first, why) => {
   const last = (await talk('statements', { sql: `${first}\ninsert into kept values (7)\ntable kept` })).at(-1);

@@ -26,7 +26,7 @@ export interface PostgresOptions {
   readonly extensions?: readonly string[];
   /** Default: 5432. */
   readonly port?: number;
-  /** Whether faults leave the server's process, disk and clock alone. Its links still break. Default: false. */
+  /** Whether faults spare the server's process, disk and clock. Its links can still fail. Default: false. */
   readonly reliable?: boolean;
 }
 
@@ -55,20 +55,23 @@ export function postgres(options: PostgresOptions = {}): Postgres {
   const { schema = '', extensions = [], port = 5432, reliable = false, ...others } = options;
   const [unknown] = Object.keys(others);
   if (unknown !== undefined) {
-    complain(`postgres has no option "${unknown}". Its options are schema, extensions, port and reliable.`);
+    throwInvalidOptions(`postgres has no option "${unknown}". Its options are schema, extensions, port and reliable.`);
   }
-  if (!Number.isInteger(port) || port < 1 || port > 65_535) complain(`${port} is no port. Choose one from 1 to 65535.`);
+  if (!Number.isInteger(port) || port < 1 || port > 65_535)
+    throwInvalidOptions(`${port} is not a valid port. Use an integer from 1 to 65535.`);
   let preparing: ReturnType<typeof prepared> | null = null;
   let fresh: () => Database;
   let member = 0;
-  /** Each run has a new disk, and so has a member that has lost its own. */
+  /** The database on the current disk. Each run has a new disk, and so does a member whose disk was wiped. */
   let present: { readonly disk: object; readonly database: Database } | null = null;
   return {
     reliable,
     blindSpots: [BLIND_SPOT],
     prepare: async (number) => {
       if (member !== 0 && member !== number) {
-        complain(`This PostgreSQL is member ${member}, and cannot be member ${number}, too. Call postgres() for each.`);
+        throwInvalidOptions(
+          `This PostgreSQL is member ${member}, and cannot be member ${number}, too. Call postgres() for each.`,
+        );
       }
       member = number;
       preparing ??= prepared(schema, extensions);
@@ -90,14 +93,15 @@ export function postgres(options: PostgresOptions = {}): Postgres {
       name: 'lostCommit',
       weight: 2,
       plan: (_scene, draw) => {
-        if (member === 0) complain('`lostCommit` has no server. Put its PostgreSQL into `hosts` of `program`.');
+        if (member === 0)
+          throwInvalidOptions('`lostCommit` has no server. Put its PostgreSQL into `hosts` of `program`.');
         return [{ afterUs: 0, act: { type: 'control', member, command: { type: Object.keys(CUTS)[draw(2)] ?? '' } } }];
       },
     }),
   };
 }
 
-/** Starts the engine and creates the schema. Returns a function that brings back this state. */
+/** Starts the engine and creates the schema. Returns a function that restores this state. */
 async function prepared(
   schema: SchemaSource | readonly SchemaSource[],
   named: readonly string[],
@@ -121,7 +125,7 @@ async function prepared(
   const routines = new Routines();
   routines.learn(sql);
   const reported = reportedSettings(engine);
-  engine.keep();
+  engine.checkpoint();
   return () => {
     engine.reset();
     return {
@@ -135,6 +139,6 @@ async function prepared(
   };
 }
 
-function complain(sentence: string): never {
+function throwInvalidOptions(sentence: string): never {
   throw new PolderError('InvalidArgument', sentence);
 }

@@ -1,11 +1,11 @@
-/** Sends the log of a transaction to the engine again, with the clock and randomness of the first time. */
+/** Replays a transaction's log on the engine, with its original clock and randomness. */
 import type { Engine } from './engine.ts';
-import { bytesOf, fieldsOf, type Message, message, textIn } from './messages.ts';
+import { bytesOf, fieldsOf, type Message, message, readCString } from './messages.ts';
 import { tagsIn } from './session.ts';
 import { splitStatements } from './sql-script.ts';
 import { emptyTape, isStep, type LogEntry, type Step, type Tape, undoneEntries } from './transaction.ts';
 
-/** A replayed statement has not done what the client was told. */
+/** A replayed statement had a different result than the one that the client received. */
 export class Divergence extends Error {
   /** The error of the replayed statement, if it had one. */
   readonly answer: Message | undefined;
@@ -17,12 +17,14 @@ export class Divergence extends Error {
 
   static of(sql: string, answer?: Message): Divergence {
     const what = sql === '' ? 'a statement' : `\`${sql}\``;
-    const result = answer === undefined ? 'has another result' : `fails (${fieldsOf(answer)['M']})`;
+    const result = answer === undefined ? 'has a different result' : `fails (${fieldsOf(answer)['M']})`;
     return new Divergence(`${what} ${result} when the simulator replays the transaction`, answer);
   }
 }
 
-/** Fail the open transaction: as a simple query does, and as a message does after which all is skipped until `Sync`. */
+/**
+ * Messages that fail the open transaction: as a simple query, or in the extended protocol, which then skips to `Sync`.
+ */
 export const FAILING_QUERY = message('Q', 'fail');
 export const FAILING_MESSAGE = message('E', 'no such portal', 0);
 
@@ -85,10 +87,10 @@ function replayStep(step: Step, send: (given: Message, tape?: Tape) => Message[]
   let answers: Message[] = [];
   if (type === 'B' && step.definition !== undefined) {
     // The client may have replaced or closed its statement. No connection uses the engine's unnamed one.
-    const [portal, rest] = textIn(body);
+    const [portal, rest] = readCString(body);
     answers = send(message('P', '', step.definition));
-    answers.push(...send(message('B', portal, '', textIn(rest)[1]), step.tape));
-  } else if ('QES'.includes(type) || (type === 'C' && textIn(body)[0].startsWith('P'))) {
+    answers.push(...send(message('B', portal, '', readCString(rest)[1]), step.tape));
+  } else if ('QES'.includes(type) || (type === 'C' && readCString(body)[0].startsWith('P'))) {
     answers = send(step.message, step.tape);
   }
   const error = errorIn(answers);
@@ -122,7 +124,7 @@ function sendWithTape(engine: Engine, given: Message, tape: Tape, startUs: numbe
   try {
     const answers = engine.exchange([given]);
     if (tape.notifications.length === 0 || notifications.join() === tape.notifications.join()) return answers;
-    throw new Divergence('it has another notification to send when the simulator replays it');
+    throw new Divergence('it sends a different notification when the simulator replays it');
   } finally {
     engine.surroundings = live;
   }

@@ -1,8 +1,9 @@
 /**
- * Decides which connection gets the engine. A transaction that has only read under READ COMMITTED yields between any two
- * statements. Any other keeps the engine while its client keeps talking, because a replay after the writes of others may
- * have another result. Its client may be waiting for one of those others, though, and clients have timeouts, so
- * every wait for the engine is bounded. In half of the runs, a short transaction of plain statements yields, too.
+ * Decides which connection gets the engine. A transaction that has only read under READ COMMITTED yields between any
+ * two statements. Any other keeps the engine while its client keeps sending, because a replay after the writes of
+ * others may have a different result. Its client may be waiting for one of those others, though, and clients have
+ * timeouts, so every wait for the engine is bounded. In half of the runs, a short transaction of plain statements
+ * yields, too.
  */
 import type { Host } from '../../runtime/host.ts';
 import { hasShortTimeout } from './locks.ts';
@@ -15,13 +16,16 @@ import { isStep, type LogEntry, pruneQueries, type Transaction } from './transac
 /** How long a transaction must be idle to count as stalled, and the longest wait of an urgent request. */
 const STALL_US = 10_000;
 /** The longest wait of any other request. */
-const WRITE_PATIENCE_US = 100_000;
-/** A transaction that cannot be resumed afterwards is overtaken once it has been idle, or a request has waited, so long. */
+const MAX_WRITE_WAIT_US = 100_000;
+/** A transaction that could not be resumed is pre-empted once it has been idle, or a request has waited, this long. */
 const FRAGILE_STALL_US = 400_000;
 const FRAGILE_PATIENCE_US = 1_000_000;
-/** A log of more entries is costly to replay, so requests wait for its running transaction even after others have passed. */
+/**
+ * A log of more entries is costly to replay, so requests wait for its running transaction even after others have
+ * passed.
+ */
 const LONG_LOG = 200;
-/** A stalled transaction that goes on so soon after another connection's statement has probably waited for it. */
+/** A stalled transaction that continues this soon after another connection's statement has probably waited for it. */
 const REACTION_US = 3_000;
 
 /** The next messages of a connection. */
@@ -128,8 +132,8 @@ export class Scheduler {
   }
 
   /**
-   * A request that is not plain lets the transaction finish first if it can. Otherwise its own transaction might come to
-   * wait for a lock of that one, and be suspended with a log that cannot be replayed.
+   * A request that is not plain lets the transaction finish first if it can. Otherwise its own transaction might come
+   * to wait for a lock of that one, and be suspended with a log that cannot be replayed.
    */
   #yieldsTo(transaction: Transaction, request: Request): boolean {
     const verdict = this.#verdicts.get(transaction);
@@ -153,7 +157,7 @@ export class Scheduler {
       return isRunning && log.length > LONG_LOG ? urgentAtUs : 0;
     }
     if (this.#stallPoints.size > 0 && this.#stallPoints.has(stallPointOf(transaction))) return 0;
-    return isUrgent ? urgentAtUs : sinceUs + WRITE_PATIENCE_US;
+    return isUrgent ? urgentAtUs : sinceUs + MAX_WRITE_WAIT_US;
   }
 }
 

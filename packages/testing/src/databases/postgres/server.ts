@@ -1,18 +1,18 @@
 /**
- * One incarnation of the simulated PostgreSQL: many connections before an engine with one session. One transaction has the
- * engine at a time. `Scheduler` decides when another gets it, and `Multiplexer` exchanges them.
+ * One incarnation of the simulated PostgreSQL: many connections in front of an engine with one session. One transaction
+ * has the engine at a time. `Scheduler` decides when another gets it, and `Multiplexer` switches between them.
  */
 import type { Socket } from 'node:net';
 import { NotSimulated } from '../../node/not-simulated.ts';
 import type { Host } from '../../runtime/host.ts';
 import type { Engine } from './engine.ts';
+import { answerQuestion, type Backends, type Execution } from './function-handlers.ts';
 import { advisoryHolders, CANCELLED, DEADLOCK, isDeadlocked, waitLimit } from './locks.ts';
-import { bytesOf, errorResponse, fatal, fieldsOf, identifier, type Message, message, textIn } from './messages.ts';
+import { bytesOf, errorResponse, fatal, fieldsOf, identifier, type Message, message, readCString } from './messages.ts';
 import { isSerializationFailure, Multiplexer } from './multiplexer.ts';
-import { answerQuestion, type Backends, type Execution } from './questions.ts';
 import { FAILING_MESSAGE, FAILING_QUERY, isNotification } from './replay.ts';
 import { Scheduler } from './scheduler.ts';
-import { type Received, Session, type Statement, tagsIn, toldOf } from './session.ts';
+import { type Received, Session, type Statement, tagsIn, toStoryAction } from './session.ts';
 import { rowsOf, Settings, SqlError } from './settings.ts';
 import {
   beginsTransaction,
@@ -20,15 +20,15 @@ import {
   commitsIn,
   customNamesIn,
   endingOf,
+  findUnsupported,
   hidesSet,
   mayLockTables,
   type Routines,
-  refusedIn,
 } from './sql-text.ts';
 import { readStartup } from './startup.ts';
 import { emptyTape, Transaction } from './transaction.ts';
 
-/** What the lives of the server in one run share. */
+/** State shared by the server's incarnations in one run. */
 export interface Database {
   readonly engine: Engine;
   readonly reported: ReadonlyMap<string, string>;
@@ -42,7 +42,7 @@ export interface Database {
 
 export type CommitMoment = 'before' | 'after';
 
-/** The time between a commit and its answer. Crashes can fall into it. */
+/** The time between a commit and its response. A crash can strike in between. */
 const COMMIT_US = 500;
 const DEADLOCK_TIMEOUT_US = 1_000_000;
 
@@ -60,8 +60,8 @@ export class Server {
   readonly #sessions = new Set<Session>();
   /** The open transactions, running or suspended. */
   readonly #transactions = new Map<Session, Transaction>();
-  /** What must wait until no transaction has the engine. */
-  #chores: (() => void)[] = [];
+  /** Work that is deferred until no transaction has the engine. */
+  #deferred: (() => void)[] = [];
   #running: Transaction | null = null;
   #execution: Execution | null = null;
   /** The connection that had the engine last. */
@@ -78,7 +78,7 @@ export class Server {
     this.#database = database;
     const { engine, routines, customNames } = database;
     const signal: Backends['signal'] = (target, onlyCancels) =>
-      this.#chores.push(() => (onlyCancels ? this.#cancel(target) : this.#close(target, [TERMINATED])));
+      this.#deferred.push(() => (onlyCancels ? this.#cancel(target) : this.#close(target, [TERMINATED])));
     this.#backends = { sessions: this.#sessions, customNames, signal };
     engine.surroundings = {
       nowUs: () => taped(this.#execution?.tape.clockUs, this.#nowUs()),
@@ -99,7 +99,7 @@ export class Server {
     this.#rows('discard all');
     this.#rows(`select setseed(${drawSeed()})`);
     const unlogged = this.#rows(`select oid::regclass from pg_class where relpersistence = 'u' and relkind = 'r'`);
-    // A crash empties these tables. The first life has the rows of the schema.
+    // A crash empties these tables. The first incarnation has the rows of the schema.
     if (database.lastPid > 0 && unlogged.length > 0) this.#rows(`truncate ${unlogged.join(', ')}`);
   }
 
@@ -110,7 +110,7 @@ export class Server {
 
   // ── Connections ─────────────────────────────────────────────────────────────────────────────────────────────────
 
-  /** Serves a connection. Its server must allow half-open ones: what a client has sent before its end still runs. */
+  /** Serves a connection. Its server must allow half-open connections: what a client sent before its FIN still runs. */
   accept(socket: Socket, secure: (plain: Socket) => Socket): void {
     readStartup(socket, {
       secure,
@@ -123,7 +123,7 @@ export class Server {
   }
 
   #open(socket: Socket, parameters: ReadonlyMap<string, string>, rest: Buffer): void {
-    if (parameters.has('replication')) return this.#refuse('A connection for replication', ONE_SESSION);
+    if (parameters.has('replication')) return this.#failNotSimulated('A connection for replication', ONE_SESSION);
     const session = new Session(++this.#database.lastPid, socket, new Settings(this.#database.engine, parameters));
     this.#sessions.add(session);
     const reported = [...this.#database.reported].map(([name, value]) =>
@@ -160,7 +160,7 @@ export class Server {
     this.#transactions.delete(session);
     if (transaction !== undefined) {
       if (transaction.status !== 'I') this.#host.here()?.({ type: 'command', target: LOST, data: 'ROLLBACK' });
-      this.#chores.push(() => this.#multiplexer.release(transaction));
+      this.#deferred.push(() => this.#multiplexer.release(transaction));
     }
     if (transaction === this.#running) {
       this.#multiplexer.rollBack();
@@ -168,12 +168,12 @@ export class Server {
       this.#multiplexer.forgetSettings();
       this.#running = null;
     }
-    this.#chores.push(() => this.#database.engine.exchange(session.unprepare()));
+    this.#deferred.push(() => this.#database.engine.exchange(session.unprepare()));
   }
 
   #cancel(session: Session | undefined): void {
     if (session?.pause === 'sleep')
-      this.#refuse('Cancelling `pg_sleep`', 'its statement has run when the sleep begins');
+      this.#failNotSimulated('Cancelling `pg_sleep`', 'its statement has run when the sleep begins');
     else if (session?.pause === 'lock') this.#endWait(session, CANCELLED);
   }
 
@@ -188,7 +188,7 @@ export class Server {
         this.#proceed(running);
         continue;
       }
-      if (running === null) for (const chore of this.#chores.splice(0)) chore();
+      if (running === null) for (const chore of this.#deferred.splice(0)) chore();
       for (const session of this.#sessions) {
         if (session.pause === 'lock' && session.wait?.holders().length === 0) this.#endWait(session, null);
       }
@@ -231,9 +231,9 @@ export class Server {
     const isCut = ending === 'commit' && this.#cut === 'before';
     const divergence = this.#multiplexer.resume(transaction, isCut ? 'rollback' : ending);
     if (divergence === null) return;
-    if (isSerializationFailure(divergence.answer)) transaction.doom = divergence.answer;
+    if (isSerializationFailure(divergence.answer)) transaction.pendingFailure = divergence.answer;
     else {
-      this.#refuse('A transaction that stays open while other connections work', divergence.message);
+      this.#failNotSimulated('A transaction that stays open while other connections work', divergence.message);
       this.#close(transaction.session, null);
     }
   }
@@ -241,7 +241,7 @@ export class Server {
   /** See `Multiplexer.suspend`. */
   #suspend(transaction: Transaction, aborted: string | null): string[] {
     if (transaction.hasCommitted) {
-      this.#refuse(
+      this.#failNotSimulated(
         'A procedure or a transaction that may have committed in the same query, and then waits,',
         'it cannot be replayed',
       );
@@ -264,7 +264,8 @@ export class Server {
       `select 'The temporary table ' || relname from pg_class where relnamespace = pg_my_temp_schema() and relkind <> 'i'
        union all select 'The cursor ' || name || ' WITH HOLD' from pg_cursors where is_holdable`,
     );
-    if (left !== undefined && !last.isClosed) this.#refuse(`${left[0]}, which outlives its transaction,`, ONE_SESSION);
+    if (left !== undefined && !last.isClosed)
+      this.#failNotSimulated(`${left[0]}, which outlives its transaction,`, ONE_SESSION);
     this.#rows('close all; discard temp');
   }
 
@@ -326,12 +327,12 @@ export class Server {
       effects,
     });
     const isReady = answers.some(({ type }) => type === 'Z');
-    if ('QS'.includes(given.type) && !isReady) this.#refuse('A statement that ends PGlite', statement?.text);
+    if ('QS'.includes(given.type) && !isReady) this.#failNotSimulated('A statement that ends PGlite', statement?.text);
     if (statement !== null) this.#examine(transaction, statement, answers);
     session.clearWait();
     session.answer(answers);
     if (statement !== null && (text !== '' || answers.some(({ type }) => type === 'E'))) {
-      given.did?.(toldOf(statement, answers));
+      given.did?.(toStoryAction(statement, answers));
     }
     return isReady;
   }
@@ -339,10 +340,10 @@ export class Server {
   /** Returns the engine's answers to a message, or null if the message waits for a lock or has ended its connection. */
   #execute(execution: Execution, given: Received, text: string): Message[] | null {
     const { transaction } = execution;
-    const { session, doom } = transaction;
+    const { session, pendingFailure: doom } = transaction;
     const { engine } = this.#database;
     if (doom !== null && 'QPBE'.includes(given.type)) {
-      transaction.doom = null;
+      transaction.pendingFailure = null;
       // A `COMMIT` that fails ends its transaction.
       if (endingOf(session.statementOf(given)?.text ?? '') === 'commit') this.#multiplexer.rollBack();
       return replaceError(engine.exchange([given.type === 'Q' ? FAILING_QUERY : FAILING_MESSAGE]), doom);
@@ -367,34 +368,34 @@ export class Server {
     return null;
   }
 
-  /** Looks at a statement before it runs. */
+  /** Inspects a statement before it runs. */
   #prepareFor(transaction: Transaction, statement: Statement, { did }: Received): void {
-    const refused = refusedIn(statement.text, this.#multiplexer.hasGuards);
+    const refused = findUnsupported(statement.text, this.#multiplexer.hasGuards);
     if (refused !== undefined) {
-      this.#refuse(refused, ONE_SESSION);
+      this.#failNotSimulated(refused, ONE_SESSION);
       return this.#close(transaction.session, null);
     }
     transaction.commits = commitsIn(statement.text, transaction.status !== 'I' || transaction.hasBegun);
     if (!transaction.commits || this.#cut !== 'before') return;
-    did?.({ ...toldOf(statement, []), error: 'a lost connection' });
+    did?.({ ...toStoryAction(statement, []), error: 'a lost connection' });
     this.#cutCommit(transaction.session, 'before');
   }
 
-  /** Looks at what a statement has done to the session. */
+  /** Inspects a statement's effects on the session. */
   #examine(transaction: Transaction, { text }: Statement, answers: readonly Message[]): void {
     const database = this.#database;
     const tags = tagsIn(answers);
     const refused = tags.find((tag) => REFUSED_TAGS.test(tag));
-    if (refused !== undefined) this.#refuse(`\`${refused}\``, ONE_SESSION);
+    if (refused !== undefined) this.#failNotSimulated(`\`${refused}\``, ONE_SESSION);
     if (database.engine.loadedLate) {
-      this.#refuse(`The library that \`${text}\` needs`, 'it is not among the `extensions` of `postgres(…)`');
+      this.#failNotSimulated(`The library that \`${text}\` needs`, 'it is not among the `extensions` of `postgres(…)`');
     }
     const error = answers.find(({ type }) => type === 'E');
     if (
       transaction.session.wasDisplaced &&
       /^(?:currval|lastval).* not yet defined/.test((error && fieldsOf(error)['M']) ?? '')
     ) {
-      this.#refuse('`currval` or `lastval` outside of the transaction of `nextval`', ONE_SESSION);
+      this.#failNotSimulated('`currval` or `lastval` outside of the transaction of `nextval`', ONE_SESSION);
     }
     transaction.trackLocks(text, tags, error !== undefined);
     if (tags.length === 0) return;
@@ -417,7 +418,7 @@ export class Server {
     session.releaseTransactionLocks();
     if (transaction.channels !== session.channels && !transaction.hasFailed) {
       session.channels = transaction.channels;
-      // The engine listens for all.
+      // The engine listens on the channels of all connections.
       const channels = [...this.#sessions].flatMap((each) => [...each.channels]);
       this.#rows(channels.map((channel) => `listen ${identifier(channel)}`).join(';'));
     }
@@ -427,7 +428,7 @@ export class Server {
     }
     this.#multiplexer.release(transaction);
     for (const { body } of transaction.notifications) {
-      const [channel] = textIn(body.subarray(4));
+      const [channel] = readCString(body.subarray(4));
       for (const listener of this.#sessions) {
         if (!listener.channels.has(channel)) continue;
         listener.answer([message('A', session.pid, body.subarray(4))]);
@@ -462,7 +463,7 @@ export class Server {
     session.pause = 'lock';
     session.flush();
     if (session.wait === null) {
-      given.did?.({ ...toldOf(statement, []), result: 'nothing yet: the lock is taken' });
+      given.did?.({ ...toStoryAction(statement, []), result: 'nothing yet: the lock is taken' });
       const limit = waitLimit(blocked?.timeouts ?? timeouts);
       const cancelTimers =
         limit === null ? [] : [this.#later(1_000 * limit.ms, () => this.#endWait(session, limit.error))];
@@ -475,7 +476,7 @@ export class Server {
         .map((holder) => holder.session)
         .filter((holder) => holder !== session);
       if (holders.length === 0) {
-        this.#refuse('A wait for this kind of lock', ONE_SESSION);
+        this.#failNotSimulated('A wait for this kind of lock', ONE_SESSION);
         return this.#close(session, null);
       }
       const releases = holders.map((holder) => holder.releases);
@@ -493,7 +494,7 @@ export class Server {
 
   // ── The engine and the host ─────────────────────────────────────────────────────────────────────────────────────
 
-  /** Each look at the clock takes a microsecond, so that two transactions never have the same time. */
+  /** Each clock read takes a microsecond, so that two transactions never have the same time. */
   #nowUs(): number {
     const wallUs = Math.round(1_000 * this.#host.wallMs());
     const wasSetBack = wallUs < this.#clockUs - 100_000;
@@ -505,7 +506,7 @@ export class Server {
     return rowsOf(this.#database.engine, sql);
   }
 
-  /** Returns a number that each transaction raises that writes. */
+  /** Returns a counter that each writing transaction increments. */
   #written(): string {
     return String(this.#rows('select pg_snapshot_xmax(pg_current_snapshot())'));
   }
@@ -517,7 +518,7 @@ export class Server {
     });
   }
 
-  #refuse(what: string, why?: string): void {
+  #failNotSimulated(what: string, why?: string): void {
     this.#host.fail(new NotSimulated(what, why));
   }
 }

@@ -1,7 +1,7 @@
 /** One connection: its socket, the messages that wait for the engine, and what PostgreSQL keeps for a session. */
 import type { Socket } from 'node:net';
 import type { ReportAction } from '../../runtime/host.ts';
-import { bytesOf, fieldsOf, type Message, message, messagesIn, textIn, valuesIn } from './messages.ts';
+import { bytesOf, fieldsOf, type Message, message, parseMessages, parseValues, readCString } from './messages.ts';
 import type { Settings } from './settings.ts';
 
 /** A statement as the program sent it. */
@@ -10,7 +10,7 @@ export interface Statement {
   readonly values: readonly (Buffer | null)[];
 }
 
-/** A message of the client. `did` tells deeds with the line of the program that sent it. */
+/** A message from the client. `did` reports actions at the source line that sent it. */
 export interface Received extends Message {
   readonly did: ReportAction | null;
 }
@@ -36,27 +36,27 @@ const TOLD_ROWS = 3;
 export class Session {
   readonly pid: number;
   readonly settings: Settings;
-  /** The messages that the engine has not had yet. */
+  /** The messages that the engine has not processed yet. */
   inbox: Received[] = [];
   /** The advisory locks that it holds, each as often as it was taken. */
   locks: readonly Lock[] = [];
   channels: ReadonlySet<string> = new Set();
   wait: Wait | null = null;
-  /** Why it takes no messages now. */
+  /** Why the session accepts no messages now, or null. */
   pause: 'commit' | 'sleep' | 'lock' | null = null;
   /** Whether another connection has used the engine since this one began to. */
   wasDisplaced = false;
   isClosed = false;
   /** Counts the times that it has released row or table locks. */
   releases = 0;
-  /** Stops the timer for its idleness in a transaction. */
+  /** Cancels the timer for `idle_in_transaction_session_timeout`. */
   cancelLimit: (() => void) | null = null;
   readonly #socket: Socket;
   #unread: Buffer = Buffer.alloc(0);
   #outbox: Message[] = [];
   /** The `Parse` messages of the prepared statements from the text on, by the program's names. */
   readonly #definitions = new Map<string, Buffer>();
-  /** The program's names of statements. The engine knows each by the connection and its place in this list. */
+  /** The program's statement names. In the engine, each is named after the connection and its index in this list. */
   readonly #names: string[] = [];
   readonly #portals = new Map<string, Statement>();
 
@@ -67,7 +67,7 @@ export class Session {
   }
 
   receive(bytes: Buffer, did: ReportAction | null): void {
-    const { messages, rest } = messagesIn(Buffer.concat([this.#unread, bytes]));
+    const { messages, rest } = parseMessages(Buffer.concat([this.#unread, bytes]));
     this.#unread = rest;
     this.inbox = this.inbox.concat(messages.map((each) => ({ ...each, did })));
   }
@@ -91,7 +91,9 @@ export class Session {
     else this.#socket.end(bytesOf([...this.#outbox, ...last]));
   }
 
-  /** Whether the client waits for answers. Messages before a `Sync` or `Flush` wait for it, so that they run together. */
+  /**
+   * Whether the client waits for answers. Messages before a `Sync` or `Flush` wait for it, so that they run together.
+   */
   get hasRequest(): boolean {
     return this.inbox.some(({ type }) => !'PBDEC'.includes(type));
   }
@@ -114,11 +116,11 @@ export class Session {
     // A `Bind` or `Execute` after a `Parse` refers to what that defines, which `statementOf` does not know yet.
     const parsed = new Set<string>();
     const texts = messages.flatMap((each, at) => {
-      const [name, rest] = textIn(each.body);
+      const [name, rest] = readCString(each.body);
       if (each.type === 'P') parsed.add(name);
       const isKnown =
         each.type === 'B'
-          ? parsed.has(textIn(rest)[0])
+          ? parsed.has(readCString(rest)[0])
           : each.type === 'E' && messages.slice(0, at).some(({ type }) => type === 'B');
       return isKnown ? [] : (this.statementOf(each)?.text ?? []);
     });
@@ -127,19 +129,19 @@ export class Session {
 
   /** Returns the definition of the statement that a `Bind` message names. */
   definitionOf({ type, body }: Message): Buffer | undefined {
-    return type === 'B' ? this.#definitions.get(textIn(textIn(body)[1])[0]) : undefined;
+    return type === 'B' ? this.#definitions.get(readCString(readCString(body)[1])[0]) : undefined;
   }
 
   /** Returns the statement that a message prepares, binds or runs, or null. */
   statementOf({ type, body }: Message): Statement | null {
-    const [name, rest] = textIn(body);
+    const [name, rest] = readCString(body);
     if (type === 'Q') return { text: name, values: [] };
-    if (type === 'P') return { text: textIn(rest)[0], values: [] };
+    if (type === 'P') return { text: readCString(rest)[0], values: [] };
     if (type === 'E') return this.#portals.get(name) ?? null;
     if (type !== 'B') return null;
-    const [, formats] = textIn(rest);
-    const values = formats.length < 2 ? [] : valuesIn(formats.subarray(2 + 2 * formats.readUInt16BE(0)));
-    return { text: textIn(this.definitionOf({ type, body }) ?? Buffer.alloc(0))[0], values };
+    const [, formats] = readCString(rest);
+    const values = formats.length < 2 ? [] : parseValues(formats.subarray(2 + 2 * formats.readUInt16BE(0)));
+    return { text: readCString(this.definitionOf({ type, body }) ?? Buffer.alloc(0))[0], values };
   }
 
   /**
@@ -148,14 +150,14 @@ export class Session {
    */
   perform(given: Message, send: (messages: readonly Message[]) => Message[]): Message[] {
     const { type, body } = given;
-    const [first, rest] = textIn(body);
+    const [first, rest] = readCString(body);
     let answers: Message[];
     if (type === 'P') {
       if (first === '') send([this.#closing('')]);
       answers = send([message(type, this.#nameOf(first), rest)]);
       if (answers.some((answer) => answer.type === '1')) this.#definitions.set(first, rest);
     } else if (type === 'B') {
-      const [name, values] = textIn(rest);
+      const [name, values] = readCString(rest);
       this.#portals.set(first, this.statementOf(given) as Statement);
       answers = send([message(type, first, this.#nameOf(name), values)]);
     } else if ((type === 'D' || type === 'C') && first.startsWith('S')) {
@@ -184,8 +186,8 @@ export class Session {
   }
 }
 
-/** Returns a statement and what came of it, as stories tell them. */
-export function toldOf({ text, values }: Statement, answers: readonly Message[]) {
+/** Returns a statement and its outcome as a story action. */
+export function toStoryAction({ text, values }: Statement, answers: readonly Message[]) {
   const valueText = (value: Buffer | null): string => value?.toString() ?? 'null';
   const given = values.map((value, at) => `$${at + 1} = ${valueText(value)}`).join(', ');
   const data = `${text.replace(/\s+/g, ' ').trim()}${given === '' ? '' : ` with ${given}`}`;
@@ -193,14 +195,14 @@ export function toldOf({ text, values }: Statement, answers: readonly Message[])
   const error = answers.find(({ type }) => type === 'E');
   if (error !== undefined) return { ...deed, error: `${fieldsOf(error)['C']} ${fieldsOf(error)['M']}` };
   const rows = answers.filter(({ type }) => type === 'D');
-  const shown = rows.slice(0, TOLD_ROWS).map(({ body }) => `(${valuesIn(body).map(valueText).join(', ')})`);
+  const shown = rows.slice(0, TOLD_ROWS).map(({ body }) => `(${parseValues(body).map(valueText).join(', ')})`);
   if (rows.length > TOLD_ROWS) shown.push(`and ${rows.length - TOLD_ROWS} more rows`);
   const tag = tagsIn(answers).at(-1) ?? '';
   if (rows.length > 0) return { ...deed, result: shown.join(' ') };
   return tag === data.toUpperCase() ? deed : { ...deed, result: tag === 'SELECT 0' ? 'no rows' : tag };
 }
 
-/** Returns what PostgreSQL calls the statements that it has completed, such as `INSERT 0 1`. */
+/** Returns the command tags of the completed statements, such as `INSERT 0 1`. */
 export function tagsIn(answers: readonly Message[]): string[] {
-  return answers.filter(({ type }) => type === 'C').map(({ body }) => textIn(body)[0]);
+  return answers.filter(({ type }) => type === 'C').map(({ body }) => readCString(body)[0]);
 }

@@ -1,8 +1,8 @@
-/** Gives each connection its own settings. The engine has one set, which is exchanged between two transactions. */
+/** Gives each connection its own settings. The engine has one set, which is swapped between transactions. */
 import type { Engine } from './engine.ts';
-import { fieldsOf, literal, type Message, message, valuesIn } from './messages.ts';
+import { fieldsOf, literal, type Message, message, parseValues } from './messages.ts';
 
-/** What PostgreSQL tells each new connection. */
+/** The parameters that PostgreSQL reports to each new connection. */
 const REPORTED = `application_name client_encoding DateStyle default_transaction_read_only in_hot_standby
   integer_datetimes IntervalStyle is_superuser server_encoding server_version standard_conforming_strings TimeZone`;
 /** They come last, because a role may lack the right to set others. */
@@ -28,7 +28,7 @@ export function rowsOf(engine: Engine, sql: string): (string | null)[][] {
   const error = messages.find(({ type }) => type === 'E');
   if (error !== undefined) throw new SqlError(error);
   const rows = messages.filter(({ type }) => type === 'D');
-  return rows.map(({ body }) => valuesIn(body).map((value) => value?.toString() ?? null));
+  return rows.map(({ body }) => parseValues(body).map((value) => value?.toString() ?? null));
 }
 
 export function reportedSettings(engine: Engine): ReadonlyMap<string, string> {

@@ -48,7 +48,7 @@ export function splitStatements(script: string): ScriptStatement[] {
   return text === '' ? statements : [...statements, { text: text.trimEnd(), offset }];
 }
 
-/** A semicolon ends no statement inside of parentheses or of the `BEGIN ATOMIC … END` of a routine. */
+/** A semicolon ends no statement inside parentheses or of the `BEGIN ATOMIC … END` of a routine. */
 function nestingOf(token: string, before: string): number {
   if (token === '(' || token === ')') return token === '(' ? 1 : -1;
   if (!/^(?:atomic|case|end)$/i.test(token) || !ROUTINE.test(before)) return 0;

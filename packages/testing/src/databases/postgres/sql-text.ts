@@ -1,14 +1,14 @@
-/** What the server must read from the text of statements, because no answer of the engine shows it in time. */
+/** Facts that the server must parse from SQL text, because the engine's responses reveal them too late. */
 import { splitStatements } from './sql-script.ts';
 
 const COMMENTS = /--.*|\/\*[\s\S]*?\*\//g;
 const LISTEN = /(?:^|;)\s*(un)?listen\s+(?:"((?:[^"]|"")+)"|([^\s;]+))/gi;
 
 /**
- * What cannot work with one session. The views show no other connection, which is right for questions about running
- * transactions, and wrong for others.
+ * Statements that cannot work with one session. The system views show no other connections, which is correct for
+ * queries about running transactions, and wrong for others.
  */
-const REFUSED: Readonly<Record<string, RegExp>> = {
+const UNSUPPORTED: Readonly<Record<string, RegExp>> = {
   '`COPY FROM STDIN`': /(?:^|;)\s*copy\b[^;]*\bfrom\s+stdin\b/i,
   '`LISTEN` inside of a function or block':
     /^\s*(?:do|create)\b.*(?:begin|then|else|loop|execute\s+(?:format\()?')\s*listen\s/is,
@@ -17,17 +17,17 @@ const REFUSED: Readonly<Record<string, RegExp>> = {
   '`pg_stat_activity` for idle connections': /^(?!.*(?:'active'|xact_start|backend_xmin)).*\bpg_stat_activity\b/is,
 };
 
-/** Returns the name of what the simulator refuses in these statements. */
-export function refusedIn(sql: string, hasGuards: boolean): string | undefined {
+/** Returns the name of the unsupported feature that these statements use, if any. */
+export function findUnsupported(sql: string, hasGuards: boolean): string | undefined {
   const bare = sql.replace(COMMENTS, ' ');
   // It would wait for a safe snapshot, which is no wait for a lock.
   if (hasGuards && /^\s*(?:begin|start|set)\b[^;]*(?<!not\s+)\bdeferrable\b/i.test(bare)) {
     return 'A `DEFERRABLE` transaction beside one that stays open';
   }
-  return Object.entries(REFUSED).find(([, pattern]) => pattern.test(bare))?.[0];
+  return Object.entries(UNSUPPORTED).find(([, pattern]) => pattern.test(bare))?.[0];
 }
 
-/** Whether the statements end with a commit, or write outside of a transaction. */
+/** Whether the statements end with a commit, or write outside a transaction. */
 export function commitsIn(sql: string, isInTransaction: boolean): boolean {
   const bare = sql.replace(COMMENTS, ' ');
   const isWrite = /^\s*(?:insert|update|delete|merge|call|with\b.*\b(?:insert|update|delete))\b/is.test(bare);

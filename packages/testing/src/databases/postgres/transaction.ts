@@ -1,10 +1,10 @@
-/** A transaction, or a statement outside of one, with the log from which it is replayed after a suspension. */
+/** A transaction, or a statement outside one, with the log from which it is replayed after a suspension. */
 import type { Message } from './messages.ts';
 import { type Lock, type Session, tagsIn } from './session.ts';
 import { splitStatements } from './sql-script.ts';
 import { savepointCommandOf } from './sql-text.ts';
 
-/** What the engine took from its surroundings while it handled one message. A replay gets the same. */
+/** The clock and random values that the engine consumed for one message. A replay gets the same. */
 export interface Tape {
   readonly clockUs: number[];
   readonly randomBytes: number[];
@@ -13,7 +13,7 @@ export interface Tape {
   readonly notifications: string[];
 }
 
-/** A message of the client, and what came of it. */
+/** A message from the client, with its outcome. */
 export interface Step {
   readonly message: Message;
   /** For `Bind`: the statement's `Parse` message, from the text on. */
@@ -70,10 +70,10 @@ export class Transaction {
   hasCommitted = false;
   /** Whether its reads cannot be pruned from the log, because it has written, locked rows or keeps a snapshot. */
   isPinned = false;
-  /** Which requests have already got past it. Further ones of this kind do not wait for it. */
+  /** Which requests have already pre-empted it. Further ones of this kind do not wait for it. */
   overtakenBy: 'nothing' | 'urgent' | 'all' = 'nothing';
-  /** The serialization failure of its replay, which its next statement gets. */
-  doom: Message | null = null;
+  /** The serialization failure from its replay, which its next statement receives. */
+  pendingFailure: Message | null = null;
   /** The open savepoints, each with the advisory locks that the connection held at it. */
   #savepoints: { readonly name: string; readonly locks: readonly Lock[] }[] = [];
 

@@ -170,7 +170,13 @@ function waiting(command: string, end: End): Commands[string][1] {
     const timeoutMs = timeoutOf(keys.pop());
     const key = keys.find((each) => call.db.get(each, 'list') !== undefined);
     if (key !== undefined) return [key, ...pop(call, key, end, 1)];
-    return new Blocked({ kind: 'list', keys, timeoutMs, retry: (ready) => [command, ready, '0'], atOnce: NONE });
+    return new Blocked({
+      kind: 'list',
+      keys,
+      timeoutMs,
+      retry: (ready) => [command, ready, '0'],
+      immediateReply: NONE,
+    });
   };
 }
 
@@ -178,7 +184,9 @@ function move(call: Call, from: string, to: string, out: End, into: End, timeout
   const list = call.db.get(from, 'list');
   if (list === undefined) {
     const retry = (): string[] => ['lmove', from, to, out, into];
-    return timeoutMs === undefined ? null : new Blocked({ kind: 'list', keys: [from], timeoutMs, retry, atOnce: null });
+    return timeoutMs === undefined
+      ? null
+      : new Blocked({ kind: 'list', keys: [from], timeoutMs, retry, immediateReply: null });
   }
   call.db.get(to, 'list');
   // The source is stored last, so that a list which is moved to itself keeps its expiry.

@@ -1,19 +1,19 @@
-/** What a command is, and how commands read their arguments. Errors have the words that Redis 7.0 has. */
+/** The interface of commands, and parsers for their arguments. Error messages match those of Redis 7.0. */
 import { NotSimulated } from '../../node/not-simulated.ts';
 import type { Database, Kind } from './database.ts';
 import { fail, type Reply } from './resp.ts';
 
-/** What a command on data works with. */
+/** The context of a data command. */
 export interface Call {
   readonly db: Database;
   /** The wall clock, which stands still during a script or transaction. */
   readonly nowMs: number;
   readonly draw: (bound: number) => number;
-  /** What the journal keeps if the command changes data. A command that draws a random number must replace it. */
+  /** What the append-only file records if the command changes data. A randomized command must replace it. */
   logged: readonly string[];
 }
 
-/** The result of a command that waits until one of these keys holds something of this kind. */
+/** The result of a blocking command, which waits until one of these keys holds a value of this kind. */
 export class Blocked {
   readonly kind: Kind;
   readonly keys: readonly string[];
@@ -21,15 +21,15 @@ export class Blocked {
   readonly timeoutMs: number;
   /** Returns the command to try when this key has changed. */
   readonly retry: (key: string) => readonly string[];
-  /** The reply inside of a script or transaction, where nothing waits. */
-  readonly atOnce: Reply;
+  /** The reply inside a script or transaction, where commands never block. */
+  readonly immediateReply: Reply;
 
-  constructor({ kind, keys, timeoutMs, retry, atOnce }: Blocked) {
+  constructor({ kind, keys, timeoutMs, retry, immediateReply: atOnce }: Blocked) {
     this.kind = kind;
     this.keys = keys;
     this.timeoutMs = timeoutMs;
     this.retry = retry;
-    this.atOnce = atOnce;
+    this.immediateReply = atOnce;
   }
 }
 
@@ -49,8 +49,11 @@ export function failArity(name: string): never {
   return fail(`wrong number of arguments for '${name}' command`);
 }
 
-/** Ends the run. As a reply the program might catch the error, and a search would pass without testing anything. */
-export function refuse(what: string): never {
+/**
+ * Ends the run. If this were an error reply, the program might catch it, and a search would pass without testing
+ * anything.
+ */
+export function throwNotSimulated(what: string): never {
   throw new NotSimulated(what, 'the simulated Redis has only what src/databases/README.md of @polder/testing lists');
 }
 
@@ -158,7 +161,7 @@ interface Scan {
   readonly kind: string | null;
 }
 
-/** Reads the arguments of `SCAN` and its kin. Only `SCAN` itself has `TYPE`. */
+/** Parses the arguments of `SCAN` and its variants. Only `SCAN` itself has `TYPE`. */
 export function scanOf([cursor = '', ...options]: readonly string[], hasType = false): Scan {
   if (!/^\d+$/.test(cursor)) fail('invalid cursor');
   if (options.length % 2 === 1) failSyntax();

@@ -1,4 +1,6 @@
-/** Debian's Redis and the simulated one must give the same replies, with the same types and the same words in errors. */
+/**
+ * Debian's Redis and the simulated one must give the same replies, with the same types and the same words in errors.
+ */
 import { readFileSync } from 'node:fs';
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -8,7 +10,10 @@ import { type Change, COMMANDS } from './server.ts';
 /** The first letters of keys for strings, hashes, lists, sets, sorted sets and streams. */
 const KINDS = ['s', 'h', 'l', 't', 'z', 'x'];
 
-/** Words in the shapes below that stand for one of several. Each kind of value has keys of its own, and some of all kinds. */
+/**
+ * Words in the shapes below that stand for one of several. Each kind of value has keys of its own, and some of all
+ * kinds.
+ */
 const CHOICES: Readonly<Record<string, readonly string[]>> = Object.fromEntries(
   Object.entries({
     $any: 's1 s2 h1 l1 l2 t1 z1 x1 k',
@@ -88,8 +93,8 @@ async function repliesOf(line: Line, commands: readonly (readonly string[])[]): 
 }
 
 /**
- * Written cases. A step begins with the number of its connection, or else uses the first. After `&` no reply is read, and
- * `?` reads one. A `PING` in the same write shows that a command with `&` has arrived.
+ * Written cases. A step begins with the number of its connection, or else uses the first. After `&` no reply is read,
+ * and `?` reads one. A `PING` in the same write shows that a command with `&` has arrived.
  */
 const CASES: Readonly<Record<string, string>> = {
   'the handshake': `PING|PING a|PING a b|ECHO a|CLIENT GETNAME|CLIENT SETNAME a|CLIENT GETNAME|CLIENT SETNAME \x01|HELLO 4|HELLO x

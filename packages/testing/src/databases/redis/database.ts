@@ -56,7 +56,7 @@ export interface Owner {
   readonly nowMs: () => number;
   /** Called when a command has changed or removed a key. */
   readonly onChange: (db: Database, key: string) => void;
-  /** Called instead of `onChange` when a key is removed because its time is over. */
+  /** Called instead of `onChange` when a key expires. */
   readonly onExpiry: (db: Database, key: string, expiresMs: number) => void;
 }
 
@@ -71,7 +71,7 @@ export class Database {
     this.#owner = owner;
   }
 
-  /** Looks a key up. A key expires when somebody looks for it, which no client can tell from a timer. */
+  /** Looks a key up. Keys expire lazily, which no client can distinguish from a timer. */
   find(key: string): Entry | undefined {
     const entry = this.#entries.get(key);
     if (entry === undefined || entry.expiresMs === null || this.#owner.nowMs() <= entry.expiresMs) return entry;

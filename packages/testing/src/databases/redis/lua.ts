@@ -1,9 +1,9 @@
 /**
- * Lua 5.1, the version of Redis, as WebAssembly. One interpreter serves all servers and runs of a process, so that a
- * script is compiled once. Scripts cannot change their surroundings, so no run sees anything of another.
+ * Lua 5.1, the version in Redis, as WebAssembly. One interpreter serves all servers and runs of a process, so each
+ * script is compiled once. Scripts cannot change their environment, so runs stay isolated.
  */
 import { PolderError } from '@polder/core/base';
-import { refuse } from './command.ts';
+import { throwNotSimulated } from './command.ts';
 
 /** `cjson.null`, and what stands for a function. */
 export const JSON_NULL = Symbol('null');
@@ -173,7 +173,7 @@ export class Lua {
   /** Memory in which Lua reports the length of a string. */
   readonly #length: number;
   #functions: Functions = {};
-  /** The exception that has ended the present script. */
+  /** The exception that has ended the current script. */
   #fatal: { readonly error: unknown } | null = null;
 
   constructor(c: C) {
@@ -194,7 +194,7 @@ export class Lua {
     if (c._lua_pcall(this.#state, 2, 2, 0) !== 0) throw new Error(`Lua did not start: ${this.#read(1) as string}`);
   }
 
-  /** Returns the error of a script that is no Lua, or null. */
+  /** Compiles a script. Returns its syntax error, or null. */
   compile(sha: string, source: string): string | null {
     return (this.#call(COMPILE, [sha, source])[0] ?? null) as string | null;
   }
@@ -238,7 +238,8 @@ export class Lua {
     try {
       this.#throwIfEnded();
       const name = this.#read(UPVALUE) as string;
-      const called = this.#functions[name] ?? refuse(`${/ /.test(name) ? name : `\`${name}\``} in a Redis script`);
+      const called =
+        this.#functions[name] ?? throwNotSimulated(`${/ /.test(name) ? name : `\`${name}\``} in a Redis script`);
       const results = ([] as LuaValue[]).concat(called(...this.#readFrom(1)));
       for (const result of results) this.#push(result);
       return results.length;
@@ -307,7 +308,7 @@ export class Lua {
 
   #readTable(at: number, depth: number): Table {
     const [c, state] = [this.#c, this.#state];
-    if (depth > MAX_DEPTH) refuse(`A table with more than ${MAX_DEPTH} levels in a Redis script`);
+    if (depth > MAX_DEPTH) throwNotSimulated(`A table with more than ${MAX_DEPTH} levels in a Redis script`);
     const table: Table = new Map();
     const key = c._lua_gettop(state) + 1;
     this.#push(null);
@@ -319,7 +320,7 @@ export class Lua {
   }
 }
 
-/** The name is no literal in `import`, so that bundlers and the compiler leave the optional package alone. */
+/** A variable, not a literal in `import`, so that bundlers and the compiler ignore the optional package. */
 const PACKAGE: string = 'wasmoon-lua5.1';
 let loading: Promise<Lua> | undefined;
 

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { loadLua } from './lua.ts';
 import { decode, encode, type Message } from './resp.ts';
-import { type Change, Server, type Surroundings } from './server.ts';
+import { type Change, Server, type ServerEnvironment } from './server.ts';
 
 /** Other versions word some errors differently. */
 export const hasRealRedis = / v=7\.0\./.test(
@@ -86,14 +86,23 @@ export async function realRedis(): Promise<Side> {
   };
 }
 
-/** The simulated server by itself. Unless `around` says otherwise it has the real clock, and its timers expire at once. */
-export async function ownRedis(around: Partial<Surroundings> = {}, past: readonly Change[] = []): Promise<Side> {
-  const setTimer: Surroundings['setTimer'] = (_afterUs, expired) => {
+/**
+ * The simulated server by itself. Unless `around` says otherwise it has the real clock, and its timers expire at once.
+ */
+export async function ownRedis(around: Partial<ServerEnvironment> = {}, past: readonly Change[] = []): Promise<Side> {
+  const setTimer: ServerEnvironment['setTimer'] = (_afterUs, expired) => {
     const immediate = setImmediate(expired);
     return () => clearImmediate(immediate);
   };
   const nothing = (): void => {};
-  const usual = { lua: await loadLua(), wallMs: Date.now, draw: () => 0, setTimer, keep: nothing, onExpiry: nothing };
+  const usual = {
+    lua: await loadLua(),
+    wallMs: Date.now,
+    draw: () => 0,
+    setTimer,
+    persist: nothing,
+    onExpiry: nothing,
+  };
   const server = new Server({ ...usual, ...around }, past);
   return {
     connect: () => {

@@ -5,7 +5,7 @@ import { linesOf } from '../../node/lines.test-support.ts';
 import { ownRedis } from './real.test-support.ts';
 import { type RedisOptions, redis } from './redis.ts';
 import { encode } from './resp.ts';
-import { RedisTalk } from './story.ts';
+import { RespDecoder } from './story.ts';
 
 const pathOf = (name: string): string => JSON.stringify(createRequire(import.meta.url).resolve(name));
 const IOREDIS = `import Redis from ${pathOf('ioredis')};
@@ -50,12 +50,12 @@ describe('a crash of the server', () => {
     }`;
 
   async function lossesOf(
-    keeps: NonNullable<RedisOptions['keeps']>,
+    persistence: NonNullable<RedisOptions['persistence']>,
     fault: FaultSource,
     seed: number,
   ): Promise<string[]> {
     const { lines, report } = await linesOf(source, {
-      hosts: { redis: redis({ keeps }) },
+      hosts: { redis: redis({ persistence }) },
       faults: [fault],
       seed,
       faultPhaseUs: seconds(5),
@@ -64,7 +64,7 @@ describe('a crash of the server', () => {
     return lines.map((line) => line.slice('1: '.length));
   }
 
-  test('takes what `keeps` says', async () => {
+  test('loses what `persistence` allows', async () => {
     let seed = 1;
     while (!(await lossesOf('everysec', crash(), seed)).includes('some')) expect(++seed).toBeLessThan(20);
     expect(new Set(await lossesOf('nothing', crash(), seed)), `seed ${seed}`).toEqual(new Set(['all']));
@@ -84,7 +84,7 @@ test.each([
   ["pcall(struct.pack, 'i', 1)", '`struct.pack` in a Redis script'],
   ['local t = {} t[1] = t return t', 'A table with more than 100 levels'],
   ['while true do pcall(function() while true do end end) end', 'A run of more than 100000000 instructions'],
-])('the script `%s` is refused, and the next one runs', async (script, what) => {
+])('the script `%s` is rejected, and the next one runs', async (script, what) => {
   const side = await ownRedis();
   expect(() => side.connect().send(['EVAL', script, '0'])).toThrow(what);
   expect(await side.connect().ask('EVAL', 'return 1', '0')).toBe(':1');
@@ -117,17 +117,24 @@ test('a scan returns each key once, although others come and go', async () => {
   expect(pages).toEqual([keys.slice(0, 10), keys.slice(10, 20), keys.slice(20)]);
 });
 
-test.each([{ keeps: 'all' }, { keep: 'always' }, { port: 0 }])('refuses the options %o', (options) => {
+test.each([{ persistence: 'all' }, { keep: 'always' }, { port: 0 }])('refuses the options %o', (options) => {
   expect(() => redis(options as RedisOptions)).toThrow(expect.objectContaining({ code: 'InvalidOptions' }));
 });
 
 test('a story quotes commands and replies, without the handshake, and leaves other protocols alone', () => {
-  const talk = new RedisTalk();
+  const talk = new RespDecoder();
   const told = (action: 'send' | 'receive', route: string, data: string): unknown =>
-    talk.told({ type: 'socket', action, peer: '', route, data: Buffer.from(data, 'latin1') })?.data;
+    talk.decode({ type: 'socket', action, peer: '', route, data: Buffer.from(data, 'latin1') })?.data;
   const command = encode(['set', 'a b', '\xff\0'], 2);
   expect(told('send', '1:5 2:6', encode(['HELLO', '3'], 2) + command.slice(0, 15))).toBeUndefined();
   expect(told('send', '1:5 2:6', command.slice(15))).toBe('SET "a b" [2 bytes]');
   expect(told('receive', '2:6 1:5', '%0\r\n+OK\r\n*2\r\n_\r\n:1\r\n')).toBe('OK; [nil, 1]');
   expect(String(told('send', '1:7 2:8', '+OK\r\n'))).toBe('+OK\r\n');
+});
+
+test('keeps is a deprecated alias of persistence', () => {
+  expect(() => redis({ keeps: 'always' })).not.toThrow();
+  expect(() => redis({ keeps: 'all' as never })).toThrow('Invalid persistence "all"');
+  const both = expect.objectContaining({ code: 'InvalidOptions', message: expect.stringContaining('both') });
+  expect(() => redis({ keeps: 'always', persistence: 'always' })).toThrow(both);
 });

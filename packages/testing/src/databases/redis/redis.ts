@@ -8,51 +8,59 @@ import type { Host } from '../../runtime/host.ts';
 import { type Lua, loadLua } from './lua.ts';
 import { type Change, Server } from './server.ts';
 
-const KEEPS = ['nothing', 'everysec', 'always'] as const;
-const JOURNAL = '/appendonly.aof';
+const PERSISTENCE = ['nothing', 'everysec', 'always'] as const;
+const AOF_PATH = '/appendonly.aof';
 const SYNC_AFTER_US = 1_000_000;
 
 /** Options of `redis`. */
 export interface RedisOptions {
   /**
-   * What a crash of the server keeps. `nothing` is Redis without an append-only file. The others are its settings of
-   * `appendfsync`: with `everysec` a loss of power may take the last second, and with `always` no command that was
-   * answered. Default: `nothing`.
+   * What survives a crash of the server. `nothing` is Redis without an append-only file. The others are its
+   * `appendfsync` settings: with `everysec` a power loss may take the last second, and with `always` no acknowledged
+   * command is lost. Default: `nothing`.
    */
-  readonly keeps?: (typeof KEEPS)[number];
+  readonly persistence?: (typeof PERSISTENCE)[number];
+  /** @deprecated Use `persistence`. */
+  readonly keeps?: (typeof PERSISTENCE)[number];
   /** Default: 6379. */
   readonly port?: number;
-  /** Whether faults leave the server's process, disk and clock alone. Its links still break. Default: false. */
+  /** Whether faults spare the server's process, disk and clock. Its links can still fail. Default: false. */
   readonly reliable?: boolean;
 }
 
 /** Returns a Redis server for the option `hosts` of `program`. `program` rejects with `MissingPackage` without Lua. */
 export function redis(options: RedisOptions = {}): HostService {
-  const { keeps = 'nothing', port = 6379, reliable = false, ...others } = options;
-  const complain = (sentence: string): never => {
+  const { keeps, persistence = keeps ?? 'nothing', port = 6379, reliable = false, ...others } = options;
+  const reject = (sentence: string): never => {
     throw new PolderError('InvalidOptions', sentence);
   };
+  if (keeps !== undefined && options.persistence !== undefined) {
+    reject('redis got both persistence and its deprecated alias keeps. Remove keeps.');
+  }
   const [unknown] = Object.keys(others);
-  if (unknown !== undefined) complain(`redis has no option "${unknown}". Its options are keeps, port and reliable.`);
-  if (!KEEPS.includes(keeps)) complain(`Redis cannot keep "${keeps}". Choose one of: ${KEEPS.join(', ')}.`);
-  if (!Number.isInteger(port) || port < 1 || port > 65_535) complain(`${port} is no port. Choose one from 1 to 65535.`);
+  if (unknown !== undefined)
+    reject(`redis has no option "${unknown}". Its options are persistence, port and reliable.`);
+  if (!PERSISTENCE.includes(persistence))
+    reject(`Invalid persistence "${persistence}". Use one of: ${PERSISTENCE.join(', ')}.`);
+  if (!Number.isInteger(port) || port < 1 || port > 65_535)
+    reject(`${port} is not a valid port. Use an integer from 1 to 65535.`);
   let lua: Lua;
   const prepare = async (): Promise<void> => void (lua = await loadLua());
   const start: HostService['start'] = ({ host, load }) => {
-    const journal = keeps === 'nothing' ? null : new Journal(host, load('node:fs') as typeof fs, keeps);
+    const aof = persistence === 'nothing' ? null : new AppendOnlyFile(host, load('node:fs') as typeof fs, persistence);
     const server = new Server(
       {
         lua,
         wallMs: () => host.wallMs(),
         draw: (bound) => host.draw(bound),
         setTimer: (afterUs, expired) => host.setTimer(afterUs, expired),
-        keep: (changes) => journal?.append(changes),
+        persist: (changes) => aof?.append(changes),
         onExpiry: (key, sinceMs) => {
           const data = Buffer.from(`DEL ${key}`, 'latin1');
           host.here()?.({ type: 'command', target: `a key that expired ${sinceMs} ms ago`, data });
         },
       },
-      journal?.recover(),
+      aof?.recover(),
     );
     (load('node:net') as typeof net).createServer((socket) => serve(server, socket)).listen(port);
   };
@@ -72,25 +80,25 @@ function serve(server: Server, socket: net.Socket): void {
 }
 
 /** The append-only file. Changes that belong together are one line with a checksum, so a crash keeps all or none. */
-class Journal {
+class AppendOnlyFile {
   readonly #host: Host;
   readonly #fs: typeof fs;
-  readonly #keeps: 'everysec' | 'always';
+  readonly #persistence: 'everysec' | 'always';
   readonly #file: number;
   #willSync = false;
 
-  constructor(host: Host, files: typeof fs, keeps: 'everysec' | 'always') {
+  constructor(host: Host, files: typeof fs, persistence: 'everysec' | 'always') {
     this.#host = host;
     this.#fs = files;
-    this.#keeps = keeps;
-    const isNew = !files.existsSync(JOURNAL);
-    this.#file = files.openSync(JOURNAL, 'a');
+    this.#persistence = persistence;
+    const isNew = !files.existsSync(AOF_PATH);
+    this.#file = files.openSync(AOF_PATH, 'a');
     if (isNew) files.fsyncSync(files.openSync('/', 'r'));
   }
 
   /** Returns the changes up to the first damaged line, and cuts the file there. Call it before `append`. */
   recover(): Change[] {
-    const text = this.#fs.readFileSync(JOURNAL, 'latin1');
+    const text = this.#fs.readFileSync(AOF_PATH, 'latin1');
     const changes: Change[][] = [];
     let end = 0;
     for (const [line, json = ''] of text.matchAll(/([^\n]*) \w+\n/gy)) {
@@ -106,7 +114,7 @@ class Journal {
 
   append(changes: readonly Change[]): void {
     this.#fs.writeSync(this.#file, Buffer.from(lineOf(JSON.stringify(changes)), 'latin1'));
-    if (this.#keeps === 'always') return this.#fs.fsyncSync(this.#file);
+    if (this.#persistence === 'always') return this.#fs.fsyncSync(this.#file);
     if (this.#willSync) return;
     this.#willSync = true;
     this.#host.setTimer(SYNC_AFTER_US, () => {

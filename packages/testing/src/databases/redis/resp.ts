@@ -15,7 +15,10 @@ export type Reply =
   /** The null of RESP 2 that stands for a missing list. */
   | { readonly type: 'none' }
   | { readonly type: 'set' | 'push'; readonly items: Reply[] }
-  /** RESP 3 has a `map` and `streams` as maps, and `scores` as pairs. RESP 2 has `streams` as pairs, and the others flat. */
+  /**
+   * RESP 3 has a `map` and `streams` as maps, and `scores` as pairs. RESP 2 has `streams` as pairs, and the others
+   * flat.
+   */
   | { readonly type: 'map' | 'streams' | 'scores'; readonly pairs: [Reply, Reply][] };
 
 export type Version = 2 | 3;
@@ -85,7 +88,7 @@ export interface Message {
   readonly end: number;
 }
 
-/** Reads the message that begins at `from`. Says `short` if more bytes must come, and `wrong` if this is no RESP. */
+/** Parses the message at `from`. Returns `short` if it is incomplete, and `wrong` if it is not RESP. */
 export function decode(bytes: string, from: number): Message | 'short' | 'wrong' {
   if (from >= bytes.length) return 'short';
   const kind = bytes.charAt(from);
@@ -112,7 +115,7 @@ export function decode(bytes: string, from: number): Message | 'short' | 'wrong'
   return { kind, content, end };
 }
 
-/** Returns the words of a command, or null if the message is none. */
+/** Returns the words of a command, or null if the message is not a command. */
 export function wordsOf({ kind, content }: Message): string[] | null {
   if (kind !== '*' || content === null || typeof content === 'string') return null;
   const isCommand = content.every((word) => word.kind === '$' && word.content !== null);

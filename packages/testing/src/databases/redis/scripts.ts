@@ -1,6 +1,6 @@
-/** `EVAL` and its kin: the library `redis` of scripts, and how replies become values of Lua and back. */
+/** `EVAL` and related commands: the scripts' `redis` library, and the conversion between replies and Lua values. */
 import { createHash } from 'node:crypto';
-import { type Commands, failArity, integer, refuse } from './command.ts';
+import { type Commands, failArity, integer, throwNotSimulated } from './command.ts';
 import { type Functions, LuaError, type LuaValue, tableOf } from './lua.ts';
 import { LIBRARIES } from './lua-libraries.ts';
 import { fail, numberText, OK, plain, type Reply, ReplyError, status } from './resp.ts';
@@ -15,7 +15,7 @@ export const SCRIPTS: Commands<SessionCall> = {
       const action = given.toLowerCase();
       if (action === 'load') return args.length === 1 ? load(call, args[0] as string) : failArity('script|load');
       if (action === 'exists') return args.map((sha) => Number(call.scripts.has(sha.toLowerCase())));
-      if (action !== 'flush') refuse(`The Redis command SCRIPT ${given.toUpperCase().slice(0, 40)}`);
+      if (action !== 'flush') throwNotSimulated(`The Redis command SCRIPT ${given.toUpperCase().slice(0, 40)}`);
       call.scripts.clear();
       return OK;
     },
@@ -27,7 +27,7 @@ function sha1Of(text: string): string {
 }
 
 function load({ scripts, lua }: SessionCall, source: string): string {
-  if (source.startsWith('#!')) refuse('A Redis script that begins with `#!`');
+  if (source.startsWith('#!')) throwNotSimulated('A Redis script that begins with `#!`');
   const sha = sha1Of(source);
   const error = lua.compile(sha, source);
   if (error !== null) fail(`Error compiling script (new function): ${error}`);
@@ -76,7 +76,7 @@ function functionsOf({ perform, draw }: SessionCall): Functions {
       const message = (text as string).replace(/^-/, '');
       return new Map([['err', message.includes(' ') ? message : `ERR ${message}`]]);
     },
-    'redis.setresp': (version) => (version === 2 ? null : refuse('`redis.setresp(3)`')),
+    'redis.setresp': (version) => (version === 2 ? null : throwNotSimulated('`redis.setresp(3)`')),
     'math.random': (first, second) => {
       const [low, high] = second === undefined ? [1, Number(first)] : [Number(first), Number(second)];
       if (high < low) throw new LuaError("bad argument to 'random' (interval is empty)");
@@ -107,7 +107,7 @@ function replyOf(value: LuaValue): Reply {
   if (typeof error === 'string') return { type: 'error', text: error };
   if (typeof ok === 'string') return status(ok);
   const typed = ['double', 'map', 'set', 'big_number', 'verbatim_string'].find((field) => value.has(field));
-  if (typed !== undefined) refuse(`A Redis script that returns a table with the field \`${typed}\``);
+  if (typed !== undefined) throwNotSimulated(`A Redis script that returns a table with the field \`${typed}\``);
   const items: Reply[] = [];
   while (value.has(items.length + 1)) items.push(replyOf(value.get(items.length + 1) as LuaValue));
   return items;

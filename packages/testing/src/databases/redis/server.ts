@@ -1,6 +1,9 @@
-/** A Redis server without sockets and files. It reads commands, runs them one at a time, and lets clients wait. */
+/**
+ * A Redis server without sockets and files. It parses commands, runs them one at a time, and supports blocking
+ * commands.
+ */
 import { HASHES, LISTS, SETS } from './collections.ts';
-import { Blocked, type Commands, failArity, refuse } from './command.ts';
+import { Blocked, type Commands, failArity, throwNotSimulated } from './command.ts';
 import { Database, type Owner } from './database.ts';
 import type { Lua } from './lua.ts';
 import { decode, fail, NONE, type Reply, ReplyError, status, wordsOf } from './resp.ts';
@@ -25,14 +28,14 @@ const WHILE_SUBSCRIBED = ['subscribe', 'unsubscribe', 'psubscribe', 'punsubscrib
 /** A command that changed data. Running it again at the same time on the same data has the same effect. */
 export type Change = readonly [nowMs: number, database: number, ...words: string[]];
 
-/** What a server needs of its machine. */
-export interface Surroundings {
+/** The services that a server needs from its machine. */
+export interface ServerEnvironment {
   readonly lua: Lua;
   readonly wallMs: () => number;
   readonly draw: (bound: number) => number;
   readonly setTimer: (afterUs: number, expired: () => void) => () => void;
-  /** Gets changes that belong together, before any client hears of them. */
-  readonly keep: (changes: readonly Change[]) => void;
+  /** Persists an atomic group of changes, before any client sees them. */
+  readonly persist: (changes: readonly Change[]) => void;
   readonly onExpiry: (key: string, sinceMs: number) => void;
 }
 
@@ -42,11 +45,11 @@ interface Waiting {
 }
 
 export class Server {
-  readonly #around: Surroundings;
+  readonly #around: ServerEnvironment;
   readonly #shared: Shared;
-  /** The sessions that wait, longest first. */
+  /** The blocked sessions, longest waiting first. */
   readonly #waiting = new Map<Session, Waiting>();
-  /** Keys that have changed while somebody waits. */
+  /** Keys that have changed while a session is blocked. */
   readonly #ready: (readonly [Database, string])[] = [];
   /** Sessions that may have commands to run. */
   readonly #runnable = new Set<Session>();
@@ -55,8 +58,8 @@ export class Server {
   #nowMs = 0;
   #sessions = 0;
 
-  /** `past` is what `keep` got in earlier lives. */
-  constructor(around: Surroundings, past: readonly Change[] = []) {
+  /** `past` is what `persist` got in earlier incarnations. */
+  constructor(around: ServerEnvironment, past: readonly Change[] = []) {
     this.#around = around;
     const owner: Owner = {
       nowMs: () => this.#nowMs,
@@ -107,7 +110,7 @@ export class Server {
       this.#runnable.delete(session);
       this.#read(session);
     }
-    if (this.#changes.length > 0) this.#around.keep(this.#changes.splice(0));
+    if (this.#changes.length > 0) this.#around.persist(this.#changes.splice(0));
     for (const session of this.#shared.sessions) {
       session.flush();
       if (session.isClosing) this.disconnect(session);
@@ -121,7 +124,9 @@ export class Server {
       if (message === 'short') break;
       const words = message === 'wrong' ? null : wordsOf(message);
       if (message === 'wrong' || words === null) {
-        refuse(`A Redis command that is no array of strings (${JSON.stringify(session.input.slice(at, at + 20))})`);
+        throwNotSimulated(
+          `A Redis command that is not an array of strings (${JSON.stringify(session.input.slice(at, at + 20))})`,
+        );
       }
       at = message.end;
       if (words.length > 0) this.#onCommand(session, words);
@@ -138,10 +143,10 @@ export class Server {
       const allowed = '(P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET';
       result = { type: 'error', text: `ERR Can't execute '${name}': only ${allowed} are allowed in this context` };
     } else if (transaction !== null && !NEVER_QUEUED.includes(name)) {
-      if (name.endsWith('subscribe')) refuse(`The Redis command ${name.toUpperCase()} in a transaction`);
+      if (name.endsWith('subscribe')) throwNotSimulated(`The Redis command ${name.toUpperCase()} in a transaction`);
       const isValid = fits(words);
       if (isValid) transaction.queued.push(words);
-      else transaction.isSpoilt = true;
+      else transaction.isAborted = true;
       result = isValid ? status('QUEUED') : this.#perform(session, words);
     } else {
       result = this.#perform(session, words);
@@ -165,7 +170,7 @@ export class Server {
     try {
       if (!fits(words)) failArity(name.toLowerCase());
       const result = commandOf(name)[1](call, ...args);
-      // The commands inside of a script or transaction have cleared the flag, so they are kept instead of it.
+      // The commands inside a script or transaction have cleared the flag, so they are kept instead of it.
       if (this.#hasChanged) this.#changes.push([this.#nowMs, db.number, ...call.logged]);
       return result;
     } catch (error) {
@@ -182,7 +187,7 @@ export class Server {
       fail('This Redis command is not allowed from script');
     }
     const result = this.#perform(session, words);
-    return result instanceof Blocked ? result.atOnce : result;
+    return result instanceof Blocked ? result.immediateReply : result;
   }
 
   #touch(db: Database, key: string): void {
@@ -207,7 +212,7 @@ export class Server {
     this.#runnable.add(session);
   }
 
-  /** Serves those who wait for the keys that the last command has changed. That may change further keys. */
+  /** Serves the sessions that are blocked on keys that the last command changed. That may change further keys. */
   #serveWaiting(): void {
     for (const [db, key] of this.#ready) {
       for (const [session, { blocked }] of this.#waiting) {
@@ -222,7 +227,7 @@ export class Server {
 }
 
 function commandOf(name: string): Commands<SessionCall>[string] {
-  return COMMANDS.get(name.toLowerCase()) ?? refuse(`The Redis command ${name.toUpperCase().slice(0, 40)}`);
+  return COMMANDS.get(name.toLowerCase()) ?? throwNotSimulated(`The Redis command ${name.toUpperCase().slice(0, 40)}`);
 }
 
 /** Whether a command has the right number of arguments. */

@@ -1,10 +1,10 @@
-/** What the server knows of one connection, and the commands on that: the handshake, transactions and subscriptions. */
-import { type Call, type Commands, failArity, globOf, integer, refuse } from './command.ts';
+/** The state of one connection, and the commands that affect it: the handshake, transactions and subscriptions. */
+import { type Call, type Commands, failArity, globOf, integer, throwNotSimulated } from './command.ts';
 import type { Database } from './database.ts';
 import type { Lua } from './lua.ts';
 import { encode, fail, NONE, OK, type Reply, status, type Version } from './resp.ts';
 
-/** The version whose answers the server gives. */
+/** The Redis version that the server emulates. */
 const VERSION = '7.0.15';
 
 /** The client's end of a connection. */
@@ -40,8 +40,8 @@ export class Session {
   version: Version = 2;
   database = 0;
   name = '';
-  /** Set from `MULTI` on. It is spoilt by a command with the wrong number of arguments. */
-  transaction: { readonly queued: (readonly string[])[]; isSpoilt: boolean } | null = null;
+  /** Set after `MULTI`. A command with the wrong number of arguments makes the transaction abort. */
+  transaction: { readonly queued: (readonly string[])[]; isAborted: boolean } | null = null;
   watched: (readonly [Database, string])[] = [];
   hasWatchedChange = false;
   isClosing = false;
@@ -115,7 +115,7 @@ export const CONNECTION: Commands<SessionCall> = {
     1,
     ({ session }) => {
       if (session.transaction !== null) fail('MULTI calls can not be nested');
-      session.transaction = { queued: [], isSpoilt: false };
+      session.transaction = { queued: [], isAborted: false };
       return OK;
     },
   ],
@@ -138,7 +138,7 @@ export const CONNECTION: Commands<SessionCall> = {
 
 // ── The handshake ─────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** The lines that clients look at before they begin. */
+/** The `INFO` lines that clients check at startup. */
 const INFO = [
   ...['# Server', `redis_version:${VERSION}`, 'redis_mode:standalone', ''],
   ...['# Memory', 'maxmemory:0', 'maxmemory_policy:noeviction', ''],
@@ -169,7 +169,7 @@ function rename(session: Session, name: string): Reply {
   return OK;
 }
 
-/** Clients try these on every server, and go on if it is too old to know them. */
+/** Clients try these on every server, and continue if it is too old to know them. */
 const NEWER = ['setinfo', 'maint_notifications'];
 
 function client({ session, sessions }: SessionCall, given: string, ...args: string[]): Reply {
@@ -182,7 +182,9 @@ function client({ session, sessions }: SessionCall, given: string, ...args: stri
   if (action === 'id') return session.id;
   if (action === 'info') return { type: 'text', text: lineOf(session) };
   if (action === 'list' && args.length === 0) return { type: 'text', text: [...sessions].map(lineOf).join('') };
-  return refuse(`The Redis command CLIENT ${[given, ...args.slice(0, 1)].join(' ').toUpperCase().slice(0, 40)}`);
+  return throwNotSimulated(
+    `The Redis command CLIENT ${[given, ...args.slice(0, 1)].join(' ').toUpperCase().slice(0, 40)}`,
+  );
 }
 
 // ── Transactions ──────────────────────────────────────────────────────────────────────────────────────────────────
@@ -204,7 +206,7 @@ function unwatch(session: Session): Reply {
 }
 
 function execute({ session, perform }: SessionCall): Reply {
-  const { queued, isSpoilt } = session.transaction ?? fail('EXEC without MULTI');
+  const { queued, isAborted: isSpoilt } = session.transaction ?? fail('EXEC without MULTI');
   // A watched key that has expired meanwhile counts as changed.
   for (const [db, key] of session.watched) db.find(key);
   const { hasWatchedChange } = session;

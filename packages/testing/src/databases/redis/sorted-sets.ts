@@ -207,6 +207,12 @@ function waiting(command: string, isMax: boolean): Commands[string][1] {
     const timeoutMs = timeoutOf(keys.pop());
     const key = keys.find((each) => call.db.get(each, 'zset') !== undefined);
     if (key !== undefined) return [key, ...pop(call, key, isMax, 1).flat(1)];
-    return new Blocked({ kind: 'zset', keys, timeoutMs, retry: (ready) => [command, ready, '0'], atOnce: NONE });
+    return new Blocked({
+      kind: 'zset',
+      keys,
+      timeoutMs,
+      retry: (ready) => [command, ready, '0'],
+      immediateReply: NONE,
+    });
   };
 }

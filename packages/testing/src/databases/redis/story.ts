@@ -2,7 +2,7 @@
 import type { ProgramAction } from '@polder/core/simulator';
 import { decode, type Message, wordsOf } from './resp.ts';
 
-type SocketDeed = Extract<ProgramAction<string | Uint8Array>, { type: 'socket' }>;
+type SocketAction = Extract<ProgramAction<string | Uint8Array>, { type: 'socket' }>;
 
 /** What clients send by themselves when they connect. */
 const HANDSHAKE = /^(?:hello|auth|client|info)$/i;
@@ -15,18 +15,18 @@ interface End {
   isGreeting: boolean;
   /** How many replies to those commands are still to come. */
   greetings: number;
-  /** Which of the member's deeds carry the commands. */
-  readonly commands: SocketDeed['action'];
+  /** Which of the member's actions carry the commands. */
+  readonly commands: SocketAction['action'];
   /** The beginning of a message whose rest has not come yet. */
   readonly rest: { send: string; receive: string };
 }
 
-/** Must see each socket deed of a run, in order. */
-export class RedisTalk {
+/** Decodes RESP for stories. It must see each socket action of a run, in order. */
+export class RespDecoder {
   readonly #ends = new Map<string, End>();
 
-  /** Returns the deed as it is unless its connection speaks RESP. Returns null if nothing in it is worth telling. */
-  told(deed: SocketDeed): SocketDeed | null {
+  /** Returns the action unchanged unless its connection speaks RESP. Returns null if it has nothing worth showing. */
+  decode(deed: SocketAction): SocketAction | null {
     const { action, route, data } = deed;
     if (route === undefined || data === undefined || action === 'close') return deed;
     const name = action === 'send' ? route : route.split(' ').reverse().join(' ');

@@ -157,5 +157,5 @@ function read({ db }: Call, ...args: string[]): Reply | Blocked {
     const after = idText(wanted[keys.indexOf(key)]?.after ?? 0n);
     return ['xread', 'count', String(count), 'block', '0', 'streams', key, after];
   };
-  return new Blocked({ kind: 'stream', keys, timeoutMs, retry, atOnce: NONE });
+  return new Blocked({ kind: 'stream', keys, timeoutMs, retry, immediateReply: NONE });
 }

@@ -53,7 +53,7 @@ class Database {
   #isUnsafe = false;
 
   constructor(connect: Connect, ...[path, name, memory, readonly, mustExist, timeoutMs, log, content, fd]: Opening) {
-    if (typeof fd === 'number') refuse('Opening a file descriptor');
+    if (typeof fd === 'number') throwNotSimulated('Opening a file descriptor');
     this.name = name;
     this.memory = memory;
     this.readonly = readonly;
@@ -80,7 +80,7 @@ class Database {
   prepare(sql: unknown, database: object, isPragma: boolean, isExplained = false): Prepared {
     const source = textIn(sql);
     this.require(isPragma ? 'write' : 'read');
-    const { statement, rest } = refusingLimits(source, () => this.connection.prepare(source));
+    const { statement, rest } = rejectLimitClause(source, () => this.connection.prepare(source));
     if (statement === null) throw new RangeError('The supplied SQL string contains no statements');
     if (rest.replace(NO_STATEMENT, '') !== '') {
       throw new RangeError('The supplied SQL string contains more than one statement');
@@ -91,7 +91,7 @@ class Database {
   exec(sql: unknown): void {
     const source = textIn(sql);
     this.require('write');
-    this.busy(() => refusingLimits(source, () => this.connection.exec(source, (statement) => this.log(statement))));
+    this.busy(() => rejectLimitClause(source, () => this.connection.exec(source, (statement) => this.log(statement))));
   }
 
   close(): void {
@@ -146,11 +146,11 @@ class Database {
   }
 
   table(): never {
-    return refuse('`table`');
+    return throwNotSimulated('`table`');
   }
 
   loadExtension(): never {
-    return refuse('`loadExtension`');
+    return throwNotSimulated('`loadExtension`');
   }
 
   /** Throws unless the connection is free for this kind of work. Open iterators allow only reads. */
@@ -411,8 +411,8 @@ function readable(value: Value, keepsBigInts: boolean): unknown {
   return typeof value === 'bigint' && !keepsBigInts ? Number(value) : value;
 }
 
-/** The real build has a grammar with more rules, so a syntax error may be none there. */
-function refusingLimits<Result>(sql: string, compile: () => Result): Result {
+/** The native build has a larger grammar, so what is a syntax error here may be valid there. */
+function rejectLimitClause<Result>(sql: string, compile: () => Result): Result {
   try {
     return compile();
   } catch (error) {
@@ -432,6 +432,6 @@ function switchIn(args: readonly unknown[]): boolean {
   return args[0] !== false;
 }
 
-function refuse(what: string): never {
+function throwNotSimulated(what: string): never {
   throw new NotSimulated(`${what} of better-sqlite3`, 'the simulated SQLite does not have it');
 }

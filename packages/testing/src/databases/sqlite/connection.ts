@@ -1,4 +1,4 @@
-/** A connection to SQLite and its statements, as far as the drivers have them in common. */
+/** The SQLite connection and statements that all drivers share. */
 import { posix } from 'node:path';
 import type { Kernel } from '../../node/files/kernel.ts';
 import type { Context } from '../../node/network/context.ts';
@@ -15,10 +15,10 @@ const TOLD_ROWS = 5;
 const TOLD_RESULT_CHARACTERS = 200;
 export const OPEN = { readOnly: 0x1, readWrite: 0x2, create: 0x4, uri: 0x40 };
 const SETTINGS = { foreignKeys: 1_002, defensive: 1_010, quotedInQueries: 1_013, quotedInSchemas: 1_014 };
-/** Errors about what the real builds have, and the one as WebAssembly lacks. */
+/** Errors about features that the native builds have and the WebAssembly build lacks. */
 const LEFT_OUT = /^no such (?:module: (fts[34]|geopoly)|function: (soundex|geopoly_\w+))$/i;
 
-/** The build as WebAssembly has one encoding, and does not know this question. */
+/** The WebAssembly build has one encoding, and does not support this pragma. */
 const ASKS_FOR_ENCODING = /^\s*pragma\s+encoding[\s;]*$/i;
 
 /** A value of SQL. Integers are `bigint`. */
@@ -28,11 +28,11 @@ export type Value = null | bigint | number | string | Uint8Array;
 export interface Driver {
   /** Returns the package's error for an extended result code. */
   readonly errorOf: (code: number, message: string) => Error;
-  /** Whether `synchronous` is NORMAL in the mode WAL, unless the program sets it. */
+  /** Whether `synchronous` defaults to NORMAL in WAL mode. */
   readonly syncsWalLess: boolean;
 }
 
-/** A function of the program, for SQL. */
+/** A user-defined SQL function. */
 export interface Definition {
   readonly name: string;
   /** The number of arguments, or -1 for any. */
@@ -59,7 +59,7 @@ export interface Column {
 /** What a process needs to open connections. */
 export type Opener = () => { readonly vfs: Vfs; readonly user: User };
 
-/** The SQLite of each life of a member, by its network, which all its processes share. */
+/** The SQLite of each incarnation of a member, by its network, which all its processes share. */
 const instances = new WeakMap<object, Vfs>();
 
 /** SQLite is loaded at the first call of the result. */
@@ -91,8 +91,10 @@ export class Connection implements Caller {
   #isWal = false;
   /** Whether `synchronous` has been lowered for WAL; null if the program has set it. */
   #syncsLess: boolean | null = false;
-  /** Tells the statement in progress, which a crash cuts short before these words. */
-  #tellCut: ((next: string) => void) | null = null;
+  /**
+   * Reports the statement in progress when a crash interrupts it. `next` describes the step that it was about to take.
+   */
+  #reportInterrupted: ((next: string) => void) | null = null;
   #steps = 0;
   #busyHandler = 0;
   #hasWaited = false;
@@ -113,8 +115,8 @@ export class Connection implements Caller {
     }
     this.#path = this.pathOf('main');
     engine.call('busy_timeout', this.db, timeoutMs);
-    // The build as WebAssembly has larger pages than the real ones.
-    this.#quietly('PRAGMA page_size = 4096');
+    // The WebAssembly build has a larger default page size than the native ones.
+    this.#runUnreported('PRAGMA page_size = 4096');
   }
 
   get inTransaction(): boolean {
@@ -125,7 +127,9 @@ export class Connection implements Caller {
     return this.#prepared.size > 0;
   }
 
-  /** Runs `act` such that a lock fails it immediately. `wouldWaitMs` is how long SQLite would have waited for that lock. */
+  /**
+   * Runs `act` such that a lock fails it immediately. `wouldWaitMs` is how long SQLite would have waited for that lock.
+   */
   withoutWaiting<T>(act: () => T): { readonly result?: T; readonly error: Error | null; readonly wouldWaitMs: number } {
     // SQLite does not call the handler if waiting would be a deadlock.
     this.#busyHandler ||= this.engine.pointerTo('iii', () => {
@@ -187,15 +191,15 @@ export class Connection implements Caller {
     return { statement: new Statement(this, address), rest };
   }
 
-  /** Runs a statement for at most so many rows, and tells it. `after` says what happens if it has more rows. */
+  /** Runs a statement for at most `limit` rows, and reports it. `after` says what happens if it has more rows. */
   run(statement: Statement, limit: number, after: 'stay' | 'end' | 'end unchecked'): Value[][] {
     const did = this.user.host.here();
     const told = did && ({ type: 'command', target: this.#name, data: statement.expandedSql.trim() } as const);
-    const [outer, steps] = [this.#tellCut, this.#steps];
+    const [outer, steps] = [this.#reportInterrupted, this.#steps];
     const changes = did && this.totalChanges;
     const rows: Value[][] = [];
     this.#followFormat();
-    this.#tellCut = told && ((next) => did({ ...told, cutBefore: next }));
+    this.#reportInterrupted = told && ((next) => did({ ...told, cutBefore: next }));
     try {
       let code = ROW;
       while (code === ROW && rows.length < limit) {
@@ -214,7 +218,7 @@ export class Connection implements Caller {
       if (told !== null) did?.({ ...told, error: error instanceof Error ? error.message : String(error) });
       throw error;
     } finally {
-      this.#tellCut = outer;
+      this.#reportInterrupted = outer;
     }
   }
 
@@ -339,7 +343,7 @@ export class Connection implements Caller {
 
   onStep(next: string): void {
     this.#steps++;
-    this.user.host.step(() => this.#tellCut?.(next));
+    this.user.host.step(() => this.#reportInterrupted?.(next));
   }
 
   onFormat(path: string, isWal: boolean): void {
@@ -378,12 +382,12 @@ export class Connection implements Caller {
   #followFormat(): void {
     const isWal = this.#isWal;
     if (!this.#driver.syncsWalLess || this.#syncsLess !== !isWal || this.inTransaction) return;
-    const isSet = this.#quietly(`PRAGMA synchronous = ${isWal ? 'NORMAL' : 'FULL'}`);
+    const isSet = this.#runUnreported(`PRAGMA synchronous = ${isWal ? 'NORMAL' : 'FULL'}`);
     this.#syncsLess = isSet ? isWal : !isWal;
   }
 
-  /** Runs a statement that no story tells. Returns whether it has succeeded. */
-  #quietly(sql: string): boolean {
+  /** Runs a statement without reporting it to the story. Returns whether it succeeded. */
+  #runUnreported(sql: string): boolean {
     return this.engine.lend(sql, (text) => this.#enter('exec', this.db, text, 0, 0, 0)) === OK;
   }
 
@@ -510,7 +514,7 @@ export function storable(value: unknown): Value | undefined {
 }
 
 export function leftOut(what: string): Error {
-  return new NotSimulated(`${what} of SQLite`, 'its build as WebAssembly lacks it');
+  return new NotSimulated(`${what} of SQLite`, 'its WebAssembly build lacks it');
 }
 
 function take(engine: Engine, from: 'column' | 'value', place: readonly number[]): Value {
@@ -533,7 +537,7 @@ function put(engine: Engine, to: 'bind' | 'result', place: readonly number[], va
   }
 }
 
-/** Stories tell statements instead of SQLite's pages. They mention its files only if a crash changes them. */
+/** Stories show statements instead of SQLite's pages. They mention its files only if a crash changes them. */
 function internal(host: Host): ReportAction {
   return (deed) => {
     if (deed.type !== 'file' || deed.action === 'read') return;

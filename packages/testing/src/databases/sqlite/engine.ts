@@ -1,5 +1,5 @@
 /**
- * SQLite's C interface, from its official build as WebAssembly. The package's own JavaScript is left out: it starts
+ * SQLite's C API, from its official WebAssembly build. The package's own JavaScript is bypassed: it starts
  * asynchronously, and takes time, random numbers and files from the real process.
  */
 import { readFileSync } from 'node:fs';
@@ -54,7 +54,7 @@ export class Engine {
       _localtime_js: (seconds: bigint, address: number) => this.#localTime(seconds, address),
     };
     // The other imports serve the file systems that are built in.
-    const imports = new Proxy(provided, { get: (_, name) => Reflect.get(provided, name) ?? refuseFileSystem });
+    const imports = new Proxy(provided, { get: (_, name) => Reflect.get(provided, name) ?? rejectFileSystem });
     this.#exports = new Wasm.Instance(compiled, { env: imports, wasi_snapshot_preview1: imports }).exports;
     Reflect.apply(this.#exports['__wasm_call_ctors'] as never, null, []);
     this.call('initialize');
@@ -76,7 +76,7 @@ export class Engine {
     return found(...args);
   }
 
-  /** Returns the address of so many zeros. SQLite's `free` frees them. */
+  /** Allocates `length` zeroed bytes and returns their address. SQLite's `free` frees them. */
   allocate(length: number): number {
     const address = this.call('malloc', length);
     if (address === 0) throw new NotSimulated('SQLite with more than 2 GiB of memory', 'it runs as WebAssembly');
@@ -84,7 +84,7 @@ export class Engine {
     return address;
   }
 
-  /** Returns the address of a copy that ends with a zero. */
+  /** Returns the address of a NUL-terminated copy. */
   store(data: string | Uint8Array): number {
     const bytes = typeof data === 'string' ? Buffer.from(data) : data;
     const address = this.allocate(bytes.length + 1);
@@ -92,7 +92,7 @@ export class Engine {
     return address;
   }
 
-  /** Lends a copy to a function. */
+  /** Calls `use` with a temporary copy. */
   lend<Result>(data: string | Uint8Array, use: (address: number) => Result): Result {
     const address = this.store(data);
     try {
@@ -102,7 +102,7 @@ export class Engine {
     }
   }
 
-  /** Reads the text that ends with the next zero. Returns null for the null pointer. */
+  /** Reads a NUL-terminated string. Returns null for the null pointer. */
   text(address: number): string | null {
     return address === 0 ? null : this.bytes.toString('utf8', address, this.bytes.indexOf(0, address));
   }
@@ -135,7 +135,7 @@ export class Engine {
   }
 }
 
-function refuseFileSystem(): never {
+function rejectFileSystem(): never {
   throw new NotSimulated('The option `vfs` of SQLite');
 }
 

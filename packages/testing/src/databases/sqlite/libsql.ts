@@ -1,4 +1,6 @@
-/** The native addon of the package libsql 0.4 and 0.5, for local databases. `@libsql/client` uses it for `file:` URLs. */
+/**
+ * The native addon of the package libsql 0.4 and 0.5, for local databases. `@libsql/client` uses it for `file:` URLs.
+ */
 import { NotSimulated } from '../../node/not-simulated.ts';
 import type { ThreadPool } from '../../node/thread-pool.ts';
 import { Connection, OPEN, type Opener, type Statement, storable, type Value } from './connection.ts';

@@ -11,13 +11,13 @@ type Options = Readonly<Record<string, unknown>>;
 type Act = (...args: unknown[]) => unknown;
 
 /** How a statement takes parameters and returns rows. */
-const MANNERS = {
+const STATEMENT_DEFAULTS = {
   readBigInts: false,
   returnArrays: false,
   allowBareNamedParameters: true,
   allowUnknownNamedParameters: false,
 };
-type Manners = typeof MANNERS;
+type StatementSettings = typeof STATEMENT_DEFAULTS;
 
 const DEFAULTS = {
   open: true,
@@ -26,7 +26,7 @@ const DEFAULTS = {
   enableDoubleQuotedStringLiterals: false,
   allowExtension: false,
   defensive: true,
-  ...MANNERS,
+  ...STATEMENT_DEFAULTS,
 };
 
 const connections = new WeakMap<object, Connection>();
@@ -40,7 +40,7 @@ export function nodeSqliteOf(opener: Opener): Exports {
     },
     StatementSync,
     Session: function Session() {
-      refuse('Session');
+      throwNotSimulated('Session');
     },
     backup: (source: object, path: unknown, options: Options = {}) => backup(opener, source, pathOf(path), options),
     constants: process.getBuiltinModule('node:sqlite').constants,
@@ -49,15 +49,15 @@ export function nodeSqliteOf(opener: Opener): Exports {
 
 class Database {
   readonly #open: () => Connection;
-  readonly #manners: Manners;
+  readonly #settings: StatementSettings;
 
   constructor(opener: Opener, given: unknown, options: unknown = {}) {
     const path = pathOf(given);
     const settings = flagsIn(options, DEFAULTS);
     const { timeout = 0, limits } = options as Options;
     if (!Number.isInteger(timeout)) throw wrongArgument('options.timeout', 'an integer');
-    if (limits !== undefined) refuse('The option `limits`');
-    this.#manners = settings;
+    if (limits !== undefined) throwNotSimulated('The option `limits`');
+    this.#settings = settings;
     this.#open = () => {
       const connection = connect(opener, path, settings.readOnly, timeout as number);
       connection.set('foreignKeys', settings.enableForeignKeyConstraints);
@@ -105,7 +105,7 @@ class Database {
     const { statement } = connection.prepare(textIn('sql', sql));
     if (statement === null)
       throw nodeError('ERR_INVALID_ARG_VALUE', 'The SQL query contains no statements.', TypeError);
-    return new StatementSync(connection, statement, flagsIn(options, this.#manners));
+    return new StatementSync(connection, statement, flagsIn(options, this.#settings));
   }
 
   location(name: unknown = 'main'): string | null {
@@ -153,12 +153,12 @@ class Database {
   }
 
   get limits(): never {
-    return refuse('`limits`');
+    return throwNotSimulated('`limits`');
   }
 
   static {
     for (const name of ['createSession', 'applyChangeset', 'enableLoadExtension', 'loadExtension', 'setAuthorizer']) {
-      const value = (): never => refuse(`\`${name}\``);
+      const value = (): never => throwNotSimulated(`\`${name}\``);
       Object.defineProperty(Database.prototype, name, { value, writable: true, configurable: true });
     }
   }
@@ -167,15 +167,15 @@ class Database {
 class StatementSync {
   readonly #connection: Connection;
   readonly #compiled: Statement;
-  readonly #manners: Manners;
+  readonly #settings: StatementSettings;
   /** Counts the runs. An iterator belongs to one of them. */
   #runs = 0;
 
-  constructor(connection: Connection, statement: Statement, manners: Manners) {
+  constructor(connection: Connection, statement: Statement, manners: StatementSettings) {
     if (!(connection instanceof Connection)) throw nodeError('ERR_ILLEGAL_CONSTRUCTOR', 'Illegal constructor');
     this.#connection = connection;
     this.#compiled = statement;
-    this.#manners = manners;
+    this.#settings = manners;
   }
 
   get sourceSQL(): string {
@@ -189,7 +189,7 @@ class StatementSync {
   run(...args: unknown[]): object {
     this.#bound(args).rows(1);
     const { changes, lastInsertRowid } = this.#connection.lastWrite;
-    const read = this.#manners.readBigInts ? BigInt : Number;
+    const read = this.#settings.readBigInts ? BigInt : Number;
     return { changes: read(changes), lastInsertRowid: read(lastInsertRowid) };
   }
 
@@ -227,19 +227,19 @@ class StatementSync {
   }
 
   setReadBigInts(isOn: unknown): void {
-    this.#manners.readBigInts = flagIn('readBigInts', isOn);
+    this.#settings.readBigInts = flagIn('readBigInts', isOn);
   }
 
   setReturnArrays(isOn: unknown): void {
-    this.#manners.returnArrays = flagIn('returnArrays', isOn);
+    this.#settings.returnArrays = flagIn('returnArrays', isOn);
   }
 
   setAllowBareNamedParameters(isOn: unknown): void {
-    this.#manners.allowBareNamedParameters = flagIn('allowBareNamedParameters', isOn);
+    this.#settings.allowBareNamedParameters = flagIn('allowBareNamedParameters', isOn);
   }
 
   setAllowUnknownNamedParameters(isOn: unknown): void {
-    this.#manners.allowUnknownNamedParameters = flagIn('enabled', isOn);
+    this.#settings.allowUnknownNamedParameters = flagIn('enabled', isOn);
   }
 
   get #statement(): Statement {
@@ -260,11 +260,11 @@ class StatementSync {
     statement.unbind();
     const [first] = args;
     const hasNames = Object(first) === first && !ArrayBuffer.isView(first);
-    const bare = hasNames && this.#manners.allowBareNamedParameters ? bareNamesOf(parameters) : null;
+    const bare = hasNames && this.#settings.allowBareNamedParameters ? bareNamesOf(parameters) : null;
     for (const [name, value] of hasNames ? Object.entries(first as object) : []) {
       const at = parameters.indexOf(bare?.get(name) ?? name);
       if (at >= 0) bind(at, value);
-      else if (!this.#manners.allowUnknownNamedParameters) throw wrongState(`Unknown named parameter '${name}'`);
+      else if (!this.#settings.allowUnknownNamedParameters) throw wrongState(`Unknown named parameter '${name}'`);
     }
     let at = 0;
     for (const value of args.slice(Number(hasNames))) {
@@ -275,7 +275,7 @@ class StatementSync {
   }
 
   #shaped(rows: readonly Value[][]): unknown[] {
-    const { readBigInts, returnArrays } = this.#manners;
+    const { readBigInts, returnArrays } = this.#settings;
     const { names } = this.#statement;
     return rows.map((row) => {
       const values = row.map((value) => readable(value, readBigInts));
@@ -442,6 +442,6 @@ function wrongState(message: string): Error {
   return nodeError('ERR_INVALID_STATE', message);
 }
 
-function refuse(what: string): never {
+function throwNotSimulated(what: string): never {
   throw new NotSimulated(`${what} of node:sqlite`, 'the simulated SQLite does not have it');
 }

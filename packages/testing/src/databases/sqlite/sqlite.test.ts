@@ -49,7 +49,7 @@ async function surplusAfterCrashes(source: string, faults: FaultSource): Promise
   return lines.flatMap((line, i) => (i > 0 && line.includes('finds') ? (counts[i] ?? 0) - (counts[i - 1] ?? 0) : []));
 }
 
-describe('a crash inside of a call leaves whole transactions', () => {
+describe('a crash inside a call leaves whole transactions', () => {
   it.each([
     ['node:sqlite with WAL', NODE, 'pragma journal_mode = wal', 6],
     ['a journal and EXTRA', NODE, 'pragma synchronous = extra', 24],
@@ -142,7 +142,7 @@ it.each([
     ['table("a", () => {})', 'loadExtension("a")', 'exec("delete from t limit 1")', 'exec("select soundex(1)")'],
   ],
   [NODE, ['exec("create virtual table f using fts4(a)")', `exec("attach 'file:b?vfs=unix' as b")`]],
-])('refuses by name what it lacks (%#)', async (header, calls) => {
+])('rejects by name what it lacks (%#)', async (header, calls) => {
   const tries = calls.map((call) => `try { db.${call}; } catch (error) { console.log(error.code, error.message); }`);
   const { lines } = await linesOf(
     `${header} const db = new Database('a.db'); db.exec('create table t (a)'); ${tries.join('\n')}`,

@@ -1,7 +1,7 @@
 /**
- * What SQLite needs of an operating system (https://sqlite.org/vfs.html), from the simulator: files, locks, the shared
- * memory of WAL, time and random numbers. It syncs where SQLite's own layer for Unix does. All processes of a member use
- * one instance, so they see each other's locks.
+ * SQLite's VFS (https://sqlite.org/vfs.html) on top of the simulator: files, locks, WAL shared memory, time and random
+ * numbers. It syncs wherever SQLite's Unix VFS does. All processes of a member use one instance, so they see each
+ * other's locks.
  */
 import { constants } from 'node:fs';
 import { posix } from 'node:path';
@@ -33,7 +33,9 @@ export interface User {
 /** The connection for which SQLite works at the moment. */
 export interface Caller {
   readonly user: User;
-  /** Called before each change of the disk, with words such as `sync shop.db-wal`. It throws if the process ends there. */
+  /**
+   * Called before each change of the disk, with words such as `sync shop.db-wal`. It throws if the process ends there.
+   */
   onStep(next: string): void;
   /** Called when the header of a database has been read or written. */
   onFormat(path: string, isWal: boolean): void;
@@ -59,14 +61,14 @@ type Method = readonly [signature: string, error: number, act: (...args: never[]
 
 export class Vfs {
   readonly engine = new Engine();
-  /** Whoever calls SQLite sets it first. */
+  /** Must be set before each call into SQLite. */
   caller: Caller | null = null;
-  /** An exception that could not pass through SQLite. Whoever has called SQLite throws it afterwards. */
+  /** An exception that could not propagate through SQLite. The caller rethrows it afterwards. */
   thrown: { readonly error: unknown } | null = null;
   /** The open files, by the address at which SQLite keeps each. */
   readonly #files = new Map<number, File>();
   readonly #methods: number;
-  /** Who held the lock that was refused last. */
+  /** The holder of the lock that was last denied. */
   #holder: User | null = null;
   #temporaries = 0;
 

@@ -1,4 +1,4 @@
-/** Reads the arguments of `node:fs` in all their forms, and refuses what Node refuses. */
+/** Parses the arguments of `node:fs` in all their forms, and rejects what Node rejects. */
 import { isUtf8 } from 'node:buffer';
 import { constants } from 'node:fs';
 import { fileURLToPath } from 'node:url';
@@ -16,7 +16,9 @@ export interface Options {
   readonly [name: string]: unknown;
 }
 
-/** The bytes that a call reads or writes, and their place in the file; null is where the descriptor stands. */
+/**
+ * The bytes that a call reads or writes, and their position in the file; null means the descriptor's current offset.
+ */
 export interface Transfer {
   readonly bytes: Uint8Array;
   readonly position: number | null;
@@ -26,7 +28,8 @@ export function pathOf(value: unknown, name = 'path'): string {
   let path = value;
   if (value instanceof URL) path = fileURLToPath(value);
   if (value instanceof Uint8Array) {
-    if (!isUtf8(value)) throw new NotSimulated('A file name that is not UTF-8', 'names are texts');
+    if (!isUtf8(value))
+      throw new NotSimulated('A file name that is not UTF-8', 'the simulated disk stores names as strings');
     path = Buffer.from(value).toString();
   }
   if (typeof path !== 'string') throw wrongType(name, 'of type string or an instance of Buffer or URL', value);
@@ -34,10 +37,10 @@ export function pathOf(value: unknown, name = 'path'): string {
   return path;
 }
 
-export function integerOf(value: unknown, name: string, least = 0, most = Number.MAX_SAFE_INTEGER): number {
+export function integerOf(value: unknown, name: string, min = 0, max = Number.MAX_SAFE_INTEGER): number {
   if (typeof value !== 'number') throw wrongType(name, 'of type number', value);
   if (!Number.isInteger(value)) throw outOfRange(name, 'an integer', value);
-  if (value < least || value > most) throw outOfRange(name, `>= ${least} && <= ${most}`, value);
+  if (value < min || value > max) throw outOfRange(name, `>= ${min} && <= ${max}`, value);
   return value;
 }
 
@@ -137,7 +140,7 @@ export function readingOf(buffer: unknown, rest: readonly unknown[]): Transfer {
   return { bytes, position: positionOf(integerOf(Number(position), 'position', -1)) };
 }
 
-/** Reads what follows the descriptor of `write`: a text with position and encoding, or a buffer with its range. */
+/** Parses what follows the descriptor of `write`: a string with position and encoding, or a buffer with its range. */
 export function writingOf(data: unknown, rest: readonly unknown[]): Transfer {
   if (typeof data === 'string') return { bytes: bytesOf(data, rest[1]), position: positionOf(rest[0]) };
   const all = bytesOf(data, null, 'buffer');

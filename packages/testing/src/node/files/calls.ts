@@ -39,8 +39,8 @@ export interface Context {
 }
 
 const LETTERS = 'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789';
-/** `writeFile` of Node's promises writes so much at a time. */
-const PIECE_BYTES = 512 * 1_024;
+/** The chunk size of `writeFile` in `node:fs/promises`. */
+const CHUNK_BYTES = 512 * 1_024;
 const WHOLE = Number.MAX_SAFE_INTEGER;
 
 function* looking<T>(act: () => T): Steps<T> {
@@ -48,7 +48,7 @@ function* looking<T>(act: () => T): Steps<T> {
   return act();
 }
 
-/** A crash may come after a change and before the program hears of it. */
+/** Yields after a change, so that a crash can strike before the program sees the result. */
 function* changing<T>(act: () => T): Steps<T> {
   yield;
   const result = act();
@@ -117,7 +117,7 @@ function targetOf(file: unknown): Target {
   return typeof file === 'number' && file === (file | 0) ? fdOf(file) : pathOf(file);
 }
 
-/** Opens a path for the time of `use`. A descriptor stays open. */
+/** Opens a path for the duration of `use`. A descriptor stays open. */
 function* opening<T>(kernel: Kernel, target: Target, how: [number, number?], use: (fd: number) => Steps<T>): Steps<T> {
   if (typeof target === 'number') return yield* use(target);
   yield;
@@ -149,9 +149,9 @@ function* writeFile(context: Context, file: unknown, data: unknown, given: unkno
   const target = targetOf(file);
   checkSignal(options);
   yield* opening(context.kernel, target, how, function* (fd) {
-    for (let at = 0; at === 0 || at < bytes.length; at += PIECE_BYTES) {
+    for (let at = 0; at === 0 || at < bytes.length; at += CHUNK_BYTES) {
       checkSignal(options);
-      yield* writev(context, fd, [bytes.subarray(at, at + PIECE_BYTES)], null);
+      yield* writev(context, fd, [bytes.subarray(at, at + CHUNK_BYTES)], null);
     }
     if (flush) yield* fsync(context, fd);
   });
@@ -192,13 +192,13 @@ function* cp(context: Context, source: unknown, destination: unknown, given: unk
   if (!isWanted) return;
   const { isDirectory, atimeMs, mtimeMs } = kernel.status(from, 'lstat');
   const there = kernel.find(to);
-  const refusal = (code: string, why: string): Error => nodeError(`ERR_FS_${code}`, `${why}: ${from} to ${to}`);
+  const copyError = (code: string, why: string): Error => nodeError(`ERR_FS_${code}`, `${why}: ${from} to ${to}`);
   if (`${kernel.resolve(to)}/`.startsWith(`${kernel.resolve(from)}/`))
-    throw refusal('CP_EINVAL', 'Cannot copy into itself');
+    throw copyError('CP_EINVAL', 'Cannot copy into itself');
   if (there?.isDirectory === !isDirectory) {
-    throw refusal(isDirectory ? 'CP_DIR_TO_NON_DIR' : 'CP_NON_DIR_TO_DIR', 'Cannot overwrite another kind of entry');
+    throw copyError(isDirectory ? 'CP_DIR_TO_NON_DIR' : 'CP_NON_DIR_TO_DIR', 'Cannot overwrite another kind of entry');
   }
-  if (isDirectory && !recursive) throw refusal('EISDIR', 'Recursive option is required to copy a directory');
+  if (isDirectory && !recursive) throw copyError('EISDIR', 'Recursive option is required to copy a directory');
   yield* mkdir(context, isDirectory ? to : posix.dirname(to), { recursive: true });
   if (isDirectory) {
     for (const name of kernel.list(from)) yield* cp(context, posix.join(from, name), posix.join(to, name), options);
@@ -206,7 +206,7 @@ function* cp(context: Context, source: unknown, destination: unknown, given: unk
     yield* copyFile(context, from, to, mode);
     if (preserveTimestamps) kernel.change(to, 'utime', { atimeMs, mtimeMs });
   } else if (errorOnExist) {
-    throw refusal('CP_EEXIST', 'Target already exists');
+    throw copyError('CP_EEXIST', 'Target already exists');
   }
 }
 

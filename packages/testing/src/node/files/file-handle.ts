@@ -31,7 +31,7 @@ export function promisesOf(context: Context, files: Files): Exports {
   });
 }
 
-/** Writes a text or bytes, or each of those that a stream or an iterable gives. */
+/** Writes a string or bytes, or each chunk of a stream or iterable. */
 async function writeAll(files: Files, name: string, file: unknown, data: unknown, given: unknown): Promise<void> {
   const target = file instanceof FileHandle ? openDescriptorOf(file, name) : file;
   const isStream =

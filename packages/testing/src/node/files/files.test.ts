@@ -17,7 +17,7 @@ await writeFile(join(folder, 'config'), 'own');
 const POWER_CUT: Fault = { type: 'crash', member: 1, power: true };
 const KILL: Fault = { ...POWER_CUT, power: false };
 
-/** Returns all that is printed over many seeds: `before` runs until the fault, and `after` in the next life. */
+/** Returns all that is printed over many seeds: `before` runs until the fault, and `after` in the next incarnation. */
 async function outcomes(before: string, after: string, fault: Fault = POWER_CUT): Promise<string[]> {
   await writeFile(
     join(folder, 'program.mjs'),
@@ -51,7 +51,7 @@ async function outcomes(before: string, after: string, fault: Fault = POWER_CUT)
 
 const DURABLE = `fs.writeFileSync('a', 'old'); sync('a'); sync('.');`;
 
-describe('a loss of power', () => {
+describe('a power loss', () => {
   it.each([
     [`await fsp.appendFile('a', '+', { flush: true })`],
     [`fs.appendFileSync('a', '+', { flush: true })`],
@@ -68,7 +68,7 @@ describe('a loss of power', () => {
     expect(seen).toEqual(expect.arrayContaining(['<old>', '<>', '<new>']));
   });
 
-  it('keeps or loses each sector that was written inside of a file, in any order', async () => {
+  it('keeps or loses each sector that was written inside a file, in any order', async () => {
     const before = `
       fs.writeFileSync('a', 'o'.repeat(1_536), { flush: true });
       sync('.');
@@ -153,7 +153,7 @@ it.each([
   [`fs.symlinkSync('a', 'b')`, 'node:fs.symlinkSync'],
   [`fs.copyFileSync('a', 'b', fs.constants.COPYFILE_FICLONE_FORCE)`, 'COPYFILE_FICLONE_FORCE'],
   [`fs.writeSync(fs.openSync('a', 'w'), 'x', 2 ** 40)`, 'A file of more than 1 GiB'],
-])('refuses %s by name', async (call, name) => {
+])('rejects %s by name', async (call, name) => {
   const { report } = await linesOf(`import fs from 'node:fs'; ${call};`);
   expect(report.violation?.sentence).toContain(`${name} is not simulated`);
 });

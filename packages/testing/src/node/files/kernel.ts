@@ -13,7 +13,7 @@ const FILE_BYTES_MAX = 2 ** 30;
 const NAME_BYTES_MAX = 255;
 const DEVICES = ['/dev/null', '/dev/stdout', '/dev/stderr'];
 
-type FileDeed = Extract<Parameters<ReportAction>[0], { type: 'file' }>;
+type FileAction = Extract<Parameters<ReportAction>[0], { type: 'file' }>;
 
 /** A path as the program gave it, or a file descriptor. */
 export type Target = string | number;
@@ -37,11 +37,11 @@ interface Opened {
 }
 
 /**
- * The system calls for files of one process, as Linux answers them to root. Each takes effect at once. Written bytes
- * survive a loss of power after `sync` of their file, and changed names after `sync` of a directory.
+ * The file system calls of one process, as Linux performs them for root. Each takes effect immediately. Written bytes
+ * survive a power loss after `sync` of their file, and changed names after `sync` of a directory.
  */
 export class Kernel {
-  /** Where the calls are told. Whoever calls for the program sets it first. */
+  /** Reports the calls to the story. It must be set before each call on the program's behalf. */
   did: ReportAction | null = null;
   umask = 0o022;
   readonly #host: Host;
@@ -115,7 +115,7 @@ export class Kernel {
     this.#opened.delete(fd);
   }
 
-  /** Without a position, it reads on where the descriptor stands. */
+  /** Without a position, reads at the descriptor's current offset. */
   read(fd: number, length: number, position: number | null): Uint8Array {
     const opened = this.#get(fd, 'read');
     const { entry, flags } = opened;
@@ -137,7 +137,7 @@ export class Kernel {
     return bytes;
   }
 
-  /** Without a position, it writes on where the descriptor stands. The caller may reuse its bytes. */
+  /** Without a position, writes at the descriptor's current offset. The caller may reuse its bytes. */
   write(fd: number, given: Uint8Array, position: number | null): void {
     const opened = this.#get(fd, 'write');
     const { entry, flags } = opened;
@@ -191,7 +191,7 @@ export class Kernel {
     return { ...tree.attributesOf(entry), isDirectory, size: tree.sizeOf(entry), nlink: tree.linksOf(entry) };
   }
 
-  /** Changes times, owner or permissions. They are kept, but forbid nothing. */
+  /** Changes times, owner or permissions. They are stored, but not enforced. */
   change(target: Target, syscall: string, changes: Partial<Attributes>): void {
     const entry = this.#entryOf(target, syscall);
     if (isDevice(entry)) return;
@@ -207,7 +207,7 @@ export class Kernel {
   }
 
   mkdir(path: string, mode = 0o777, syscall = 'mkdir'): void {
-    const problem = this.find(path.replace(/(.)\/+$/, '$1')) === null ? this.#whyNoPlace(path) : 'EEXIST';
+    const problem = this.find(path.replace(/(.)\/+$/, '$1')) === null ? this.#creationError(path) : 'EEXIST';
     if (problem !== null) throw fileError(problem, syscall, path);
     this.#create(path, true, mode);
   }
@@ -225,7 +225,7 @@ export class Kernel {
 
   link(path: string, dest: string): void {
     const entry = this.existing(path, 'link', dest);
-    const problem = this.find(dest) === null ? this.#whyNoPlace(dest) : 'EEXIST';
+    const problem = this.find(dest) === null ? this.#creationError(dest) : 'EEXIST';
     if (problem !== null || entry.isDirectory) throw fileError(problem ?? 'EPERM', 'link', path, dest);
     this.#tree.link(entry, this.resolve(dest));
     this.#notify('create', this.resolve(dest));
@@ -236,7 +236,7 @@ export class Kernel {
     const replaced = this.find(dest);
     const to = this.resolve(dest);
     if (to === entry.path || (entry.file !== null && replaced?.file === entry.file)) return;
-    let problem = replaced === null ? this.#whyNoPlace(dest) : null;
+    let problem = replaced === null ? this.#creationError(dest) : null;
     if (entry.isDirectory && isInside(to, entry.path)) problem ??= 'EINVAL';
     if (replaced?.isDirectory === !entry.isDirectory) problem ??= entry.isDirectory ? 'ENOTDIR' : 'EISDIR';
     if (replaced?.isDirectory && this.#tree.list(to).length > 0) problem ??= 'ENOTEMPTY';
@@ -302,13 +302,13 @@ export class Kernel {
     return stored;
   }
 
-  /** Tells an operation of the disk, and throws its error. */
-  #finish(result: DiskResult, syscall: string, entry: Entry, action: FileDeed['action'], details = {}): void {
+  /** Reports a disk operation to the story, and throws its error if it failed. */
+  #finish(result: DiskResult, syscall: string, entry: Entry, action: FileAction['action'], details = {}): void {
     this.#tell(action, entry.path, result.type === 'error' ? { ...details, error: result.code } : details);
     if (result.type === 'error') throw fileError(result.code, syscall);
   }
 
-  #tell(action: FileDeed['action'], path: string, details: Partial<FileDeed>): void {
+  #tell(action: FileAction['action'], path: string, details: Partial<FileAction>): void {
     this.did?.({ ...details, type: 'file', action, path: this.#tree.nameOf(path) || './' });
   }
 
@@ -331,7 +331,7 @@ export class Kernel {
   }
 
   /** Returns why nothing can be created under this path, which is missing; or null. */
-  #whyNoPlace(path: string): string | null {
+  #creationError(path: string): string | null {
     const why = this.#whyMissing(path);
     if (why !== 'ENOENT' || path === '') return why;
     const parent = posix.dirname(this.resolve(path));
@@ -340,7 +340,7 @@ export class Kernel {
 
   #whyNotCreated(path: string, flags: number): string | null {
     if ((flags & O_CREAT) === 0) return this.#whyMissing(path);
-    return this.#whyNoPlace(path) ?? (path.endsWith('/') ? 'EISDIR' : null);
+    return this.#creationError(path) ?? (path.endsWith('/') ? 'EISDIR' : null);
   }
 }
 
@@ -359,5 +359,5 @@ function isDevice({ path, file }: Entry): boolean {
 }
 
 function checkSize(bytes: number): void {
-  if (bytes > FILE_BYTES_MAX) throw new NotSimulated('A file of more than 1 GiB', 'the disk lies in memory');
+  if (bytes > FILE_BYTES_MAX) throw new NotSimulated('A file of more than 1 GiB', 'the simulated disk is in memory');
 }

@@ -10,8 +10,8 @@ export interface OwnFile {
 }
 
 /**
- * What a program sees of the real disk: some folders, and the directories that lead to them. Nothing is ever written.
- * Each answer is kept, so all runs of a search see the same.
+ * A program's read-only view of the real disk: some folders, and the directories that lead to them. Each result is
+ * cached, so all runs of a search see the same files.
  */
 export class OwnFiles {
   /** The working directory in which the program starts. */
@@ -27,7 +27,7 @@ export class OwnFiles {
   }
 
   find(path: string): OwnFile | null {
-    return kept(this.#found, path, () => {
+    return memoize(this.#found, path, () => {
       const inode = inodeOf(path.startsWith(this.start) ? path.slice(this.start.length) : path);
       if (path === '/' || this.#waysFrom(path).length > 0 || this.#standing().includes(path)) {
         return { isDirectory: true, size: 0, inode };
@@ -41,11 +41,11 @@ export class OwnFiles {
   }
 
   read(path: string): Uint8Array {
-    return kept(this.#bytes, path, () => readFileSync(path));
+    return memoize(this.#bytes, path, () => readFileSync(path));
   }
 
   list(path: string): readonly string[] {
-    return kept(this.#listed, path, () => [
+    return memoize(this.#listed, path, () => [
       ...this.#waysFrom(path),
       ...(this.#isVisible(path) && existsSync(path) ? readdirSync(path) : []),
     ]);
@@ -80,7 +80,7 @@ export function packageOf(file: string): string {
   return dirname(file);
 }
 
-function kept<T>(answers: Map<string, T>, path: string, ask: () => T): T {
+function memoize<T>(answers: Map<string, T>, path: string, ask: () => T): T {
   if (!answers.has(path)) answers.set(path, ask());
   return answers.get(path) as T;
 }

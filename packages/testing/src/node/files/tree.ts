@@ -8,11 +8,11 @@ export interface Entry {
   /** The absolute path by which it was found. */
   readonly path: string;
   readonly isDirectory: boolean;
-  /** Its place on the member's disk; null for one of the program's own files that nobody has changed. */
+  /** Its file on the member's disk; null for one of the program's own files that is unchanged. */
   readonly file: DiskFile | null;
 }
 
-/** What `stat` tells beside the size. A loss of power does not turn it back. */
+/** The `stat` fields other than the size. A power loss does not roll them back. */
 export interface Attributes {
   readonly ino: number;
   mode: number;
@@ -24,7 +24,7 @@ export interface Attributes {
   readonly birthtimeMs: number;
 }
 
-/** The end of a name on the disk which says that the own file of that name no longer counts. */
+/** The suffix of a whiteout: a name on the disk that hides the program's own file of that name. */
 const HIDDEN = '\0hidden';
 /** The time of all own files. Their real times differ between machines. */
 const INSTALLED_MS = Date.UTC(2023, 0, 1);
@@ -36,8 +36,8 @@ const linked = new WeakSet<DiskFile>();
 const lastInodes = new WeakMap<SimulatedDisk, number>();
 
 /**
- * The directories of a member: its disk, and beneath that the program's own files. An own file is copied to the disk
- * before it changes. Paths are absolute, and the caller has checked that each change is allowed.
+ * A member's directory tree, as an overlay file system: its disk on top of the program's own files. An own file is
+ * copied up to the disk before it changes. Paths are absolute, and the caller has checked that each change is allowed.
  */
 export class Tree {
   readonly #host: Host;
@@ -49,7 +49,9 @@ export class Tree {
     this.#own = own;
   }
 
-  /** Returns how the disk, faults and stories call a path: without the start directory, which differs between machines. */
+  /**
+   * Returns how the disk, faults and stories call a path: without the start directory, which differs between machines.
+   */
   nameOf(path: string): string {
     const { start } = this.#own;
     return path.startsWith(`${start}/`) ? path.slice(start.length + 1) : path;
@@ -80,7 +82,7 @@ export class Tree {
 
   /**
    * Whether a directory is created when the first file needs it. That holds where a real machine could have a volume:
-   * outside of the start directory and of /tmp.
+   * outside the start directory and of /tmp.
    */
   isProvided(path: string): boolean {
     return !isInside(path, this.#own.start) && !isInside(path, '/tmp');
@@ -125,7 +127,7 @@ export class Tree {
     return result.type === 'error' ? result.code : null;
   }
 
-  /** Returns the entry's place on the disk. An own file gets one now. */
+  /** Returns the entry's file on the disk. An own file is copied up first. */
   stored(entry: Entry): DiskFile {
     const { path, isDirectory } = entry;
     const known = entry.file ?? this.find(path)?.file;
@@ -202,7 +204,9 @@ export class Tree {
     return inode;
   }
 
-  /** A loss of power may keep a name and lose its directory. The first call of a life brings such directories back. */
+  /**
+   * A power loss may keep a name and lose its directory. The first call of an incarnation brings such directories back.
+   */
   #disk(): SimulatedDisk {
     const disk = this.#host.disk();
     if (this.#isMended) return disk;

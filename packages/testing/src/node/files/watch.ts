@@ -1,4 +1,6 @@
-/** `fs.watch` with the events of Linux's inotify, and `fs.watchFile`. They see the changes of all processes of a member. */
+/**
+ * `fs.watch` with the events of Linux's inotify, and `fs.watchFile`. They see the changes of all processes of a member.
+ */
 import { AsyncResource } from 'node:async_hooks';
 import { EventEmitter, on } from 'node:events';
 import type { Stats } from 'node:fs';

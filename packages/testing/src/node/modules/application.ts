@@ -1,4 +1,4 @@
-/** A Node program with its packages, prepared so that each process of each run can load it anew. */
+/** A Node program with its packages, prepared so that each process of each run can load a fresh copy. */
 import { existsSync, realpathSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
 import { dirname, isAbsolute, join, resolve } from 'node:path';
@@ -7,24 +7,27 @@ import { argumentChecks, PolderError } from '@polder/core/base';
 import type { Host } from '../../runtime/host.ts';
 import { OwnFiles, packageOf } from '../files/own-files.ts';
 import type { Code } from '../processes/machine.ts';
-import { STAND_INS } from '../stubs/stubs.ts';
+import { STUBS } from '../stubs/stubs.ts';
 import { Loader, type LoaderOptions } from './loader.ts';
 import { MimeTable } from './mime-table.ts';
-import { Resolver, type StandIn, type Target, withNodePrefix } from './resolver.ts';
+import { Resolver, type Stub, type Target, withNodePrefix } from './resolver.ts';
 import { SourceLocations } from './source-locations.ts';
 import { Sources } from './sources.ts';
 import { loadToolchain } from './toolchain.ts';
 
 /** How a program's files are loaded. */
 export interface LoadOptions {
-  /** The working directory, whose files each member finds on its disk. Default: the folder of the program's package.json. */
+  /**
+   * The working directory, whose files each member finds on its disk. Default: the folder of the program's
+   * package.json.
+   */
   readonly cwd?: string | URL;
   /**
    * Files that the program gets instead of modules, such as `{ sharp: 'fake-sharp.js' }`. A key is the specifier of a
    * package, a built-in module, or the path of a file, which starts with `.` or `/`.
    */
   readonly replace?: Readonly<Record<string, string | URL>>;
-  /** Modules that run one after another before the program, as with `node --import`. */
+  /** Modules that run in order before the program, as with `node --import`. */
   readonly preload?: readonly (string | URL)[];
   /** @deprecated A program can start any file as a process or thread. */
   readonly starts?: readonly (string | URL)[];
@@ -32,12 +35,12 @@ export interface LoadOptions {
 
 /** Lets the simulator run code of its own in a program's first process. */
 export interface Harness {
-  readonly standIns: Readonly<Record<string, StandIn>>;
+  readonly stubs: Readonly<Record<string, Stub>>;
   /** Called at each start. `load` runs the preloaded modules and the program. */
   readonly around: (load: () => Promise<void>, loader: Loader, host: Host) => Promise<void>;
 }
 
-export const NO_HARNESS: Harness = { standIns: {}, around: (load) => load() };
+export const NO_HARNESS: Harness = { stubs: {}, around: (load) => load() };
 
 export interface Application {
   /** The program, with what is preloaded. */
@@ -51,12 +54,12 @@ export interface Application {
 export async function loadApplication(
   program: string | URL,
   { cwd, replace = {}, preload = [], starts = [] }: LoadOptions,
-  { standIns, around }: Harness = NO_HARNESS,
+  { stubs: standIns, around }: Harness = NO_HARNESS,
 ): Promise<Application> {
   const file = existingPath(program, 'The program');
   const sources = new Sources(await loadToolchain());
   const replacements = new Map<string, Target>([
-    ...Object.entries({ ...STAND_INS, ...standIns }),
+    ...Object.entries({ ...STUBS, ...standIns }),
     ...Object.entries(replace).map(([key, path]) => [keyOf(key), existingPath(path, 'The replacement')] as const),
   ]);
   const options = { sources, resolver: new Resolver(sources, replacements), mimeTable: new MimeTable() };

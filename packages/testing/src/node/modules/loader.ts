@@ -9,7 +9,7 @@ import { EsModule, type EsModuleOptions, type Importable, SyntheticModule } from
 import type { ModuleHooks } from './es-transform.ts';
 import type { MimeTable } from './mime-table.ts';
 import { type Module, type ModuleClass, moduleClassOf, type ResolveOptions } from './module-class.ts';
-import type { Resolver, StandIn, Target } from './resolver.ts';
+import type { Resolver, Stub, Target } from './resolver.ts';
 import { type Compiled, compileJson, isTranspiled, type ResolveKind, type Sources } from './sources.ts';
 import { IMPORT } from './syntax.ts';
 
@@ -27,7 +27,7 @@ export class Loader {
   readonly #options: LoaderOptions;
   readonly #Module: ModuleClass;
   readonly #esModules = new Map<string, EsModule>();
-  readonly #standIns = new Map<StandIn, unknown>();
+  readonly #standIns = new Map<Stub, unknown>();
   #main: Module | undefined;
 
   constructor(options: LoaderOptions, system: System, entry: string) {
@@ -234,10 +234,10 @@ function requireEsModule(module: EsModule, file: string): unknown {
 
 function remedyFor(addon: string): string {
   const [, name = 'package'] = /.*node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(addon) ?? [];
-  return `Give \`program\` a module in JavaScript for the package that loads it, as in replace: { '${name}': 'stand-in.js' }`;
+  return `Give \`program\` a JavaScript replacement for the package that loads it, as in replace: { '${name}': 'stand-in.js' }`;
 }
 
-/** Returns null for what is no path. */
+/** Returns null if the argument is not a path. */
 function baseOf(given: string | URL): string | null {
   const text = String(given);
   const path = text.startsWith('file:') ? fileURLToPath(text) : text;

@@ -3,7 +3,10 @@ const TABLE = /[\\/]node_modules[\\/]mime-(?:db|types)[\\/]/;
 const READERS =
   /[\\/]node_modules[\\/](?:accepts|compressible|express|form-data|mime-db|mime-types|send|type-is)[\\/](?!node_modules)/;
 
-/** The table of MIME types takes longer to load than all the rest of Express, so all runs share it if none can change it. */
+/**
+ * The table of MIME types takes longer to load than all the rest of Express, so all runs share it if none can change
+ * it.
+ */
 export class MimeTable {
   /** The exports, by importer and specifier. null if the program could change them. */
   #shared: Map<string, unknown> | null = new Map();

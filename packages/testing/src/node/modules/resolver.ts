@@ -1,14 +1,14 @@
-/** Decides what a specifier means, after the option `replace` and the simulator's own stand-ins. */
+/** Resolves specifiers, taking the option `replace` and the simulator's own stubs into account. */
 import { isBuiltin } from 'node:module';
-import { addonStandIn } from '../stubs/addons.ts';
+import { addonStub } from '../stubs/addons.ts';
 import type { Loader } from './loader.ts';
 import type { ResolveKind, Sources } from './sources.ts';
 
 /** Creates the exports that one process gets instead of a package. */
-export type StandIn = (loader: Pick<Loader, 'system' | 'entry' | 'import'>) => unknown;
+export type Stub = (loader: Pick<Loader, 'system' | 'entry' | 'import'>) => unknown;
 
-/** A file, the name of a built-in module, or a stand-in. */
-export type Target = string | StandIn;
+/** A file, the name of a built-in module, or a stub. */
+export type Target = string | Stub;
 
 export class Resolver {
   readonly #sources: Sources;
@@ -22,7 +22,7 @@ export class Resolver {
 
   /** Returns null if there is no such module. */
   resolve(from: string, specifier: string, kind: ResolveKind): Target | null {
-    const addon = addonStandIn(from, specifier);
+    const addon = addonStub(from, specifier);
     if (addon !== null) return addon;
     if (isBuiltin(specifier)) return this.#replacementOf(withNodePrefix(specifier), from) ?? specifier;
     const byName = this.#replacementOf(specifier, from);
@@ -31,9 +31,9 @@ export class Resolver {
     return file === null ? null : (this.#replacementOf(file, from) ?? file);
   }
 
-  /** Whether the specifier means something else than a file, whether that exists or not. */
+  /** Whether the specifier resolves to something other than a file, whether or not that file exists. */
   replaces(from: string, specifier: string): boolean {
-    return addonStandIn(from, specifier) !== null || this.#replacementOf(specifier, from) !== null;
+    return addonStub(from, specifier) !== null || this.#replacementOf(specifier, from) !== null;
   }
 
   /** A replacement that imports what it replaces gets the original, so that it can wrap it. */

@@ -11,7 +11,7 @@ import { standsFor } from './server.ts';
 
 const DATAGRAM_BYTES_MAX = 65_507;
 
-const REFUSED = {
+const UNSUPPORTED = {
   fd: 'simulated sockets have no file descriptors',
   ipv6Only: 'members reach each other only by IPv4',
   lookup: 'datagrams use the names of the members',
@@ -53,7 +53,7 @@ class Socket extends EventEmitter {
   constructor(context: Context, given: string | Options, onMessage?: () => void) {
     super();
     const options = typeof given === 'object' && given !== null ? given : { type: given };
-    rejectOptions('`dgram.createSocket`', options, REFUSED);
+    rejectOptions('`dgram.createSocket`', options, UNSUPPORTED);
     if (options.type !== 'udp4' && options.type !== 'udp6') {
       throw nodeError('ERR_SOCKET_BAD_TYPE', 'Bad socket type specified. Valid types are: udp4, udp6', TypeError);
     }
@@ -73,7 +73,7 @@ class Socket extends EventEmitter {
     if (this.#state !== 'unbound') throw nodeError('ERR_SOCKET_ALREADY_BOUND', 'Socket is already bound');
     const [first, second] = args.filter((argument) => typeof argument !== 'function');
     const options = typeof first === 'object' && first !== null ? first : { port: first, address: second };
-    rejectOptions('`bind`', options, REFUSED);
+    rejectOptions('`bind`', options, UNSUPPORTED);
     const { port, address, exclusive } = options as { port?: unknown; address?: string; exclusive?: boolean };
     const onListening = callbackIn(args);
     if (onListening !== undefined) this.once('listening', onListening);
@@ -205,7 +205,7 @@ class Socket extends EventEmitter {
 
   addMembership(address: string): void {
     this.#requireRunning();
-    if (address.includes(':')) throw new NotSimulated('A multicast group of IPv6', REFUSED.ipv6Only);
+    if (address.includes(':')) throw new NotSimulated('A multicast group of IPv6', UNSUPPORTED.ipv6Only);
     if (!isMulticast(address)) throw systemError('addMembership', 'EINVAL');
     this.#joined.add(address);
   }

@@ -15,10 +15,10 @@ const WITH_BODY = ['POST', 'PUT', 'PATCH'];
 const WITHOUT_BODY = [101, 204, 205, 304];
 const CONNECT_US = 10_000_000;
 /** undici's `headersTimeout` and `bodyTimeout`. */
-const SILENCE_MS = 300_000;
+const IDLE_TIMEOUT_MS = 300_000;
 const AGENT = { keepAlive: true, keepAliveMsecs: 60_000, scheduling: 'lifo', timeout: 4_000 } as const;
 
-const REFUSED = {
+const UNSUPPORTED = {
   dispatcher: "it would use undici's connections; call undici's own `fetch` with it",
   integrity: 'the simulated `fetch` checks no hashes',
 };
@@ -46,7 +46,7 @@ export function fetchOf(context: Context): typeof fetch {
     return exchange(call, agents[scheme], context);
   };
   return async function fetch(input, init) {
-    rejectOptions('`fetch`', init ?? {}, REFUSED);
+    rejectOptions('`fetch`', init ?? {}, UNSUPPORTED);
     // `Request` checks the arguments. The signal is left out, as only the connection needs it.
     const { signal = input instanceof Request ? input.signal : null, ...rest } = init ?? {};
     // `Request` would turn a string into a stream.
@@ -143,7 +143,7 @@ function exchange(call: Call, agent: http.Agent, { host }: Context): Promise<htt
   const { url, method, body, signal } = call;
   signal?.throwIfAborted();
   return new Promise((resolve, reject) => {
-    const sent = http.request(url, { method, headers: headersOf(call), agent, timeout: SILENCE_MS });
+    const sent = http.request(url, { method, headers: headersOf(call), agent, timeout: IDLE_TIMEOUT_MS });
     let response: http.IncomingMessage | null = null;
     const fail = (error: unknown): void => {
       reject(error);

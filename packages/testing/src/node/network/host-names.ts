@@ -3,7 +3,9 @@ import { PolderError } from '@polder/core/base';
 const HOST_NAME = /^(?=.{1,253}$)[a-z_\d-]+(?:\.[a-z_\d-]+)*$/;
 const RESERVED = /^(?:localhost|member-\d+|[\d.]+)$/;
 
-/** The host names and addresses of all members. Member 2 is `member-2` and `10.0.0.2`, and may have a name of its own. */
+/**
+ * The host names and addresses of all members. Member 2 is `member-2` and `10.0.0.2`, and may have a name of its own.
+ */
 export class HostNames {
   readonly #hostnames: readonly string[];
 

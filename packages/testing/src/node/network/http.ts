@@ -119,8 +119,8 @@ export function hiddenIn<Value>(owner: object, suffix: string): Value | undefine
 }
 
 /**
- * Enforces `headersTimeout` and `requestTimeout` by the member's clock. Node does it by a real interval, which would also
- * keep the server in memory. A request counts from the first check that sees it, so it ends up to one check later.
+ * Enforces `headersTimeout` and `requestTimeout` by the member's clock. Node does it by a real interval, which would
+ * also keep the server in memory. A request counts from the first check that sees it, so it ends up to one check later.
  */
 export function checkTimeLimits(netServer: NetServer, { host }: Context): void {
   const server = netServer as http.Server & { readonly connectionsCheckingInterval?: number };

@@ -76,7 +76,7 @@ function adapted<Session extends http2.Http2Session>(session: Session): Session 
   for (const name of [...OF_SOCKET, ...OF_SESSION]) forward(wrapper, name);
   if (socket instanceof TLSSocket) for (const name of OF_SESSION) forward(session, name);
   Object.assign(wrapper as object, { ref: () => socket.ref(), unref: () => socket.unref() });
-  // A server has already set its own time-out.
+  // A server has already set its own timeout.
   const { timeout = 0 } = session as { readonly timeout?: number };
   if (timeout > 0) session.setTimeout(0);
   socket.setTimeout(timeout).on('timeout', () => session.emit('timeout'));

@@ -151,7 +151,7 @@ describe('HTTP', () => {
     ]);
   });
 
-  it('leaves open whether an operation happened if the target of its redirect refuses', async () => {
+  it('leaves open whether an operation happened if the target of its redirect refuses the connection', async () => {
     const { report } = await linesOf(
       `require('http').createServer((_, response) => response.writeHead(303, { location: 'http://localhost:81' }).end()).listen(80);`,
       {
@@ -264,6 +264,6 @@ it.each([
   [`require('tls').connect(1).getPeerCertificate()`, 'TLSSocket.getPeerCertificate'],
   [`require('dgram').createSocket({ type: 'udp6', ipv6Only: true })`, '`ipv6Only` of `dgram.createSocket`'],
   [`fetch('http://localhost', { dispatcher: {} })`, '`dispatcher` of `fetch`'],
-])('refuses %s by name', async (source, what) => {
+])('rejects %s by name', async (source, what) => {
   expect((await linesOf(source)).report.violation?.sentence).toContain(`${what} is not simulated`);
 });

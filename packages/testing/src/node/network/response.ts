@@ -1,4 +1,6 @@
-/** The `Response` of the simulated `fetch`. Streams are slow, so a body that has arrived whole gets one only on demand. */
+/**
+ * The `Response` of the simulated `fetch`. Streams are slow, so a body that has arrived whole gets one only on demand.
+ */
 
 interface Head {
   readonly status: number;

@@ -10,7 +10,7 @@ import { checkedPort, lookupError, rejectOptions } from './error.ts';
 import { described, type Endpoint, NO_PORT } from './host-names.ts';
 import { type ConnectOptions, connected, Socket, type SocketOptions, targetIn } from './socket.ts';
 
-const REFUSED = {
+const UNSUPPORTED = {
   fd: 'simulated sockets have no file descriptors',
   handle: 'simulated sockets have no handles',
   _handle: 'simulated sockets have no handles',
@@ -43,7 +43,7 @@ export function listenOf(context: Context): (this: net.Server, ...args: readonly
   return function listen(...args) {
     const server = this as Server;
     const options = targetIn<ListenOptions>(args);
-    rejectOptions('`listen`', options, REFUSED);
+    rejectOptions('`listen`', options, UNSUPPORTED);
     rejectOptions('a server', server, { blockList: 'the simulated network blocks no addresses' });
     if (server._handle) {
       throw nodeError('ERR_SERVER_ALREADY_LISTEN', 'Listen method has been called more than once without closing.');

@@ -13,7 +13,7 @@ const KEEP_ALIVE_US = 7_200_000_000;
 /** How long Node tries one address of a name before it tries the next. */
 const ATTEMPT_MS = 250;
 
-const REFUSED = {
+const UNSUPPORTED = {
   fd: 'simulated sockets have no file descriptors',
   handle: 'simulated sockets have no handles',
   blockList: 'the simulated network blocks no addresses',
@@ -88,7 +88,7 @@ export class Socket extends Duplex {
   };
 
   constructor(context: Context, options: SocketOptions = {}) {
-    rejectOptions('a socket', options, REFUSED);
+    rejectOptions('a socket', options, UNSUPPORTED);
     const { allowHalfOpen = false, keepAlive, keepAliveInitialDelay } = options;
     const names = ['highWaterMark', 'readableHighWaterMark', 'writableHighWaterMark'];
     const ofStream = Object.fromEntries(names.map((name) => [name, Reflect.get(options, name)]));

@@ -18,7 +18,7 @@ const HELLO = '\x16TLS ';
 const HANDSHAKE_MS = 120_000;
 
 const NO_CERTIFICATES = 'simulated TLS has no certificates or keys';
-const REFUSED = {
+const UNSUPPORTED = {
   checkServerIdentity: NO_CERTIFICATES,
   SNICallback: NO_CERTIFICATES,
   pskCallback: NO_CERTIFICATES,
@@ -197,7 +197,7 @@ for (const name of [...OF_CERTIFICATES, ...OF_KEYS]) {
 
 function checkOptions(options: TlsOptions): void {
   const isDefault = options.checkServerIdentity === checkServerIdentity;
-  rejectOptions('TLS', isDefault ? { ...options, checkServerIdentity: null } : options, REFUSED);
+  rejectOptions('TLS', isDefault ? { ...options, checkServerIdentity: null } : options, UNSUPPORTED);
 }
 
 function protocolsOf({ ALPNProtocols = [] }: TlsOptions): string[] {

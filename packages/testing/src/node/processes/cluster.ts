@@ -1,9 +1,9 @@
-/** `node:cluster`: workers are child processes whose servers share their ports, and get connections in turn. */
+/** `node:cluster`: workers are child processes whose servers share their ports and get connections round-robin. */
 import { EventEmitter } from 'node:events';
 import type { Server } from 'node:net';
 import { NO_PORT } from '../network/host-names.ts';
 import { ChildProcess, envOf, type ForkOptions } from './fork.ts';
-import type { Running } from './machine.ts';
+import type { RunningProcess } from './machine.ts';
 
 const POLICIES = { SCHED_NONE: 1, SCHED_RR: 2, schedulingPolicy: 2 };
 
@@ -61,10 +61,10 @@ class Primary extends EventEmitter {
   readonly isWorker = false;
   readonly workers: Record<number, Worker> = {};
   settings: Partial<Settings> = {};
-  readonly #running: Running;
+  readonly #running: RunningProcess;
   #lastId = 0;
 
-  constructor(running: Running) {
+  constructor(running: RunningProcess) {
     super();
     this.#running = running;
   }
@@ -117,11 +117,11 @@ class Primary extends EventEmitter {
   };
 }
 
-/** Something that a worker lets its primary do with the primary's own object for the worker. */
+/** A callback that a worker sends to its primary, which runs it with the primary's `Worker` object. */
 type Report = (worker: Worker, tell: (event: string, ...rest: readonly unknown[]) => void) => void;
 
 /** Makes a new process a worker. Returns what it finds in `cluster.worker`. */
-function becomeWorker(running: Running, id: number, report: (act: Report) => void): Worker {
+function becomeWorker(running: RunningProcess, id: number, report: (act: Report) => void): Worker {
   const channel = running.process as unknown as Channel;
   const servers = new Set<Server>();
   const leave = (): void => {
@@ -158,7 +158,7 @@ function becomeWorker(running: Running, id: number, report: (act: Report) => voi
 }
 
 /** Returns the simulated `node:cluster`. */
-export function clusterOf(running: Running): object {
+export function clusterOf(running: RunningProcess): object {
   const { cluster: role } = running.roles;
   if (role === undefined) return Object.assign(new Primary(running), POLICIES, { Worker });
   return Object.assign(new EventEmitter(), role, { isPrimary: false, isMaster: false, isWorker: true, Worker });

@@ -7,12 +7,12 @@ import { nodeError } from '../errors.ts';
 import { callbackIn, type Handle, optionsIn, wakeOf } from '../network/context.ts';
 import { rejectOptions } from '../network/error.ts';
 import { type Exports, NotSimulated, withStubs } from '../not-simulated.ts';
-import type { Code, Exit, Running } from './machine.ts';
+import type { Code, Exit, RunningProcess } from './machine.ts';
 
 const STOPPING = ['SIGSTOP', 'SIGTSTP', 'SIGTTIN', 'SIGTTOU'];
 const NO_PIPES = 'simulated processes have no pipes; they print where their parent does';
 
-const REFUSED = {
+const UNSUPPORTED = {
   detached: 'all processes of a member end with its first one',
   execPath: 'only Node runs in the simulator',
   gid: 'simulated processes have no groups',
@@ -34,32 +34,32 @@ export interface ForkOptions {
 type Sent = (error: Error | null) => void;
 
 /** Returns the code of the file that a program starts. */
-export function codeAt(running: Running, file: string | URL): Code {
+export function codeAt(running: RunningProcess, file: string | URL): Code {
   const path = file instanceof URL ? fileURLToPath(file) : posix.resolve(running.process.cwd(), file);
   return running.machine.options.codeOf(path);
 }
 
 /** Returns the environment that a new process or thread gets. */
-export function envOf(parent: Running, given?: object): Record<string, string> {
+export function envOf(parent: RunningProcess, given?: object): Record<string, string> {
   const entries = Object.entries<string | number | undefined>(given ?? Reflect.get(parent.process, 'env'));
   return Object.fromEntries(entries.flatMap(([name, value]) => (value === undefined ? [] : [[name, String(value)]])));
 }
 
-export function refuseFlags(what: string, { execArgv = [] }: Pick<ForkOptions, 'execArgv'>): void {
+export function rejectFlags(what: string, { execArgv = [] }: Pick<ForkOptions, 'execArgv'>): void {
   rejectOptions(what, { execArgv: execArgv[0] }, { execArgv: 'all simulated processes share one real Node' });
 }
 
 /** Gives one side of a channel its `send`, `disconnect` and `connected`. `face` is `process` or the child's object. */
 class Side {
   other: Side = this;
-  readonly #running: Running;
+  readonly #running: RunningProcess;
   readonly #face: EventEmitter & { connected: boolean };
   readonly #wake: (event: () => void) => void;
   /** As in Node, messages wait for the first listener. */
   readonly #waiting: unknown[] = [];
   #isClosed = false;
 
-  constructor(running: Running, face: EventEmitter, isAdvanced: boolean) {
+  constructor(running: RunningProcess, face: EventEmitter, isAdvanced: boolean) {
     this.#running = running;
     this.#wake = wakeOf(running.context);
     const send = (message: unknown, ...rest: readonly unknown[]): boolean => this.#send(message, rest, isAdvanced);
@@ -129,26 +129,26 @@ export class ChildProcess extends EventEmitter {
   exitCode: number | null = null;
   signalCode: string | null = null;
   killed = false;
-  readonly #child: Running;
+  readonly #child: RunningProcess;
   #isReferenced = true;
 
   /** `prepare` gets the new process before its program runs. */
   constructor(
-    parent: Running,
+    parent: RunningProcess,
     file: string | URL,
     args: readonly unknown[],
     options: ForkOptions,
-    prepare?: (child: Running) => void,
+    prepare?: (child: RunningProcess) => void,
   ) {
     super();
     const streams = [options.stdio ?? []].flat();
-    rejectOptions('`fork`', options, REFUSED);
+    rejectOptions('`fork`', options, UNSUPPORTED);
     rejectOptions(
       '`fork`',
       { stdio: streams.some((each) => !/^(?:inherit|ignore|ipc|[012])$/.test(`${each}`)) },
       { stdio: NO_PIPES },
     );
-    refuseFlags('`fork`', options);
+    rejectFlags('`fork`', options);
     const wake = wakeOf(parent.context);
     // A channel that is listened to keeps both of its processes alive.
     const handle: Handle = { keepsAlive: () => this.#isReferenced || own.isAwaited, release: () => own.close() };
@@ -177,7 +177,7 @@ export class ChildProcess extends EventEmitter {
     this.#limit(parent, options);
   }
 
-  #limit({ context }: Running, { signal, timeout = 0, killSignal }: ForkOptions): void {
+  #limit({ context }: RunningProcess, { signal, timeout = 0, killSignal }: ForkOptions): void {
     if (timeout > 0)
       this.once(
         'exit',
@@ -213,7 +213,7 @@ export class ChildProcess extends EventEmitter {
 }
 
 /** Returns the simulated `node:child_process`. Only `fork` works, as nothing but Node programs can be simulated. */
-export function childProcessOf(parent: Running): Exports {
+export function childProcessOf(parent: RunningProcess): Exports {
   const fork = (file: string | URL, ...rest: readonly unknown[]): ChildProcess => {
     const args = Array.isArray(rest[0]) ? rest[0] : [];
     return new ChildProcess(parent, file, args, optionsIn(rest.filter((each) => each !== args)));

@@ -127,6 +127,6 @@ it.each([
   [`require('child_process').fork(__filename, { stdio: 'pipe' })`, /`stdio` of `fork`/],
   [`new (require('worker_threads').Worker)('1', { eval: true })`, /`eval` of `Worker`/],
   [`process.kill(process.pid, 'SIGSTOP')`, /SIGSTOP is not simulated/],
-])('refuses %s by name', async (source, sentence) => {
+])('rejects %s by name', async (source, sentence) => {
   expect((await linesOf(source)).report.violation?.sentence).toMatch(sentence);
 });

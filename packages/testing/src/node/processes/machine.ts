@@ -16,11 +16,11 @@ import { clusterOf } from './cluster.ts';
 import { childProcessOf, signalOf } from './fork.ts';
 import { channelsOf, workerThreadsOf } from './threads.ts';
 
-/** How long a message or signal needs from one process to another. */
-const PASS_US = 50;
-/** How long a member has no process between the old one and the new one. */
+/** The latency of a message or signal between two processes. */
+const IPC_LATENCY_US = 50;
+/** The downtime between a member's old process and its new one. */
 const GAP_US = 50_000;
-/** Process numbers differ between members, as programs use them to tell each other apart. */
+/** PIDs differ between members, because programs use them to tell each other apart. */
 const PIDS_APART = 100;
 const RUNNING_MAX = 256;
 
@@ -40,11 +40,11 @@ export interface Launch {
   readonly args: readonly string[];
   readonly env: Start['env'];
   /** Set for a thread: the process or thread that started it. */
-  readonly owner?: Running;
+  readonly owner?: RunningProcess;
   /** Set for a child process. */
-  readonly parent?: Running;
+  readonly parent?: RunningProcess;
   readonly isSilent?: boolean;
-  /** Gets the errors that the program does not catch. Without it they break the rule `No crash`. */
+  /** Called with uncaught errors. Without it they violate `No crash`. */
   readonly onError?: (error: unknown) => void;
   readonly onExit: (exit: Exit) => void;
 }
@@ -59,11 +59,11 @@ export interface MachineOptions extends Pick<Start, 'polder' | 'print'> {
 
 export class Machine {
   readonly options: MachineOptions;
-  readonly running = new Set<Running>();
-  /** What ended processes had open. */
+  readonly running = new Set<RunningProcess>();
+  /** The handles of processes that have exited. */
   readonly released: Handle[] = [];
-  #current: Running | null = null;
-  #main: Running;
+  #current: RunningProcess | null = null;
+  #main: RunningProcess;
   #started = 0;
   /** Set from SIGTERM until the new process starts. It cancels the SIGKILL. */
   #leaving: (() => void) | null = null;
@@ -73,12 +73,12 @@ export class Machine {
     this.#main = this.#startMain();
   }
 
-  /** Whose event is being handled; null: that of a client. */
-  get current(): Running | null {
+  /** The process or thread whose event is being handled; null for a client's event. */
+  get current(): RunningProcess | null {
     return this.#current;
   }
 
-  set current(running: Running | null) {
+  set current(running: RunningProcess | null) {
     this.#current = running;
     Realm.enter(running?.system.realm ?? null);
   }
@@ -89,7 +89,7 @@ export class Machine {
   }
 
   /** Creates a process or thread. Its program runs when the caller calls `run`. */
-  launch(launch: Launch): Running {
+  launch(launch: Launch): RunningProcess {
     if (this.running.size >= RUNNING_MAX) {
       throw new NotSimulated(
         `A member with more than ${RUNNING_MAX} processes and threads`,
@@ -97,7 +97,7 @@ export class Machine {
       );
     }
     const number = this.#started++;
-    const running = new Running(
+    const running = new RunningProcess(
       this,
       launch,
       launch.owner?.pid ?? this.options.host.member + PIDS_APART * number,
@@ -132,7 +132,7 @@ export class Machine {
     for (const running of [...this.running]) running.release();
   }
 
-  #startMain(): Running {
+  #startMain(): RunningProcess {
     const main = this.launch({ ...this.options.main, onExit: (exit) => this.#onMainExit(exit) });
     main.endsWhenIdle = false;
     this.#main = main;
@@ -159,7 +159,7 @@ export class Machine {
 type Process = EventEmitter & { exitCode?: number | string; cwd(): string; chdir(path: string): void };
 
 /** A process or a thread. */
-export class Running {
+export class RunningProcess {
   readonly machine: Machine;
   readonly launch: Launch;
   readonly pid: number;
@@ -175,7 +175,7 @@ export class Running {
   readonly #timers = new Map<() => void, () => boolean>();
   #diskOperations = 0;
   #isExiting = false;
-  #cancelLook: (() => void) | null = null;
+  #cancelIdleCheck: (() => void) | null = null;
 
   constructor(machine: Machine, launch: Launch, pid: number, number: number) {
     const { network, polder, print } = machine.options;
@@ -221,9 +221,9 @@ export class Running {
     void this.launch.code.run(this.system, this.context.host);
   }
 
-  /** Lets something happen in this process soon, in the order of the calls, unless the process ends first. */
+  /** Schedules a callback in this process, in FIFO order. It is dropped if the process exits first. */
   later(act: () => void): void {
-    this.context.host.setTimer(PASS_US, act);
+    this.context.host.setTimer(IPC_LATENCY_US, act);
   }
 
   /** Does what `process.exit` does, except that it returns. */
@@ -275,7 +275,7 @@ export class Running {
     this.machine.running.delete(this);
     for (const cancel of this.#timers.keys()) cancel();
     this.#timers.clear();
-    this.#cancelLook?.();
+    this.#cancelIdleCheck?.();
     for (const other of [...this.machine.running]) if (other.launch.owner === this) other.release();
     const { handles } = this.context;
     for (const handle of handles) handle.release();
@@ -301,17 +301,17 @@ export class Running {
   #enter(): void {
     this.machine.current = this;
     if (!this.endsWhenIdle || this.isOver) return;
-    // The timer expires when the promises of the present event have settled.
-    this.#cancelLook ??= this.machine.options.host.setTimer(0, () => this.#endIfIdle(false));
+    // The timer expires when the promises of the current event have settled.
+    this.#cancelIdleCheck ??= this.machine.options.host.setTimer(0, () => this.#endIfIdle(false));
   }
 
   #endIfIdle(wasWarned: boolean): void {
-    this.#cancelLook = null;
+    this.#cancelIdleCheck = null;
     const waits = [...this.#timers.values()].some((keepsAlive) => keepsAlive());
     if (waits || this.#diskOperations > 0 || [...this.context.handles].some((each) => each.keepsAlive())) return;
     this.machine.current = this;
     if (wasWarned || this.process.listenerCount('beforeExit') === 0) return this.exit();
-    this.#cancelLook = this.machine.options.host.setTimer(0, () => this.#endIfIdle(true));
+    this.#cancelIdleCheck = this.machine.options.host.setTimer(0, () => this.#endIfIdle(true));
     this.process.emit('beforeExit', Number(this.process.exitCode ?? 0));
   }
 

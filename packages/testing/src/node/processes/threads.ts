@@ -1,18 +1,18 @@
 /**
- * `node:worker_threads` and `MessageChannel`. A thread runs between the events of the others, never at the same time, so
- * races within shared memory cannot happen.
+ * `node:worker_threads` and `MessageChannel`. A thread runs between the events of the others, never at the same time,
+ * so races within shared memory cannot happen.
  */
 import { EventEmitter } from 'node:events';
 import { type Handle, wakeOf } from '../network/context.ts';
 import { rejectOptions } from '../network/error.ts';
 import { type Exports, withStubs } from '../not-simulated.ts';
-import { codeAt, envOf, refuseFlags } from './fork.ts';
-import type { Running } from './machine.ts';
+import { codeAt, envOf, rejectFlags } from './fork.ts';
+import type { RunningProcess } from './machine.ts';
 
 const SHARE_ENV = Symbol.for('nodejs.worker_threads.SHARE_ENV');
 const NO_PIPES = 'simulated threads have no pipes; they print where their process does';
 
-const REFUSED = {
+const UNSUPPORTED = {
   eval: 'the simulator loads only files',
   resourceLimits: 'simulated threads share one real heap',
   stderr: NO_PIPES,
@@ -28,12 +28,12 @@ interface WorkerOptions {
   readonly workerData?: unknown;
 }
 
-/** A message on its way. Opening it in a thread gives that thread the ports in it. */
-type Parcel = (receiver: Running) => { readonly data: unknown; readonly ports: readonly MessagePort[] };
+/** A message in flight. Unpacking it in a thread transfers its ports to that thread. */
+type PackedMessage = (receiver: RunningProcess) => { readonly data: unknown; readonly ports: readonly MessagePort[] };
 
 /** One end of a channel. It can move from one thread to another. null in the queue says that the channel is closed. */
 interface End {
-  readonly queue: (Parcel | null)[];
+  readonly queue: (PackedMessage | null)[];
   other: End;
   notify: () => void;
 }
@@ -44,7 +44,7 @@ function newEnds(): [End, End] {
   return [first, first.other];
 }
 
-function parcelOf(value: unknown, transferred: readonly unknown[] = []): Parcel {
+function packMessage(value: unknown, transferred: readonly unknown[] = []): PackedMessage {
   const ports = transferred.filter((each) => each instanceof MessagePort);
   const transfer = transferred.filter((each) => !(each instanceof MessagePort)) as ArrayBuffer[];
   // Each port travels as an empty object, which the copy of the list finds again.
@@ -73,7 +73,7 @@ type Listener = (event: Event) => void;
 
 /** Has both of Node's interfaces: `on` gives the message, and `addEventListener` an event. */
 class MessagePort extends EventEmitter {
-  readonly #running: Running;
+  readonly #running: RunningProcess;
   #end: End | null;
   #isReferenced = true;
   #onmessage: Listener | null = null;
@@ -85,7 +85,7 @@ class MessagePort extends EventEmitter {
     release: () => this.#end !== null && post(this.#end, null),
   };
 
-  constructor(running: Running, end: End) {
+  constructor(running: RunningProcess, end: End) {
     super();
     const wake = wakeOf(running.context);
     this.#running = running;
@@ -130,7 +130,7 @@ class MessagePort extends EventEmitter {
   }
 
   postMessage(value: unknown, list?: readonly unknown[] | { readonly transfer?: readonly unknown[] }): void {
-    const parcel = parcelOf(
+    const parcel = packMessage(
       value,
       Array.isArray(list) ? list : (list as { transfer?: unknown[] } | undefined)?.transfer,
     );
@@ -183,25 +183,25 @@ class MessagePort extends EventEmitter {
   }
 }
 
-function post({ other }: End, parcel: Parcel | null): void {
+function post({ other }: End, parcel: PackedMessage | null): void {
   other.queue.push(parcel);
   other.notify();
 }
 
 class Worker extends EventEmitter {
   threadId: number;
-  readonly #thread: Running;
+  readonly #thread: RunningProcess;
   readonly #port: MessagePort;
   readonly #exited: Promise<number>;
   #isReferenced = true;
 
-  constructor(owner: Running, file: string | URL, options: WorkerOptions = {}) {
+  constructor(owner: RunningProcess, file: string | URL, options: WorkerOptions = {}) {
     super();
-    rejectOptions('`Worker`', options, REFUSED);
-    refuseFlags('`Worker`', options);
+    rejectOptions('`Worker`', options, UNSUPPORTED);
+    rejectFlags('`Worker`', options);
     const wake = wakeOf(owner.context);
     const handle: Handle = { keepsAlive: () => this.#isReferenced, release: () => {} };
-    const workerData = parcelOf(options.workerData, options.transferList);
+    const workerData = packMessage(options.workerData, options.transferList);
     const [outer, inner] = newEnds();
     /** Emits after the messages that the thread has sent. */
     const tell = (act: () => void): void => owner.later(() => (outer.queue.some(Boolean) ? tell(act) : wake(act)));
@@ -259,7 +259,7 @@ class Worker extends EventEmitter {
 }
 
 /** Returns the global names that concern threads. */
-export function channelsOf(running: Running): Exports {
+export function channelsOf(running: RunningProcess): Exports {
   class MessageChannel {
     readonly port1: MessagePort;
     readonly port2: MessagePort;
@@ -274,7 +274,7 @@ export function channelsOf(running: Running): Exports {
 }
 
 /** Returns the simulated `node:worker_threads`. */
-export function workerThreadsOf(running: Running, { MessageChannel }: Exports): Exports {
+export function workerThreadsOf(running: RunningProcess, { MessageChannel }: Exports): Exports {
   const Own = class extends Worker {
     constructor(file: string | URL, options?: WorkerOptions) {
       super(running, file, options);

@@ -48,7 +48,7 @@ export class GlobalScope {
     for (const listener of this.#listeners) listener(this.bindings().values);
   }
 
-  /** Returns the present values. */
+  /** Returns the current values. */
   bindings(): Bindings {
     if (this.#bindings === null) {
       const byName = Object.fromEntries(this.#names.map((name) => [name, this.#global[name]]));

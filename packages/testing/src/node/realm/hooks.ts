@@ -1,4 +1,4 @@
-/** `node:diagnostics_channel` and `node:async_hooks`, whose subscribers hear only of their own process. */
+/** `node:diagnostics_channel` and `node:async_hooks`, whose subscribers see only their own process. */
 import asyncHooks from 'node:async_hooks';
 import channels from 'node:diagnostics_channel';
 import { wrongType } from '../errors.ts';

@@ -134,7 +134,7 @@ function compilerOf(real: FunctionConstructor, scope: () => Exports): FunctionCo
   });
 }
 
-/** Replaces built-in functions by ones that look which process runs. It happens once, and stays. */
+/** Permanently replaces built-in functions with wrappers that dispatch on the running process. Idempotent. */
 export function interceptBuiltins(): void {
   const { defineProperty, defineProperties } = Object;
   const replace = (

@@ -1,7 +1,8 @@
 /**
  * Gives each simulated process its own state of the built-in objects, which physically it shares with all others. Like
  * a context switch, a change of the running process saves the values of one realm and restores those of the next.
- * Contexts of `node:vm` would do that by themselves, but Node's own errors, buffers and promises fail `instanceof` there.
+ * Contexts of `node:vm` would do that by themselves, but Node's own errors, buffers and promises fail `instanceof`
+ * there.
  *
  * Settings and properties defined with `defineProperty` are always exact. A plain assignment to a built-in object can
  * only be found by comparing all of them, which is too slow for each switch. That scan runs around the events in which
@@ -54,7 +55,10 @@ export class Realm implements Handle {
     this.clock = clock;
   }
 
-  /** Makes a realm current before an event of its process. Null, and a process that loads no modules, get the real state. */
+  /**
+   * Makes a realm current before an event of its process. Null, and a process that loads no modules, get the real
+   * state.
+   */
   static enter(realm: Realm | null): void {
     const next = realm !== null && realm.#state === 'living' ? realm : null;
     Realm.#switchTo(next);
@@ -87,7 +91,10 @@ export class Realm implements Handle {
     this.#values.set(properties.get(own.prototype)?.get('constructor') as Slot, own);
   }
 
-  /** Makes a new property of the process's `globalThis` visible as a bare name. `isForeign`: real code has assigned it, too. */
+  /**
+   * Makes a new property of the process's `globalThis` visible as a bare name. `isForeign`: real code has assigned it,
+   * too.
+   */
   declareGlobal(own: Record<string, unknown>, name: string, isForeign: boolean): void {
     const isBuiltIn = !isForeign && name in globalThis && !properties.get(globalThis)?.has(name);
     if (current !== this || isBuiltIn) return;

@@ -1,8 +1,8 @@
-/** Stands in for the native addons of some packages. Their own JavaScript runs unchanged on top. */
+/** Stubs for the native addons of some packages. The packages' own JavaScript runs unchanged on top. */
 import { betterSqliteOf } from '../../databases/sqlite/better-sqlite3.ts';
 import { libsqlOf } from '../../databases/sqlite/libsql.ts';
 import { sqlite3Of } from '../../databases/sqlite/sqlite3.ts';
-import type { StandIn } from '../modules/resolver.ts';
+import type { Stub } from '../modules/resolver.ts';
 import type { System } from '../system.ts';
 import { argon2CryptoOf, argon2Of, bcryptOf } from './password-hashes.ts';
 
@@ -21,11 +21,11 @@ const PACKAGE_FILE = /[\\/]node_modules[\\/]([\w-]+)[\\/](?:lib[\\/])?[\w-]+\.c?
 const created = new WeakMap<System, Map<string, object>>();
 
 /** Returns what a file of these packages gets instead of its addon, or of a module that finds the addon; else null. */
-export function addonStandIn(from: string, specifier: string): StandIn | null {
+export function addonStub(from: string, specifier: string): Stub | null {
   const [, name = ''] = PACKAGE_FILE.exec(from) ?? [];
   const create = Object.hasOwn(ADDONS, name) ? ADDONS[name] : undefined;
   if (create === undefined) return null;
-  const addonOf: StandIn = ({ system }) => {
+  const addonOf: Stub = ({ system }) => {
     const own = created.get(system) ?? new Map<string, object>();
     if (!own.has(name)) created.set(system, own.set(name, create(system, from)));
     return own.get(name);

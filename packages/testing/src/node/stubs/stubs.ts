@@ -1,9 +1,9 @@
-import type { StandIn } from '../modules/resolver.ts';
+import type { Stub } from '../modules/resolver.ts';
 import { NotSimulated } from '../not-simulated.ts';
 import { threadStreamOf } from './thread-stream.ts';
 
 /** Packages that cannot work in the simulator, and what every program gets instead. */
-export const STAND_INS: Readonly<Record<string, StandIn>> = {
+export const STUBS: Readonly<Record<string, Stub>> = {
   // Synchronous calls take no virtual time.
   'atomic-sleep': () => () => {},
   nock: nockOf,
@@ -16,7 +16,7 @@ function nockOf(): unknown {
     throw new NotSimulated(
       'nock',
       'it cannot intercept simulated connections',
-      'Play the foreign API with the option `hosts`',
+      'Simulate the external API with the option `hosts`',
     );
   };
   const nothing = (): void => {};

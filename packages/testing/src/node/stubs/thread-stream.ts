@@ -1,10 +1,10 @@
 /**
- * Stands in for the package thread-stream, which runs pino's transports in a thread and waits for it with
- * `Atomics.wait`. Here a transport runs in the thread that logs.
+ * A stub for the package thread-stream, which runs pino's transports in a thread and waits for it with `Atomics.wait`.
+ * Here a transport runs in the thread that logs.
  */
 import { EventEmitter } from 'node:events';
 import type { Writable } from 'node:stream';
-import type { StandIn } from '../modules/resolver.ts';
+import type { Stub } from '../modules/resolver.ts';
 
 interface Options {
   /** The module whose default export creates the destination. */
@@ -15,7 +15,7 @@ interface Options {
 type Destination = Writable & { flushSync?(): void };
 type Import = (file: string) => Promise<object>;
 
-export const threadStreamOf: StandIn = (loader) =>
+export const threadStreamOf: Stub = (loader) =>
   class extends ThreadStream {
     constructor(options: Options) {
       super(options, (file) => loader.import(loader.entry, file));

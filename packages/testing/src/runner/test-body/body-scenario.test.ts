@@ -111,7 +111,7 @@ test('a host that is a program has started when the body begins', async () => {
   expect(await outcomeOf(source, { hosts: { api } })).toBe('passed');
 });
 
-test('a body is rejected with an unknown option, or outside of a test', async () => {
+test('a body is rejected with an unknown option, or outside a test', async () => {
   expect(() => simulate(() => {}, { faults: [] } as never)).toThrow('no option "faults"');
   expect(() => simulate(() => {}, { timeoutUs: 0 })).toThrow('`timeoutUs` is 0');
   await expect(simulate(() => {})()).rejects.toMatchObject({ code: 'InvalidOptions' });

@@ -11,7 +11,7 @@ import { loadToolchain } from '../../node/modules/toolchain.ts';
 import type { Exports } from '../../node/not-simulated.ts';
 import { type ProgramOptions, programWith } from '../../node/program.ts';
 import { play } from '../run.ts';
-import { type TestBody, TestCollector } from './runner-stand-ins.ts';
+import { type TestBody, TestCollector } from './runner-stubs.ts';
 
 /** Options for running a test body. */
 export interface BodyOptions extends Omit<LoadOptions, 'starts'>, Pick<ProgramOptions, 'hosts' | 'print'> {
@@ -61,7 +61,7 @@ export async function bodyScenario(test: TestLocation, options: BodyOptions): Pr
 }
 
 class BodyHarness implements Harness {
-  readonly standIns: Harness['standIns'] = {
+  readonly stubs: Harness['stubs'] = {
     '@polder/testing': (loader) => this.#collectorOf(loader).polderExports(),
     'node:test': (loader) => this.#collectorOf(loader).nodeTestExports(),
     vitest: (loader) => this.#collectorOf(loader).vitestExports(this.#vitest ?? {}),

@@ -259,7 +259,7 @@ describe('what cannot be judged', () => {
     expect(checkCausal(recorded([1, 'cas', [7, 2], 'x', 'info'], [2, 'read', null])).result).toBe('valid');
   });
 
-  test('another function is refused', () => {
+  test('another function is rejected', () => {
     expect(() => checkCausal(recorded([0, 'enqueue', 1]))).toThrow('use read, write or cas');
   });
 });

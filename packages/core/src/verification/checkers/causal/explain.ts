@@ -1,12 +1,12 @@
 import type { Digraph, Edge } from '../graph/digraph.ts';
 import { clientOf } from '../history.ts';
-import { described, shown } from '../recorded.ts';
+import { describeOperation, formatValue } from '../recorded.ts';
 import type { Access, CausalHistory } from './history.ts';
 import { ORDER } from './model.ts';
 
 /** For example: process 1's read of 2 at "x" (event 4). */
 export function nameOf({ operation }: Access): string {
-  return described(operation);
+  return describeOperation(operation);
 }
 
 /** Returns the shortest path from one access to another along edges in the mask. Empty if there is none. */
@@ -33,7 +33,7 @@ export function pathBetween(graph: Digraph, from: number, to: number, mask: numb
 /**
  * Explains step by step why the first access of the path comes before the last. Steps within a process count as one.
  */
-export function pathInWords(history: CausalHistory, path: readonly Edge[]): string {
+export function describePath(history: CausalHistory, path: readonly Edge[]): string {
   const words: string[] = [];
   let previous = 0;
   for (const edge of path) {
@@ -45,8 +45,8 @@ export function pathInWords(history: CausalHistory, path: readonly Edge[]): stri
       words.push(`process ${clientOf(after.operation)} read that (event ${after.operation.invokedAt})`);
     } else {
       const reader = history.access(edge.evidence[0]);
-      const saw = `${nameOf(reader)} saw ${stepOf(after)} and not ${shown(before.value)}, which came before that read`;
-      words.push(`${stepOf(before)} must lose against ${stepOf(after)}, for ${saw}`);
+      const saw = `${nameOf(reader)} saw ${stepOf(after)} and not ${formatValue(before.value)}, which came before that read`;
+      words.push(`${stepOf(before)} must be ordered before ${stepOf(after)}, because ${saw}`);
     }
     previous = edge.label;
   }
@@ -54,5 +54,5 @@ export function pathInWords(history: CausalHistory, path: readonly Edge[]): stri
 }
 
 function stepOf({ type, value, operation }: Access): string {
-  return `${type} of ${shown(value)} at ${JSON.stringify(operation.key)} (event ${operation.invokedAt})`;
+  return `${type} of ${formatValue(value)} at ${JSON.stringify(operation.key)} (event ${operation.invokedAt})`;
 }

@@ -41,7 +41,7 @@ export class CausalHistory {
 
   constructor(operations: readonly RecordedOperation[]) {
     for (const operation of operations) checkRegisterOperation(operation);
-    const happened = witnessed(operations);
+    const happened = observedWrites(operations);
     const chainOf = new Map<number, number>();
     for (const operation of operations) {
       const { process, outcome } = operation;
@@ -125,7 +125,7 @@ export class CausalHistory {
  * Returns the operations of unknown outcome that certainly happened, because what they wrote was read, perhaps by
  * another of them.
  */
-function witnessed(operations: readonly RecordedOperation[]): ReadonlySet<RecordedOperation> {
+function observedWrites(operations: readonly RecordedOperation[]): ReadonlySet<RecordedOperation> {
   const writers = new Map<string, RecordedOperation>();
   for (const operation of operations) {
     const { f, key, outcome } = operation;

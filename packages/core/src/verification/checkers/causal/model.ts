@@ -25,7 +25,7 @@ export interface CausalViolation {
   readonly pattern: CausalPattern;
   /** The operations that form the pattern. For a cycle, they are in its order. */
   readonly operations: readonly RecordedOperation[];
-  /** Describes the violation to people. */
+  /** A human-readable description of the violation. */
   readonly sentence: string;
 }
 

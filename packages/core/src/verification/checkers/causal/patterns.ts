@@ -5,7 +5,7 @@ import type { Digraph } from '../graph/digraph.ts';
 import { clientOf } from '../history.ts';
 import { identityOf, type RecordedOperation, writtenBy } from '../recorded.ts';
 import { Clocks } from './clocks.ts';
-import { nameOf, pathBetween, pathInWords } from './explain.ts';
+import { describePath, nameOf, pathBetween } from './explain.ts';
 import type { Access, CausalHistory } from './history.ts';
 import { CAUSAL, type CausalPattern, type CausalViolation, ORDER } from './model.ts';
 
@@ -62,12 +62,12 @@ function stale(
   write: Access,
   read: Access,
 ): CausalViolation {
-  const path = pathInWords(history, pathBetween(graph, write.id, read.id, CAUSAL));
+  const path = describePath(history, pathBetween(graph, write.id, read.id, CAUSAL));
   const known = `the read comes causally after ${nameOf(write)}: ${path}`;
   if (source === null) {
     return violation(pattern, [write, read], `${nameOf(read)} saw the initial value, yet ${known}.`);
   }
-  const replaced = pathInWords(history, pathBetween(graph, source.id, write.id, CAUSAL));
+  const replaced = describePath(history, pathBetween(graph, source.id, write.id, CAUSAL));
   const older = `that write itself comes causally after ${nameOf(source)}: ${replaced}`;
   return violation(pattern, [source, write, read], `${nameOf(read)} is stale: ${known}. And ${older}.`);
 }
@@ -108,12 +108,12 @@ export function cycleOf(
   const home = accesses[0];
   assert(home !== undefined, 'a cycle has edges');
   const meaning = meaningOf(pattern, history, cycle[0]?.evidence[0] ?? -1);
-  const sentence = `${meaning}: begin with ${nameOf(home)}; ${pathInWords(history, cycle)}.`;
+  const sentence = `${meaning}: begin with ${nameOf(home)}; ${describePath(history, cycle)}.`;
   return violation(pattern, accesses, sentence);
 }
 
 function meaningOf(pattern: CausalPattern, history: CausalHistory, reader: number): string {
-  if (pattern === 'CyclicCO') return 'causes go round in a circle';
+  if (pattern === 'CyclicCO') return 'the causal order has a cycle';
   if (pattern === 'CyclicCF') return 'no single order of concurrent writes explains what was read';
   return `no order explains all that process ${clientOf(history.access(reader).operation)} read`;
 }
@@ -124,7 +124,7 @@ export function violation(pattern: CausalPattern, accesses: readonly Access[], s
 }
 
 export function initialReadSentence(history: CausalHistory, graph: Digraph, write: Access, read: Access): string {
-  const path = pathInWords(history, pathBetween(graph, write.id, read.id, CAUSAL | ORDER.happenedBefore));
+  const path = describePath(history, pathBetween(graph, write.id, read.id, CAUSAL | ORDER.happenedBefore));
   const who = `process ${clientOf(read.operation)}`;
   return `${nameOf(read)} saw the initial value, yet in all that ${who} read ${nameOf(write)} came before it: ${path}.`;
 }

@@ -4,16 +4,16 @@ import { clientOf } from '../history.ts';
 import {
   atKey,
   type ConsistencyVerdict,
+  formatValue,
   inInvocationOrder,
   type RecordedOperation,
-  shown,
   verdictOf,
 } from '../recorded.ts';
 import { type ConvergenceViolation, differenceOf } from './differences.ts';
 
 /** Options of `checkConvergence`. */
 export interface ConvergenceOptions {
-  /** The position of the history from which on nothing was written. Default: the end of the last write. */
+  /** The position in the history after which nothing was written. Default: the end of the last write. */
   readonly quietFrom?: number;
   /** Whether writes of unknown outcome can no longer take effect, so that they explain no difference. Default: no. */
   readonly settled?: boolean;
@@ -27,7 +27,7 @@ export interface ReplicaState {
 
 /** The result of a convergence check. */
 export interface ConvergenceVerdict extends ConsistencyVerdict<ConvergenceViolation> {
-  /** Number of keys that at least two holders were compared on. */
+  /** Number of keys on which at least two replicas were compared. */
   readonly keys: number;
 }
 
@@ -91,8 +91,8 @@ export function checkReplicaStates(replicas: readonly ReplicaState[]): Convergen
     const difference = differenceOf(key, held);
     if (difference !== null) violations.push(difference);
   }
-  const few = replicas.length < 2 ? 'there are not two replicas to compare: give all their states' : null;
-  const empty = keys.size === 0 ? 'no replica holds anything, so that equal says nothing: write first' : null;
+  const few = replicas.length < 2 ? 'fewer than two replicas were given: pass the states of all of them' : null;
+  const empty = keys.size === 0 ? 'all replicas are empty, so their equality proves nothing: write first' : null;
   return { ...verdictOf(violations, few ?? empty), keys: keys.size };
 }
 
@@ -115,16 +115,16 @@ function isLateWrite({ f, outcome }: RecordedOperation): boolean {
 function mayExplain(late: readonly RecordedOperation[], { groups }: ConvergenceViolation): boolean {
   if (late.length === 0) return false;
   if (late.some(({ f }) => f !== 'write' && f !== 'cas')) return true;
-  const left = new Set(late.map(({ f, value }) => shown(f === 'cas' ? (value as unknown[])[1] : value)));
-  return groups.filter(({ value }) => !left.has(shown(value))).length <= 1;
+  const left = new Set(late.map(({ f, value }) => formatValue(f === 'cas' ? (value as unknown[])[1] : value)));
+  return groups.filter(({ value }) => !left.has(formatValue(value))).length <= 1;
 }
 
 function whyUnknown(keys: number, anything: boolean, excused: readonly string[]): string | null {
   if (keys === 0) return 'no key was read by two processes after the writes had ended: let each read all at the end';
-  if (!anything) return 'every last read found nothing, so that equal says nothing: write first';
+  if (!anything) return 'all final reads were empty, so their equality proves nothing: write first';
   const [first, ...others] = excused;
   if (first === undefined) return null;
   const more = others.length === 0 ? '' : ` and ${others.length} more`;
   const late = 'a write of unknown outcome may have landed between the last reads';
-  return `at ${atKey(first)}${more} ${late}: read again later, or say settled`;
+  return `at ${atKey(first)}${more} ${late}: read again later, or set the option settled`;
 }

@@ -1,11 +1,11 @@
-import { atKey, identityOf, shown } from '../recorded.ts';
+import { atKey, formatValue, identityOf } from '../recorded.ts';
 
 /** A key that does not have the same value everywhere. */
 export interface ConvergenceViolation {
   readonly key: string;
-  /** The different values with their holders. The value that most hold comes first. */
+  /** The distinct values with the replicas that hold them, the most common first. */
   readonly groups: readonly { readonly value: unknown; readonly holders: readonly string[] }[];
-  /** Describes the difference to people. */
+  /** A human-readable description of the difference. */
   readonly sentence: string;
 }
 
@@ -26,7 +26,7 @@ export function differenceOf(
   const [most, ...others] = groups;
   if (most === undefined) return null;
   // A stored null must not read like a key that is missing elsewhere.
-  const text = (value: unknown): string => (value === null && byValue.has(undefined) ? 'null' : shown(value));
+  const text = (value: unknown): string => (value === null && byValue.has(undefined) ? 'null' : formatValue(value));
   const differs = others.map(({ value, holders }) => {
     return `${holders.join(', ')} has ${text(value)}${howItDiffers(value, most.value)}`;
   });
@@ -39,7 +39,7 @@ function howItDiffers(value: unknown, from: unknown): string {
   if (Array.isArray(value) && Array.isArray(from)) {
     const [missing, extra] = [absentIn(from, value), absentIn(value, from)];
     if (missing.length === 0 && extra.length === 0) {
-      return value.length === from.length ? ': the same in another order' : ': other repetitions';
+      return value.length === from.length ? ': the same in another order' : ': different numbers of duplicates';
     }
     return `: ${changes(missing, extra)}`;
   }
@@ -55,8 +55,8 @@ function howItDiffers(value: unknown, from: unknown): string {
 
 function changes(missing: readonly unknown[], extra: readonly unknown[]): string {
   const parts: string[] = [];
-  if (missing.length > 0) parts.push(`without ${missing.map(shown).join(', ')}`);
-  if (extra.length > 0) parts.push(`with ${extra.map(shown).join(', ')} besides`);
+  if (missing.length > 0) parts.push(`without ${missing.map(formatValue).join(', ')}`);
+  if (extra.length > 0) parts.push(`with ${extra.map(formatValue).join(', ')} besides`);
   return parts.join(' and ');
 }
 

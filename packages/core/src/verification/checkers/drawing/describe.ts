@@ -11,39 +11,39 @@ const COMBINING = /\p{M}/u;
 /** Characters that terminals draw two columns wide: East Asian scripts and pictographs (Unicode Standard Annex 11). */
 const WIDE =
   /[\u1100-\u115f\u2e80-\u303e\u3041-\ua4cf\ua960-\ua97f\uac00-\ud7a3\uf900-\ufaff\ufe30-\ufe6f\uff00-\uff60\uffe0-\uffe6\u{1f300}-\u{1faff}\u{20000}-\u{3fffd}]/u;
-/** A text that cannot be confused with a number, null or the words around it. */
+/** A string that needs no quotes, because it cannot be confused with a number, null or the surrounding words. */
 const BARE = /^[\p{L}_][\p{L}\p{M}\p{N}_./:#@-]*$/u;
 const RESERVED = ['null', 'true', 'false', 'nothing', 'failed', 'unknown'];
 
 const LONGEST_NAME_COLUMNS = 18;
 
-export interface Words {
+export interface OperationLabel {
   /** For example, `read x → 2`. */
-  readonly deed: string;
+  readonly action: string;
   /** `failed`, `? unknown` or empty. */
   readonly ending: string;
 }
 
-export function wordsOf(operation: DrawnOperation, shortened = true): Words {
+export function labelOperation(operation: DrawnOperation, shortened = true): OperationLabel {
   const name = (value: unknown): string => {
     const text = nameOf(value);
-    return shortened ? cut(text, LONGEST_NAME_COLUMNS) : text;
+    return shortened ? truncate(text, LONGEST_NAME_COLUMNS) : text;
   };
   const { f, key, outcome, value, member } = operation;
   const ending = outcome === 'ok' ? '' : outcome === 'fail' ? 'failed' : '? unknown';
   const start = key === '' ? printable(f) : `${printable(f)} ${name(key)}`;
   const place = member === undefined ? '' : ` at m${member}`;
   if (f === 'cas' && Array.isArray(value) && value.length === 2) {
-    return { deed: `${start} ${name(value[0])}→${name(value[1])}${place}`, ending };
+    return { action: `${start} ${name(value[0])}→${name(value[1])}${place}`, ending };
   }
-  // Only a read that was answered has a value of its own: what it saw.
-  if (f === 'read') return { deed: outcome === 'ok' ? `${start}${place} → ${name(value)}` : start + place, ending };
-  return { deed: (value === null || value === undefined ? start : `${start} ${name(value)}`) + place, ending };
+  // Only a completed read has a value: the one that it returned.
+  if (f === 'read') return { action: outcome === 'ok' ? `${start}${place} → ${name(value)}` : start + place, ending };
+  return { action: (value === null || value === undefined ? start : `${start} ${name(value)}`) + place, ending };
 }
 
 /** Returns the whole sentence, for titles and lists. */
 export function sentenceOf(operation: DrawnOperation): string {
-  const { deed, ending } = wordsOf(operation, false);
+  const { action: deed, ending } = labelOperation(operation, false);
   return ending === '' ? deed : `${deed} ${ending}`;
 }
 
@@ -59,7 +59,7 @@ function nameOf(value: unknown): string {
   return printable(canonical(value));
 }
 
-/** Returns the text in one line. Characters that do not show are written as `\u{202e}`. */
+/** Returns the string as one line. Invisible characters are escaped, as in `\u{202e}`. */
 export function printable(text: string): string {
   return text.replace(UNPRINTABLE, escaped);
 }
@@ -84,7 +84,7 @@ export function columnsOf(text: string): number {
   return columns;
 }
 
-export function cut(text: string, columns: number): string {
+export function truncate(text: string, columns: number): string {
   if (columnsOf(text) <= columns) return text;
   let kept = '';
   let used = 1;
@@ -100,12 +100,12 @@ export function pad(text: string, columns: number): string {
   return text + ' '.repeat(Math.max(0, columns - columnsOf(text)));
 }
 
-/** Breaks a text into lines of at most `columns`. Longer words are cut. */
+/** Wraps a string into lines of at most `columns`. Longer words are truncated. */
 export function wrap(text: string, columns: number): string[] {
   const lines: string[] = [];
   let line = '';
   for (const whole of text.split(' ')) {
-    const word = cut(whole, columns);
+    const word = truncate(whole, columns);
     if (line !== '' && columnsOf(line) + 1 + columnsOf(word) > columns) {
       lines.push(line);
       line = word;
@@ -116,7 +116,7 @@ export function wrap(text: string, columns: number): string[] {
   return line === '' ? lines : [...lines, line];
 }
 
-export function durationWords(us: number): string {
+export function formatDuration(us: number): string {
   if (us === 0) return '0';
   if (Math.abs(us) < 1_000) return `${us} µs`;
   if (Math.abs(us) < 1_000_000) return `${trimmed(us / 1_000, 1)} ms`;
@@ -124,7 +124,7 @@ export function durationWords(us: number): string {
 }
 
 /** Returns a time such as `2117.4 ms`, which shows the order of events that are close together. */
-export function millisecondsOf(us: number): string {
+export function formatMilliseconds(us: number): string {
   return `${(us / 1_000).toFixed(1)} ms`;
 }
 

@@ -1,4 +1,4 @@
-/** Decides which parts of a history are drawn, and in which order. The text and the page share it. */
+/** Selects and orders the parts of a history that are drawn. The text and HTML renderers share it. */
 import { assert, defined } from '../../../base/assert.ts';
 import { canonical } from '../history.ts';
 import type { DrawnOperation, FaultSpan, HistoryDrawing, LeaderSpan } from './history-drawing.ts';
@@ -143,8 +143,8 @@ function merge(events: readonly { position: number; timeUs: number }[], boundari
 }
 
 /**
- * The time axis, with even steps from moment to moment. Only the order matters, and a time-out would squeeze everything
- * else into one column.
+ * The time axis, with equal steps between events. Only the order matters, and on a linear axis one timeout would
+ * squeeze everything else into one column.
  */
 export class Axis {
   readonly #moments: readonly Moment[];

@@ -19,11 +19,11 @@ export interface DrawnOperation {
 /** The violation of a verdict, with what the drawing can add. */
 export interface DrawnViolation {
   /**
-   * The first operation that cannot be placed. It must be one of the drawing's operations, which is recognized by its
+   * The first operation that cannot be linearized. It must be one of the drawing's operations, and is matched by its
    * invocation.
    */
   readonly operation: DrawnOperation;
-  /** Describes the violation to people. */
+  /** A human-readable description of the violation. */
   readonly sentence: string;
   /** The longest legal order that was found before it, from the first operation. */
   readonly longestOrder?: readonly DrawnOperation[];
@@ -33,15 +33,15 @@ export interface DrawnViolation {
 export type FaultKind = 'down' | 'paused' | 'partitioned' | 'network' | 'disk' | 'clock' | 'other';
 
 /**
- * A fault from `fromUs` to `toUs`, in microseconds of any clock. If both are equal, it is a moment. If `toUs` is null,
- * the fault lasts to the end.
+ * A fault from `fromUs` to `toUs`, in microseconds of any clock. If both are equal, it is instantaneous. If `toUs` is
+ * null, it lasts to the end.
  */
 export interface FaultSpan {
-  /** A short text for people, such as `partition {1,2}|{3}` or `crash m2`. */
+  /** A short label, such as `partition {1,2}|{3}` or `crash m2`. */
   readonly label: string;
   readonly fromUs: number;
   readonly toUs: number | null;
-  /** The members that the fault affects. If empty, it affects everything, like bad weather. */
+  /** The members that the fault affects. If empty, it affects all of them, like packet loss. */
   readonly members: readonly number[];
   readonly kind: FaultKind;
 }
@@ -56,7 +56,7 @@ export interface LeaderSpan {
 
 /** What happened at the members. */
 export interface DrawnStory {
-  /** What came of it, such as the rule that was broken, and how. */
+  /** The outcome, such as the invariant that was violated, and how. */
   readonly title: string;
   readonly sentence: string;
   readonly moments: readonly { readonly atUs: number; readonly text: string }[];
@@ -71,12 +71,10 @@ export interface HistoryDrawing {
   readonly timesUs?: readonly number[];
   readonly faults?: readonly FaultSpan[];
   readonly leaders?: readonly LeaderSpan[];
-  /** Pages tell it before they draw the history, under its own title. */
+  /** HTML pages show the story before the history, under its own title. */
   readonly story?: DrawnStory | undefined;
   /** Sentences below the picture, such as the seed and the command that replays it. */
   readonly notes?: readonly string[];
-  /**
-   * Maximum number of operations to draw. Beyond it, those that say least about the violation are left out and counted.
-   */
+  /** Maximum number of operations to draw. Beyond it, those least relevant to the violation are omitted and counted. */
   readonly maxOperations?: number;
 }

@@ -137,7 +137,7 @@ describe('a history as a page', () => {
     const violation = { operation: operation(0, 'read', 3, 2_000, 2_001), sentence: 'Too late.' };
     const html = drawHtml({ operations, violation });
     expect(html).toContain('1001 operations');
-    expect(html).toContain('The 300 that say most are drawn.');
+    expect(html).toContain('The 300 most relevant are drawn.');
     expect(count(html, 'class="operation ')).toBe(300);
     expect(html).toContain('id="operation-2000"');
   });

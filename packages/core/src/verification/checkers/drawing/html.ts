@@ -4,7 +4,7 @@ import { type Chart, ChartBuilder, type ChartSpan, type ChartTone } from '../../
 import { chartSvg, escapeMarkup } from '../../../clocks/chart-drawing.ts';
 import { checkHistoryDrawing } from '../arguments.ts';
 import { clientOf } from '../history.ts';
-import { clientLabel, durationWords, millisecondsOf, plural, printable, sentenceOf } from './describe.ts';
+import { clientLabel, formatDuration, formatMilliseconds, plural, printable, sentenceOf } from './describe.ts';
 import { type Excerpt, excerptOf } from './excerpt.ts';
 import type { DrawnOperation, FaultKind, FaultSpan, HistoryDrawing } from './history-drawing.ts';
 import { drawSpaceTimeSvg } from './space-time.ts';
@@ -36,7 +36,7 @@ export function drawHtml(drawing: HistoryDrawing): string {
     processes === 1 ? '1 process' : `${processes} processes`,
     plural(faults.length, 'fault'),
   ];
-  const leftOut = chart.bars.length === operations.length ? '' : `The ${chart.bars.length} that say most are drawn. `;
+  const leftOut = chart.bars.length === operations.length ? '' : `The ${chart.bars.length} most relevant are drawn. `;
   const body = [
     `<h1>${title}</h1>`,
     `<p>${about.join(', ')}. ${leftOut}Time runs down in even steps; what matters is the order.</p>`,
@@ -66,7 +66,9 @@ ${body.filter((part) => part !== '').join('\n')}
 
 function storyOf({ story }: HistoryDrawing): string {
   if (story === undefined) return '';
-  const rows = story.moments.map(({ atUs, text }) => `<tr><th>${millisecondsOf(atUs)}</th><td>${safe(text)}</td></tr>`);
+  const rows = story.moments.map(
+    ({ atUs, text }) => `<tr><th>${formatMilliseconds(atUs)}</th><td>${safe(text)}</td></tr>`,
+  );
   return `<h2>What happened</h2><table>${rows.join('\n')}</table>
 <h2>The messages between the members</h2><figure>${drawSpaceTimeSvg(story.diagram)}</figure>
 <h2>What the clients saw</h2>`;
@@ -159,15 +161,15 @@ function arrange(drawing: HistoryDrawing, { rows, leaders, faults, axis }: Excer
     const from = builder.mark({ id: invokedAt, lane: clientLanes.get(process) ?? 0, x, ...words });
     builder.bar(from, -1, endX, words.label, outcome);
   }
-  const times = drawing.timesUs === undefined ? [] : ends.map(({ atUs }) => durationWords(atUs));
+  const times = drawing.timesUs === undefined ? [] : ends.map(({ atUs }) => formatDuration(atUs));
   return { chart: builder.finish(ends.length, null), times };
 }
 
 function addSpan(builder: ChartBuilder, span: Span, lanes: number[], [x = 0, endX]: number[], length: number): void {
   const { fromUs, toUs, members, type } = span;
   const who = members.length === 0 ? 'all' : members.map((member) => `member ${member}`).join(', ');
-  const until = toUs === null ? 'to the end' : `to ${durationWords(toUs)}`;
-  const when = toUs === fromUs ? `at ${durationWords(fromUs)}` : `from ${durationWords(fromUs)} ${until}`;
+  const until = toUs === null ? 'to the end' : `to ${formatDuration(toUs)}`;
+  const when = toUs === fromUs ? `at ${formatDuration(fromUs)}` : `from ${formatDuration(fromUs)} ${until}`;
   const text = printable(`${who}: ${span.label}, ${when}.`);
   const name = printable(span.name);
   const tone = type === 'leads' ? 'lead' : 'fault';
@@ -186,7 +188,7 @@ function describe(
   const { invokedAt, completedAt, outcome } = operation;
   const when = (position: number): string => {
     const timeUs = timesUs?.[position];
-    return timeUs === undefined ? `event ${position}` : `${durationWords(timeUs)} (event ${position})`;
+    return timeUs === undefined ? `event ${position}` : `${formatDuration(timeUs)} (event ${position})`;
   };
   const ends = outcome === 'info' ? 'nobody knows whether it happened' : `returned at ${when(completedAt)}`;
   const place = violation?.longestOrder?.findIndex((each) => each.invokedAt === invokedAt) ?? -1;

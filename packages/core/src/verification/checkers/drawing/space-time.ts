@@ -4,7 +4,7 @@ import { checkArgument } from '../../../base/argument-checks.ts';
 import { type Chart, ChartBuilder, type ChartSpan, type ChartTone } from '../../../clocks/chart.ts';
 import { chartSvg, chartText, type Strokes } from '../../../clocks/chart-drawing.ts';
 import { ARRAY, WIDTH } from '../arguments.ts';
-import { ascii, columnsOf, cut, durationWords, pad, plural, printable } from './describe.ts';
+import { ascii, columnsOf, formatDuration, pad, plural, printable, truncate } from './describe.ts';
 
 /** How a member's lane looks. */
 export type MemberState = 'follower' | 'candidate' | 'leader' | 'down' | 'paused';
@@ -16,7 +16,7 @@ export interface DrawnMessage {
   readonly sentUs: number;
   /** When the message arrived, which is not before `sentUs`, or null if it was lost. */
   readonly receivedUs: number | null;
-  /** A short text for people, such as `append 4, term 2`. */
+  /** A short label, such as `append 4, term 2`. */
   readonly label: string;
 }
 
@@ -89,7 +89,7 @@ export function drawSpaceTimeText(drawing: SpaceTimeText): string {
   const lines = [margin + header];
   if (leftOut > 0) lines.push(plain(`${margin}⋮ ${plural(leftOut, 'earlier line')} left out`));
   for (const { mark, lanes } of rows) {
-    const label = cut(plain(mark.label), labelColumns);
+    const label = truncate(plain(mark.label), labelColumns);
     lines.push(`${pad(timeOf(mark.x), timeColumns)}  ${pad(lanes.trimEnd(), lanesColumns)}  ${label}`);
   }
   const text = lines.map((line) => `${line.trimEnd()}\n`).join('');
@@ -130,7 +130,7 @@ const LOOKS: { readonly [state in MemberState]: readonly [ChartSpan['type'] | nu
 };
 
 /** Returns a chart of the last `most` moments, and the time of each of its rows. */
-function arrange(drawing: SpaceTimeDrawing, most: number): { chart: Chart; times: string[]; leftOut: number } {
+function arrange(drawing: SpaceTimeDrawing, maxMoments: number): { chart: Chart; times: string[]; leftOut: number } {
   const ofMessage = (message: DrawnMessage): Moment =>
     message.receivedUs === null
       ? { type: 'loss', atUs: message.sentUs, message }
@@ -140,7 +140,7 @@ function arrange(drawing: SpaceTimeDrawing, most: number): { chart: Chart; times
     ...drawing.changes.map((change): Moment => ({ type: 'change', atUs: change.atUs, change })),
   ];
   all.sort((a, b) => a.atUs - b.atUs || ORDER[a.type] - ORDER[b.type]);
-  const leftOut = Math.max(0, all.length - most);
+  const leftOut = Math.max(0, all.length - maxMoments);
   const rows = new Rows(drawing.members, all[leftOut - 1]?.atUs ?? Number.NEGATIVE_INFINITY);
   for (const moment of all.slice(0, leftOut)) if (moment.type === 'change') rows.become(moment.change, -1);
   const shown = all.slice(leftOut);
@@ -182,10 +182,10 @@ class Rows {
     const { member, atUs, state } = change;
     const label = `m${member} ${printable(change.label)}`;
     this.become(change, this.times.length);
-    this.#mark(member, this.#row(atUs), label, `${label}, at ${durationWords(atUs)}`, LOOKS[state][1]);
+    this.#mark(member, this.#row(atUs), label, `${label}, at ${formatDuration(atUs)}`, LOOKS[state][1]);
   }
 
-  /** Returns the mark at which a message begins. Messages that a member sends at once share it. It has no label. */
+  /** Returns the unlabelled mark at which a message begins. Messages that a member sends simultaneously share it. */
   sending({ from, sentUs }: DrawnMessage): number {
     const name = `${from} ${sentUs}`;
     const mark =
@@ -198,14 +198,14 @@ class Rows {
   message(message: DrawnMessage): void {
     const { from, to, sentUs, receivedUs } = message;
     const label = printable(message.label);
-    const way = `${label}: m${from} to m${to}, sent at ${durationWords(sentUs)}`;
+    const way = `${label}: m${from} to m${to}, sent at ${formatDuration(sentUs)}`;
     if (receivedUs === null) {
       const x = this.#row(sentUs);
       const mark = this.#mark(from, x, `${label}, lost`, `${way}, lost`, 'fault');
       this.#builder.lost(mark, this.#members.indexOf(to), x, label);
       return;
     }
-    const took = durationWords(receivedUs - sentUs);
+    const took = formatDuration(receivedUs - sentUs);
     const sent = this.sending(message);
     const mark = this.#mark(to, this.#row(receivedUs), `${label} (${took})`, `${way}, arrived ${took} later`, 'plain');
     this.#builder.arrow(sent, mark, label);
@@ -217,7 +217,7 @@ class Rows {
   }
 
   #row(atUs: number): number {
-    return this.times.push(durationWords(atUs)) - 1;
+    return this.times.push(formatDuration(atUs)) - 1;
   }
 
   #mark(member: number, x: number, label: string, text: string, tone: ChartTone): number {

@@ -4,13 +4,13 @@ import {
   ascii,
   clientLabel,
   columnsOf,
-  cut,
-  durationWords,
+  formatDuration,
+  labelOperation,
   pad,
   plural,
   printable,
   sentenceOf,
-  wordsOf,
+  truncate,
   wrap,
 } from './describe.ts';
 import { type Excerpt, excerptOf } from './excerpt.ts';
@@ -76,7 +76,7 @@ export function drawText(drawing: TextDrawing): string {
   const picture = new TextPicture(drawing, excerpt, widthColumns);
   const lines = [...picture.spans(), ...picture.timeLine(), ...picture.operations(), ...picture.remarks()];
   const text = lines.map((line) => `${line.trimEnd()}\n`).join('');
-  // Texts that were cut after the conversion to ASCII end with "…".
+  // Strings that were truncated after the conversion to ASCII end with "…".
   return drawing.ascii === true ? text.replaceAll('…', '~') : text;
 }
 
@@ -123,8 +123,8 @@ class TextPicture {
     const { axis } = this.#excerpt;
     if (axis.length === 0) return ['  no operations'];
     const [first, last] = [axis.timeUs(0), axis.timeUs(axis.length - 1)];
-    const start = first === null ? 'time ' : `${this.#plain(durationWords(first))} `;
-    const end = last === null ? '' : ` ${this.#plain(durationWords(last))}`;
+    const start = first === null ? 'time ' : `${this.#plain(formatDuration(first))} `;
+    const end = last === null ? '' : ` ${this.#plain(formatDuration(last))}`;
     const stroke = bar(0, this.#barColumns - start.length - end.length - 1, this.#strokes.axis);
     return [`${' '.repeat(this.#widthColumns - this.#barColumns)}${start}${stroke}${end}`];
   }
@@ -162,13 +162,13 @@ class TextPicture {
   }
 
   #client(operation: DrawnOperation): string {
-    return cut(this.#plain(clientLabel(operation)), Math.floor(this.#widthColumns / 5));
+    return truncate(this.#plain(clientLabel(operation)), Math.floor(this.#widthColumns / 5));
   }
 
   #label(operation: DrawnOperation): string {
-    const { deed, ending } = wordsOf(operation);
+    const { action: deed, ending } = labelOperation(operation);
     const after = ending === '' ? '' : ` ${ending}`;
-    return pad(cut(this.#plain(deed), this.#labelColumns - after.length) + after, this.#labelColumns);
+    return pad(truncate(this.#plain(deed), this.#labelColumns - after.length) + after, this.#labelColumns);
   }
 
   #bar(operation: DrawnOperation, isViolation: boolean): string {
@@ -185,7 +185,7 @@ class TextPicture {
     const to = span.toUs === null ? this.#barColumns - 1 : this.#column(axis.ofBoundary(span.toUs));
     const isMoment = span.toUs === span.fromUs;
     const stroke = span.toUs === null ? this.#strokes.open : this.#strokes.fault;
-    const name = pad(cut(this.#plain(label), columns), columns);
+    const name = pad(truncate(this.#plain(label), columns), columns);
     // A span that is shorter than a column must not look like a moment.
     return `  ${name}  ${bar(from, isMoment ? from : Math.max(to, Math.min(from + 1, this.#barColumns - 1)), stroke)}`;
   }

@@ -33,7 +33,7 @@ export function parseEdnHistory(text: string): RecordedHistory {
   return collector.finish(appendsTexts(collector.events) ? withPlainText : undefined);
 }
 
-/** Whether the events append to texts. All their values are strings then, so that quotes tell nothing. */
+/** Whether the events append to strings. All their values are strings then, so quotes carry no information. */
 function appendsTexts(events: readonly HistoryEvent[]): boolean {
   return (
     events.some(({ f }) => f === 'append') &&
@@ -41,7 +41,7 @@ function appendsTexts(events: readonly HistoryEvent[]): boolean {
   );
 }
 
-/** Removes the quotes that tell a string from another EDN value. In a longer text they would be missing. */
+/** Removes the quotes that distinguish a string from other EDN values. They would be missing inside a longer string. */
 function withPlainText(event: HistoryEvent): HistoryEvent {
   return { ...event, value: textIn(event.value) ?? event.value };
 }

@@ -1,7 +1,7 @@
 /**
- * Converts EDN's values to JSON, so that two of them are equal exactly if EDN says so. Values that JSON lacks become
- * texts in EDN's notation: `:keyword`, `'symbol`, `\c`, `1/2`, `2.50M`, `##Inf`. A string that looks like one of these
- * keeps its quotes.
+ * Converts EDN values to JSON, so that two are equal exactly if they are equal in EDN. Values that JSON lacks become
+ * strings in EDN's notation: `:keyword`, `'symbol`, `\c`, `1/2`, `2.50M`, `##Inf`. A string that looks like one of
+ * these keeps its quotes.
  */
 
 import { integerOf } from '../../../base/exact-json.ts';
@@ -27,7 +27,7 @@ export function stringOf(text: string): string {
   return LIKE_AN_ATOM.test(text) ? JSON.stringify(text) : text;
 }
 
-/** Returns the text of a string as EDN has it, or null if `value` was none. */
+/** Returns the content of an EDN string, or null if `value` is not a string. */
 export function textIn(value: unknown): string | null {
   if (typeof value !== 'string') return null;
   if (value.startsWith('"')) return JSON.parse(value) as string;
@@ -86,7 +86,7 @@ export function taggedOf(tag: string, value: unknown): unknown {
 
 const INSTANT = /^(\d{4}-\d\d-\d\dT\d\d:\d\d)(:\d\d)?(?:\.(\d+))?(?:Z|([+-]\d\d:\d\d))$/;
 
-/** Converts an instant to UTC without trailing zeros, so that all texts for one instant become the same. */
+/** Normalizes an instant to UTC without trailing zeros, so that all spellings of one instant are equal. */
 function instantOf(text: string): string {
   const [, minutes, seconds = ':00', fraction = '', offset = 'Z'] = INSTANT.exec(text) ?? [];
   if (minutes === undefined) return text;

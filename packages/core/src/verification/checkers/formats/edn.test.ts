@@ -101,6 +101,6 @@ test.each([
   ['#:person [1]', 'has a namespace without a map after it'],
   ['#', 'has a "#" with nothing to read after it'],
   ['#_', 'ends in the middle'],
-])('%s is refused (F3)', (text, message) => {
+])('%s is rejected (F3)', (text, message) => {
   expect(() => read(text)).toThrow(message);
 });

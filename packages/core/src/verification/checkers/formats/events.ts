@@ -27,7 +27,8 @@ export function typeNamed(name: string): HistoryEvent['type'] | undefined {
 }
 
 /**
- * Whether this is Jepsen's process that causes faults. It is not a client, so its events say nothing about the object.
+ * Whether this is Jepsen's nemesis, which injects faults. It is not a client, so its events are irrelevant to the
+ * object.
  */
 export function isNemesis(process: unknown): boolean {
   return process === ':nemesis' || process === 'nemesis';
@@ -88,7 +89,7 @@ export class EventCollector {
     this.#lines.push(line);
   }
 
-  /** `what` is a text such as "events of the nemesis". */
+  /** Counts an ignored line. `what` is a description such as "events of the nemesis". */
   leaveOut(what: string, line: number): void {
     const known = this.#leftOut.get(what);
     if (known === undefined) this.#leftOut.set(what, { count: 1, firstLine: line });
@@ -122,7 +123,7 @@ export class EventCollector {
     return type === 'invoke' ? undefined : this.events.findLast((event) => event.process === process)?.f;
   }
 
-  /** Returns a text for a key, which may be any value. Different keys always get different texts. */
+  /** Converts a key of any type to a string. Different keys always get different strings. */
   keyText(key: unknown): string {
     const identity = identityOf(key);
     let text = typeof key === 'string' ? key : canonical(key);

@@ -65,7 +65,7 @@ describe('a history means the same in each format (F1)', () => {
     expect(checkLinearizable(events)).toMatchObject({ result: 'valid', model: 'cas-register', keys: 1 });
   });
 
-  test('the reason for a time-out is not a value', () => {
+  test('the reason for a timeout is not a value', () => {
     const { events } = readHistory(LOG);
     expect(events[2]).toMatchObject({ type: 'info', f: 'write', value: null });
   });
@@ -105,12 +105,12 @@ describe('EDN (F2)', () => {
     ['{:type :invoke :f :read}', /^line 1 has no :process/],
     ['{:process 0 :type :ok :f :read :value 1}', /^line 1 completes an operation that process 0 never invoked/],
     ['{:process [1] :type :invoke :f :read :value 1}', /^line 1 has no process/],
-  ])('hostile text %# is refused with its line (F3)', (text, message) => {
+  ])('hostile text %# is rejected with its line (F3)', (text, message) => {
     expect(() => readHistory(text, 'edn')).toThrow(message);
   });
 });
 
-describe('hostile files are refused with the line (F3)', () => {
+describe('hostile files are rejected with the line (F3)', () => {
   test.each([
     ['log', 'nothing of the kind', /^the file holds no operation as Jepsen logs them/],
     ['log', 'INFO  jepsen.util - 0\t:invoke\t:cas\t[0 1', /^line 1 has a value that cannot be read/],
@@ -299,7 +299,7 @@ describe('the histories of polder maelstrom (F6)', () => {
     ]);
   });
 
-  test('a workload with its own rules is refused with the reason', () => {
+  test('a workload with its own rules is rejected with the reason', () => {
     const text = `${event('invoke', 'broadcast', 1)}\n${event('ok', 'broadcast', 1, null)}`;
     expect(() => readHistory(text)).toThrow(/^line 2 is "broadcast" of a run of polder maelstrom/);
   });

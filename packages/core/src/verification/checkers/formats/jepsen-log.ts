@@ -14,7 +14,10 @@ const LIKE_AN_OPERATION =
   /(?:^|\s):(?:invoke|ok|fail|info)\s+:\w|(?:^|\s)\d+\s+:(?:invoke|ok|fail|info)\s|^\s*"?\d+(?:\.\d+)?"?(?:\t|\s{2,})\S/;
 /** Spreadsheets may write 1 as 1.0 or 1E+00. */
 const PROCESS = /^\d{1,15}(?:\.0+)?(?:E\+0+)?$/;
-/** A client's name as a string, keyword or symbol. `:type` before `:invoke` belongs to a map, and `-` ends a log's prefix. */
+/**
+ * A client's name as a string, keyword or symbol. `:type` before `:invoke` belongs to a map, and `-` ends a log's
+ * prefix.
+ */
 const NAME = /^"([^"]+)"$|^(?!:type$|jepsen\.):?([^\s"{}[\]]*\p{L}[^\s"{}[\]]*|-\d+)$/u;
 const FIRST_CELL = /^(?:[^\t]* - )?([^\t]+)\t:(?:invoke|ok|fail|info)\t/;
 /** Matches what is not only a name: a time, a log level, or a damaged number. */

@@ -61,10 +61,10 @@ function withoutComma(line: string): string {
   return json.endsWith(',') ? json.slice(0, -1) : json;
 }
 
-/** A text, or a comma after the last element of an array or object. */
+/** Matches a string literal, or a trailing comma in an array or object. */
 const TEXT_OR_LAST_COMMA = /("(?:[^"\\]|\\.)*")|,(?=\s*[\]}])/g;
 
-/** Returns undefined if the text is not JSON. People and some programs write a comma after the last element. */
+/** Returns undefined if the text is not JSON. Trailing commas are tolerated. */
 function tryParse(json: string, isLast = false): unknown {
   try {
     return parseExactJson(json);
@@ -114,9 +114,10 @@ function newlines(text: string): number {
 
 function notJson(found: string, line: number): Error {
   if (/[:[,]\s*(?:NaN|-?Infinity)\b/.test(found)) {
-    return malformed(`line ${line}`, 'has NaN or Infinity, which is not JSON: write null, or a text');
+    return malformed(`line ${line}`, 'has NaN or Infinity, which is not JSON: write null, or a string');
   }
-  const advice = 'is not JSON: if the writer was killed in mid-line, remove the line; else write one object a line';
+  const advice =
+    'is not JSON: if the writer was killed in mid-line, remove the line; otherwise write one object per line';
   try {
     JSON.parse(found);
   } catch (cause) {

@@ -6,7 +6,7 @@ import { type HistoryEvent, malformed } from '../history.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** Other workloads promise less than linearizability and have their own rules. */
+/** Other workloads guarantee less than linearizability and have their own checkers. */
 const JUDGED_HERE: readonly unknown[] = ['read', 'write', 'cas', 'txn'];
 
 /** Whether an event has this form. Only completions show it. */

@@ -10,9 +10,9 @@ export interface Edge {
 }
 
 /**
- * A directed graph in compressed rows, which is built once. Nodes below `plainNodes` are the things to be ordered. All
- * others are junctions. A junction says "each of these comes before each of those" with as many edges as nodes, instead
- * of one for each pair. Junctions do not count in the length of a cycle.
+ * An immutable directed graph in compressed sparse row form. Nodes below `plainNodes` are the items to be ordered; all
+ * others are junctions. A junction encodes "each of these precedes each of those" with a linear instead of a quadratic
+ * number of edges. Junctions do not count towards the length of a cycle.
  */
 export class Digraph {
   readonly nodes: number;

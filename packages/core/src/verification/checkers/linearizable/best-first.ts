@@ -2,13 +2,12 @@ import { assert, defined } from '../../../base/assert.ts';
 import { type Configurations, PLACED, SUPERSEDED } from './configurations.ts';
 import type { FrontierSearch, Pending, Round } from './frontier-search.ts';
 
-/** `lost`: the search forgot some ways and found no other. `full`: it needs too much memory. */
+/** `lost`: the search pruned some paths and found no other. `full`: it needs too much memory. */
 export type BestFirstResult = 'possible' | 'impossible' | 'lost' | 'full' | 'interrupted';
 
 /**
- * Placing an operation before its return costs as much as explaining this many returns earns. With a low value, the
- * search tries every order of a few operations before it questions an earlier choice. With a high value, it goes far
- * back for each mistake.
+ * The penalty for linearizing an operation before its return, in explained returns. With a low value, the search tries
+ * every order of a few operations before it backtracks. With a high value, it backtracks far at each dead end.
  */
 const EARLY = 10;
 /** Keeps the merit of the first returns above 0. */
@@ -24,12 +23,12 @@ interface Noted {
 }
 
 /**
- * Searches a history that allows many orders for each return. It follows the most promising way first: one that has
- * explained many returns and has placed few operations before they returned. Most histories are linearizable, so one
- * way to the end is usually enough. Each round remembers what it has seen, so no configuration is expanded twice.
+ * A best-first search, for histories that allow many orders at each return. It follows the most promising path first:
+ * one that has explained many returns and has placed few operations early. Most histories are linearizable, so one path
+ * to the end is usually enough. No configuration is expanded twice.
  *
- * A long history has more rounds than memory, so the oldest are forgotten. A way to the end is still a proof, but a
- * search that finds none may have missed one.
+ * A long history has more rounds than fit in memory, so the oldest are evicted. A path to the end is still a proof, but
+ * a search that finds none may have missed one.
  */
 export class BestFirst {
   readonly #search: FrontierSearch;

@@ -36,7 +36,7 @@ export function columnsOf(history: readonly HistoryEvent[], model: Model, where:
     const event = history[position] as HistoryEvent;
     const invoked = pairs.add(event, position);
     if (invoked < 0) {
-      complain(model, event, null, position, where);
+      validateCall(model, event, null, position, where);
       const key = model.partitioned ? event.key : '';
       let id = keyIds.get(key);
       if (id === undefined) {
@@ -48,7 +48,7 @@ export function columnsOf(history: readonly HistoryEvent[], model: Model, where:
       operationAt[position] = operations++;
     } else {
       const invoke = history[invoked] as HistoryEvent;
-      if (event.type === 'ok') complain(model, invoke, event, position, where);
+      if (event.type === 'ok') validateCall(model, invoke, event, position, where);
       const operation = operationAt[invoked] as number;
       completedAt[operation] = position;
       outcome[operation] = event.type === 'ok' ? OK : event.type === 'fail' ? FAIL : INFO;
@@ -86,7 +86,7 @@ export function callOf(invoke: HistoryEvent, ok: HistoryEvent | null, model: Mod
 }
 
 /** Throws `MalformedHistory` if the model rejects the values of an invocation or of a successful operation. */
-export function complain(
+export function validateCall(
   model: Model,
   invoke: HistoryEvent,
   ok: HistoryEvent | null,

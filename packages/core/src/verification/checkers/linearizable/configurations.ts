@@ -7,7 +7,7 @@ export const USED = 1;
 export const TRACE = 2;
 export const PLACED = 3;
 
-/** Replaces the state of a record that another one has made superfluous. */
+/** Replaces the state of a record that another one dominates. */
 export const SUPERSEDED = -1;
 
 /** Up to this many records are compared one by one, without buckets. */
@@ -60,8 +60,8 @@ export class Configurations {
   }
 
   /**
-   * Gives the slots whose operations are never covered, as a mask. Only records with the same of them placed can replace
-   * each other, so the others need not be compared.
+   * Gives the slots whose operations are never covered, as a mask. Only records with the same of them placed can
+   * replace each other, so the others need not be compared.
    */
   separate(neverCovered: Int32Array): void {
     this.#neverCovered = neverCovered;
@@ -78,7 +78,7 @@ export class Configurations {
     return hash & (this.#buckets - 1);
   }
 
-  /** Returns a copy of the present records, for reading only. */
+  /** Returns a copy of the current records, for reading only. */
   copy(): Configurations {
     const copy = new Configurations(this.words, 0);
     copy.data = this.data.slice(0, this.count * this.stride);

@@ -6,8 +6,8 @@ import { KeyHistory } from './key-history.ts';
 import type { KeySearch } from './key-search.ts';
 import { Zones } from './zones.ts';
 
-/** Maximum number of configurations for one key in the first turn. Each further turn allows `GROWTH` times as many. */
-const FIRST_TURN = 1_000;
+/** Maximum number of configurations for one key in the first pass. Each further pass allows `GROWTH` times as many. */
+const FIRST_PASS_STATES = 1_000;
 const GROWTH = 4;
 /**
  * Once a violation is known, the search for an earlier one may cost as much as everything before, or this much if that
@@ -22,13 +22,13 @@ interface Unfinished {
 }
 
 /**
- * Checks all keys in turns with growing limits, so that an obvious violation of one key does not wait for the searches
- * of difficult ones.
+ * Checks all keys round-robin with growing limits (iterative deepening), so that an obvious violation on one key does
+ * not wait for the searches of difficult ones.
  */
 export class EveryKey {
   /** The first violation that was found: its key, and the operation that fits into no order. */
   violation: { readonly key: number; readonly operation: number } | null = null;
-  /** Keys without a result, and what their searches had too little of. */
+  /** Keys without a result, and the resource that their searches ran out of. */
   readonly undecided: { readonly key: number; readonly lacks: 'states' | 'memory' }[] = [];
   /** Number of configurations that were looked at. */
   states = 0;
@@ -60,9 +60,9 @@ export class EveryKey {
       }
       const history = new KeyHistory(this.#history, this.#columns, events, model, maxStatesOf(events));
       const each = { key, history, search: history.search() };
-      if (!this.#continue(each, FIRST_TURN)) unfinished.push(each);
+      if (!this.#continue(each, FIRST_PASS_STATES)) unfinished.push(each);
     }
-    for (let turn = FIRST_TURN * GROWTH; unfinished.length > 0; turn *= GROWTH) {
+    for (let turn = FIRST_PASS_STATES * GROWTH; unfinished.length > 0; turn *= GROWTH) {
       unfinished = unfinished.filter((each) => {
         if (this.states < this.#lastState) return !this.#continue(each, turn);
         this.#cutShort.push(each);
@@ -77,7 +77,7 @@ export class EveryKey {
     return this.#cutShort.filter(({ search }) => !search.hasExplained(before)).map(({ key }) => key);
   }
 
-  /** Continues the search of one key. Returns false if the key needs another turn. */
+  /** Continues the search of one key. Returns false if the key needs another pass. */
   #continue(unfinished: Unfinished, turn: number): boolean {
     const { key, history, search } = unfinished;
     const { maxStates } = history;

@@ -17,9 +17,11 @@ export function unexplained(operation: Operation): string {
   return `${doing(operation)}, but no order of the operations so far explains both that and the answers before it.`;
 }
 
-const FEWER_ORDERS = 'use more keys or fewer clients at once';
+const FEWER_ORDERS = 'use more keys or fewer concurrent clients';
 
-/** Explains why there is no result, or returns null if there is one. `limit`: the states allowed, or null for memory. */
+/**
+ * Explains why there is no result, or returns null if there is one. `limit`: the states allowed, or null for memory.
+ */
 export function whyUnknown(
   unfinished: readonly string[],
   limit: string | null,
@@ -32,10 +34,12 @@ export function whyUnknown(
     return `${keys}: no answer within ${limit}; raise maxStates, or ${FEWER_ORDERS}`;
   }
   if (ok >= minimumOk) return null;
-  return `only ${ok} operations succeeded, and ${minimumOk} are the least that says anything: run for longer`;
+  return `only ${ok} operations succeeded, but at least ${minimumOk} are required: run for longer`;
 }
 
-/** Explains why a violation may not be the first, or returns null if it is. `unproven`: keys without a result up to it. */
+/**
+ * Explains why a violation may not be the first, or returns null if it is. `unproven`: keys without a result up to it.
+ */
 export function whyMaybeEarlier(unproven: readonly string[]): string | null {
   if (unproven.length === 0) return null;
   return `the search of ${keysShown(unproven)} was cut short, so there may be an earlier violation`;

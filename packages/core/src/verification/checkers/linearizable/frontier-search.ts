@@ -55,7 +55,7 @@ export const STEPS_PER_STATE = 1_000;
  * then the search tries the orders of operations in progress that end with this one.
  *
  * Three reductions speed up the search without losing an answer:
- * - A read that is possible in the present state, or a write that a write placed now overwrites, is *covered*: when it
+ * - A read that is possible in the current state, or a write that a write placed now overwrites, is *covered*: when it
  *   returns, it may count as placed at this moment. It is not placed at once, because its effect may still be needed.
  * - If the model allows it, operations are placed early only if others take what they give (`candidates.ts`).
  * - Operations of unknown outcome that do the same count as one kind. If two configurations differ only in what they
@@ -163,8 +163,8 @@ export class FrontierSearch {
     return true;
   }
 
-  /** Notes that the operation certainly did not happen. */
-  refuse({ slot }: Pending): void {
+  /** Records that the operation definitely did not happen. */
+  markFailed({ slot }: Pending): void {
     this.#transform((record) => {
       if (has(record, PLACED, slot)) return false;
       drop(record, PLACED + this.#words, slot);
@@ -172,7 +172,7 @@ export class FrontierSearch {
     });
   }
 
-  /** Notes that nobody will ever know whether the operation happened. */
+  /** Records that the operation's outcome will stay unknown. */
   leaveOpen({ call, action, slot, operation }: Pending): void {
     const reads = action === AWAITED || this.#machine.reads(action);
     const kind = reads ? -1 : this.unknown(call, operation);
@@ -190,7 +190,7 @@ export class FrontierSearch {
     return this.#kinds.add(call, operation, this.#machine);
   }
 
-  /** Undoes one `leaveOpen`, when a search goes back. */
+  /** Undoes one `leaveOpen` when a search backtracks. */
   recall({ action }: Pending): void {
     if (action !== AWAITED && !this.#machine.reads(action)) this.#kinds.recall(action);
   }
@@ -238,7 +238,7 @@ export class FrontierSearch {
     return this.#machine.weight > MAXIMUM_WEIGHT || this.#trace?.full === true;
   }
 
-  /** Makes room for this many operations in progress at once. Rounds that were begun cannot be widened later. */
+  /** Reserves slots for this many concurrent operations. Rounds that were begun cannot be widened later. */
   reserve(slots: number): void {
     while (this.#words * 32 < slots) this.#widen();
   }

@@ -36,9 +36,9 @@ export class KeyHistory {
   }
 
   /**
-   * Returns the first operation that cannot be explained, after a search has found one. If a search used later answers,
-   * the operation that it found may come too early. So this looks for the first one by halving. Returns null if that
-   * takes too many configurations.
+   * Returns the first operation that cannot be explained, after a search has found one. A search that used later
+   * responses may blame an operation that is too early, so this bisects. Returns null if that takes too many
+   * configurations.
    */
   firstImpossible(found: number): Found | null {
     if (this.#swaps(0) === null) return { type: 'invalid', operation: found };

@@ -17,8 +17,8 @@ export type Found =
   | { readonly type: 'unknown' };
 
 /**
- * If a return needs more configurations than this, it and all later ones are searched best first. Until then, all
- * orders are followed at once, which forgets what is settled and so suits long histories.
+ * If a return needs more configurations than this, it and all later ones are searched best first. Until then the search
+ * is breadth first, which discards settled state and so suits long histories.
  */
 const WIDEST = 100;
 /** How much wider a return may be each time the search starts again. */
@@ -30,7 +30,7 @@ export interface SearchOptions {
   readonly call?: (operation: number) => Call | null;
   /** Needed for `longestOrder`. */
   readonly trace?: Trace | null;
-  /** Number of configurations up to which all orders are followed at once. */
+  /** Number of configurations up to which the search is breadth first. */
   readonly widest?: number;
   /** Number of records that a search for the best order may keep. */
   readonly memory?: number;
@@ -93,7 +93,7 @@ export class KeySearch {
       const pending = this.#next();
       if (pending === null) return { type: 'valid' };
       if (!search.complete(pending, this.#widest, STEPS_PER_STATE * Math.min(this.#widest, last))) {
-        search.reserve(this.#mostAtOnce());
+        search.reserve(this.#maxConcurrency());
         this.#bestFirst = new BestFirst(search, this.#memory, pending, () => this.#next());
       } else if (search.impossible) {
         return { type: 'invalid', operation: this.#returned };
@@ -170,8 +170,8 @@ export class KeySearch {
     }
   }
 
-  /** Returns the largest number of operations in progress at once, of those that return. */
-  #mostAtOnce(): number {
+  /** Returns the maximum concurrency of the operations that return. */
+  #maxConcurrency(): number {
     let [open, most] = [0, 0];
     for (const event of this.#events) {
       if (this.#columns.outcome[event < 0 ? ~event : event] !== OK) continue;

@@ -36,7 +36,7 @@ export function machineOf(model: Model): Machine {
 /** Maximum number of distinct calls in one search, so that they fit into the keys of the cache. */
 const MAX_ACTIONS = 2 ** 21;
 const UNITS_PER_RECORD = 64;
-/** A state whose identity is a text but which is no text itself needs about this many times the text's space. */
+/** A non-string state with a string identity takes about this many times the memory of that string. */
 const TEXT_WEIGHT = 4;
 
 /** Numbers the states and calls of any model as they appear, and caches every step. */

@@ -118,7 +118,7 @@ export class ObjectStream {
       case 'complete':
         return this.#search.complete(pending, this.#maxStates, this.#lastStep - this.#search.steps);
       case 'refuse':
-        this.#search.refuse(pending);
+        this.#search.markFailed(pending);
         return true;
       case 'leaveOpen':
         this.#search.leaveOpen(pending);

@@ -1,6 +1,6 @@
 /**
- * Records how the configurations of a search came about, so that one can be told as an order of operations. It grows
- * with everything that the search looks at, so it is kept only to explain a violation.
+ * Records how each configuration was reached, so that a linearization can be reconstructed. It grows with the whole
+ * search, so it is kept only to explain a violation.
  */
 export type Way = 'placed' | 'unchanged' | 'hidden';
 

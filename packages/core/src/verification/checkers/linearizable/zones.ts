@@ -79,8 +79,8 @@ export class Zones {
   firstImpossible(): number {
     const { length } = this.#events;
     if (this.#legal(length)) return -1;
-    // If the first part of a history cannot be explained, nothing that follows can change that. So halving finds the
-    // first error.
+    // If a prefix of a history cannot be explained, no continuation can change that, so binary search finds the first
+    // error.
     let [legal, illegal] = [0, length];
     while (illegal - legal > 1) {
       const middle = Math.floor((legal + illegal) / 2);

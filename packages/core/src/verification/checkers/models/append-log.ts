@@ -1,6 +1,6 @@
 import { canonical } from '../history.ts';
 import { type Call, EXTENDS, IMPOSSIBLE, type Impossible, type Model, READS } from './model.ts';
-import { repeated } from './registers.ts';
+import { validateEcho } from './registers.ts';
 
 /** A log as a linked list. Logs with the same start share it, so appending costs the same for every length. */
 class LogNode {
@@ -45,10 +45,10 @@ export const APPEND_LOG: Model<LogNode> = {
   },
   complaint({ f, argument, result }: Call): string | null {
     if (f === 'append') {
-      return argument === undefined ? 'appends no value: write the value' : repeated(f, argument, result);
+      return argument === undefined ? 'appends no value: write the value' : validateEcho(f, argument, result);
     }
     if (result === undefined || result === null || Array.isArray(result)) return null;
-    return 'reads something else than a list: write the whole log as a list, or choose the model text';
+    return 'reads something other than a list: write the whole log as a list, or choose the model text';
   },
   // An append can wait for reads but not for other appends, because the log remembers their order.
   gives: (call) => (call.f === 'append' ? [canonical(call.argument), END] : []),

@@ -1,5 +1,5 @@
 import { type Call, IMPOSSIBLE, type Impossible, type Model, MUTATES, READS } from './model.ts';
-import { repeated } from './registers.ts';
+import { validateEcho } from './registers.ts';
 
 const SUM = 'sum';
 
@@ -21,10 +21,10 @@ export const COUNTER: Model<number> = {
   complaint({ f, argument, result }: Call): string | null {
     if (f === 'read') {
       if (result === undefined || result === null || Number.isSafeInteger(result)) return null;
-      return 'reads something else than an integer: write the sum';
+      return 'reads something other than an integer: write the sum';
     }
-    if (f === 'add' && !Number.isSafeInteger(argument)) return 'adds no integer: write one';
-    return f === 'add' ? repeated(f, argument, result) : null;
+    if (f === 'add' && !Number.isSafeInteger(argument)) return 'adds a value that is not an integer: write an integer';
+    return f === 'add' ? validateEcho(f, argument, result) : null;
   },
   gives: (call) => (call.f === 'read' ? [] : [SUM]),
   takes: (call) => (call.f === 'read' ? [SUM] : []),

@@ -5,11 +5,11 @@ import { canonical, type HistoryEvent, type Operation, pairOperations } from '..
 import { IMPOSSIBLE, type Model } from './model.ts';
 import { isRegister, registerWith } from './registers.ts';
 
-/** What objects held before the first event of a history, as a read would return it. */
+/** The initial values of objects before the first event of a history, as a read would return them. */
 export interface FirstValues {
-  /** For all objects. Default: they are empty, so a register holds null and a counter 0. */
+  /** The initial value of all objects. Default: they are empty, so a register holds null and a counter 0. */
   readonly firstValue?: unknown;
-  /** For single keys. */
+  /** Initial values for individual keys. */
   readonly firstValues?: ReadonlyMap<string, unknown>;
 }
 
@@ -26,9 +26,10 @@ export function firstValueOf(key: string, { firstValue, firstValues }: FirstValu
 }
 
 /**
- * Returns what the first answers show of each key, for `firstValues`: a value that somebody saw before a change had
- * returned, and that no change can have left by then. If the history is linearizable, the key held it at first. Use this
- * only for recordings of stores in use, since a value that came from nowhere looks the same. Throws `MalformedHistory`.
+ * Infers the initial value of each key, for `firstValues`: a value that was observed before any change had returned,
+ * and that no change can have produced by then. If the history is linearizable, it was the key's initial value. Use
+ * this only for recordings of stores that already held data, because a thin-air read looks the same. Throws
+ * `MalformedHistory`.
  */
 export function firstValuesSeen(history: readonly HistoryEvent[]): ReadonlyMap<string, unknown> {
   checkEvents(history, 'firstValuesSeen(events)');
@@ -70,7 +71,7 @@ function seenBy({ f, value }: Operation): unknown {
   return f === 'cas' ? swapped(value)[0] : value;
 }
 
-/** Returns the old and the new value of a cas. The model complains of one that lacks them. */
+/** Returns the old and the new value of a cas. The model rejects one that lacks them. */
 function swapped(value: unknown): readonly unknown[] {
   return Array.isArray(value) ? value : [];
 }
@@ -88,8 +89,8 @@ const UNUSED: ReadonlyMap<string, string> = new Map([
 ]);
 
 /**
- * Says what a check assumed about the key of an impossible operation, as in `Verdict.assumed`. Returns null if the first
- * value was given, or if another operation shows or replaces it before this one begins.
+ * Says what a check assumed about the key of an impossible operation, as in `Verdict.assumed`. Returns null if the
+ * first value was given, or if another operation shows or replaces it before this one begins.
  */
 export function assumedOf(
   model: Model,
@@ -114,7 +115,9 @@ function startingWith(model: Model, value: unknown): Model {
   if (model.holding === undefined)
     throw invalid(`the model ${model.name} has no first value: implement its method holding, or leave the value out`);
   if (model.holding(value) === IMPOSSIBLE)
-    throw invalid(`${canonical(value)} is no first value for the model ${model.name}: give what a read of it returns`);
+    throw invalid(
+      `${canonical(value)} is not a valid first value for the model ${model.name}: give what a read of it returns`,
+    );
   return { ...model, initial: () => model.holding?.(value) };
 }
 

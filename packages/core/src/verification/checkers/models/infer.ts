@@ -14,7 +14,7 @@ import { TEXT } from './text.ts';
 /** All models. `polder check --model` accepts their names. */
 export const MODELS: readonly Model[] = [CAS_REGISTER, REGISTER, APPEND_LOG, QUEUE, SET, LOCK, COUNTER, TEXT];
 
-/** What stores call the functions of the models. */
+/** Maps the function names that stores use to those of the models. */
 const STORE_WORDS: ReadonlyMap<string, string> = new Map([
   ['get', 'read'],
   ['put', 'write'],
@@ -41,8 +41,8 @@ export function isForeign(f: string, model: Model): boolean {
 }
 
 /**
- * Returns the event as the model calls it. Many stores answer with an empty text for a key without a value, so for a
- * register both are the same.
+ * Translates an event into the model's function names. Many stores return an empty string for a missing key, so
+ * registers treat both alike.
  */
 export function inWordsOf(model: Model, event: HistoryEvent): HistoryEvent {
   if (!isForeign(event.f, model)) return event;
@@ -51,8 +51,8 @@ export function inWordsOf(model: Model, event: HistoryEvent): HistoryEvent {
 }
 
 /**
- * Returns the other models that fit the operations of a history and might judge it differently than the one that was
- * inferred. If one does, only people know what the object is.
+ * Returns the other models that fit a history's operations and might give a different verdict than the inferred one. If
+ * one does, only the user knows which is right.
  */
 export function otherModels(history: readonly HistoryEvent[], inferred: string): readonly Model[] {
   const usage = 'otherModels(events, verdict.model)';

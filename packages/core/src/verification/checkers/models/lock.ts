@@ -1,6 +1,6 @@
 import { canonical } from '../history.ts';
 import { type Call, IMPOSSIBLE, type Impossible, type Model, MUTATES } from './model.ts';
-import { repeated } from './registers.ts';
+import { validateEcho } from './registers.ts';
 
 const FREE = '';
 
@@ -19,7 +19,7 @@ export const LOCK: Model<string> = {
     const [from, to] = call.f === 'acquire' ? [FREE, holder(call)] : [holder(call), FREE];
     return state === from ? to : IMPOSSIBLE;
   },
-  complaint: ({ f, argument, result }: Call) => repeated(f, argument, result),
+  complaint: ({ f, argument, result }: Call) => validateEcho(f, argument, result),
   gives: (call) => [call.f === 'acquire' ? holder(call) : FREE],
   takes: (call) => [call.f === 'acquire' ? FREE : holder(call)],
 };

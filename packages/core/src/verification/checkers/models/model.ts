@@ -1,13 +1,13 @@
-/** One operation as a model sees it: what was requested and, if known, what was answered. */
+/** One operation as a model sees it: its argument and, if known, its result. */
 export interface Call {
   readonly f: string;
   readonly key: string;
   readonly argument: unknown;
-  /** The answer, or undefined if the outcome is unknown, as after a time-out. Then every answer is possible. */
+  /** The result, or undefined if the outcome is unknown, as after a timeout. Then any result is possible. */
   readonly result: unknown;
 }
 
-/** What `step` returns if no object in that state could have given that answer. */
+/** What `step` returns if the result is impossible in that state. */
 export const IMPOSSIBLE: unique symbol = Symbol('impossible');
 /** The type of `IMPOSSIBLE`. */
 export type Impossible = typeof IMPOSSIBLE;
@@ -26,8 +26,8 @@ export interface FunctionKind {
 }
 
 /**
- * A sequential object: which answers are possible in each state, and which state follows. States are immutable: `step`
- * never changes the state that it receives.
+ * The sequential specification of an object: the possible results in each state, and the next state. States are
+ * immutable: `step` never changes the state that it receives.
  */
 export interface Model<State = unknown> {
   readonly name: string;
@@ -36,14 +36,14 @@ export interface Model<State = unknown> {
   readonly partitioned: boolean;
   initial(): State;
   /**
-   * Returns the state of an object that holds this value, as a read would return it, or `IMPOSSIBLE` if none can. Needed
-   * only for objects that were not empty at first (`firstValue`).
+   * Returns the state of an object that holds this value, as a read would return it, or `IMPOSSIBLE` if none can.
+   * Needed only for objects that were not empty at first (`firstValue`).
    */
   holding?(value: unknown): State | Impossible;
   step(state: State, call: Call): State | Impossible;
   /** Returns a value that, as a key of a `Map`, is the same exactly for equal states. */
   identity(state: State): unknown;
-  /** Returns what is wrong with the values of a call, as a clause that follows "line 3 ", or null if they are valid. */
+  /** Validates the values of a call. Returns the problem as a clause that follows "line 3 ", or null. */
   complaint(call: Call): string | null;
   /**
    * For speed: returns the topics that a call provides, such as the value that it writes. The search places an

@@ -1,6 +1,6 @@
 import { canonical } from '../history.ts';
 import { type Call, EXTENDS, IMPOSSIBLE, type Impossible, type Model, TAKES } from './model.ts';
-import { repeated } from './registers.ts';
+import { validateEcho } from './registers.ts';
 
 /** Topics that differ from the text of every value. */
 const FRONT = 'front';
@@ -25,7 +25,7 @@ export const QUEUE: Model<readonly string[]> = {
   complaint({ f, argument, result }: Call): string | null {
     if (f === 'dequeue') return null;
     if (argument === undefined || argument === null) return 'enqueues no value: write one that is not null';
-    return repeated(f, argument, result);
+    return validateEcho(f, argument, result);
   },
   // A value stays in front until it is dequeued. So a dequeue can wait for its own return or for that of another one,
   // unless it found nothing. Enqueues can wait for dequeues, but not for each other.

@@ -67,12 +67,12 @@ function complaint({ f, argument, result }: Call): string | null {
   if (f === 'cas' && !(Array.isArray(argument) && argument.length === 2)) {
     return 'is a cas without its two values: write [old, new]';
   }
-  return repeated(f, argument, result);
+  return validateEcho(f, argument, result);
 }
 
-/** Complains if an answer differs from the value that was asked for. Such an answer may repeat the value or be null. */
-export function repeated(f: string, argument: unknown, result: unknown): string | null {
+/** Returns a validation error if a result differs from the argument. The result may echo the argument or be null. */
+export function validateEcho(f: string, argument: unknown, result: unknown): string | null {
   if (result === undefined || result === null || result === argument) return null;
   if (canonical(result) === canonical(argument)) return null;
-  return `completes a ${f} with another value than it was invoked with: repeat the value, or null`;
+  return `completes a ${f} with a different value than it was invoked with: repeat the value, or null`;
 }

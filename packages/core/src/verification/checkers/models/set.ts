@@ -1,6 +1,6 @@
 import { canonical } from '../history.ts';
 import { type Call, IMPOSSIBLE, type Impossible, type Model, MUTATES, READS } from './model.ts';
-import { repeated } from './registers.ts';
+import { validateEcho } from './registers.ts';
 import { type SharedSet, SharedSets } from './shared-sets.ts';
 
 interface State {
@@ -31,9 +31,10 @@ export const SET: Model<State> = {
     return answeredSet(state, call.result) === state.set ? state : IMPOSSIBLE;
   },
   complaint({ f, argument, result }: Call): string | null {
-    if (f === 'add') return argument === undefined ? 'adds no value: write the value' : repeated(f, argument, result);
+    if (f === 'add')
+      return argument === undefined ? 'adds no value: write the value' : validateEcho(f, argument, result);
     if (result === undefined || result === null || Array.isArray(result)) return null;
-    return 'reads something else than a set: write its elements as a list';
+    return 'reads something other than a set: write its elements as a list';
   },
   gives: (call) => (call.f === 'add' ? [canonical(call.argument)] : []),
   takes: (call) => (call.f === 'read' ? elements(call.result) : []),

@@ -1,9 +1,9 @@
 import { type Call, EXTENDS, IMPOSSIBLE, type Impossible, type Model, MUTATES, READS } from './model.ts';
-import { repeated } from './registers.ts';
+import { validateEcho } from './registers.ts';
 
 /**
- * A text that starts empty: `write v`, `append v`, which adds to its end, and `read`, which returns all of it. Stores of
- * texts have their own words for these: `put` and `get`.
+ * A string that starts empty: `write v`, `append v`, and `read`, which returns the whole string. `put` and `get` are
+ * accepted as aliases.
  */
 export const TEXT: Model<string> = {
   name: 'text',
@@ -18,9 +18,12 @@ export const TEXT: Model<string> = {
     return result === undefined || (result ?? '') === state ? state : IMPOSSIBLE;
   },
   complaint({ f, argument, result }: Call): string | null {
-    if (f !== 'read') return typeof argument === 'string' ? repeated(f, argument, result) : `${f}s no text: write one`;
+    if (f !== 'read')
+      return typeof argument === 'string'
+        ? validateEcho(f, argument, result)
+        : `${f}s a value that is not a string: write a string`;
     if (result === undefined || result === null || typeof result === 'string') return null;
-    return 'reads something else than a text: write the whole text';
+    return 'reads something other than a string: write the whole string';
   },
   overwrites: (call) => call.f === 'write',
 };

@@ -15,7 +15,7 @@ export interface Call {
   readonly mayWrite: boolean;
 }
 
-/** Returns the calls of a valid history. Operations that certainly did not happen are left out. */
+/** Returns the calls of a valid history. Operations that definitely did not happen are left out. */
 export function callsOf(history: readonly HistoryEvent[], operations: readonly Operation[]): Call[] {
   const calls: Call[] = [];
   for (const operation of operations) {

@@ -115,7 +115,9 @@ const request: fc.Arbitrary<KvAsked> = fc.oneof(put, range, deleteRange, txn);
 
 type Outcome = 'ok' | 'info';
 
-/** Concurrent clients of the store; each operation takes effect between its invocation and its end, or later, or never. */
+/**
+ * Concurrent clients of the store; each operation takes effect between its invocation and its end, or later, or never.
+ */
 function clients(pick: Pick, requests: readonly KvAsked[], most: number, infoPercent: number): HistoryEvent[] {
   const store = new Store();
   const events: HistoryEvent[] = [];
@@ -315,7 +317,7 @@ describe('histories of a store (V3)', () => {
     expect(checkKv([])).toMatchObject({ result: 'unknown', reason: expect.stringContaining('only 0 operations') });
   });
 
-  test('a request or answer of the wrong shape is refused with its place (V4)', () => {
+  test('a request or answer of the wrong shape is rejected with its place (V4)', () => {
     const refused: [Short[], RegExp][] = [
       [[[1, 'invoke', 'write', 1]], /^the event at position 0 has the unknown f "write"/],
       [[[1, 'invoke', 'put', { key: 'a' }]], /^the event at position 0 is a put without its "value"/],

@@ -13,7 +13,7 @@ import {
   type Where,
 } from '../history.ts';
 import { type Call, callsOf } from './calls.ts';
-import { complaintOfAnswer, complaintOfAsked, KV_FUNCTIONS } from './kv-operation.ts';
+import { KV_FUNCTIONS, validateRequest, validateResponse } from './kv-operation.ts';
 import { Replay, type ReplayResult } from './replay.ts';
 
 /** Options of `checkKv`. */
@@ -41,7 +41,10 @@ export interface KvVerdict {
 
 /** Where a history stops being linearizable. */
 export interface KvViolation {
-  /** Length of a prefix that cannot be explained, whatever follows. It is the shortest, unless the verdict has a `reason`. */
+  /**
+   * Length of a prefix that cannot be explained, whatever follows. It is the shortest, unless the verdict has a
+   * `reason`.
+   */
   readonly prefixLength: number;
   /** The last operation of that part. */
   readonly operation: Operation;
@@ -96,7 +99,7 @@ export function isKvHistory(history: readonly HistoryEvent[]): boolean {
   });
 }
 
-/** Finds the shortest part that cannot be explained. Nothing that follows can explain it, so halving works. */
+/** Finds the shortest prefix that cannot be explained. No continuation can explain it, so binary search works. */
 function shortest(
   calls: readonly Call[],
   length: number,
@@ -128,10 +131,10 @@ function checkValues(history: readonly HistoryEvent[], operations: readonly Oper
         `has the unknown f ${JSON.stringify(f)}: use one of ${KV_FUNCTIONS.join(', ')}`,
       );
     }
-    const complaint = complaintOfAsked(f, asked);
+    const complaint = validateRequest(f, asked);
     if (complaint !== null) throw malformed(where(invokedAt), complaint);
     if (outcome !== 'ok') continue;
-    const wrong = complaintOfAnswer(f, asked, history[completedAt]?.value);
+    const wrong = validateResponse(f, asked, history[completedAt]?.value);
     if (wrong !== null) throw malformed(where(completedAt), wrong);
   }
 }
@@ -150,7 +153,7 @@ function whyUnknown(found: ReplayResult, maxStates: number, ok: number, minimumO
     return `too many ways to fill revision ${found.revision} with writes of unknown outcome (${maxStates} states): raise maxStates, or read more often`;
   }
   if (ok >= minimumOk) return null;
-  return `only ${ok} operations succeeded, and ${minimumOk} are the least that says anything: run for longer`;
+  return `only ${ok} operations succeeded, but at least ${minimumOk} are required: run for longer`;
 }
 
 function sentenceOf(operation: Operation, why: string): string {

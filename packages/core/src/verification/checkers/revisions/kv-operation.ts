@@ -1,7 +1,7 @@
 /**
- * Operations on a store with revisions, such as etcd, in plain JSON, as they appear in the `value` of a history's
- * events. `f` is `put`, `range`, `deleteRange` or `txn`. The invocation contains the request, and the `ok` its answer.
- * Keys and values are texts. Bytes must be written in an encoding that keeps their order, such as hexadecimal.
+ * Operations on a store with revisions, such as etcd, as plain JSON in the `value` of history events. `f` is `put`,
+ * `range`, `deleteRange` or `txn`. The invocation contains the request, and the `ok` its response. Keys and values are
+ * strings. Bytes need an order-preserving encoding, such as hexadecimal.
  */
 export interface PutAsked {
   readonly key: string;
@@ -17,7 +17,7 @@ export interface RangeAsked {
   readonly end?: string;
   /** The revision to read. Default: the latest. */
   readonly revision?: number;
-  /** Whether one member may answer alone. The answer may then be old, but not wrong. */
+  /** Whether one member may respond without a quorum. The response may then be stale, but not wrong. */
   readonly serializable?: boolean;
   readonly limit?: number;
   readonly countOnly?: boolean;
@@ -30,8 +30,8 @@ export interface DeleteRangeAsked {
 }
 
 /**
- * A condition of a transaction. `operand` is a text for `value` and a number for the other targets, which are 0 for an
- * absent key.
+ * A condition of a transaction. `operand` is a string for `value`, and a number for the other targets, which are 0 for
+ * an absent key.
  */
 export interface CompareAsked {
   readonly key: string;
@@ -53,7 +53,7 @@ export type KvAsked =
   | ({ readonly f: 'deleteRange' } & DeleteRangeAsked)
   | ({ readonly f: 'txn' } & TxnAsked);
 
-/** A key in an answer. Fields that are missing are not checked. */
+/** A key in a response. Missing fields are not checked. */
 export interface KeySeen {
   readonly key: string;
   readonly value?: string;
@@ -63,8 +63,8 @@ export interface KeySeen {
 }
 
 /**
- * An answer. `revision` is the store's revision at that time, which is `header.revision` in etcd. It is required,
- * except within a transaction. The other fields are checked if they are present.
+ * A response. `revision` is the store's revision at that time, etcd's `header.revision`. It is required, except within
+ * a transaction. The other fields are checked if they are present.
  */
 export interface KvAnswered {
   readonly revision?: number;
@@ -77,31 +77,31 @@ export interface KvAnswered {
 
 export const KV_FUNCTIONS: readonly string[] = ['put', 'range', 'deleteRange', 'txn'];
 
-/** Returns what is wrong with a request, as a clause that follows "line 3 ", or null. `depth` limits nesting. */
-export function complaintOfAsked(f: string, value: unknown, depth = 0): string | null {
+/** Validates a request. Returns the problem as a clause that follows "line 3 ", or null. `depth` limits nesting. */
+export function validateRequest(f: string, value: unknown, depth = 0): string | null {
   if (!isRecord(value)) return `is a ${f} without its request: write an object`;
   switch (f) {
     case 'put':
       return text(value, 'key', f) ?? text(value, 'value', f);
     case 'range':
-      return text(value, 'key', f) ?? optional(value, 'end', 'string', f) ?? complaintOfRange(value);
+      return text(value, 'key', f) ?? optional(value, 'end', 'string', f) ?? validateRange(value);
     case 'deleteRange':
       return text(value, 'key', f) ?? optional(value, 'end', 'string', f);
     case 'txn':
-      return complaintOfTxn(value, depth);
+      return validateTxn(value, depth);
     default:
       return `has the unknown f ${JSON.stringify(f)}: use one of ${KV_FUNCTIONS.join(', ')}`;
   }
 }
 
-/** Does the same for an answer, which must say enough to tell whether something was written. */
-export function complaintOfAnswer(f: string, asked: unknown, value: unknown): string | null {
+/** Validates a response, which must have enough fields to tell whether something was written. */
+export function validateResponse(f: string, asked: unknown, value: unknown): string | null {
   if (!isRecord(value)) return `answers a ${f} without an object: write at least {revision}`;
   if (!isRevision(value['revision'])) return `answers a ${f} without its revision: write the revision of the store`;
-  return complaintOfParts(value, 0) ?? complaintOfEffect(f, asked, value);
+  return validateParts(value, 0) ?? validateEffect(f, asked, value);
 }
 
-function complaintOfEffect(f: string, asked: unknown, value: unknown): string | null {
+function validateEffect(f: string, asked: unknown, value: unknown): string | null {
   if (!isRecord(value) || !isRecord(asked)) return `answers a ${f} without an object`;
   if (f === 'deleteRange' && !isRevision(value['deleted']))
     return 'answers a deleteRange without "deleted": write how many';
@@ -113,7 +113,7 @@ function complaintOfEffect(f: string, asked: unknown, value: unknown): string | 
     const inner = isRecord(operation) ? operation['f'] : undefined;
     if (inner !== 'deleteRange' && inner !== 'txn') continue;
     if (responses.length !== branch.length) return 'answers a txn without a response for each operation of its branch';
-    const complaint = complaintOfEffect(inner, operation, responses[i]);
+    const complaint = validateEffect(inner, operation, responses[i]);
     if (complaint !== null) return complaint;
   }
   return null;
@@ -123,7 +123,7 @@ const MAX_DEPTH = 8;
 const TARGETS: readonly unknown[] = ['value', 'version', 'create', 'mod'];
 const RESULTS: readonly unknown[] = ['equal', 'notEqual', 'greater', 'less'];
 
-function complaintOfRange(value: Record<string, unknown>): string | null {
+function validateRange(value: Record<string, unknown>): string | null {
   const numbers = optional(value, 'revision', 'number', 'range') ?? optional(value, 'limit', 'number', 'range');
   if (numbers !== null) return numbers;
   for (const flag of ['serializable', 'countOnly', 'keysOnly']) {
@@ -133,7 +133,7 @@ function complaintOfRange(value: Record<string, unknown>): string | null {
   return null;
 }
 
-function complaintOfTxn(value: Record<string, unknown>, depth: number): string | null {
+function validateTxn(value: Record<string, unknown>, depth: number): string | null {
   if (depth > MAX_DEPTH) return `is a txn nested more than ${MAX_DEPTH} deep`;
   for (const compare of listOf(value, 'compare')) {
     const right =
@@ -149,23 +149,23 @@ function complaintOfTxn(value: Record<string, unknown>, depth: number): string |
   }
   for (const operation of [...listOf(value, 'success'), ...listOf(value, 'failure')]) {
     if (!isRecord(operation) || typeof operation['f'] !== 'string') return 'has an operation in its txn without f';
-    const complaint = complaintOfAsked(operation['f'], operation, depth + 1);
+    const complaint = validateRequest(operation['f'], operation, depth + 1);
     if (complaint !== null) return complaint;
   }
   return null;
 }
 
-function complaintOfParts(value: Record<string, unknown>, depth: number): string | null {
+function validateParts(value: Record<string, unknown>, depth: number): string | null {
   if (depth > MAX_DEPTH) return `has an answer nested more than ${MAX_DEPTH} deep`;
   for (const list of ['kvs', 'responses']) {
-    if (value[list] !== undefined && !Array.isArray(value[list])) return `has an answer whose "${list}" is no list`;
+    if (value[list] !== undefined && !Array.isArray(value[list])) return `has an answer whose "${list}" is not a list`;
   }
   for (const seen of listOf(value, 'kvs')) {
     if (!isRecord(seen) || typeof seen['key'] !== 'string') return 'has an answer with a key-value without its key';
   }
   for (const response of listOf(value, 'responses')) {
-    if (!isRecord(response)) return 'has an answer with a response that is no object';
-    const complaint = complaintOfParts(response, depth + 1);
+    if (!isRecord(response)) return 'has an answer with a response that is not an object';
+    const complaint = validateParts(response, depth + 1);
     if (complaint !== null) return complaint;
   }
   return null;

@@ -59,7 +59,7 @@ export class KvState {
     return before === null ? new Map() : before.#keys;
   }
 
-  /** A text that is the same for equal states. */
+  /** A string that is the same for equal states. */
   get identity(): string {
     return canonical([this.revision, [...this.#keys.values()].sort((a, b) => compareKeys(a.key, b.key))]);
   }

@@ -17,9 +17,8 @@ interface Possibility {
 }
 
 /**
- * Replays the events of a history before a position, in the order of their revisions. In this order, the write that
- * created revision r has the place 2 r, and a read at revision r has the place 2 r + 1, between that write and the next
- * one.
+ * Replays a prefix of a history in the order of revisions. The write that created revision r has the sort key 2r, and a
+ * read at revision r has 2r + 1, between that write and the next.
  */
 export class Replay {
   /** The calls in order of invocation. */
@@ -29,7 +28,7 @@ export class Replay {
   readonly #end: number;
   readonly #writers = new Map<number, Call>();
   readonly #readers = new Map<number, Call[]>();
-  /** Writes of unknown outcome, by request. For each, in order of invocation, the earliest place that it may have. */
+  /** Writes of unknown outcome, by request. For each, in order of invocation, its lowest possible sort key. */
   readonly #unknown = new Map<string, { readonly call: Call; readonly notBefore: number[] }>();
   /** For each revision, the keys that some answer says were changed then. */
   readonly #changed = new Map<number, KeySeen[]>();
@@ -66,7 +65,7 @@ export class Replay {
     return { type: 'invalid', states: this.#states, why };
   }
 
-  /** Gives each call its place. Returns what is wrong with the places alone, or null. */
+  /** Gives each call its sort key. Returns a violation that follows from the sort keys alone, or null. */
   #arrange(): string | null {
     const returns = this.#calls
       .filter((call) => this.#returned(call))
@@ -81,7 +80,7 @@ export class Replay {
         done !== undefined && done.operation.completedAt < invokedAt;
         done = returns[++next]
       ) {
-        if (placeOf(done) > latest) [latest, latestCall] = [placeOf(done), done];
+        if (sortKeyOf(done) > latest) [latest, latestCall] = [sortKeyOf(done), done];
       }
       if (!this.#returned(call)) {
         if (call.mayWrite) this.#addUnknown(call, latest);
@@ -195,17 +194,17 @@ export class Replay {
   }
 }
 
-function placeOf({ answered, wrote }: Call): number {
+function sortKeyOf({ answered, wrote }: Call): number {
   return 2 * (answered?.revision ?? 0) + (wrote ? 0 : 1);
 }
 
-/** An answer of one member alone may be old. */
+/** A serializable read may be stale. */
 function isStale({ asked }: Call): boolean {
   return asked.f === 'range' && asked.serializable === true;
 }
 
 function tooOld(call: Call, latest: number, latestCall: Call | undefined): string | null {
-  if (latestCall === undefined || placeOf(call) >= latest) return null;
+  if (latestCall === undefined || sortKeyOf(call) >= latest) return null;
   return `${named(latestCall)} had returned at revision ${latestCall.answered?.revision} before that began`;
 }
 

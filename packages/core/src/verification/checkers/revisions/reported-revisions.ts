@@ -1,12 +1,12 @@
 /**
- * Checks what members tell clients about a store's revisions:
+ * Checks the revisions that members report to clients:
  *
- * - a watch is told every change once, in order, and none that is older than the watch;
- * - the revisions that one member shows never go back, also not by a restart, unless the member says so;
- * - everybody is told the same of a revision, by watches and by reads.
+ * - a watch receives every change once, in order, and none that is older than the watch;
+ * - the revisions of one member never go back, even across a restart, unless the member announces that;
+ * - all watches and reads agree on the content of a revision.
  *
- * `checkKv` finds out what writes of unknown outcome have done, and so needs the whole history of all clients. Here the
- * watches tell it, so a long run can be checked while it goes on.
+ * `checkKv` infers the effects of indeterminate writes, so it needs the whole history of all clients. Here the watches
+ * reveal them, so a long run can be checked online.
  */
 import { assert } from '../../../base/assert.ts';
 import { PolderError } from '../../../base/error.ts';
@@ -22,8 +22,8 @@ export interface ToldChange {
 }
 
 /**
- * Something that a member has told a client, in plain JSON. `atLeast` is what `newest` returned for the member when the client
- * asked, because answers that are on their way at the same time may overtake each other.
+ * A member's response or notification, as plain JSON. `atLeast` is what `newest` returned for the member when the
+ * client sent the request, because concurrent responses may overtake each other.
  */
 export type Told =
   /** What a range contains, now or at an older revision. The answer to a write shows its own key. */
@@ -34,7 +34,9 @@ export type Told =
       readonly asked: Pick<RangeAsked, 'key' | 'end' | 'revision'>;
       readonly answer: Required<Pick<KvAnswered, 'revision' | 'kvs'>>;
     }
-  /** The member accepts a watch on all keys, at this revision. `from`: the first one to tell of; null: the next one. */
+  /**
+   * The member accepts a watch on all keys, at this revision. `from` is the start revision; null means the next one.
+   */
   | {
       readonly type: 'watch';
       readonly watch: string;
@@ -43,7 +45,7 @@ export type Told =
       readonly from: number | null;
       readonly revision: number;
     }
-  /** The watch has now been told everything up to `through`. */
+  /** The watch has now received everything up to `through`. */
   | {
       readonly type: 'changes';
       readonly watch: string;
@@ -55,14 +57,14 @@ export type Told =
   /** The member has restarted without a majority, and says that its reads may be old until it has caught up. */
   | { readonly type: 'alone'; readonly member: string };
 
-/** Does without the shared validators, which every simulated store would otherwise load in the browser. */
+/** Avoids the shared validators, which every simulated store would otherwise load in the browser. */
 function misuse(usage: string): PolderError {
   return new PolderError('InvalidArgument', `Invalid arguments. Usage: ${usage}`);
 }
 
 type ToldRead = Extract<Told, { type: 'read' }>;
 
-/** Everything that `ToldRevisions` knows, in plain JSON. */
+/** The complete state of a `ToldRevisions`, as plain JSON. */
 export interface ToldState {
   readonly revisions: readonly (readonly [revision: number, member: string, changes: readonly ToldChange[]])[];
   readonly watches: readonly (readonly [watch: string, member: string, through: number])[];
@@ -71,7 +73,7 @@ export interface ToldState {
   readonly waiting: readonly ToldRead[];
 }
 
-/** Which kind of answer broke a promise. */
+/** The kind of response that violated a guarantee. */
 export type ToldRule = 'Watch' | 'Serializable read';
 
 interface Known {
@@ -82,10 +84,10 @@ interface Known {
 /** The revision of an empty store. */
 const FIRST_REVISION = 1;
 
-/** Judges a store from its first revision on. The order of its keys must be that of their texts. */
+/** Checks a store from its first revision on. Its keys must sort like their strings. */
 export class ToldRevisions {
   readonly #violated: (rule: ToldRule, sentence: string) => void;
-  /** Who told of each revision first, and what. */
+  /** The first report of each revision, and its source. */
   readonly #revisions = new Map<number, Known>();
   /** Changes of each key, in the order of their revisions. */
   readonly #changes = new Map<string, ToldChange[]>();
@@ -93,10 +95,10 @@ export class ToldRevisions {
   readonly #watches = new Map<string, { readonly member: string; through: number }>();
   readonly #newest = new Map<string, number>();
   readonly #alone = new Set<string>();
-  /** Reads of revisions that watches have not told of yet. */
+  /** Reads at revisions that no watch has reported yet. */
   #waiting: readonly ToldRead[] = [];
 
-  /** `violated` is called for each broken promise. With `state`, the object continues where another one was. */
+  /** `violated` is called for each violation. With `state`, the checker resumes where another one stopped. */
   constructor(violated: (rule: ToldRule, sentence: string) => void, state?: ToldState) {
     if (typeof violated !== 'function' || (state !== undefined && !Array.isArray(state?.revisions))) {
       throw misuse('new ToldRevisions((rule, sentence) => { … }, savedState)');
@@ -120,12 +122,12 @@ export class ToldRevisions {
     };
   }
 
-  /** Watches have told everything up to this revision. */
+  /** Watches have reported everything up to this revision. */
   get known(): number {
     return this.#known;
   }
 
-  /** Returns a key that changed at this revision, or null if no watch has told of it. */
+  /** Returns a key that changed at this revision, or null if no watch has reported it. */
   keyChangedAt(revision: number): string | null {
     return this.#revisions.get(revision)?.changes[0]?.key ?? null;
   }
@@ -135,7 +137,7 @@ export class ToldRevisions {
     return this.#newest.get(member) ?? 0;
   }
 
-  /** Returns the first revision that the watch has not been told of. */
+  /** Returns the first revision that the watch has not received. */
   next(watch: string): number {
     return (this.#watches.get(watch)?.through ?? FIRST_REVISION) + 1;
   }
@@ -220,7 +222,7 @@ export class ToldRevisions {
     while (this.#revisions.has(this.#known + 1)) this.#known++;
     for (const change of changes) {
       const all = this.#changes.get(change.key) ?? [];
-      // A new watch may be told of a revision before another one has caught up.
+      // A new watch may receive a revision before another one has caught up.
       all.splice(all.findLastIndex((earlier) => earlier.revision < revision) + 1, 0, change);
       this.#changes.set(change.key, all);
     }
@@ -296,7 +298,7 @@ function revisionOf({ asked, answer }: ToldRead): number {
   return asked.revision ?? answer.revision;
 }
 
-/** Whether two lists have the same keys and values in the same order. This is much faster than comparing their texts. */
+/** Whether two lists have the same keys and values in the same order. This is much faster than comparing their JSON. */
 function areSame<Pair extends ToldChange | KeySeen>(a: readonly Pair[], b: readonly Pair[]): boolean {
   return a.length === b.length && a.every(({ key, value }, i) => key === b[i]?.key && value === b[i].value);
 }

@@ -2,10 +2,10 @@ import { checkArgument, fields } from '../../../base/argument-checks.ts';
 import { checkOperations, POSITIVE } from '../arguments.ts';
 import {
   type ConsistencyVerdict,
-  described,
+  describeOperation,
+  formatValue,
   inInvocationOrder,
   type RecordedOperation,
-  shown,
   thinAir,
   verdictOf,
   whyNothing,
@@ -25,7 +25,7 @@ export interface SequentialViolation {
   readonly longestOrder: readonly RecordedOperation[];
   /** The next operation of each process. None of them fits after that order. */
   readonly stuck: readonly RecordedOperation[];
-  /** Describes the violation to people. */
+  /** A human-readable description of the violation. */
   readonly sentence: string;
 }
 
@@ -75,10 +75,10 @@ export function checkSequential(
     case 'invalid': {
       const met = found.stuck.map(({ step, met: value }) => {
         const why = step.sees === null ? 'may not be overwritten yet' : 'stands there';
-        return `${described(step.operation)}, where ${shown(program.values[value])} ${why}`;
+        return `${describeOperation(step.operation)}, where ${formatValue(program.values[value])} ${why}`;
       });
       const placed = found.order.length;
-      const start = `No order that keeps each process's own explains every answer: the longest found places ${placed} operations`;
+      const start = `No order that preserves each process's program order explains every response: the longest found places ${placed} operations`;
       const sentence = `${start}, and then none of these fits: ${met.join('; ')}.`;
       const stuck = found.stuck.map(({ step }) => step.operation);
       return { ...verdictOf([{ longestOrder: found.order, stuck, sentence }], null), states, order: null };

@@ -193,7 +193,7 @@ describe('sequential consistency', () => {
     expect(checkSequential(recorded(...operations))).toMatchObject({ result: 'valid' });
   });
 
-  test('another function is refused', () => {
+  test('another function is rejected', () => {
     expect(() => checkSequential(recorded([0, 'enqueue', 1]))).toThrow('use read, write or cas');
   });
 });

@@ -1,7 +1,14 @@
 import { checkArgument, fields, listOf, oneOf } from '../../../base/argument-checks.ts';
 import { addTo } from '../add-to.ts';
 import { checkOperations } from '../arguments.ts';
-import { checkRegisterOperation, described, inInvocationOrder, thinAir, verdictOf, whyAmbiguous } from '../recorded.ts';
+import {
+  checkRegisterOperation,
+  describeOperation,
+  inInvocationOrder,
+  thinAir,
+  verdictOf,
+  whyAmbiguous,
+} from '../recorded.ts';
 import {
   GUARANTEES,
   type SessionGuarantee,
@@ -14,7 +21,7 @@ import { checkVersions, versionOf } from './versions.ts';
 
 /** Options of `checkSessions`. */
 export interface SessionOptions {
-  /** The guarantees that the store promises. Default: all four. */
+  /** The guarantees that the store claims. Default: all four. */
   readonly guarantees?: readonly SessionGuarantee[];
 }
 
@@ -42,7 +49,7 @@ export function checkSessions(operations: readonly VersionedOperation[], options
     if (ofKey.some(({ version, outcome }) => version !== undefined && outcome === 'ok')) {
       const untagged = ofKey.find((operation) => operation.outcome === 'ok' && versionOf(operation) === null);
       if (untagged === undefined) violations.push(...checkVersions(key, ofKey, guarantees));
-      else reasons.push(`${described(untagged)} has no version, and others of that key have: tag all or none`);
+      else reasons.push(`${describeOperation(untagged)} has no version, and others of that key have: tag all or none`);
       continue;
     }
     const ambiguous = whyAmbiguous(ofKey);
@@ -56,7 +63,7 @@ export function checkSessions(operations: readonly VersionedOperation[], options
     else violations.push(thinAirRead(key, thin));
   }
   if (!operations.some(({ outcome, f }) => outcome === 'ok' && f !== 'write')) {
-    reasons.push('no read succeeded, so that nothing shows what a session knew: run for longer, with reads');
+    reasons.push('no read succeeded, so nothing shows what a session knew: run for longer, with reads');
   }
   return verdictOf(violations, reasons[0] ?? null);
 }

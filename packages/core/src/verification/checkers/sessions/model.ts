@@ -30,17 +30,17 @@ export interface SessionPair {
   readonly second: VersionedOperation;
 }
 
-/** A broken session guarantee. */
+/** A violation of a session guarantee. */
 export interface SessionViolation {
   /**
-   * The guarantee that is broken. If there are several, they cannot all hold, but values alone do not show which is
-   * broken.
+   * The violated guarantee. If there are several, they cannot all hold, but the values alone do not show which one
+   * fails.
    */
   readonly guarantees: readonly SessionGuarantee[];
   readonly key: string;
-  /** With versions, one pair. With values, pairs that form a circle. */
+  /** With versions, one pair. With values, pairs that form a cycle. */
   readonly pairs: readonly SessionPair[];
-  /** Describes the violation to people. */
+  /** A human-readable description of the violation. */
   readonly sentence: string;
 }
 

@@ -237,7 +237,7 @@ describe('what cannot be judged', () => {
     expect(checkSessions(recorded([0, 'read', 7])).violations[0]?.sentence).toContain('no operation can have written');
   });
 
-  test('another function is refused', () => {
+  test('another function is rejected', () => {
     expect(() => checkSessions(recorded([0, 'enqueue', 1]))).toThrow('use read, write or cas');
   });
 });

@@ -1,7 +1,7 @@
 import { componentsOf } from '../graph/components.ts';
 import { CycleSearch } from '../graph/cycles.ts';
 import { type Digraph, DigraphBuilder, type Edge } from '../graph/digraph.ts';
-import { atKey, described, identityOf, shown, writtenBy } from '../recorded.ts';
+import { atKey, describeOperation, formatValue, identityOf, writtenBy } from '../recorded.ts';
 import {
   GUARANTEES,
   type SessionGuarantee,
@@ -31,9 +31,9 @@ interface Session {
 }
 
 /**
- * Checks a key whose values are each written once. The order of versions is unknown, but each guarantee puts some
- * values in order. A guarantee is broken if this order has a circle. The check is exact: without a circle, some order
- * of versions satisfies all guarantees.
+ * Checks a key whose values are each written once. The version order is unknown, but each guarantee orders some values.
+ * A guarantee is violated if that order has a cycle. The check is exact: without a cycle, some version order satisfies
+ * all guarantees.
  */
 export class ValueOrder {
   readonly #key: string;
@@ -144,7 +144,7 @@ export class ValueOrder {
   #addFutureRead(at: number, ownWrite: number): void {
     const [first, second] = [this.#operations[at], this.#operations[ownWrite]];
     if (first === undefined || second === undefined || !this.#guarantees.has('writes-follow-reads')) return;
-    const sentence = `writes-follow-reads is broken at ${atKey(this.#key)}: ${described(first)} came before that process wrote it.`;
+    const sentence = `writes-follow-reads is broken at ${atKey(this.#key)}: ${describeOperation(first)} came before that process wrote it.`;
     const pair = { guarantee: 'writes-follow-reads', first, second } as const;
     this.#violations.push({ guarantees: ['writes-follow-reads'], key: this.#key, pairs: [pair], sentence });
   }
@@ -180,8 +180,8 @@ export class ValueOrder {
     });
     const guarantees = GUARANTEES.filter((guarantee) => pairs.some((pair) => pair.guarantee === guarantee));
     const why = circle.map(({ from, to }, at) => {
-      const [older, newer] = [shown(this.#shown[from]), shown(this.#shown[to])];
-      return `${newer} is newer than ${older}, for ${reason(pairs[at] as SessionPair)}`;
+      const [older, newer] = [formatValue(this.#shown[from]), formatValue(this.#shown[to])];
+      return `${newer} is newer than ${older}, because ${reason(pairs[at] as SessionPair)}`;
     });
     const broken =
       guarantees.length === 1 ? `${guarantees[0]} is broken` : `${guarantees.join(' and ')} cannot both hold`;
@@ -193,6 +193,6 @@ export class ValueOrder {
 
 function reason({ guarantee, first, second }: SessionPair): string {
   if (first === null) return 'nothing comes before every write';
-  if (guarantee === null) return `${described(second)} replaced the one by the other`;
-  return `${described(first)} came before ${described(second)} (${guarantee})`;
+  if (guarantee === null) return `${describeOperation(second)} replaced one with the other`;
+  return `${describeOperation(first)} came before ${describeOperation(second)} (${guarantee})`;
 }

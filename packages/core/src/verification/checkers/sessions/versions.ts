@@ -1,4 +1,4 @@
-import { atKey, described } from '../recorded.ts';
+import { atKey, describeOperation } from '../recorded.ts';
 import type { SessionGuarantee, SessionViolation, VersionedOperation } from './model.ts';
 
 interface Newest {
@@ -52,7 +52,7 @@ export function versionOf({ f, value, version }: VersionedOperation): number | n
 function violationOf(guarantee: SessionGuarantee, key: string, before: Newest, after: Newest): SessionViolation {
   const shownVersion = (version: number): string => (Number.isFinite(version) ? `version ${version}` : 'no version');
   const [first, second] = [before, after].map(({ version, operation }) => {
-    return `${described(operation)} has ${shownVersion(version)}`;
+    return `${describeOperation(operation)} has ${shownVersion(version)}`;
   });
   const sentence = `${guarantee} is broken at ${atKey(key)}: ${second}, yet in the same session ${first} came before it.`;
   const pairs = [{ guarantee, first: before.operation, second: after.operation }];

@@ -1,6 +1,6 @@
 import { checkArgument, fields, oneOf } from '../../../base/argument-checks.ts';
 import { checkOperations, POSITIVE } from '../arguments.ts';
-import { inInvocationOrder, type RecordedOperation, shown, verdictOf } from '../recorded.ts';
+import { formatValue, inInvocationOrder, type RecordedOperation, verdictOf } from '../recorded.ts';
 import { findCycles } from './cycles.ts';
 import { Dependencies } from './dependencies.ts';
 import { keyShown, nameOf } from './describe.ts';
@@ -15,7 +15,10 @@ import { addVersionOrder } from './version-order.ts';
 
 /** Options of `checkTransactions`. */
 export interface TransactionOptions {
-  /** What the store promises. Anomalies that it allows are reported separately. Default: `serializable`. */
+  /**
+   * The isolation level that the store claims. Anomalies that it allows are reported separately. Default:
+   * `serializable`.
+   */
   readonly model?: TransactionModel;
   /**
    * Maximum number of nodes that searches for cycles may visit. Beyond it, cycles are still found, but perhaps not the
@@ -102,7 +105,7 @@ function whyRepeated({ transactions, interned }: TransactionHistory): string | n
     return steps.some((step) => (step.type === 'append' || step.type === 'write') && step.element === element);
   });
   const who = writers.slice(0, 2).map(nameOf).join(' and ');
-  const what = `${shown(interned.valueOf[element])} at ${keyShown(interned, key)}`;
+  const what = `${formatValue(interned.valueOf[element])} at ${keyShown(interned, key)}`;
   return `${what} is written more than once (${who}): write each value of a key once, so that a read shows its writer`;
 }
 
@@ -129,7 +132,7 @@ function isNothing({ valueOf }: TransactionHistory['interned'], element: number)
 function whyUnknown({ transactions }: TransactionHistory, cutShort: boolean, maxVisits: number): string | null {
   if (!transactions.some(({ outcome }) => outcome === 'ok')) return 'no transaction succeeded: run for longer';
   const seen = transactions.some(({ steps }) => steps.some(({ type }) => type === 'list' || type === 'read'));
-  if (!seen) return 'no transaction that succeeded read anything, so that nothing shows what the writes did: add reads';
+  if (!seen) return 'no transaction that succeeded read anything, so nothing shows what the writes did: add reads';
   if (!cutShort) return null;
-  return `cycles were found that the model allows, and no graver one within ${maxVisits} visits: raise maxVisits`;
+  return `cycles were found that the model allows, and no more serious one within ${maxVisits} visits: raise maxVisits`;
 }

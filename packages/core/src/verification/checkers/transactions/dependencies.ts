@@ -42,8 +42,8 @@ export class Dependencies {
       if (outcome !== 'ok') continue;
       this.#happened[id] = 1;
       for (const step of steps) {
-        if (step.type === 'list') for (const element of step.elements) this.#witness(element);
-        if (step.type === 'read') this.#witness(step.element);
+        if (step.type === 'list') for (const element of step.elements) this.#markObserved(element);
+        if (step.type === 'read') this.#markObserved(step.element);
       }
     }
   }
@@ -56,7 +56,7 @@ export class Dependencies {
     return this.#happened[transaction] === 1;
   }
 
-  #witness(element: number): void {
+  #markObserved(element: number): void {
     const writer = this.writer(element);
     if (writer !== NOBODY && this.#transactions[writer]?.outcome === 'info') this.#happened[writer] = 1;
   }

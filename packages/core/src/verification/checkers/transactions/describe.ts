@@ -1,5 +1,5 @@
 import { clientOf } from '../history.ts';
-import { shown } from '../recorded.ts';
+import { formatValue } from '../recorded.ts';
 import type { Transaction, TransactionViolation } from './model.ts';
 import { INITIAL, type Interned } from './parse.ts';
 
@@ -14,7 +14,7 @@ export function keyShown(interned: Interned, key: number): string {
 }
 
 export function elementShown(interned: Interned, element: number): string {
-  return element === INITIAL ? 'nothing' : shown(interned.valueOf[element]);
+  return element === INITIAL ? 'nothing' : formatValue(interned.valueOf[element]);
 }
 
 /** Shows a list. Only the end of a long one is shown, because that is where versions differ. */
@@ -35,7 +35,10 @@ export function writeShown(interned: Interned, transaction: Transaction, element
 }
 
 /** Describes an anomaly without a cycle. */
-export function alone(transactions: readonly Transaction[], sentence: string): Omit<TransactionViolation, 'anomaly'> {
+export function acyclicAnomaly(
+  transactions: readonly Transaction[],
+  sentence: string,
+): Omit<TransactionViolation, 'anomaly'> {
   const text = `${sentence.slice(0, 1).toUpperCase()}${sentence.slice(1)}`;
   return { transactions: transactions.map(({ operation }) => operation), cycle: [], sentence: text };
 }

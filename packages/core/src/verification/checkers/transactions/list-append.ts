@@ -1,5 +1,5 @@
 import type { Dependencies, Update } from './dependencies.ts';
-import { alone, elementShown, keyShown, listShown, nameOf, readShown, writeShown } from './describe.ts';
+import { acyclicAnomaly, elementShown, keyShown, listShown, nameOf, readShown, writeShown } from './describe.ts';
 import type { Findings } from './findings.ts';
 import type { Transaction } from './model.ts';
 import { INITIAL, type Interned, NOBODY, type TransactionHistory } from './parse.ts';
@@ -81,7 +81,7 @@ export class ListAnalysis {
             const saw = readShown(this.#interned, transaction, key, listShown(this.#interned, elements));
             const due = listShown(this.#interned, [...(state.base ?? []), ...state.own]);
             const what = state.base === null ? `a list that ends with ${due}` : due;
-            return alone([transaction], `${saw}, but after its own steps it should have read ${what}.`);
+            return acyclicAnomaly([transaction], `${saw}, but after its own steps it should have read ${what}.`);
           });
         }
         local.set(key, { base: elements, own: [] });
@@ -102,7 +102,7 @@ export class ListAnalysis {
       this.#findings.add('future-read', () => {
         const saw = readShown(this.#interned, transaction, key, listShown(this.#interned, elements));
         const what = elementShown(this.#interned, element);
-        return alone([transaction], `${saw}, before it appended ${what} itself.`);
+        return acyclicAnomaly([transaction], `${saw}, before it appended ${what} itself.`);
       });
     }
   }
@@ -116,10 +116,10 @@ export class ListAnalysis {
         if (writer !== null && writer.outcome !== 'fail') continue;
         const saw = `${nameOf(transaction)} read ${elementShown(interned, element)} in ${keyShown(interned, key)}`;
         if (writer === null) {
-          this.#findings.add('thin-air-read', () => alone([transaction], `${saw}, which nobody appended.`));
+          this.#findings.add('thin-air-read', () => acyclicAnomaly([transaction], `${saw}, which nobody appended.`));
         } else {
           const sentence = `${saw}, which ${nameOf(writer)} appended, and that one failed.`;
-          this.#findings.add('G1a', () => alone([writer, transaction], sentence));
+          this.#findings.add('G1a', () => acyclicAnomaly([writer, transaction], sentence));
         }
       }
       const last = elements.at(-1) ?? INITIAL;
@@ -127,7 +127,10 @@ export class ListAnalysis {
       if (writer === null || writer === transaction || writer.outcome === 'fail' || interned.isFinal[last]) continue;
       this.#findings.add('G1b', () => {
         const saw = readShown(interned, transaction, key, listShown(interned, elements));
-        return alone([writer, transaction], `${saw}, in the middle of ${nameOf(writer)}, which appended more there.`);
+        return acyclicAnomaly(
+          [writer, transaction],
+          `${saw}, in the middle of ${nameOf(writer)}, which appended more there.`,
+        );
       });
     }
   }
@@ -150,9 +153,9 @@ export class ListAnalysis {
           const saw = [read, longest].map(({ transaction, elements }) => {
             return readShown(interned, transaction, key, listShown(interned, elements));
           });
-          return alone(
+          return acyclicAnomaly(
             [read.transaction, longest.transaction],
-            `${saw.join(', and ')}: neither grew out of the other.`,
+            `${saw.join(', and ')}: neither is a prefix of the other.`,
           );
         });
       }
@@ -163,7 +166,7 @@ export class ListAnalysis {
   #addDuplicate(transaction: Transaction, key: number, elements: readonly number[]): void {
     this.#findings.add('duplicate-elements', () => {
       const saw = readShown(this.#interned, transaction, key, listShown(this.#interned, elements));
-      return alone([transaction], `${saw}: one append took effect twice.`);
+      return acyclicAnomaly([transaction], `${saw}: one append took effect twice.`);
     });
   }
 
@@ -209,7 +212,7 @@ export class ListAnalysis {
       if (ordinal === due) continue;
       const what = writeShown(this.#interned, writer, element, 'appended');
       const sentence = `${what} as number ${ordinal + 1} of its appends there, but reads show it as number ${due + 1}.`;
-      this.#findings.add('incompatible-order', () => alone([writer], sentence));
+      this.#findings.add('incompatible-order', () => acyclicAnomaly([writer], sentence));
       return;
     }
   }
@@ -224,7 +227,9 @@ export class ListAnalysis {
       if (loser === null) continue;
       const lost = writeShown(this.#interned, loser, failed, 'appended');
       const kept = writeShown(this.#interned, writer, element, 'appended');
-      this.#findings.add('dirty-update', () => alone([loser, writer], `${lost} and failed, yet ${kept} behind it.`));
+      this.#findings.add('dirty-update', () =>
+        acyclicAnomaly([loser, writer], `${lost} and failed, yet ${kept} behind it.`),
+      );
       return;
     }
   }

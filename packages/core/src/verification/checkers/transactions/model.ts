@@ -114,7 +114,7 @@ export interface TransactionViolation {
   readonly transactions: readonly RecordedOperation[];
   /** The edges of the cycle, which end where it began. Empty for an anomaly without a cycle. */
   readonly cycle: readonly Dependency[];
-  /** Describes the violation to people. */
+  /** A human-readable description of the violation. */
   readonly sentence: string;
 }
 

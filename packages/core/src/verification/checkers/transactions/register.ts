@@ -1,6 +1,6 @@
 import { addTo } from '../add-to.ts';
 import type { Dependencies, Update } from './dependencies.ts';
-import { alone, elementShown, keyShown, nameOf, readShown, writeShown } from './describe.ts';
+import { acyclicAnomaly, elementShown, keyShown, nameOf, readShown, writeShown } from './describe.ts';
 import type { Findings } from './findings.ts';
 import type { Transaction } from './model.ts';
 import { INITIAL, type Interned, NOBODY, type TransactionHistory } from './parse.ts';
@@ -69,7 +69,7 @@ export class RegisterAnalysis {
           this.#findings.add('internal', () => {
             const saw = readShown(this.#interned, transaction, key, elementShown(this.#interned, element));
             const what = elementShown(this.#interned, state.due);
-            return alone([transaction], `${saw}, but after its own steps it should have read ${what}.`);
+            return acyclicAnomaly([transaction], `${saw}, but after its own steps it should have read ${what}.`);
           });
         }
         if (state?.due === element) continue;
@@ -83,7 +83,7 @@ export class RegisterAnalysis {
   #addFuture(transaction: Transaction, key: number, element: number): void {
     this.#findings.add('future-read', () => {
       const saw = readShown(this.#interned, transaction, key, elementShown(this.#interned, element));
-      return alone([transaction], `${saw}, before it wrote that itself.`);
+      return acyclicAnomaly([transaction], `${saw}, before it wrote that itself.`);
     });
   }
 
@@ -94,14 +94,14 @@ export class RegisterAnalysis {
     if (writer === transaction) return;
     const saw = (): string => readShown(interned, transaction, key, elementShown(interned, element));
     if (writer === null) {
-      this.#findings.add('thin-air-read', () => alone([transaction], `${saw()}, which nobody wrote.`));
+      this.#findings.add('thin-air-read', () => acyclicAnomaly([transaction], `${saw()}, which nobody wrote.`));
     } else if (writer.outcome === 'fail') {
       this.#findings.add('G1a', () =>
-        alone([writer, transaction], `${saw()}, which ${nameOf(writer)} wrote and failed.`),
+        acyclicAnomaly([writer, transaction], `${saw()}, which ${nameOf(writer)} wrote and failed.`),
       );
     } else if (!interned.isFinal[element]) {
       const sentence = `which ${nameOf(writer)} overwrote itself before it was done`;
-      this.#findings.add('G1b', () => alone([writer, transaction], `${saw()}, ${sentence}.`));
+      this.#findings.add('G1b', () => acyclicAnomaly([writer, transaction], `${saw()}, ${sentence}.`));
     }
   }
 
@@ -136,7 +136,7 @@ export class RegisterAnalysis {
       this.#findings.add('dirty-update', () => {
         const lost = writeShown(this.#interned, loser, version);
         const kept = `${nameOf(writer)} read that at ${keyShown(this.#interned, key)} and replaced it`;
-        return alone([loser, writer], `${lost} and failed, yet ${kept}.`);
+        return acyclicAnomaly([loser, writer], `${lost} and failed, yet ${kept}.`);
       });
     }
   }

@@ -3,9 +3,9 @@ import { LABELS } from './dependencies.ts';
 import type { Transaction } from './model.ts';
 
 /**
- * Adds that one transaction ended before another began. A chain of junctions along time needs only as many edges as
- * there are events, however many transactions ran at once. A transaction of unknown outcome never ends, so nothing
- * comes after it (zoo rule D6).
+ * Adds real-time edges: one transaction ended before another began. A chain of junctions needs only as many edges as
+ * there are events, whatever the concurrency. A transaction of unknown outcome never ends, so nothing comes after it
+ * (zoo rule D6).
  */
 export function addRealtimeOrder(builder: DigraphBuilder, transactions: readonly Transaction[]): void {
   const events: { at: number; node: number; ends: boolean }[] = [];

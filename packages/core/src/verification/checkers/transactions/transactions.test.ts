@@ -496,7 +496,7 @@ describe('what else can be wrong', () => {
     });
   });
 
-  test('a transaction that is no list of steps is refused with what to write instead', () => {
+  test('a transaction that is no list of steps is rejected with what to write instead', () => {
     expect(() => checkTransactions(recorded([0, 'txn', { x: 1 }, '']))).toThrow('is a txn without a list');
     expect(() => checkTransactions(txns([['cas', 'x', 1]]))).toThrow('has the step ["cas","x",1]');
     expect(() =>

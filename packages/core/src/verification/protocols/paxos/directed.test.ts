@@ -60,7 +60,7 @@ describe('on a slow disk', () => {
       expect(write(cluster, 'kept')).toBe(true);
       cluster.crash(cluster.leader());
       let candidate = 0;
-      // Its promises are held back, and come when it asks again in its next life.
+      // Its promises are held back, and come when it asks again in its next incarnation.
       cluster.filter = (_, to, message) => {
         if (message.type !== 'promise' || candidate !== 0) return 'deliver';
         candidate = to;

@@ -23,7 +23,7 @@ type Pending = { readonly after: number } & (
 
 /** What is known of one member. */
 interface Seen {
-  /** These fields concern the member's present life. */
+  /** These fields concern the member's current incarnation. */
   pending: Pending[];
   commitIndex: number;
   appliedIndex: number;
@@ -138,7 +138,10 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
     this.#of(member).appliedTerm = this.applied[appliedIndex - 1]?.term ?? 0;
   }
 
-  /** A member that starts, or has installed a snapshot, knows the voters of its time. One that joins knows none at first. */
+  /**
+   * A member that starts, or has installed a snapshot, knows the voters of its time. One that joins knows none at
+   * first.
+   */
   onMembers(member: number, { configuration, commitIndex }: ReplicaStatus): void {
     const voters = votersOf(configuration);
     const expected = this.#rulingAt(commitIndex + 1).voters;
@@ -149,7 +152,10 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
     );
   }
 
-  /** The voters change in two steps: the new ones choose, and then the old ones leave (consensus/paxos/SPEC.md, "Membership"). */
+  /**
+   * The voters change in two steps: the new ones choose, and then the old ones leave (consensus/paxos/SPEC.md,
+   * "Membership").
+   */
   #onConfiguration({ index, command }: Entry): void {
     const configuration = decodeConfiguration(command);
     const { ballot } = defined(this.#chosen.get(index), 'what is learned was chosen');
@@ -236,8 +242,8 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
   }
 
   /**
-   * A value is chosen when a majority of the voters has accepted it in one ballot. No other value is ever chosen for that index
-   * (§2.2, P2).
+   * A value is chosen when a majority of the voters has accepted it in one ballot. No other value is ever chosen for
+   * that index (§2.2, P2).
    */
   #choose(index: number, ballot: number): void {
     const key = index * BALLOTS + ballot;

@@ -47,7 +47,7 @@ export function paxosMembershipStorm(options: PaxosSimulationOptions = {}): Scen
 
 /**
  * Returns a campaign that grows a cluster from one member to five, replaces all five, and shrinks it to one, while the
- * network and processes fail. The leader decides each step by the present membership.
+ * network and processes fail. The leader decides each step by the current membership.
  */
 export function paxosMembershipWalk(options: PaxosSimulationOptions = {}): Scenario<StoreTypes> {
   return membershipReplaced('paxos-membership', membersOf(options));

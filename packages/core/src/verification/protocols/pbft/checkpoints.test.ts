@@ -80,7 +80,7 @@ describe('PBFT, checkpoints (§4.3)', () => {
       four.run(MS);
     };
     four.cut = (from, to) => from === 4 || to === 4;
-    // The liar prepares with the others, in the place of the one that is away.
+    // The Byzantine member prepares with the others, in the place of the one that is away.
     for (let i = 1; i <= 4; i++) {
       const digest = proofs.digestOf([four.request(CLIENT, i, 'x', i)]);
       four.tell(four.proofs(4).sign<Vote>({ type: 'commit', member: 4, view: 0, sequence: i, digest }), [2, 3]);

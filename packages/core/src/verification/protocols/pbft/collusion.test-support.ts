@@ -1,6 +1,7 @@
 /**
- * Liars of one mind that take every side at once: they vote for whatever anybody has proposed, as primaries propose two batches
- * for one number, and begin one view from several quorums. It is what two quorums must not fall for.
+ * Colluding Byzantine members that support every side: they vote for whatever anybody has proposed, as primaries
+ * propose two batches for one number, and begin one view from several quorums. It is what two quorums must not fall
+ * for.
  */
 import type { NewView, ViewChange, Vote } from '../../../consensus/pbft/index.ts';
 import { CLIENT, type PbftCluster } from './manual-cluster.ts';

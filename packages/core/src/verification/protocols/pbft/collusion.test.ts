@@ -74,12 +74,12 @@ function schedule(seed: number, size: number, rules: Partial<PbftRules> = {}): s
   return parting() ?? (isServed ? null : `schedule ${seed}: members do not come to rest`);
 }
 
-describe('PBFT among lying members that support every side', () => {
+describe('PBFT among Byzantine members that support every side', () => {
   it('no two correct members ever differ, and all serve again when the network works (B1, B4, PB2, PB9, PB16)', () => {
     for (let seed = 1; seed <= SCHEDULES; seed++) expect(schedule(seed, seed % 4 === 0 ? 7 : 4)).toBeNull();
   });
 
-  it('if two quorums share only lying members, a few schedules show a disagreement (B4, PB2)', () => {
+  it('if two quorums share only Byzantine members, a few schedules show a disagreement (B4, PB2)', () => {
     const quorum = (_: number, faults: number): number => 2 * faults;
     const seeds = Array.from({ length: 40 }, (_, i) => i + 1);
     expect(seeds.some((seed) => schedule(seed, 4, { quorum })?.includes('two batches'))).toBe(true);

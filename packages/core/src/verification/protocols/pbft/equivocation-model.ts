@@ -36,7 +36,10 @@ export interface EquivocationOptions {
   readonly rules?: Partial<PbftRules>;
   /** Whether members may ask for the second view. Default: yes. */
   readonly viewChange?: boolean;
-  /** `together` (default): equal votes arrive when they complete a quorum. `singly`: each arrives at any time, which shows nothing else. */
+  /**
+   * `together` (default): equal votes arrive when they complete a quorum. `singly`: each arrives at any time, which
+   * shows nothing else.
+   */
   readonly votes?: 'together' | 'singly';
 }
 
@@ -58,7 +61,7 @@ export interface EquivocationState {
   readonly said: readonly number[];
 }
 
-/** Messages, by number, arrive at a correct member. Its time-out passes if there are none. */
+/** Messages, by number, arrive at a correct member. Its timeout passes if there are none. */
 export interface EquivocationAction {
   readonly member: number;
   readonly messages: readonly number[];
@@ -229,7 +232,7 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
     return [...groups.values()];
   }
 
-  /** Lets a member take messages, or its time-out if there are none. `before` is null at its start. */
+  /** Lets a member take messages, or its timeout if there are none. `before` is null at its start. */
   #step(member: number, before: number | null, messages: readonly number[]): Step {
     const key = `${member} ${before} ${messages.join()}`;
     const known = this.#steps.get(key) ?? this.#compute(member, before, messages);
@@ -304,7 +307,10 @@ function request(): Request {
   return { ...unsigned, signature: sealsOf(CLIENT).sign(contentOf(unsigned)) };
 }
 
-/** Which members have signed a certificate makes no difference, so view changes and new views count as equal if they prove the same. */
+/**
+ * Which members have signed a certificate makes no difference, so view changes and new views count as equal if they
+ * prove the same.
+ */
 function keyOf(message: PbftMessage): string {
   const digests = (votes: readonly Vote[]): string => votes.map(({ digest }) => digest).join();
   if (message.type === 'viewChange')

@@ -12,7 +12,7 @@ type Executed = Parameters<NonNullable<PbftHostOptions['onExecuted']>>[0];
 
 const COUNTED = ['executed', 'views', 'checkpoints', 'transfers', 'lies', 'answers', 'malformedFrames'] as const;
 type Counted = (typeof COUNTED)[number];
-/** What a member counts by itself in each life. */
+/** What a member counts by itself in each incarnation. */
 const PER_INCARNATION = [
   'views',
   'checkpoints',
@@ -39,7 +39,7 @@ export class PbftInvariants extends Archived {
   #faulty: Set<number>;
   /** The frame that was checked last, because most frames go to all other members. */
   #checked: Uint8Array | null = null;
-  /** What each member's present life has counted. */
+  /** What each member's current incarnation has counted. */
   #incarnationCounts = new Map<number, Partial<Record<Counted, number>>>();
 
   constructor(violated: RunContext['violated'], byzantine: readonly number[], window: number) {

@@ -8,7 +8,9 @@ import { type PbftStoreTypes, pbftStore } from './replicated-store.ts';
 const SECOND_US = 1_000_000;
 const ALL = [1, 2, 3, 4];
 
-/** Four hosts, on which members are started with any list. The checks of a run expect a single cluster, so they are off. */
+/**
+ * Four hosts, on which members are started with any list. The checks of a run expect a single cluster, so they are off.
+ */
 function hosts() {
   const lists = new Map<number, readonly number[]>();
   const protocol = pbftStore(ALL.length);

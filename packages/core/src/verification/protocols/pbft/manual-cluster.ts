@@ -41,7 +41,7 @@ interface Member {
   unsynced: { readonly mark: number; readonly bytes: Uint8Array }[];
   held: Send[];
   alive: boolean;
-  /** Digests of the batches that this life has executed, by sequence number. */
+  /** Digests of the batches that this incarnation has executed, by sequence number. */
   executed: Map<number, string>;
 }
 
@@ -106,7 +106,7 @@ export class PbftCluster {
     return this.#member(id).executed.get(sequence) ?? null;
   }
 
-  /** Returns the digest that the member's checkpoint would give to its present state. */
+  /** Returns the digest that the member's checkpoint would give to its current state. */
   stateDigest(id: number): string {
     return new Snapshot(this.status(id).executed, this.pbft(id).state(), PART_BYTES, sealsOf(id)).digest;
   }

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { PbftMessage, Vote } from '../../../consensus/pbft/index.ts';
 import { CLIENT, MS, PbftCluster } from './manual-cluster.ts';
 
-/** What liar `member` proposes, truly signed. */
+/** A validly signed proposal of the Byzantine member `member`. */
 function proposal(four: PbftCluster, member: number, view: number, sequence: number, values: readonly number[]) {
   const proofs = four.proofs(member);
   const batch = values.map((value) => four.request(CLIENT + value, 1, 'x', value));
@@ -40,7 +40,7 @@ describe('PBFT, the normal case (§4.2)', () => {
     for (const client of [1, 2]) expect(four.answers(CLIENT + client, 1).size).toBe(1);
   });
 
-  it('a member accepts only the first of two proposals for one number, even after a loss of power (B1, PB2)', () => {
+  it('a member accepts only the first of two proposals for one number, even after a power loss (B1, PB2)', () => {
     const four = new PbftCluster(4, { byzantine: [1] });
     const [one, other] = [proposal(four, 1, 0, 1, [1]), proposal(four, 1, 0, 1, [2])];
     four.hand(2, one);
@@ -119,7 +119,7 @@ describe('PBFT, the normal case (§4.2)', () => {
     expect(four.status(2).executed).toBeGreaterThan(16);
   });
 
-  it('a batch is refused as a whole if it contains a request that no client has signed (PB6)', () => {
+  it('a batch is rejected as a whole if it contains a request that no client has signed (PB6)', () => {
     const four = new PbftCluster(4, { byzantine: [1] });
     const proofs = four.proofs(1);
     const asked = four.request(CLIENT, 1, 'x', 1);

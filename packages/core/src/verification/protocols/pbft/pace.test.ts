@@ -10,7 +10,7 @@ describe('PBFT, slow primaries', () => {
     asked = 0;
   });
 
-  /** Returns how long the cluster takes to execute a request that all members know. The time-out is 400 ms. */
+  /** Returns how long the cluster takes to execute a request that all members know. The timeout is 400 ms. */
   const takesMs = (heldMs: number, syncMs = 0): number => {
     const beganUs = four.nowUs;
     const before = four.status(2).executed;
@@ -26,7 +26,7 @@ describe('PBFT, slow primaries', () => {
     return (four.nowUs - beganUs) / MS;
   };
 
-  it('a primary that holds each request until just before the time-out is replaced, and requests are fast again (PB25)', () => {
+  it('a primary that holds each request until just before the timeout is replaced, and requests are fast again (PB25)', () => {
     const took = Array.from({ length: 10 }, () => takesMs(380));
     expect(took.slice(0, 5).every((ms) => ms >= 380)).toBe(true);
     expect(four.ids.map((id) => four.status(id).view)).toEqual([1, 1, 1, 1]);

@@ -1,4 +1,4 @@
-/** PBFT with the key-value store and its leases, through the driver that real members use. */
+/** PBFT with the key-value store and its leases, through the production driver. */
 
 import { ByteReader, ByteWriter } from '../../../base/bytes.ts';
 import { type Archive, Archived, archivePart } from '../../../consensus/codecs.ts';

@@ -14,10 +14,10 @@ import { pbft } from './protocol.ts';
 import { type PbftStoreTypes, pbftStore } from './replicated-store.ts';
 import type { PbftSimulationOptions, PbftTypes } from './types.ts';
 
-/** One of this many seeds has seven members, because the others catch five times as many mistakes with equal work. */
+/** One of this many seeds has seven members, because the others catch five times as many bugs with equal work. */
 const SEVEN_MEMBERS_SEEDS = 16;
 /**
- * One of this many seeds is long. Short runs catch as many mistakes with equal work, except those that need several view
+ * One of this many seeds is long. Short runs catch as many bugs with equal work, except those that need several view
  * changes. The two numbers have no common divisor, so long runs have seven members, too.
  */
 const LONG_SEEDS = 31;
@@ -60,8 +60,8 @@ export function longPbft(): Scenario<PbftTypes> {
 }
 
 /**
- * Returns a campaign in which members are so far apart that a request takes longer than the first time-out. Nothing
- * else is wrong. Members make progress only if their time-out grows from view to view.
+ * Returns a campaign in which members are so far apart that a request takes longer than the first timeout. Nothing
+ * else is wrong. Members make progress only if their timeout grows from view to view.
  */
 export function pbftFarApart(options: PbftSimulationOptions = {}): Scenario<PbftTypes> {
   return scenario<PbftTypes>({
@@ -98,8 +98,8 @@ function allFaults(...more: readonly FaultSource[]): Swarm {
 }
 
 /**
- * Reports to most members that their connection to one peer, usually the primary, has closed. Without `dies` the report is
- * false. With it, three in four times that peer crashes or the primary is cut off.
+ * Reports to most members that their connection to one peer, usually the primary, has closed. Without `dies` the report
+ * is false. With it, three in four times that peer crashes or the primary is cut off.
  */
 export function closedConnections({ dies }: { readonly dies: boolean }): FaultSource {
   return source('closed connections', 2, (scene, draw) => {

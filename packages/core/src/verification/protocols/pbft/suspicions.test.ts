@@ -7,7 +7,7 @@ import { CLIENT, MS, PbftCluster } from './manual-cluster.ts';
 import { type PbftStoreTypes, pbftStore } from './replicated-store.ts';
 import { closedConnections } from './searches.ts';
 
-/** More than the primary may be silent after a hint, and a quarter of the time-out. */
+/** More than the primary may be silent after a hint, and a quarter of the timeout. */
 const SOON = 100 * MS;
 const LONG = 2_000 * MS;
 
@@ -78,7 +78,7 @@ describe('PBFT, a connection to the primary closes', () => {
     expect(heardSuspicions(four)).toEqual([]);
   });
 
-  it('a liar that closes its own connections and falls silent makes nobody suspect the primary (PB28)', () => {
+  it('a Byzantine member that closes its own connections and falls silent makes nobody suspect the primary (PB28)', () => {
     const four = new PbftCluster(4, { byzantine: [4] });
     four.cut = (from) => from === 1;
     four.close(4, [1, 2, 3]);
@@ -86,7 +86,7 @@ describe('PBFT, a connection to the primary closes', () => {
     expect(heardSuspicions(four)).toEqual([]);
   });
 
-  it('one member that has lost the primary stays in the view, whatever a liar tells it (PB28)', () => {
+  it('one member that has lost the primary stays in the view, whatever a Byzantine member tells it (PB28)', () => {
     const four = new PbftCluster(4, { byzantine: [4] });
     cutOff(four, [2]);
     const [honest] = heardSuspicions(four) as [Suspicion];
@@ -99,7 +99,7 @@ describe('PBFT, a connection to the primary closes', () => {
     expect([honest.member, ...viewsOf(four, [1, 2, 3])]).toEqual([2, 0, 0, 0]);
   });
 
-  it('a liar cannot collect suspicions while the primary does its work (PB28)', () => {
+  it('a Byzantine member cannot collect suspicions while the primary does its work (PB28)', () => {
     const four = new PbftCluster(4, { byzantine: [4] });
     cutOff(four, [2]);
     four.tell(four.request(CLIENT, 1, 'x', 1), [1]);
@@ -118,7 +118,7 @@ describe('PBFT, a connection to the primary closes', () => {
   it.each([
     ['at once', false],
     ['later, if the proof is lost', true],
-  ])('if a liar completes the quorum for only one member, the others follow %s (PB29)', (_, isLost) => {
+  ])('if a Byzantine member completes the quorum for only one member, the others follow %s (PB29)', (_, isLost) => {
     const four = new PbftCluster(4, { byzantine: [4] });
     cutOff(four, [2, 3]);
     four.cut = (_from, _to, message) => isLost && isAboutSuspicions(message);
@@ -140,7 +140,7 @@ describe('PBFT, a connection to the primary closes', () => {
     expect(viewsOf(four, four.ids)).toEqual([1, 1, 1, 1]);
   });
 
-  it('a member that knows no suspicions follows the others, or they all wait for the time-out (PB29)', () => {
+  it('a member that knows no suspicions follows the others, or they all wait for the timeout (PB29)', () => {
     const views = [4, 7].map((size) => {
       const cluster = new PbftCluster(size);
       cluster.cut = (_, to, message) => to === 2 && isAboutSuspicions(message);
@@ -159,7 +159,7 @@ describe('PBFT, a connection to the primary closes', () => {
   });
 });
 
-describe('simulated members with the key-value store, whose time-out is longer than the run', () => {
+describe('simulated members with the key-value store, whose timeout is longer than the run', () => {
   const storeTiming = { electionTimeoutUs: seconds(60), heartbeatUs: 15_000, proposalTimeoutUs: seconds(2) };
   const run = (dies: boolean) =>
     scenario<PbftStoreTypes>({

@@ -10,7 +10,7 @@ import {
 import { invalidSignature } from './frames.ts';
 import { CLIENT, MS, PbftCluster } from './manual-cluster.ts';
 
-/** What members have told liar `to` of leaving for a view, one of each. */
+/** What members have told Byzantine member `to` of leaving for a view, one of each. */
 function changesFor(four: PbftCluster, view: number): ViewChange[] {
   const changes = four.heard.flatMap(({ message }) =>
     message.type === 'viewChange' && message.view === view ? [message] : [],
@@ -53,7 +53,7 @@ describe('PBFT, view changes (§4.4)', () => {
     expect(four.executions.filter(({ member }) => member === 3).map(({ result }) => result)).toEqual(['1', '2']);
   });
 
-  it('a new view that leaves out what was prepared, or invents something, is refused (B2, PB10)', () => {
+  it('a new view that leaves out what was prepared, or invents something, is rejected (B2, PB10)', () => {
     const four = new PbftCluster(4, { byzantine: [2] });
     four.cut = isCommit;
     four.tell(four.request(CLIENT, 1, 'x', 1), [1]);

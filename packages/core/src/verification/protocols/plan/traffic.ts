@@ -25,7 +25,7 @@ interface Operation {
   readonly level: Level;
   readonly key: string;
   readonly startedUs: number;
-  /** Members in the order in which the client tries them, nearest first. `tries` is the index of the present one. */
+  /** Members in the order in which the client tries them, nearest first. `tries` is the index of the current one. */
   readonly order: readonly number[];
   tries: number;
 }

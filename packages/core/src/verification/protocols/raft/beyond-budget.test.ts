@@ -6,7 +6,7 @@ import { generalRaft } from './searches.ts';
 /** Always the same members: one alone that loses its disk is a new cluster, and breaks more than these promises. */
 const replicas = (seed: number) => raft(seed % 2 === 0 ? 3 : 5, { snapshotEntries: 60, trailingEntries: 20 });
 
-it('a run beyond the fault budget ends with a broken promise or with stopped members, and reports it', () => {
+it('a run beyond the fault budget ends with a violated invariant or with stopped members, and reports it', () => {
   const beyond = generalRaft({}, { replicas, mayStop: true, budget: { damagedMembers: 5, driftPpm: 500 } }).faults(
     disk.lost(),
     disk.rot(),

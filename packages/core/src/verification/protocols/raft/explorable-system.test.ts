@@ -156,7 +156,10 @@ describe('the explorer finds a broken rule', () => {
   });
 });
 
-/** The others' requests for votes are lost: what they would lead to is left out, and the way found is a way all the same. */
+/**
+ * The others' requests for votes are lost: what they would lead to is left out, and the way found is a way all the
+ * same.
+ */
 function onlyCampaigning(
   members: readonly number[],
   system: ExplorableSystem<RaftMessage>,

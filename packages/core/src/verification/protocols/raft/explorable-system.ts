@@ -36,8 +36,8 @@ export interface RaftSystemOptions {
 /**
  * Returns Raft as a system to explore.
  *
- * All timers are always due: election time-outs, heartbeats and quorum checks come at any moment and in any order. So
- * no member refuses a vote because it heard from its leader recently (D §4.2.3); that rule concerns progress only. All
+ * All timers are always due: election timeouts, heartbeats and quorum checks come at any moment and in any order. So
+ * no member rejects a vote because it heard from its leader recently (D §4.2.3); that rule concerns progress only. All
  * directories are registered from the start, so the network does not carry registrations. It does not carry forwarded
  * proposals either, because clients propose to leaders.
  */
@@ -76,7 +76,7 @@ function noOp(term: number, index: number): Entry {
 }
 
 /**
- * Whether the message only tells of a later term: it refuses a vote or an older leader. Requests and appends tell of
+ * Whether the message only tells of a later term: it rejects a vote or an older leader. Requests and appends tell of
  * terms, too.
  */
 function isNotice(message: RaftMessage): boolean {
@@ -85,7 +85,7 @@ function isNotice(message: RaftMessage): boolean {
 }
 
 /**
- * Whether the member will ignore this message for ever. The reasons are that a durable term never decreases, even in a
+ * Whether the member will ignore this message forever. The reasons are that a durable term never decreases, even in a
  * crash, and that a member is candidate or leader of a term only once. None of this depends on `RaftRules`, so a broken
  * rule is explored as widely as a sound one.
  */

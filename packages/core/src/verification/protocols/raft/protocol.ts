@@ -22,7 +22,7 @@ export type RaftOutcome = StoreOutcome;
 /** Options of `raft`. */
 export type RaftSimulationOptions = StoreOptions<RaftMessage, RaftRules>;
 
-/** What a mistake changes in members that run Raft. */
+/** What a bug changes in members that run Raft. */
 export type RaftSabotage = Sabotage<RaftMessage, RaftRules>;
 
 /** Explores replicas alone, without log, driver and state machine; see explore/SPEC.md. */

@@ -63,7 +63,7 @@ export function raftMembershipStorm(options: RaftSimulationOptions = {}): Scenar
 
 /**
  * Returns a campaign that grows a cluster from one member to five, replaces all five, and shrinks it to one, while the
- * network and processes fail. The leader decides each step by the present membership.
+ * network and processes fail. The leader decides each step by the current membership.
  */
 export function raftMembershipWalk(options: RaftSimulationOptions = {}): Scenario<RaftTypes> {
   return membershipReplaced('raft-membership', membersOf(options));

@@ -10,7 +10,7 @@ function led(seed: number): { cluster: SimulatedCluster; leader: number; followe
 }
 
 describe('a hint that the leader has died', () => {
-  it('leads to an election long before the time-out if it is right and votes are not split', () => {
+  it('leads to an election long before the timeout if it is right and votes are not split', () => {
     const elected = Array.from({ length: 20 }, (_, i) => i + 1).filter((seed) => {
       const { cluster, leader, followers } = led(seed);
       cluster.crash(leader);

@@ -42,7 +42,9 @@ describe('a member whose directory was wiped', () => {
     expect(cluster.stopped.size).toBe(1);
   });
 
-  /** The old directory is heard by `old` alone, the new one by `fresh` alone; which of them came to speak as a voter? */
+  /**
+   * The old directory is heard by `old` alone, the new one by `fresh` alone; which of them came to speak as a voter?
+   */
   function whoVotes(members: number, old: readonly number[], fresh: readonly number[]): string[] {
     const cluster = new SimulatedCluster({ seed: 3, members, mayStop: true });
     const voters = new Set<string>();
@@ -77,8 +79,8 @@ describe('a member whose directory was wiped', () => {
   );
 
   /**
-   * Members 3 and 4 have never heard of 5 and 6, which lose their disks. Together they are four of six, and may lack what the
-   * six have acknowledged.
+   * Members 3 and 4 have never heard of 5 and 6, which lose their disks. Together they are four of six, and may lack
+   * what the six have acknowledged.
    */
   it('never votes, even if as many members are wiped as a cluster may lose at once (R26)', () => {
     const cluster = new SimulatedCluster({ seed: 3, members: 6, mayStop: true });

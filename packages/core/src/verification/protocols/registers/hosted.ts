@@ -2,7 +2,7 @@ import { type Archive, Archived, archivePart } from '../../../consensus/codecs.t
 import type { RegistersHost } from '../../../registers/index.ts';
 import type { DiskResult } from '../../../world/world.ts';
 
-/** Passes the events of a member to the host that real members run. */
+/** Passes the events of a member to the production host. */
 export abstract class Hosted extends Archived {
   abstract readonly host: RegistersHost;
 

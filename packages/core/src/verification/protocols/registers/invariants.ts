@@ -56,7 +56,7 @@ export class RegistersInvariants extends Archived {
   #counts = new Map<Counted, number>(COUNTED.map((name) => [name, 0]));
   /** The highest acknowledged tag of each key, separately for each member and for majorities. */
   #promised = new Map<string, Promised>();
-  /** What each member's present life has counted. */
+  /** What each member's current incarnation has counted. */
   #incarnationCounts = new Map<number, Partial<Record<Counted, number>>>();
 
   /** What each member knew when it died. It must still know this after a restart. */

@@ -35,7 +35,7 @@ const ASKED = record<Asked>({ id: varint, request: requestCodec, repeats: bool }
 /** How often a process polls whether it has become a member. */
 const POLL_US = 20_000;
 
-/** One life of a member, with the replica, host and log that real members run. */
+/** One incarnation of a member, with the replica, host and log that real members run. */
 export class RegistersProcess extends Hosted implements Process<RegistersStatusOfMember> {
   readonly #environment: Environment<RegisterOutcome>;
   readonly #invariants: RegistersInvariants;

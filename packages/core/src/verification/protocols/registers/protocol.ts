@@ -1,4 +1,4 @@
-/** Simulates the leaderless registers with the code that real members run. */
+/** Simulates the leaderless registers with the production code. */
 
 import { assert } from '../../../base/assert.ts';
 import { ByteReader, type ByteWriter, equalBytes, text } from '../../../base/bytes.ts';

@@ -77,7 +77,7 @@ export function generalRegisters(
 
 /**
  * Returns a campaign of races. Three members with different wall clocks serve many strong operations and eventual
- * writes of one key. Frames take long, and members seldom exchange what they missed. This finds mistakes that need an
+ * writes of one key. Frames take long, and members seldom exchange what they missed. This finds bugs that need an
  * old answer, a slow clock and a weaker write at the same moment.
  */
 export function registersRaces(

@@ -59,7 +59,7 @@ export class LeaseHolder extends Archived {
 /** Checks each expiry of the held lease against the faults before it. In doubt, a member counts as unhealthy. */
 export class LeaseLiveness extends Archived {
   readonly #context: RunContext;
-  /** For each member, the kinds of repairs that its ongoing faults wait for. Damage waits for ever. */
+  /** For each member, the kinds of repairs that its ongoing faults wait for. Damage waits forever. */
   #ongoing = new Map<number, readonly string[]>();
   /** When a fault of each member last began or ended. */
   #disturbedUs = new Map<number, number>();

@@ -27,8 +27,8 @@ interface HostsOptions extends Pick<StoreOptions<never, never>, 'durable' | 'sna
 }
 
 /**
- * Hosts on which members are started with any list of members, so that there can be several clusters. The invariants of the simulator
- * expect a single one, so these members are not watched. What tests compare is the data.
+ * Hosts on which members are started with any list of members, so that there can be several clusters. The invariants of
+ * the simulator expect a single one, so these members are not watched. What tests compare is the data.
  */
 export class Hosts {
   readonly made: StoreCluster<RaftMessage> | StoreCluster<PaxosMessage>;

@@ -129,7 +129,7 @@ export abstract class StoreInvariants<Message> extends Archived implements Obser
     this.#repairs = field(varint, this.#repairs);
   }
 
-  /** State Machine Safety (Raft §5.4.3): all members apply the same entry at each index, in every life. */
+  /** State Machine Safety (Raft §5.4.3): all members apply the same entry at each index, in every incarnation. */
   protected checkApplied(member: number, entry: Entry): void {
     const { index, term } = entry;
     const fingerprint = fingerprintOf(entry);

@@ -1,6 +1,6 @@
 /**
- * Schedules against read leases, for any protocol with a leader: the next one acknowledges a write while the old one still
- * believes that it leads. Each throws a `Violation` if the old leader then answers a read with an old value.
+ * Schedules against read leases, for any protocol with a leader: the next one acknowledges a write while the old one
+ * still believes that it leads. Each throws a `Violation` if the old leader then answers a read with an old value.
  */
 
 import { text, utf8 } from '../../../base/bytes.ts';
@@ -44,7 +44,9 @@ export function leaseSchedules<Message extends { readonly type: string }, Sabota
     return cluster;
   };
 
-  /** Member 3 has just heard leader 1 and restarts. Member 2, which is cut off from the leader, asks it for its support. */
+  /**
+   * Member 3 has just heard leader 1 and restarts. Member 2, which is cut off from the leader, asks it for its support.
+   */
   const restart: Schedule<Sabotage> = (sabotage, seed, recording) => {
     const cluster = leased(sabotage, seed, recording);
     cluster.partition([1], [2]);
@@ -74,7 +76,9 @@ export function leaseSchedules<Message extends { readonly type: string }, Sabota
     readAfterWrite(cluster);
   };
 
-  /** The last answer that leader 1 gets from member 3 is in flight so long that member 3 no longer waits for its leader. */
+  /**
+   * The last answer that leader 1 gets from member 3 is in flight so long that member 3 no longer waits for its leader.
+   */
   const lateAnswer: Schedule<Sabotage> = (sabotage, seed, recording) => {
     const cluster = leased(sabotage, seed, recording);
     cluster.partition([1], [2]);

@@ -107,17 +107,17 @@ describe.each(PROTOCOLS)('a cluster whose members change by $name', ({ Cluster, 
     put(made, 'after');
   });
 
-  it('gets a new leader without an election time-out when the leader removes itself (R16)', () => {
+  it('gets a new leader without an election timeout when the leader removes itself (R16)', () => {
     const made = started(3, 3);
     put(made, 'before');
     const first = led(made);
     made.changeMembership(first, `remove ${first}`);
-    // Election time-outs are 100 to 200 ms here.
+    // Election timeouts are 100 to 200 ms here.
     expect(made.runUntil(() => made.leader() !== 0 && made.leader() !== first, 50_000)).toBe(true);
     expect(made.voters(made.leader())).toHaveLength(2);
   });
 
-  it('refuses an added member that lost its disk and uses its old ID (R26)', () => {
+  it('rejects an added member that lost its disk and uses its old ID (R26)', () => {
     const made = started(3, 4, { seed: 3, mayStop: true });
     grow(made, 4);
     made.wipe(4);

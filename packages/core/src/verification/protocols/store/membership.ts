@@ -1,6 +1,6 @@
 /**
  * Membership changes of a simulated cluster. A fault source asks for a simple step, and the leader turns it into
- * changes that fit its present configuration.
+ * changes that fit its current configuration.
  */
 
 import { AssertionError, assert, unreachable } from '../../../base/assert.ts';

@@ -71,7 +71,7 @@ export interface Observer<Message> {
   readonly watches: WatchHistory;
   onStart(member: number, recovered: Recovered): void;
   onEffect(member: number, effect: Effect<Message>): void;
-  /** Called when records are durable, even if a mistake of the zoo hides this from the replica. */
+  /** Called when records are durable, even if a bug of the zoo hides this from the replica. */
   onPersisted(member: number, mark: number): void;
   onStatus(member: number, status: ReplicaStatus): void;
   /** Called after a start, and after a snapshot replaced the state. */

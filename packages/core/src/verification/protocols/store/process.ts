@@ -44,7 +44,7 @@ export interface Checkers<Message> {
   onResult(result: KvResult): void;
 }
 
-/** One life of a member, with its driver, replica, state machine and log. */
+/** One incarnation of a member, with its driver, replica, state machine and log. */
 export class StoreProcess<Message, Rules> extends Archived implements Process<StoreStatus> {
   readonly #environment: Environment<StoreOutcome>;
   readonly #options: StoreOptions<Message, Rules>;
@@ -63,7 +63,7 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
   readonly #driver: Driver<Message, KvResult, KvRequest, KvResult>;
   readonly #watchReaders: WatchReaders;
   readonly #requests: StoreRequests;
-  /** The last proposal, for the mistake of proposing it again later. */
+  /** The last proposal, for the bug of proposing it again later. */
   #previous: Uint8Array | null = null;
   #maintainUs = 0;
 

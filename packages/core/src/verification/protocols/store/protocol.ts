@@ -82,7 +82,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
   readonly #violated: RunContext['violated'];
   /** The configuration with which the cluster starts. */
   readonly #first: Configuration;
-  /** ID of each member's present data directory. */
+  /** ID of each member's current data directory. */
   #directories = new Map<number, number>();
   readonly #identities = new Identities();
 
@@ -288,7 +288,10 @@ const MAX_ENTRIES = 3;
 /** Of longer values, reports show only the size. */
 const MAX_VALUE_BYTES = 100;
 
-/** Short forms of messages and states, for people. `fields` are the parts of a message that are shown, besides its entries. */
+/**
+ * Short forms of messages and states, for people. `fields` are the parts of a message that are shown, besides its
+ * entries.
+ */
 function readableStore<Message extends object>(
   codec: Codec<Message>,
   fields: readonly string[],

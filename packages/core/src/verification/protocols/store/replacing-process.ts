@@ -16,7 +16,10 @@ export const MAX_MEMBER = 30;
 const INTERVAL_US = 500_000;
 const CHECK_EVERY_US = 25_000;
 
-/** Errors after which a directory can never take part again. An empty one starts under its first number, which may be removed. */
+/**
+ * Errors after which a directory can never take part again. An empty one starts under its first number, which may be
+ * removed.
+ */
 const UNUSABLE = [...LOG_DAMAGE, 'DirectoryReplaced', 'Removed'];
 /** Errors after which the host, or its service manager, starts the member again on its directory. */
 const RESTARTS = ['Admitted', 'CorruptSnapshot', 'ReusedBoot'];
@@ -148,7 +151,7 @@ export class ReplacingProcess implements Process<StoreStatus> {
     else this.#readNotice(status);
   }
 
-  /** Makes at most one change, because each is derived from the present configuration. */
+  /** Makes at most one change, because each is derived from the current configuration. */
   #lead(nowUs: number, status: StoreStatus): void {
     let changes = this.#replacements.nextSteps(nowUs, status).slice(0, 1);
     for (const former of status.configuration.members) {

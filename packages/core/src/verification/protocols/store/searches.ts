@@ -84,8 +84,8 @@ export function generalSearch(
 /**
  * Chooses the cluster for a seed. In half of the seeds, three or five members stay the same. In the others, one to five
  * members start, and more may be added. In one of three seeds, leaders hold read leases. In half of the seeds, the
- * store is durable; in the others, it is in memory. In half of the seeds, members upgrade to the newest rules and clients
- * write large values, and members that stay the same replace themselves; in the others, the first rules stay.
+ * store is durable; in the others, it is in memory. In half of the seeds, members upgrade to the newest rules and
+ * clients write large values, and members that stay the same replace themselves; in the others, the first rules stay.
  */
 function drawnCluster(
   create: Create,
@@ -122,7 +122,7 @@ export function membershipStorm(name: string, create: Create): Scenario<StoreTyp
 
 /**
  * Returns a campaign that grows a cluster from one member to five, replaces all five, and shrinks it to one, while the
- * network and processes fail. The leader decides each step by the present membership.
+ * network and processes fail. The leader decides each step by the current membership.
  */
 export function membershipReplaced(name: string, create: Create): Scenario<StoreTypes> {
   const replicas = (_: number, members = 10): Protocol<StoreTypes> => create(members, { initial: 1 });
@@ -136,8 +136,8 @@ export function membershipReplaced(name: string, create: Create): Scenario<Store
 }
 
 /**
- * Returns a campaign in which all members end at the same moment and start again, and new members join meanwhile. Clients must
- * not be shown an older state than before.
+ * Returns a campaign in which all members end at the same moment and start again, and new members join meanwhile.
+ * Clients must not be shown an older state than before.
  */
 export function restarts(name: string, create: Create): Scenario<StoreTypes> {
   const replicas = (seed: number, members = 6): Protocol<StoreTypes> =>

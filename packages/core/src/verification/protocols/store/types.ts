@@ -72,7 +72,7 @@ export interface StoreOptions<Message, Rules> {
    * must then return to full strength. It excludes `initial`. Default: no.
    */
   readonly autoReplace?: boolean;
-  /** Creates an observer for each life of a member. It may read that member's clock. */
+  /** Creates an observer for each incarnation of a member. It may read that member's clock. */
   readonly observer?: (member: number, nowUs: () => number) => DriverObserver<Message>;
   /** For the zoo: injects a bug into every member. */
   readonly sabotage?: Sabotage<Message, Rules>;

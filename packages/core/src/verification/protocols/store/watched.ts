@@ -61,8 +61,8 @@ export class WatchHistory extends Archived {
   #before = new Map<number, number>();
   #events = 0;
   /**
-   * Members whose store may have rot that they have not found yet. Their watching clients pause: these are not part of a
-   * saved run, so they must not decide when the rot is found.
+   * Members whose store may have rot that they have not found yet. Their watching clients pause: these are not part of
+   * a saved run, so they must not decide when the rot is found.
    */
   rotten = new Set<number>();
 
@@ -99,8 +99,8 @@ export class WatchHistory extends Archived {
   }
 
   /**
-   * Whether the member serves clients at this revision: it must first have what was committed when it started. Real members find
-   * that out by asking a majority.
+   * Whether the member serves clients at this revision: it must first have what was committed when it started. Real
+   * members find that out by asking a majority.
    */
   serves(member: number, revision: number): boolean {
     return revision >= (this.#before.get(member) ?? 0);
@@ -186,7 +186,7 @@ function changesBetween(before: readonly Version[], after: readonly Version[], r
   return changes;
 }
 
-/** The clients of one member in one life. They read when the store calls them. */
+/** The clients of one member in one incarnation. They read when the store calls them. */
 export class WatchReaders {
   readonly #member: number;
   readonly #machine: Watchable;

@@ -17,17 +17,17 @@ export interface Bug {
   readonly pitfalls: readonly string[];
   /** What the broken code does, in one sentence. */
   readonly breaks: string;
-  /** Where the rule or the mistake is described, if possible in the protocol's paper. */
+  /** Where the rule or the bug is described, if possible in the protocol's paper. */
   readonly source: string;
-  /** What catches the mistake. `general`: the protocol's general campaign of random faults. */
+  /** What catches the bug. `general`: the protocol's general campaign of random faults. */
   readonly caughtBy:
     | {
         readonly type: 'general';
         readonly seeds: SeedRunner;
-        /** What the mistake changes in members that run Raft, so that it can be switched on in other scenarios. */
+        /** What the bug changes in members that run Raft, so that it can be switched on in other scenarios. */
         readonly raft?: Partial<RaftSabotage>;
       }
-    /** A scenario written for this mistake. `why` says why random faults seldom find it. */
+    /** A scenario written for this bug. `why` says why random faults seldom find it. */
     | {
         readonly type: 'directed';
         readonly why: string;
@@ -36,7 +36,7 @@ export interface Bug {
         readonly raft?: Partial<RaftSabotage>;
       }
     /**
-     * The mistake is in a small system of its own (`zoo/seed/`), not in the code that real members run, so the general
+     * The bug is in a small system of its own (`zoo/seed/`), not in the production code, so the general
      * campaign cannot find it.
      */
     | { readonly type: 'seed'; readonly seeds: SeedRunner };
@@ -45,28 +45,28 @@ export interface Bug {
 }
 
 export type Reproduction =
-  /** A search with the mistake switched on. Its runs can be recorded and shrunk like any other. */
+  /** A search with the bug switched on. Its runs can be recorded and shrunk like any other. */
   | { readonly type: 'search'; readonly scenario: Scenario<ProtocolTypes> }
   /** A hand-written schedule. `tell` runs a seed and returns its story, which is empty if there is no violation. */
   | { readonly type: 'schedule'; readonly tell: (seed: number) => readonly StoryStep[] };
 
-/** Runs one seed with the mistake switched on. Returns the violation that it causes, or null. */
+/** Runs one seed with the bug switched on. Returns the violation that it causes, or null. */
 export type SeedRunner = (seed: number) => TracedViolation | null;
 
 /** How the bugs of a protocol are injected and searched for. */
 export interface BugInjector<Change, Broken, Types extends ProtocolTypes> {
   /** Returns the complete set of a member's hooks, with this change applied. */
   readonly breakWith: (change: Change) => Broken;
-  /** The general search. Its faults are the same for all mistakes. */
+  /** The general search. Its faults are the same for all bugs. */
   readonly search: (broken: Broken) => Scenario<Types>;
 }
 
 /** The definition of an injected bug. Its ID begins with the rule that it violates; `also` names further ones. */
 export interface BugDefinition<Change, Broken, Types extends ProtocolTypes> extends Pick<Bug, 'breaks' | 'source'> {
   readonly also?: readonly string[];
-  /** What the mistake changes in every member. */
+  /** What the bug changes in every member. */
   readonly change: Change;
-  /** What shows the mistake, if random faults seldom do. `why` says why. A schedule throws a `Violation`. */
+  /** What shows the bug, if random faults seldom do. `why` says why. A schedule throws a `Violation`. */
   readonly needs?: { readonly why: string } & (
     | { readonly schedule: (broken: Broken, seed: number, recording?: Recording) => void }
     | { readonly search: (broken: Broken) => Scenario<Types> }
@@ -136,13 +136,13 @@ export function throwingSchedule<Broken>(
   };
 }
 
-/** The result of looking for a mistake. */
+/** The result of looking for a bug. */
 export interface Detection {
   readonly bug: Bug;
   readonly caught: boolean;
-  /** Number of seeds that were run, including the one that caught the mistake. */
+  /** Number of seeds that were run, including the one that caught the bug. */
   readonly seeds: number;
-  /** The seed that caught the mistake, or 0. */
+  /** The seed that caught the bug, or 0. */
   readonly seed: number;
   readonly violation: TracedViolation | null;
 }
@@ -157,7 +157,7 @@ export interface DetectOptions {
   readonly onSeed?: (tried: number) => boolean | undefined;
 }
 
-/** Runs seeds until one catches the mistake. */
+/** Runs seeds until one catches the bug. */
 export function detect(bug: Bug, options: DetectOptions = {}): Detection {
   const { from = 1, seeds = 1_000, onSeed } = options;
   for (let tried = 1; tried <= seeds; tried++) {

@@ -42,9 +42,9 @@ const LATE_US = 5_000;
 const LAST_DELIVERIES = 2;
 
 /**
- * A schedule cannot be shrunk, and each of its faults and requests is deliberate. So this keeps all of those and every change
- * of state, and drops the routine messages instead. A message stays if it changes a state or completes a request, or if it is
- * the first of its shape to be lost or late since the last fault, request or election.
+ * A schedule cannot be shrunk, and each of its faults and requests is deliberate. So this keeps all of those and every
+ * change of state, and drops the routine messages instead. A message stays if it changes a state or completes a
+ * request, or if it is the first of its shape to be lost or late since the last fault, request or election.
  */
 function milestonesOf(steps: readonly StoryStep[]): readonly StoryStep[] {
   const kept = new Set<number>();

@@ -3,8 +3,8 @@ import { BUGS } from '../catalog.ts';
 import { detect } from './bug.ts';
 
 /**
- * Those that the general campaign catches within a few seeds, one for each part of a member that may be broken; and from which
- * seed on, so that none is looked at again that shows nothing. The zoo's README counts from 1.
+ * Those that the general campaign catches within a few seeds, one for each part of a member that may be broken; and
+ * from which seed on, so that none is looked at again that shows nothing. The zoo's README counts from 1.
  */
 const QUICK: ReadonlyMap<string, number> = new Map([
   ['s1-half-commits', 20],
@@ -29,7 +29,7 @@ const QUICK: ReadonlyMap<string, number> = new Map([
 const RARE: ReadonlyMap<string, number> = new Map([['r13-paxos-changes-on-a-guess', 140]]);
 
 describe('the zoo', () => {
-  it('contains at least 35 mistakes, each with its own ID, a description and a source', () => {
+  it('contains at least 35 bugs, each with its own ID, a description and a source', () => {
     expect(BUGS.length).toBeGreaterThanOrEqual(35);
     expect(new Set(BUGS.map(({ id }) => id)).size).toBe(BUGS.length);
     for (const { id, breaks, source } of BUGS) {
@@ -65,11 +65,11 @@ describe('the zoo', () => {
     },
   );
 
-  it('can reproduce every mistake', () => {
+  it('can reproduce every bug', () => {
     expect(BUGS.filter(({ reproduction }) => reproduction === undefined)).toEqual([]);
   });
 
-  it('has every mistake that this test names', () => {
+  it('has every bug that this test names', () => {
     expect([...QUICK.keys()].filter((id) => !BUGS.some((bug) => bug.id === id))).toEqual([]);
   });
 });

@@ -155,8 +155,8 @@ export const FAULTS = {
     },
   ),
   /**
-   * With `power` the machine is lost: unsynced bytes may be lost or torn, and nothing answers. Otherwise only the process
-   * dies, as with `kill -9`, and the kernel of a Node program closes its connections.
+   * With `power` the machine is lost: unsynced bytes may be lost or torn, and nothing answers. Otherwise only the
+   * process dies, as with `kill -9`, and the kernel of a Node program closes its connections.
    */
   crash: row(
     { member, power: { ...flag, default: false } },

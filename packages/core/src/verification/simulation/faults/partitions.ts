@@ -44,7 +44,7 @@ export function partition(shape?: Shape | 'flapping'): FaultSource {
   });
 }
 
-/** Cuts links and repairs them again, several times, with gaps about as long as a time-out. */
+/** Cuts links and repairs them again, several times, with gaps about as long as a timeout. */
 function flapping(cut: Fault, scene: Scene, draw: Draw): PlannedStep[] {
   const steps: PlannedStep[] = [];
   let afterUs = 0;

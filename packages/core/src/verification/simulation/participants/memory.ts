@@ -9,7 +9,7 @@ import type { Message, Participant, ParticipantsOptions, Self, Told } from './pa
 export class Memory<M extends Message, State> extends Archived {
   readonly #options: ParticipantsOptions<M, State>;
   readonly #context: RunContext;
-  /** The present or last life of each member. */
+  /** The present or last incarnation of each member. */
   readonly #incarnations = new Map<number, Participant<M>>();
   /** What each member has told and must remember. */
   #obligations = new Map<number, Told<M>[]>();

@@ -107,7 +107,7 @@ describe("a participant's stored values", () => {
     return world.state(1).found ?? {};
   };
 
-  it('survive a loss of power once onStored was called; the last value of each name counts', () => {
+  it('survive a power loss once onStored was called; the last value of each name counts', () => {
     for (let seed = 1; seed <= 20; seed++) {
       const world = started(seed);
       for (const [name, value] of [

@@ -71,7 +71,7 @@ export class ParticipantProcess<M extends Message, State> extends Archived imple
     try {
       this.#storage.onDisk(result);
     } catch (error) {
-      // Anything else is a mistake in a callback.
+      // Anything else is a bug in a callback.
       if (!(error instanceof PolderError) || error.code !== 'DiskError') throw error;
       this.#environment.stop(error);
     }

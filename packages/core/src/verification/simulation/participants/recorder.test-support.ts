@@ -84,7 +84,7 @@ export class RecorderWorld {
     });
   }
 
-  /** 0: refused at the door. */
+  /** 0: the connection was refused. */
   ask(member: number, f: string, value: Json = null): number {
     return this.simulation.ask(member, { f, key: '', value });
   }

@@ -167,8 +167,8 @@ export interface RunReport {
   /** The HTTP responses that clients got. Only for Node programs. */
   readonly responses?: ResponseCounts;
   /**
-   * Opaque names of the operations that timed out or have an unknown outcome, which shrinking compares. Missing for protocols that
-   * need not answer every operation, because their checks must handle unknown outcomes anyway.
+   * Opaque names of the operations that timed out or have an unknown outcome, which shrinking compares. Missing for
+   * protocols that need not answer every operation, because their checks must handle unknown outcomes anyway.
    */
   readonly unanswered?: readonly string[];
   readonly seed: number;

@@ -174,7 +174,7 @@ export class Run<Types extends ProtocolTypes> {
   }
 
   /**
-   * Adds what members do at the present moment outside of `step`, as asynchronous code does, and checks the invariants.
+   * Adds what members do at the current moment outside `step`, as asynchronous code does, and checks the invariants.
    * Returns false if the run is over. Like `step`, it never throws a `Violation`.
    */
   complete(act: () => void): boolean {
@@ -311,7 +311,7 @@ export class Run<Types extends ProtocolTypes> {
     return faults.length > 0;
   }
 
-  /** Whether the present stage has reached its goal. */
+  /** Whether the current stage has reached its goal. */
   #stageReached(): boolean {
     switch (this.#notes.course.stage) {
       case 'trouble':

@@ -124,8 +124,8 @@ class Shrinker {
   }
 
   /**
-   * Whether an operation that was answered in the original run times out or has an unknown outcome. A check that overlooks unknown
-   * outcomes would fail for that alone, and the smaller run would no longer show the bug.
+   * Whether an operation that was answered in the original run times out or has an unknown outcome. A check that
+   * overlooks unknown outcomes would fail for that alone, and the smaller run would no longer show the bug.
    */
   #hasNewTimeout({ unanswered = [] }: RunReport): boolean {
     return unanswered.some((name) => !this.#unanswered.has(name));

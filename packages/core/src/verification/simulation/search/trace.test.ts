@@ -98,7 +98,7 @@ describe('a trace', () => {
     ],
     [JSON.stringify({ ...TRACE, script: [{ atUs: 1, do: 'fault' }] }), 'invalid step 0 in its script'],
     [JSON.stringify({ ...TRACE, script: [{ ...TRACE.script[0], atUs: 'soon' }] }), 'invalid step 0 in its script'],
-  ])('that is %s is refused with what is wrong', (text, said) => {
+  ])('that is %s is rejected with what is wrong', (text, said) => {
     const message = expect.stringMatching(new RegExp(`${said}.*: give a file that`));
     expect(() => parseTrace(text)).toThrow(expect.objectContaining({ code: 'MalformedTrace', message }));
   });

@@ -44,7 +44,7 @@ describe('an operation that nobody answers', () => {
     expect(violation?.sentence).toMatch(/^no operation succeeded within .*: member \d never answered/);
   });
 
-  it('leaves the reason to the last answer if members refuse everything', () => {
+  it('leaves the reason to the last answer if members reject everything', () => {
     const replicas = recorders(3, {
       create: (self) => Object.assign(new Recorder(self), { onOperation: (id: number) => self.fail(id, 'no leader') }),
     });

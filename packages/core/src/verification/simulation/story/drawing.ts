@@ -1,6 +1,6 @@
 /** Turns a story into a space-time diagram for `drawSpaceTimeText` and `drawSpaceTimeSvg`. */
 
-import { millisecondsOf, printable, wrap } from '../../checkers/drawing/describe.ts';
+import { formatMilliseconds, printable, wrap } from '../../checkers/drawing/describe.ts';
 import {
   type DrawnMessage,
   drawSpaceTimeText,
@@ -107,7 +107,9 @@ export interface FormatStoryOptions {
   readonly members: number;
   /** Default: 120. */
   readonly widthColumns?: number;
-  /** Maximum number of moments, and of lines in the diagram. The last ones are shown. Default: 40, and 60 for a program. */
+  /**
+   * Maximum number of moments, and of lines in the diagram. The last ones are shown. Default: 40, and 60 for a program.
+   */
   readonly maxMoments?: number;
 }
 
@@ -119,7 +121,7 @@ export function formatStory(steps: readonly StoryStep[], options: FormatStoryOpt
   const isProgram = hasProgramActions(steps);
   const { members, widthColumns = 120, maxMoments = isProgram ? 60 : 40 } = options;
   const told = tell(steps, maxMoments);
-  const times = told.map(({ atUs }) => millisecondsOf(atUs));
+  const times = told.map(({ atUs }) => formatMilliseconds(atUs));
   const timeColumns = Math.max(...times.map((time) => time.length), 0);
   const indent = ' '.repeat(timeColumns + 4);
   const lines = told.flatMap(({ text }, i) =>

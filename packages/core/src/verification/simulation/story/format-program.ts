@@ -1,5 +1,5 @@
 /** Formats the story of a program in the program's terms: requests, files, timers, and the lines that caused them. */
-import { durationWords, millisecondsOf, plural, printable } from '../../checkers/drawing/describe.ts';
+import { formatDuration, formatMilliseconds, plural, printable } from '../../checkers/drawing/describe.ts';
 import type { ProgramAction, SourceLine } from '../program-action.ts';
 import type { Json } from '../protocol.ts';
 import {
@@ -120,7 +120,7 @@ function subjectOf({ member, event }: StoryStep): string {
 }
 
 /** `formatDelay` formats the latency of a late message. */
-function ownText(steps: readonly StoryStep[], formatDelay: (us: number) => string = durationWords): string {
+function ownText(steps: readonly StoryStep[], formatDelay: (us: number) => string = formatDuration): string {
   let [received, lastLines]: string[] = [];
   const parts = steps.flatMap(({ event }) => {
     if (event.type === 'leads') return event.leads ? 'becomes the leader' : 'stops leading';
@@ -196,7 +196,7 @@ function collapseRecurring(
     // The last one has the latest values.
     if (moment === last) return isSame ? [] : moment;
     const more = `${isSame ? 'The same' : 'With other values'} ${group.length - 1} more times`;
-    return { ...moment, text: `${moment.text} ${more}, until ${millisecondsOf(last.atUs)}.` };
+    return { ...moment, text: `${moment.text} ${more}, until ${formatMilliseconds(last.atUs)}.` };
   });
 }
 
@@ -205,7 +205,7 @@ function withoutValues(pattern: string): string {
   return pattern.replace(/`[^`]*`/g, '').replace(/(?<!ember[ -]|:|line |with |gets |\d)\d+/g, '');
 }
 
-// ── Deeds ─────────────────────────────────────────────────────────────────────────────────────────────────────────
+// ── Actions ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /** Returns what the member or client does, to follow its name. */
 function actionText(did: ActionEvent, received: string | undefined, formatDelay: (us: number) => string): string {
@@ -218,7 +218,7 @@ function actionText(did: ActionEvent, received: string | undefined, formatDelay:
     case 'socket':
       return messageText(deed, did, received, formatDelay);
     case 'timer': {
-      const timer = `timer of ${durationWords(Math.round(deed.afterMs * 1_000))}`;
+      const timer = `timer of ${formatDuration(Math.round(deed.afterMs * 1_000))}`;
       return { set: `sets a ${timer}`, clear: `clears a ${timer}`, expire: `is woken by its ${timer}` }[deed.action];
     }
     case 'print':

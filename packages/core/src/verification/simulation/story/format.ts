@@ -1,5 +1,5 @@
 /** Formats a story as plain sentences. */
-import { cut, durationWords, printable, wordsOf } from '../../checkers/drawing/describe.ts';
+import { formatDuration, labelOperation, printable, truncate } from '../../checkers/drawing/describe.ts';
 import { describeViolation } from '../errors.ts';
 import { describeFault, type Fault } from '../faults/index.ts';
 import type { Json } from '../protocol.ts';
@@ -89,7 +89,7 @@ function openingOf({ atUs, member, event }: StoryStep, lateUs: number): string {
     }
     case 'received': {
       const tookUs = atUs - event.sentUs;
-      const late = tookUs === 0 || tookUs < lateUs ? '' : `, sent ${durationWords(tookUs)} earlier`;
+      const late = tookUs === 0 || tookUs < lateUs ? '' : `, sent ${formatDuration(tookUs)} earlier`;
       return `Member ${member} receives ${messageText(event.message) || 'a message'} from member ${event.from}${late}`;
     }
     case 'missed':
@@ -135,7 +135,7 @@ function effectPhrase({ atUs, event }: StoryStep): string {
     case 'sent': {
       // The receivers of the same message are filled in together.
       const sends = `sends ${messageText(event.message)} to \u0000`;
-      const delays = event.arrivesUs.map((us) => durationWords(us - atUs));
+      const delays = event.arrivesUs.map((us) => formatDuration(us - atUs));
       if (delays.length === 0) return `${sends} (lost${event.cut ? ', because the link is cut' : ''})`;
       return delays.length === 1 ? sends : `${sends} (it arrives ${delays.length} times, after ${formatList(delays)})`;
     }
@@ -166,7 +166,7 @@ export function operationText({ f, key, value }: Intent, textOf: (value: Json) =
   const operation = { f, key, value, process: 0, outcome: 'info', invokedAt: 0, completedAt: 0 } as const;
   // Objects are easier to read without quotation marks.
   if (isObject(value)) return `${printable(f)} ${printable(key)} ${textOf(setFieldsOf(value))}`;
-  return wordsOf(operation, false).deed;
+  return labelOperation(operation, false).action;
 }
 
 export function messageText({ kind, content }: StoryMessage): string {
@@ -227,13 +227,13 @@ function setFieldsOf(value: { readonly [name: string]: Json }): Json {
 /** Writes a value like JSON, but without quotation marks, and with `nothing` for null and empty values. */
 export function valueText(value: Json): string {
   if (value === null) return 'nothing';
-  if (typeof value !== 'object') return cut(printable(String(value)), LONGEST_WORD_COLUMNS);
+  if (typeof value !== 'object') return truncate(printable(String(value)), LONGEST_WORD_COLUMNS);
   const isList = Array.isArray(value);
   const parts = isList
     ? value.map(valueText)
     : Object.entries(value).map(([name, part]) => `${printable(name)}: ${valueText(part)}`);
   if (parts.length === 0) return 'nothing';
-  return cut(isList ? `[${parts.join(', ')}]` : `{${parts.join(', ')}}`, LONGEST_VALUE_COLUMNS);
+  return truncate(isList ? `[${parts.join(', ')}]` : `{${parts.join(', ')}}`, LONGEST_VALUE_COLUMNS);
 }
 
 /** Returns `a, b and c`. */

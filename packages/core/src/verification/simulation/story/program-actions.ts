@@ -24,7 +24,7 @@ interface Changed {
   sync: Extract<StoryEvent, { type: 'lost' }>['sync'];
 }
 
-/** The deeds of all members of one run. */
+/** The actions of all members of one run. */
 export class ProgramActionLog {
   /** The keys and values of the latest operations, newest first. */
   #wanted: readonly (readonly string[])[] = [];

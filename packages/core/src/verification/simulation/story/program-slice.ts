@@ -58,7 +58,10 @@ function isAboutAnswers(steps: readonly StoryStep[], violation: StoryStep): bool
   return violation.causes.some((id) => steps[id]?.event.type.endsWith('answered'));
 }
 
-/** Packages read their own files and package.json, which nobody changes. The beginning of a sync matters only to what a crash loses. */
+/**
+ * Packages read their own files and package.json, which nobody changes. The beginning of a sync matters only to what a
+ * crash loses.
+ */
 function isRoutine(event: StoryEvent): boolean {
   // The crash itself is told when it comes.
   if (event.type === 'fault') return event.fault.type === 'crashInCall';

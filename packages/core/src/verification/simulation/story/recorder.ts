@@ -46,7 +46,7 @@ interface MemberTrack {
   leads: boolean;
   /** The values that it has begun to write, by name, with their steps. */
   storing: { readonly name: string; readonly value: Json; readonly step: number }[];
-  /** Whether its present turn consists of callbacks, which say exactly what is handled. */
+  /** Whether its current turn consists of callbacks, which say exactly what is handled. */
   hasCallbacks: boolean;
 }
 
@@ -81,7 +81,7 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
   /** The last step of each operation, by the position of its first event. */
   readonly #operations = new Map<number, number>();
   readonly #actions = new ProgramActionLog();
-  /** The step of each deed, by its number. */
+  /** The step of each action, by its number. */
   readonly #actionSteps = new Map<number, number>();
   /** The step in which a client asked, by the ID of its request. */
   readonly #requests = new Map<number, number>();
@@ -165,7 +165,7 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
   }
 
   #onDeed(member: number, lane: MemberTrack, report: ActionReport): void {
-    // The state has changed before the deed, and the story keeps that order.
+    // The state has changed before the action, and the story keeps that order.
     this.#compare(member);
     const { name, lines, byClient, isFollowed } = report;
     const asked = this.#requests.get(report.operation) ?? -1;
@@ -237,7 +237,7 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
     return this.#add(member, causes, { type: 'started', stored, lost });
   }
 
-  /** Ends the present event: what reached a member waits for its turn, and a turn has changed the state. */
+  /** Ends the current event: what reached a member waits for its turn, and a turn has changed the state. */
   #finishEvent({ timeUs, event }: QueuedEvent): void {
     const { simulation } = this.#run;
     if (event.type === 'timer') return;

@@ -39,7 +39,7 @@ export type StoryEvent =
       readonly client: number;
       readonly operation: Intent;
       readonly reason: 'timeout' | 'down';
-      /** `fail` if the operation certainly did not happen. */
+      /** `fail` if the operation definitely did not happen. */
       readonly completion: Completion;
     }
   | {
@@ -77,7 +77,7 @@ export type StoryEvent =
       /** The client for whose operation it was done, if any. */
       readonly forClient?: number;
       readonly byClient: boolean;
-      /** How long a message was underway; null if it never arrived. 0 if it is not known, and for other deeds. */
+      /** How long a message was in flight; null if it never arrived. 0 if it is not known, and for other actions. */
       readonly tookUs: number | null;
       /** The ID of the step that sent what this one receives, or -1. */
       readonly sent: number;

@@ -28,7 +28,9 @@ import {
 
 type Message = { readonly type: 'ask' | 'have'; readonly id: number; readonly f: string; readonly value: Json };
 
-/** A register at member 1, to which the others forward. It forgets what it had not stored, and repeats what comes twice. */
+/**
+ * A register at member 1, to which the others forward. It forgets what it had not stored, and repeats what comes twice.
+ */
 class Register implements Participant<Message> {
   state: { value: Json } = { value: null };
   readonly #self: Self<Message>;

@@ -25,7 +25,7 @@ function run(refer: (member: number) => number | null): RunReport {
 it('clients ask the member that a refusal names, as the same operation', () => {
   const { operations, history } = run((member) => (member === 2 ? null : 2));
   expect(operations.ok).toBeGreaterThan(50);
-  // Only members that are still starting refuse without a name.
+  // Only members that are still starting reject without a name.
   expect(operations.fail).toBeLessThanOrEqual(3);
   expect(new Set(history.flatMap(({ type, value }) => (type === 'ok' ? [value] : [])))).toEqual(new Set([2]));
 });

@@ -70,7 +70,7 @@ describe('a misdirected write', () => {
   });
 });
 
-describe('what would survive a loss of power', () => {
+describe('what would survive a power loss', () => {
   it('is the synced bytes of each file whose name was synced', () => {
     const disk = new SimulatedDisk();
     append(disk, 'a', 'abc');

@@ -196,7 +196,7 @@ export class SimulatedDisk extends Archived {
     return content !== undefined;
   }
 
-  /** Returns how many bytes of each existing file would survive a loss of power. */
+  /** Returns how many bytes of each existing file would survive a power loss. */
   durableSizes(): ReadonlyMap<string, number> {
     const sizes = new Map<string, number>();
     for (const file of [...this.#names.keys()].sort()) {
@@ -212,7 +212,7 @@ export class SimulatedDisk extends Archived {
   }
 
   /**
-   * Applies a loss of power: each unsynced change of a name is kept or lost, and each file keeps a part of its unsynced
+   * Applies a power loss: each unsynced change of a name is kept or lost, and each file keeps a part of its unsynced
    * bytes.
    */
   crash(draws: Draws): void {
@@ -329,7 +329,7 @@ export class SimulatedDisk extends Archived {
   }
 }
 
-/** Renames what is inside of `from`, if that is a directory. */
+/** Renames what is inside `from`, if that is a directory. */
 function moveInside(names: Map<string, Content>, from: string, to: string): void {
   if (!from.endsWith('/')) return;
   for (const [name, content] of [...names].filter(([each]) => each.startsWith(from))) {

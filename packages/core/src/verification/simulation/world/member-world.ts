@@ -198,7 +198,10 @@ export class MemberWorld extends Archived implements World {
     while (this.#inFlight.length > 0) this.completeDisk();
   }
 
-  /** Ends the present life. Some operations in progress may still happen. With `power`, unsynced bytes may be lost. */
+  /**
+   * Ends the current incarnation. Some operations in progress may still happen. With `power`, unsynced bytes may be
+   * lost.
+   */
   crash(power = true): void {
     const draws = (bound: number): number => this.#shared.random.below(CONCERN.diskCrash, this.#member, bound);
     this.#releaseHeld();

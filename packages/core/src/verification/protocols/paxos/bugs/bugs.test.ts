@@ -15,7 +15,10 @@ import {
   wipedAcceptor,
 } from './schedules.ts';
 
-/** From which seed on the campaign is asked, so that none is looked at again that shows nothing. The zoo's README counts from 1. */
+/**
+ * From which seed on the campaign is asked, so that none is looked at again that shows nothing. The zoo's README counts
+ * from 1.
+ */
 const FROM: Readonly<Record<string, number>> = {
   'm1-promise-omits-the-chosen': 4,
   'm1-promise-omits-the-compacted': 3,

@@ -214,8 +214,8 @@ const carries = (message: PaxosMessage, index: number): boolean =>
   message.type === 'accept' && message.entries.some((entry) => entry.index === index);
 
 /**
- * Members 4 and 5 vote in the place of 2 and 3, which have accepted that and do not know that it was chosen. Leader 1 writes once more with
- * member 5, and dies. Then member 2 campaigns.
+ * Members 4 and 5 vote in the place of 2 and 3, which have accepted that and do not know that it was chosen. Leader 1
+ * writes once more with member 5, and dies. Then member 2 campaigns.
  */
 export const campaignWithOldVoters: PaxosSchedule = (sabotage, seed, recording) => {
   const cluster = withLearners(sabotage, seed, 3, 5, recording);

@@ -4,7 +4,9 @@ import { PbftCluster } from '../manual-cluster.ts';
 import { contentOf } from '../protocol.ts';
 import { intentOf } from '../register-store.ts';
 
-/** Returns four members, of which the primary is Byzantine. With a recording, all that the others do is added to that. */
+/**
+ * Returns four members, of which the primary is Byzantine. With a recording, all that the others do is added to that.
+ */
 export function withByzantinePrimary(rules: Partial<PbftRules>, recording: Recording | undefined): PbftCluster {
   const cluster = new PbftCluster(4, { rules, byzantine: [1] });
   if (recording === undefined) return cluster;

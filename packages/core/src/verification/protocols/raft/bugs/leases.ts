@@ -43,7 +43,9 @@ class WallClockLessor extends Lessor {
   }
 }
 
-/** Rules under which a revocation does not name its proposer, so it takes effect even if another member leads by then. */
+/**
+ * Rules under which a revocation does not name its proposer, so it takes effect even if another member leads by then.
+ */
 const unfenced = {
   ...LESSOR_RULES,
   revocation: ({ id }: { readonly id: LeaseId }) => ({ type: 'leaseRevoke', id }) as const,

@@ -10,7 +10,7 @@ import type { Recording } from '../../zoo/recording.ts';
 import { recorded } from '../../zoo/store-recording.ts';
 import { type RaftSabotage, SimulatedCluster } from '../protocol.ts';
 
-/** Runs a cluster with the mistake switched on. */
+/** Runs a cluster with the bug switched on. */
 export type Schedule = (sabotage: RaftSabotage, seed: number, recording?: Recording) => void;
 
 const put = (value: string) => ({ type: 'put', key: utf8('k'), value: utf8(value) }) as const;

@@ -92,8 +92,8 @@ export function lateAnswerOfALostDisk(rules: Partial<RegisterRules>, recording?:
 }
 
 /**
- * Three members become five, one after the other. One of the three does not know it yet. Its read asks a member that has
- * missed the newest write.
+ * Three members become five, one after the other. One of the three does not know it yet. Its read asks a member that
+ * has missed the newest write.
  */
 export function readAmongEarlierMembers(rules: Partial<RegisterRules>, recording?: Recording): string | null {
   const cluster = newCluster({ rules }, recording);
@@ -126,7 +126,7 @@ export function clockAhead(rules: Partial<RegisterRules>, recording?: Recording)
 export function tagFromTheFuture(rules: Partial<RegisterRules>, recording?: Recording): string | null {
   const three = newCluster({ rules }, recording);
   const time = { physicalMs: 9_000_000_000, logical: 0 };
-  // The tag comes from a lost directory, because the present one knows what it has written.
+  // The tag comes from a lost directory, because the current one knows what it has written.
   const tag = { time, member: 2, incarnation: 200, boot: 1 };
   const dot = { origin: '2#200', sequence: 1 };
   const version = { key: 'x', tag, dot, dependencies: VectorClock.empty, value: utf8('future'), siblings: null };

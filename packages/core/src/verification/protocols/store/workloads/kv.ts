@@ -211,7 +211,7 @@ function readOr(change: string, key: string, { draw, fresh }: Choice): Intent {
 }
 
 /**
- * Reads the value, then writes it if nobody has changed it in between. Otherwise the operation certainly did not
+ * Reads the value, then writes it if nobody has changed it in between. Otherwise the operation definitely did not
  * happen.
  */
 function readThenChange(key: string, answers: readonly Json[], change: (old: Json) => Json, value: Json): KvStep {

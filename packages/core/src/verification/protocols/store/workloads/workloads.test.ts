@@ -24,8 +24,8 @@ const WORKLOADS: readonly (readonly [string, Workload<StoreRequest>])[] = [
 ];
 
 /**
- * A queue's order stays open until its values are taken, and that of appends until somebody reads: few clients, so that a
- * history can be judged.
+ * A queue's order stays open until its values are taken, and that of appends until somebody reads: few clients, so that
+ * a history can be judged.
  */
 const settingsOf = ({ name }: Workload<StoreRequest>): { clients?: number; thinkUs?: number; edition?: number } => {
   // In one seed of the second edition, the checker cannot decide a queue's history.

@@ -12,7 +12,9 @@ type Change = Partial<SeedBugSwitches>;
 
 const EVERY_MISTAKE = Object.fromEntries(Object.keys(NO_BUGS).map((name) => [name, true])) as Change;
 
-/** Returns the mistakes of a system. Its search cannot find mistakes in the code that real members run, so it does not count as general. */
+/**
+ * Returns the bugs of a system. Its search cannot find bugs in the production code, so it does not count as general.
+ */
 function inSystem(
   search: (change: Change) => Scenario<ParticipantTypes>,
   table: Readonly<Record<string, BugDefinition<Change, Change, ParticipantTypes>>>,

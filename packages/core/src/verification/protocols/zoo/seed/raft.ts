@@ -1,5 +1,5 @@
 /**
- * A simple Raft, as one might write it first, with switches for its mistakes. Without them, it is the core of Raft
+ * A simple Raft, as one might write it first, with switches for its bugs. Without them, it is the core of Raft
  * (Ongaro and Ousterhout, 2014, Figure 2). Reads go through the log.
  */
 import type { Participant, Self, StateInvariant } from '../../../simulation/participants/index.ts';
@@ -48,7 +48,7 @@ export interface RaftState {
 
 const TURN_US = 10_000;
 const HEARTBEAT_US = 40_000;
-/** The shortest election time-out; the longest is twice as long. */
+/** The shortest election timeout; the longest is twice as long. */
 export const ELECTION_US = 150_000;
 
 export class SeedRaft implements Participant<RaftMessage> {

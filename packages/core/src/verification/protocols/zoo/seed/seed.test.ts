@@ -76,13 +76,13 @@ describe('the first attempts at a store and at Raft', () => {
     expect(['Linearizability']).toContain(ruleBrokenBy('s9-seed-skips-the-first-entry'));
   });
 
-  it('break at once with all mistakes together', () => {
+  it('break at once with all bugs together', () => {
     for (const id of ['s1-seed-store-as-written', 's8-seed-raft-as-written']) {
       expect(ruleBrokenBy(id)).not.toBe('');
     }
   });
 
-  it('have each mistake in the zoo, alone and together', () => {
+  it('have each bug in the zoo, alone and together', () => {
     expect(SEED_BUGS).toHaveLength(Object.keys(NO_BUGS).length + 2);
   });
 

@@ -1,7 +1,7 @@
 /**
- * A simple replicated store, as one might write it first, with switches for its mistakes. Keys begin with their
+ * A simple replicated store, as one might write it first, with switches for its bugs. Keys begin with their
  * consistency level: `weak` keys stay on the node, `eventual` keys spread by themselves, and `strong` operations ask a
- * majority. Without mistakes, strong operations follow Attiya, Bar-Noy and Dolev (1995). Nodes keep their memory when
+ * majority. Without bugs, strong operations follow Attiya, Bar-Noy and Dolev (1995). Nodes keep their memory when
  * they fail, so faults pause them instead of crashing them, and nothing is stored.
  */
 import type { Participant, Self } from '../../../simulation/participants/index.ts';

@@ -102,7 +102,7 @@ describe('an answer', () => {
     expect(history.find(({ type }) => type === 'ok')?.value).toBeNull();
   });
 
-  it('is refused if it has another completion', () => {
+  it('is rejected if it has another completion', () => {
     const odd = member((_, self, id) => self.answer(id, { completion: 'done' as 'ok', value: 1 }));
     expect(() => odd.run({ seeds: 1 })).toThrow(
       'an answer with the completion done: it must be "ok", "fail" or "info"',
@@ -135,7 +135,7 @@ describe('a callback that returns a promise', () => {
     expect(() => asked.run({ seeds: 1 })).toThrow(new RegExp(`^${callback} of member \\d returned a promise`));
   });
 
-  it('is refused as `create`, too', () => {
+  it('is rejected as `create`, too', () => {
     const create = (): never => Promise.resolve({}) as never;
     expect(() => scenario({ replicas: recorders(1, { create }) }).run({ seeds: 1 })).toThrow(
       '`create` returned a promise: it cannot be asynchronous',

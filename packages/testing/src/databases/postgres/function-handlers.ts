@@ -1,4 +1,4 @@
-/** Answers the functions that `functions.ts` has replaced, for the statement that is running. */
+/** Implements the functions that `functions.ts` has replaced, for the running statement. */
 import { advisoryHolders, CANCELLED, parseTimeoutMs, STATEMENT_TIMEOUT } from './locks.ts';
 import { literal } from './messages.ts';
 import type { Lock, Session } from './session.ts';
@@ -14,7 +14,7 @@ export interface Execution {
   blocked: { readonly lock: Lock; readonly timeouts: readonly string[] } | null;
 }
 
-/** What the answers need of the server. */
+/** What these functions need from the server. */
 export interface Backends {
   readonly sessions: ReadonlySet<Session>;
   readonly customNames: Set<string>;
@@ -85,7 +85,7 @@ function signal(transaction: Transaction, onlyCancels: boolean, pid: number, bac
   return 't';
 }
 
-/** The statement goes on immediately with a later clock, and its answer waits. */
+/** The statement continues immediately with an advanced clock, and its response is delayed instead. */
 function sleep(transaction: Transaction, forUs: number, limitUs: number): string {
   const untilUs = transaction.sleptUs + Math.min(Math.ceil(Math.max(0, forUs || 0)), 2 ** 48);
   const isTooLong = limitUs > 0 && untilUs > limitUs;

@@ -151,7 +151,10 @@ function declarer(add: (title: string, body: TestBody) => void): object {
   return self;
 }
 
-/** Vitest would report a soft assertion without seed and story, would poll in real time, and would store a snapshot for each run. */
+/**
+ * Vitest would report a soft assertion without seed and story, would poll in real time, and would store a snapshot for
+ * each run.
+ */
 function expectOf(real: unknown): unknown {
   if (typeof real !== 'function') return real;
   const own: Record<PropertyKey, unknown> = { poll: Reflect.get(rejecting('expect', {}, []), 'poll') };
