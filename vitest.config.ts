@@ -33,7 +33,7 @@ const long = [
   'packages/cli/src/simulate/compare/comparison-page.test.ts',
   'packages/cli/src/snapshot/snapshot.process.test.ts',
   'packages/client/src/transport/grpc/exit.test.ts',
-  'packages/lab/src/views/zoo/every-mistake.test.ts',
+  'packages/lab/src/views/zoo/every-bug.test.ts',
   'packages/server/src/api/etcd/alarm-board.test.ts',
   'packages/server/src/api/grpc/http2/h2spec.test.ts',
   'packages/server/src/host/membership/{membership,self-replacement}.test.ts',

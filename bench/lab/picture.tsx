@@ -65,7 +65,7 @@ function recordingOf(size: number, inFlight: number, isCut: boolean): Recording 
     log,
     commitIndex: 1,
   });
-  const patience = ids.flatMap((id) =>
+  const timers = ids.flatMap((id) =>
     Array.from({ length: Math.ceil(endUs / HEARTBEAT_US) }, (_, beat) => {
       const atUs = beat * HEARTBEAT_US;
       return [id, { atUs, untilUs: atUs + PATIENCE_US }] as const;
@@ -82,7 +82,7 @@ function recordingOf(size: number, inFlight: number, isCut: boolean): Recording 
       sentUs,
       arrivesUs: [sentUs + FLIGHT_US],
       lost: null,
-      turned: null,
+      redirectedAt: null,
       kind: 'append',
       word: isAnswer ? 'got it' : 'x=2',
       tone: isAnswer ? 'got' : 'entry',
@@ -94,7 +94,7 @@ function recordingOf(size: number, inFlight: number, isCut: boolean): Recording 
     events: [],
     hashes: [],
     members: ids.map((id) => [id, stateOf(id)]),
-    patience,
+    timers,
     flights,
     redirected: [],
     cuts: isCut ? [{ atUs: 0, links: cutBetween(ids.slice(size / 2), size) }] : [],

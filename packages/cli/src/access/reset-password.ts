@@ -9,8 +9,8 @@ const TIMEOUT_MS = 60_000;
 const RETRY_MS = 100;
 
 /**
- * Starts the member, changes the password in the whole cluster, and stops the member. `orUser`: another meaning of the same
- * flags, which is right if this user exists.
+ * Starts the member, changes the password in the whole cluster, and stops the member. `orUser` is the other reading of
+ * ambiguous flags, which applies if that user exists.
  */
 export async function resetLostPassword(
   config: MemberConfig,
@@ -38,7 +38,7 @@ export async function resetLostPassword(
   terminal.progress(`${user.name} has the new password and the root role. Start ${config.name} again.`);
 }
 
-/** Asks again while a member that has just started knows no leader. */
+/** Retries while the member, which has just started, knows no leader. */
 async function exists(member: Member, user: string, signal: AbortSignal): Promise<boolean> {
   for (;;) {
     try {

@@ -85,7 +85,7 @@ export function parseEndpoint(endpoint: string, scheme: 'http' | 'https' = 'http
   const url = endpoint.includes('://') ? endpoint : `${scheme}://${endpoint}`;
   const parsed = URL.canParse(url) ? new URL(url) : null;
   if (parsed === null || !/^https?:$/.test(parsed.protocol) || parsed.hostname === '' || parsed.port === '') {
-    // Without the password that may stand before the host.
+    // Strips any credentials before the host.
     const shown = endpoint.slice(endpoint.lastIndexOf('@') + 1);
     throw new CommandError(
       ExitCode.unknown,

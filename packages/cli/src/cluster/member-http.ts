@@ -9,7 +9,7 @@ export const STATUS_TIMEOUT_MS = 1_000;
 const HASH_TIMEOUT_MS = 30_000;
 const MAX_BODY_CHARACTERS = 1_000_000;
 
-/** The answer to GET /polder/status. */
+/** The response to GET /polder/status. */
 export interface MemberStatus {
   readonly name: string;
   readonly id: number;
@@ -25,15 +25,18 @@ export interface MemberStatus {
   readonly peersReachable: readonly string[];
   readonly faults: readonly unknown[];
   readonly pid: number;
-  /** Why the member refuses writes. null if it accepts them; undefined from older members. */
+  /** Why the member rejects writes. null if it accepts them; undefined from older members. */
   readonly whyNoSpace?: string | null;
   /** Why the alarm CORRUPT affects this member. null if it does not; undefined from older members. */
   readonly whyCorrupt?: string | null;
   /** undefined from older members. */
   readonly isDiskStalled?: boolean;
-  /** `alone`: the member has restarted without a majority, and its reads may be old. undefined: it does not say. */
+  /**
+   * `alone` means that the member has restarted without a quorum, so its reads may be stale. undefined from older
+   * members.
+   */
   readonly catchUp?: 'underWay' | 'alone' | 'done';
-  /** The version of the rules that the cluster has agreed on; undefined: an older member does not say. */
+  /** The version of the rules that the cluster has agreed on; undefined from older members. */
   readonly rulesVersion?: number;
   readonly members: readonly ConfiguredMember[];
   readonly configuration: {

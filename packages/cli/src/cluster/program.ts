@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { BYZANTINE_FAULTS, type ByzantineFault } from '@polder/core';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { applyPlan, heal, type LinkPlan, parseGroup, planPartition } from '../commands/links.ts';
-import { collectStatus, statusJson, statusTable, whyNeverLed } from '../commands/status.ts';
+import { collectStatus, explainMissingLeader, statusJson, statusTable } from '../commands/status.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { integer } from '../integer-flag.ts';
 import { polderCommand } from '../shell-word.ts';
@@ -37,7 +37,7 @@ export function addStatus(program: Command, terminal: Terminal): void {
       const located = locate(options);
       const rows = await collectStatus(located);
       terminal.data(options.json ? statusJson(rows) : statusTable(rows));
-      const why = whyNeverLed(rows);
+      const why = explainMissingLeader(rows);
       if (why !== null) terminal.progress(why);
       if (rows.every((row) => row.state === 'failed')) throw await unreachableError(located);
     });

@@ -1,4 +1,4 @@
-/** What objects held before a history began: the flag that says it, and the advice to use it. */
+/** The initial values of a history's objects: the flag --first-value, and the advice to use it. */
 import { PolderError, parseExactJson } from '@polder/core';
 import {
   checkLinearizable,
@@ -12,7 +12,7 @@ import { shellWord } from '../shell-word.ts';
 
 /** The values of all `--first-value`. */
 export interface GivenValues extends FirstValues {
-  /** Whether keys without a value held what their first answers show. */
+  /** Whether the initial values of the other keys are inferred from their first responses. */
   readonly seen?: boolean;
 }
 
@@ -22,11 +22,11 @@ const SHOWN = 8;
 /** Parses one `--first-value` and adds it to those before it. */
 export function addFirstValue(text: string, before: GivenValues = {}): GivenValues {
   if (text === SEEN) return { ...before, seen: true };
-  const forAll = parsed(text);
+  const forAll = tryParseJson(text);
   if (forAll !== undefined) return { ...before, firstValue: forAll };
-  // Keys and values may contain the sign, too.
+  // Keys and values may themselves contain `=`.
   for (let sign = text.indexOf('='); sign >= 0; sign = text.indexOf('=', sign + 1)) {
-    const value = parsed(text.slice(sign + 1));
+    const value = tryParseJson(text.slice(sign + 1));
     if (value === undefined) continue;
     return { ...before, firstValues: new Map(before.firstValues).set(text.slice(0, sign), value) };
   }
@@ -34,7 +34,7 @@ export function addFirstValue(text: string, before: GivenValues = {}): GivenValu
 }
 
 /** Returns undefined if the text is not JSON. */
-function parsed(json: string): unknown {
+function tryParseJson(json: string): unknown {
   try {
     return parseExactJson(json);
   } catch {
@@ -66,7 +66,7 @@ export function firstValuesOf(
   return { values: { ...given, firstValues: new Map([...shown, ...(given.firstValues ?? [])]) }, lines: [line] };
 }
 
-/** Says what was assumed about the key of a violation if another first value may explain it, and how to give that. */
+/** If another initial value could explain a violation, says which one was assumed and how to change it. */
 export function assumedLines(events: readonly HistoryEvent[], { assumed, violation, model, keys }: Verdict): string[] {
   if (assumed === undefined || violation === undefined) return [];
   const { key, prefixLength } = violation;

@@ -10,7 +10,7 @@ import {
  * Calls `checkLinearizable`. If the operations fit several models, as reads alone do, all of these models must give the same
  * result; otherwise the verdict is undecided.
  */
-export function judgeOperations(events: readonly HistoryEvent[], options: CheckOptions): Verdict {
+export function checkOperations(events: readonly HistoryEvent[], options: CheckOptions): Verdict {
   const verdict = checkLinearizable(events, options);
   if (options.model !== undefined || verdict.result === 'unknown') return verdict;
   for (const model of otherModels(events, verdict.model)) {

@@ -55,7 +55,7 @@ export function transactionsText(verdict: TransactionVerdict): string {
   return lines.join('\n');
 }
 
-/** Counts also those that the verdict does not describe. */
+/** Includes the violations that the verdict counts but does not describe. */
 function countViolations({ violations, anomalies }: TransactionVerdict): number {
   return [...new Set(violations.map(({ anomaly }) => anomaly))].reduce((sum, kind) => sum + (anomalies[kind] ?? 0), 0);
 }

@@ -21,7 +21,7 @@ import { CommandError, ExitCode, systemReason } from '../exit-code.ts';
 import { readTextFile } from '../files/text-file.ts';
 import { polderCommand } from '../shell-word.ts';
 import { assumedLines, firstValuesOf, type GivenValues } from './check-first-value.ts';
-import { judgeOperations } from './check-models.ts';
+import { checkOperations } from './check-models.ts';
 import { isAboutTransactions, judgeTransactions, TRANSACTION_MODELS, transactionsText } from './check-transactions.ts';
 
 /** The model of a store with revisions, which `checkKv` checks. */
@@ -33,7 +33,7 @@ export interface CheckFileOptions {
   readonly model?: string;
   readonly format?: string;
   readonly maxStates?: number;
-  /** What objects held before the first event. */
+  /** The initial values of the objects. */
   readonly firstValue?: GivenValues;
   /** For the model `kv`, the revision of the empty store before the first event. */
   readonly firstRevision?: number;
@@ -49,7 +49,7 @@ export interface CheckOutput {
 /** How much of a valid order to print. The JSON has all of it. */
 const SHOWN_OPERATIONS = 12;
 /** What to do with a file that is too large. */
-const PARTS = `Check a part of it:
+const SPLIT_ADVICE = `Check a part of it:
   one key, as keys are independent:  grep '"key":"x"' FILE | ${polderCommand()} check -
   the first events:                  head -n 1000000 FILE | ${polderCommand()} check -`;
 const FORMAT_NAMES: Readonly<Record<HistoryFormat, string>> = { jsonl: 'JSON lines', log: 'Jepsen’s log', edn: 'EDN' };
@@ -59,10 +59,10 @@ const EXIT_CODES = { valid: ExitCode.ok, invalid: ExitCode.failure, unknown: Exi
 export function checkFile(path: string, { format, model, ...limits }: CheckFileOptions = {}): CheckOutput {
   let content = '';
   try {
-    content = readTextFile(path, PARTS);
+    content = readTextFile(path, SPLIT_ADVICE);
     const history = readHistory(content, format);
     const doubt = history.events.length === 0 ? 'the file has no operations' : history.doubt;
-    const { verdict, text } = judge({ ...history, doubt }, model, limits);
+    const { verdict, text } = checkHistory({ ...history, doubt }, model, limits);
     const { leftOut } = history;
     const exitCode = EXIT_CODES[verdict.result];
     return { exitCode, verdict: { ...verdict, leftOut }, text: [text, ...leftOutLines(leftOut)].join('\n') };
@@ -81,7 +81,7 @@ export function verdictJson(verdict: CheckOutput['verdict']): string {
   });
 }
 
-/** Says in which format a line could not be read, because many files are no histories at all. */
+/** Names the format that was detected, because a malformed file is often not a history at all. */
 function formatAdvice(content: string, error: unknown): string {
   // An error with `knownFormats` means that no format was recognized, and already lists them.
   if (!(error instanceof PolderError) || error.code !== 'MalformedHistory' || 'knownFormats' in error) return '';
@@ -90,7 +90,7 @@ function formatAdvice(content: string, error: unknown): string {
   return `\nIs it a recorded history? By its content it was read as ${FORMAT_NAMES[read]}. For another format, add --format ${others}.`;
 }
 
-function judge(
+function checkHistory(
   { events, where, doubt }: RecordedHistory,
   model: string | undefined,
   { firstValue, firstRevision, ...limits }: Omit<CheckFileOptions, 'model' | 'format'>,
@@ -98,18 +98,18 @@ function judge(
   const options = { ...limits, where };
   if (model === KV || (model === undefined && isKvHistory(events))) {
     if (firstValue !== undefined) throw misplaced('A store with revisions begins empty; see --first-revision');
-    const verdict = doubted(checkKv(events, { ...options, firstRevision: firstRevision ?? 1 }), doubt);
+    const verdict = markUndecided(checkKv(events, { ...options, firstRevision: firstRevision ?? 1 }), doubt);
     return { verdict, text: kvText(verdict, firstRevision) };
   }
   if (firstRevision !== undefined) throw misplaced('--first-revision is only for the model kv');
   if (isAboutTransactions(events, model)) {
     if (firstValue !== undefined) throw misplaced('Let the file begin with a transaction that wrote the first values');
-    const verdict = doubted(judgeTransactions(events, model, where), doubt);
+    const verdict = markUndecided(judgeTransactions(events, model, where), doubt);
     return { verdict, text: transactionsText(verdict) };
   }
   const { values, lines } = firstValuesOf(firstValue ?? {}, events);
   const all = { ...options, ...values, ...(model === undefined ? {} : { model }) };
-  const verdict = doubted(judgeOperations(events, all), doubt);
+  const verdict = markUndecided(checkOperations(events, all), doubt);
   return { verdict, text: [textOf(verdict, events), ...lines].join('\n') };
 }
 
@@ -118,7 +118,7 @@ function misplaced(what: string): PolderError {
 }
 
 /** Makes a verdict undecided if part of the file is unreadable: that part could explain a violation, or contain one. */
-function doubted<Judged extends Verdict | KvVerdict | TransactionVerdict>(
+function markUndecided<Judged extends Verdict | KvVerdict | TransactionVerdict>(
   verdict: Judged,
   doubt: string | null,
 ): Judged {
@@ -160,7 +160,7 @@ function violationLines({ key, prefixLength, order }: Violation, { reason, keys 
   return lines;
 }
 
-/** `reason`: why a shorter prefix may be inexplicable too, or null. */
+/** `reason` says why a shorter prefix may also be invalid, or is null. */
 function prefixLine(length: number, reason: string | null): string {
   const shorter = reason === null ? `, the first ${length - 1} can` : `; ${reason}`;
   return `the first ${length} events cannot be explained${shorter}`;

@@ -23,7 +23,7 @@ interface CopyFlags extends CredentialFiles {
   readonly json?: boolean;
 }
 
-/** Between two lines about the progress. */
+/** The interval between two progress lines. */
 const REPORT_MS = 2_000;
 
 export function addCopy(program: Command, terminal: Terminal): void {
@@ -105,13 +105,13 @@ async function optionsOf(
   return { tls: list.includes('https://') ? credentialsFor('https:') : undefined, user: login ?? undefined };
 }
 
-/** Ctrl-C ends the copy properly while it follows new writes. Before that, it interrupts the copy. */
+/** Tracks the copy's phase: Ctrl-C finishes the copy while it follows new writes, and interrupts it before that. */
 class Phases {
   readonly #terminal: Terminal;
   readonly #stop = new AbortController();
   readonly #end = new AbortController();
   #isFollowing = false;
-  /** Keys of the source that were compared last. */
+  /** The number of source keys in the last comparison. */
   #compared = 0;
   #reportedMs = performance.now();
 

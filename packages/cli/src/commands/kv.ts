@@ -18,7 +18,7 @@ const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 const TO_THE_END = Uint8Array.of(0);
 const NONE = new Uint8Array(0);
 
-/** Time for an answer that a majority confirms. An election takes less. */
+/** The timeout for a response that a quorum confirms. It is longer than an election. */
 const LEADER_TIMEOUT_MS = 3_000;
 
 export interface KvOptions {
@@ -70,7 +70,7 @@ export async function get(
   if (isOneKey && answer.kvs.length === 0) terminal.progress(await notFound(located, key, rev));
 }
 
-/** The key may have been written with `polder write`, into the other store. */
+/** Returns the message for a missing key, with a hint if a register has that name. */
 async function notFound(located: LocatedCluster, key: string, revision: number): Promise<string> {
   if (revision > 0) return `Key "${key}" not found at revision ${revision}.`;
   if (!(await isRegister(await membersByPreference(located), key))) return `Key "${key}" not found.`;
@@ -166,7 +166,7 @@ export async function memberList(located: LocatedCluster, options: KvOptions, te
   terminal.data(formatTable(['ID', 'NAME', 'ROLE', 'PEER URL', 'CLIENT URL'], rows));
 }
 
-/** Without a leader, any member answers with what it knows, because the list helps to repair the cluster. */
+/** Without a leader, falls back to any member's local list, because the list helps to repair the cluster. */
 async function listMembers(located: LocatedCluster, timeoutMs: number): Promise<rpc.MemberListResponse> {
   const limits = { timeoutMs: Math.min(timeoutMs, LEADER_TIMEOUT_MS) };
   try {

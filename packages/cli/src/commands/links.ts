@@ -41,7 +41,7 @@ export function planPartition(groups: readonly (readonly string[])[], oneWay: bo
 
 export async function applyPlan(located: LocatedCluster, plan: LinkPlan): Promise<void> {
   const chosen = located.members.filter((member) => plan.has(member.name));
-  // Otherwise a member that is down would leave the plan half applied.
+  // Checks reachability first, because a member that is down would leave the plan half applied.
   const statuses = await Promise.all(chosen.map(({ url }) => fetchStatus(url)));
   const silent = chosen.filter((_, at) => statuses[at] === null).map(({ name }) => name);
   if (silent.length > 0) {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { type MemberStatus, parseStatus } from '../cluster/member-http.ts';
-import { statusJson, statusRow, statusTable, whyNeverLed } from './status.ts';
+import { explainMissingLeader, statusJson, statusRow, statusTable } from './status.ts';
 
 const named = (count: number): string[] => Array.from({ length: count }, (_, index) => `m${index + 1}`);
 const voters = (count: number): ReadonlySet<string> => new Set(named(count));
@@ -104,9 +104,9 @@ test('learners do not count for a majority, and a member that waits to be added 
 
 test('explains why a new cluster has no leader, but only for a new cluster', () => {
   const fresh = statusRow(at('m5', 105), { ...cutOff, commit: 0 }, voters(5));
-  expect(whyNeverLed([fresh, statusRow(at('m2', null), null, voters(5))])).toMatch(/The first start needs/);
-  expect(whyNeverLed(rows)).toBeNull();
-  expect(whyNeverLed([statusRow(at('m2', null), null, voters(5))])).toBeNull();
+  expect(explainMissingLeader([fresh, statusRow(at('m2', null), null, voters(5))])).toMatch(/The first start needs/);
+  expect(explainMissingLeader(rows)).toBeNull();
+  expect(explainMissingLeader([statusRow(at('m2', null), null, voters(5))])).toBeNull();
 });
 
 test('the table has a row for each member, aligned columns, and dashes for missing values', () => {

@@ -23,7 +23,7 @@ export interface StatusRow {
   readonly peersReachable: readonly string[];
   readonly clientUrl: string;
   readonly pid: number | null;
-  /** Why the member refuses writes for lack of space. null if it accepts them or does not answer. */
+  /** Why the member rejects writes for lack of space. null if it accepts them or is unreachable. */
   readonly whyNoSpace: string | null;
   /** Why the alarm CORRUPT affects the member. null if it does not, or if the member does not answer. */
   readonly whyCorrupt: string | null;
@@ -88,7 +88,7 @@ export function statusRow(
 }
 
 /** Explains why a new cluster has no leader yet. Returns null if it had one. */
-export function whyNeverLed(rows: readonly StatusRow[]): string | null {
+export function explainMissingLeader(rows: readonly StatusRow[]): string | null {
   const founders = rows.filter(({ state }) => state !== 'failed' && state !== 'joining');
   const isNew = founders.length > 0 && founders.every(({ commit, role }) => commit === 0 && role !== 'leader');
   if (!isNew) return null;

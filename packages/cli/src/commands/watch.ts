@@ -10,7 +10,7 @@ import { polderCommand } from '../shell-word.ts';
 import type { Terminal } from '../terminal.ts';
 import { firstKey, keyValue, rangeEnd, textOrBase64, writeLine } from './kv.ts';
 
-/** Time for the first answer. An election takes less. */
+/** The timeout for the first response. It is longer than an election. */
 const START_TIMEOUT_MS = 5_000;
 
 export interface WatchOptions {

@@ -1,4 +1,4 @@
-/** Calls etcd's API of a cluster, and explains failures to people. */
+/** Calls a cluster's etcd API, and turns failures into messages for the user. */
 import {
   ClientError,
   type EtcdClientOptions,
@@ -11,7 +11,7 @@ import type { LocatedCluster } from '../cluster/locate.ts';
 import { quorumAdvice, unreachableError } from '../cluster/unreachable.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 
-/** What to print for refusals whose text from the server does not say what to do. */
+/** Advice for etcd's error strings, which are part of its protocol but name no remedy. */
 const ADVICE = new Map([
   [
     'etcdserver: mvcc: database space exceeded',
@@ -32,7 +32,7 @@ export interface CallOptions extends Pick<EtcdClientOptions, 'needsLeader'> {
   readonly timeoutMs: number;
 }
 
-/** Throws a CommandError. `read`: the call may be repeated at another member even if it took effect. */
+/** Throws a `CommandError` on failure. A `read` may be retried at another member even if it took effect. */
 export async function callCluster<Name extends EtcdMethod>(
   located: LocatedCluster,
   type: 'read' | 'write',

@@ -49,7 +49,7 @@ export async function keepAlive(
   }
 }
 
-/** Renews the lease once. Counts as a read, because it may be repeated on another member. */
+/** Renews the lease once. It counts as a read, because it is idempotent and may be retried at another member. */
 async function renew(located: LocatedCluster, id: bigint, options: LeaseOptions): Promise<number> {
   return Number((await callCluster(located, 'read', 'leaseKeepAlive', { ID: id }, options)).TTL);
 }

@@ -14,7 +14,7 @@ import { type Session, WaitInterrupted, withSession } from './session.ts';
  * dead before the next holder can start.
  */
 const LOSS_GRACE_SHARE = 1 / 20;
-/** Time limit of one read. The client retries on other members within it. */
+/** The timeout of one read, within which the client fails over to other members. */
 const READ_TIMEOUT_MS = 10_000;
 
 export interface HoldOptions {
@@ -76,7 +76,7 @@ export function campaign(
   const subject = `the leadership of "${name}"`;
   return withSession(located, { awaited: subject, timeoutMs: options.timeoutMs, terminal }, async (session) => {
     const { store, stop, wait } = session;
-    // `lead` ends a term when its signal is aborted, so `wait` may abort that signal only before the election.
+    // `lead` ends a term when its signal aborts, so `wait` may abort that signal only until this process is elected.
     const candidacy = new AbortController();
     const withdraw = (): void => candidacy.abort();
     wait.addEventListener('abort', withdraw);

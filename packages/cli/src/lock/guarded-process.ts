@@ -33,7 +33,8 @@ export interface GuardOptions {
 
 /** Returns the command's exit code, as a shell reports it. After `stop` or `lost`, also waits for the rest of its group. */
 export async function runGuarded(file: string, args: readonly string[], options: GuardOptions): Promise<number> {
-  // The command runs before `supervise` handles Ctrl-Z. A listener makes Node deliver the signal later, instead of stopping alone.
+  // The command starts before `supervise` handles Ctrl-Z. This listener makes Node defer the signal, instead of
+  // suspending only itself.
   const defer = (): void => {};
   if (HAS_GROUPS) process.on('SIGTSTP', defer);
   try {

@@ -48,7 +48,7 @@ test('a response without a request is a failure of the node', () => {
   const { reply, wrong } = client();
   reply({ type: 'a_ok' });
   reply({ type: 'a_ok', in_reply_to: 5 });
-  expect(wrong[0]).toContain('n1 sent a_ok to client c1 without saying to what; expected in_reply_to');
+  expect(wrong[0]).toContain('n1 sent a_ok to client c1 without naming a request; expected in_reply_to');
   expect(wrong[1]).toBe('n1 answered request 5 of client c1, which never made it');
 });
 

@@ -37,7 +37,7 @@ export class Workers {
   readonly #options: WorkersOptions;
   readonly #workers: readonly Worker[];
   readonly #free: Worker[];
-  readonly #underWay = new Set<Promise<void>>();
+  readonly #inFlight = new Set<Promise<void>>();
   #wakeOnFree: (() => void) | null = null;
 
   constructor(options: WorkersOptions) {
@@ -54,11 +54,11 @@ export class Workers {
     const [worker] = this.#free.splice(this.#options.stream.below(this.#free.length), 1);
     if (worker === undefined) return false;
     const done = this.#perform(worker, this.#options.workload.next(worker.index), false).then(() => {
-      this.#underWay.delete(done);
+      this.#inFlight.delete(done);
       this.#free.push(worker);
       this.#wakeOnFree?.();
     });
-    this.#underWay.add(done);
+    this.#inFlight.add(done);
     return true;
   }
 
@@ -72,11 +72,11 @@ export class Workers {
   }
 
   async idle(): Promise<void> {
-    await Promise.all(this.#underWay);
+    await Promise.all(this.#inFlight);
   }
 
   /** Runs an operation once on every worker. */
-  async everyone(invocation: Invocation): Promise<void> {
+  async runOnAll(invocation: Invocation): Promise<void> {
     await Promise.all(this.#workers.map((worker) => this.#perform(worker, invocation, true)));
   }
 
@@ -131,16 +131,16 @@ export interface RpcClientOptions {
   readonly onWrongMessage: (node: string, problem: string) => void;
 }
 
-interface Waiting {
-  readonly settle: (reply: Body) => void;
-  readonly give: (error: RpcError) => void;
+interface PendingRequest {
+  readonly resolve: (reply: Body) => void;
+  readonly reject: (error: RpcError) => void;
   readonly timer: NodeJS.Timeout;
 }
 
 /** A client on the network, which matches responses to requests. */
 export class RpcClient {
   readonly #options: RpcClientOptions;
-  readonly #waiting = new Map<number, Waiting>();
+  readonly #waiting = new Map<number, PendingRequest>();
   #lastId = 0;
   #closed = false;
 
@@ -157,12 +157,12 @@ export class RpcClient {
   call(dest: string, request: Body, timeoutMs: number = this.#options.timeoutMs): Promise<Body> {
     if (this.#closed) return Promise.reject(new RpcError(0, 'the run is over'));
     const id = ++this.#lastId;
-    return new Promise((settle, give) => {
+    return new Promise((resolve, reject) => {
       const timer = setTimeout(() => {
         this.#waiting.delete(id);
-        give(new RpcError(0, `${dest} did not answer ${request.type} within ${timeoutMs} ms`));
+        reject(new RpcError(0, `${dest} did not answer ${request.type} within ${timeoutMs} ms`));
       }, timeoutMs);
-      this.#waiting.set(id, { settle, give, timer });
+      this.#waiting.set(id, { resolve, reject, timer });
       this.#options.network.send({ src: this.id, dest, body: { ...request, msg_id: id } });
     });
   }
@@ -171,9 +171,9 @@ export class RpcClient {
   close(): void {
     this.#closed = true;
     this.#options.network.detach(this.id);
-    for (const { give, timer } of this.#waiting.values()) {
+    for (const { reject, timer } of this.#waiting.values()) {
       clearTimeout(timer);
-      give(new RpcError(0, 'the run ended before an answer came'));
+      reject(new RpcError(0, 'the run ended before an answer came'));
     }
     this.#waiting.clear();
   }
@@ -182,7 +182,7 @@ export class RpcClient {
     const id = body.in_reply_to;
     if (id === undefined) {
       const expected = 'expected in_reply_to with the msg_id of the request';
-      this.#options.onWrongMessage(src, `sent ${body.type} to client ${this.id} without saying to what; ${expected}`);
+      this.#options.onWrongMessage(src, `sent ${body.type} to client ${this.id} without naming a request; ${expected}`);
       return;
     }
     if (id < 1 || id > this.#lastId) {
@@ -193,8 +193,8 @@ export class RpcClient {
     if (waiting === undefined) return;
     this.#waiting.delete(id);
     clearTimeout(waiting.timer);
-    if (body.type === 'error') waiting.give(errorOf(body));
-    else waiting.settle(body);
+    if (body.type === 'error') waiting.reject(errorOf(body));
+    else waiting.resolve(body);
   }
 }
 
@@ -221,7 +221,7 @@ export class Recorder {
     return this.#history;
   }
 
-  /** Runs and records an operation. Throws again any error that is not an `RpcError`. */
+  /** Runs and records an operation. Rethrows any error that is not an `RpcError`. */
   async record(
     who: { readonly process: number; readonly node: string; readonly final: boolean },
     { f, value }: Invocation,
@@ -254,7 +254,7 @@ export class Recorder {
     return operation;
   }
 
-  /** Turns failed final reads into normal reads, before they are repeated. */
+  /** Turns the previous round's final reads into ordinary reads, before they are retried. */
   demoteFinals(): void {
     for (const [index, operation] of this.#history.entries()) {
       if (operation.final) this.#history[index] = { ...operation, final: false };

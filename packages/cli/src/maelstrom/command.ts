@@ -178,13 +178,13 @@ function openLogs(directory: string): LogDirectory {
   }
 }
 
-function number(least: number, most: number, kind: 'integer' | 'decimal' = 'decimal'): (text: string) => number {
+function number(min: number, max: number, kind: 'integer' | 'decimal' = 'decimal'): (text: string) => number {
   return (text) => {
     const form = kind === 'integer' ? /^\d{1,16}$/ : /^\d{0,16}(\.\d+)?$/;
     const value = form.test(text) && text !== '' ? Number(text) : Number.NaN;
-    if (value >= least && value <= most) return value;
+    if (value >= min && value <= max) return value;
     throw new InvalidArgumentError(
-      `It must be ${kind === 'integer' ? 'an integer' : 'a number'} from ${least} to ${most}.`,
+      `It must be ${kind === 'integer' ? 'an integer' : 'a number'} from ${min} to ${max}.`,
     );
   };
 }

@@ -174,7 +174,7 @@ describe.concurrent('a node that does not keep to the protocol is named, with wh
   test.each([
     ['prints-to-stdout', 'n1 wrote line 2, which is not JSON; expected one message'],
     ['writes-latin1', 'n1 wrote line 2, which is not UTF-8'],
-    ['crashes', 'n1 ended by itself with exit code 7'],
+    ['crashes', 'n1 exited with exit code 7'],
     ['crashes', 'the disk is on fire'],
     ['answers-otherwise', 'expected the type "echo_ok" or "error"'],
     ['writes-to-nobody', 'n1 sent hello to "n99", which does not exist'],

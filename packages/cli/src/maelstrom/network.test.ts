@@ -99,9 +99,9 @@ describe('topologies', () => {
   });
 
   test('a grid has no more than four neighbours, tree4 no more than five, a line no more than two', () => {
-    const most = (name: 'grid' | 'tree4' | 'line'): number =>
+    const max = (name: 'grid' | 'tree4' | 'line'): number =>
       Math.max(...Object.values(topology(name, ids(25))).map((neighbours) => neighbours.length));
-    expect([most('grid'), most('tree4'), most('line')]).toEqual([4, 5, 2]);
+    expect([max('grid'), max('tree4'), max('line')]).toEqual([4, 5, 2]);
     // The last node of a row is not a neighbour of the first node of the next row.
     expect(topology('grid', ids(25))['n5']).toEqual(['n4', 'n10']);
   });

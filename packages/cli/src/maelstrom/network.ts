@@ -6,7 +6,7 @@ import { isClient, type Message } from './protocol.ts';
 
 export interface NetworkOptions {
   readonly journal: Journal;
-  /** Draws the delay of a message between servers. */
+  /** Returns a random delay for a message between servers. */
   readonly latencyMs: () => number;
   /** Runs the action after the delay. With a delay of 0 it may run immediately. */
   readonly after: (delayMs: number, action: () => void) => void;
@@ -135,7 +135,7 @@ export interface Latency {
   readonly meanMs: number;
 }
 
-/** Draws a delay in milliseconds: constant, uniform in [0, 2 mean), or exponential. */
+/** Samples a delay in milliseconds: constant, uniform in [0, 2 mean), or exponential. */
 export function sampleLatencyMs({ distribution, meanMs }: Latency, stream: SeededStream): number {
   switch (distribution) {
     case 'constant':
@@ -176,7 +176,10 @@ export function randomPartition(nodes: readonly string[], stream: SeededStream):
   return { description: `${smaller.join(',')} | ${larger.join(',')}`, links: between(smaller, larger) };
 }
 
-/** Splits the nodes and heals them in turns, without end. null heals. `intervalMs`: the mean time between two steps. */
+/**
+ * Alternately partitions and heals the network, forever. A null step heals. `intervalMs` is the mean time between two
+ * steps.
+ */
 export function* nemesis(
   nodes: readonly string[],
   intervalMs: number,

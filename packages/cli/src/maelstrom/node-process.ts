@@ -65,7 +65,7 @@ export class NodeProcess {
         end();
       });
       this.#child.once('close', (code, signal) => {
-        this.#fault(`ended by itself with ${signal ?? `exit code ${code}`}; expected it to run until it is ended`);
+        this.#fault(`exited with ${signal ?? `exit code ${code}`}; expected it to run until it is killed`);
         end();
       });
     });

@@ -20,7 +20,7 @@ const ERRORS: ReadonlyMap<number, string> = new Map(
   Object.entries(ErrorCode).map(([name, code]) => [code, name.replace(/[A-Z]/g, '-$&').toLowerCase()]),
 );
 
-/** Whether the operation has not happened, and never will. Codes that Maelstrom does not define do not say that. */
+/** Whether the error is definite: the operation has not happened, and never will. Unknown codes are indefinite. */
 export function isDefinite(code: number): boolean {
   return ERRORS.has(code) && code !== ErrorCode.timeout && code !== ErrorCode.crash;
 }
@@ -76,7 +76,7 @@ function garbage(problem: string): ParsedLine {
   return { type: 'garbage', problem };
 }
 
-/** Returns the same text for equal JSON values, regardless of the order of their keys. */
+/** Returns the same string for equal JSON values, regardless of the order of their keys. */
 export function canonical(value: unknown): string {
   if (Array.isArray(value)) return `[${value.map(canonical).join(',')}]`;
   if (!isObject(value) || isExactNumber(value)) return JSON.stringify(value) ?? 'null';

@@ -62,7 +62,7 @@ function verdictOf(options: RunOptions, outcome: RunOutcome): Pick<Report, 'resu
   const available = availabilityOf(history);
   if (options.availability !== null && available !== null && available < options.availability) {
     const share = `${rounded(available * 100)} % of the operations succeeded`;
-    broken.push(`not available enough: ${share}, ${rounded(options.availability * 100)} % were asked for`);
+    broken.push(`not available enough: ${share}, ${rounded(options.availability * 100)} % are required`);
   }
   if (broken.length > 0) return { result: 'invalid', reasons: [...broken, ...silentNodes(history)] };
   const doubts: string[] = [...findings.reasons];
@@ -126,7 +126,7 @@ export function reportText(report: Report): string {
     ...Object.entries(report.figures).map(([name, value]) => `${spaced(name)}: ${shown(value)}`),
   ];
   if (report.availability !== null) lines.push(`availability: ${rounded(report.availability * 100)} %`);
-  if (report.convergedMs !== null) lines.push(`final reads came right after ${report.convergedMs} ms`);
+  if (report.convergedMs !== null) lines.push(`final reads converged after ${report.convergedMs} ms`);
   lines.push(...report.reasons.map((reason) => `- ${reason}`), `result: ${report.result}`);
   return lines.join('\n');
 }

@@ -44,7 +44,7 @@ export interface RunOptions {
   readonly recoveryMs: number;
   readonly timeoutMs: number;
   readonly topology: TopologyName;
-  /** Minimum share of successful operations. null for no minimum. */
+  /** Minimum fraction of successful operations. null for no minimum. */
   readonly availability: number | null;
   readonly keyCount: number | null;
   readonly maxTransactionLength: number | null;
@@ -221,13 +221,13 @@ export class TestRun {
     links.heal();
   }
 
-  /** Repeats the final reads until the check passes or the time limit ends. */
+  /** Retries the final reads until the check passes or the time limit is reached. */
   async #finalPhase(workers: Workers, final: NonNullable<Workload['final']>): Promise<void> {
     const startedMs = this.#nowMs();
     const { signal } = this.#stop;
     while (!signal.aborted) {
       this.#recorder.demoteFinals();
-      await workers.everyone(final);
+      await workers.runOnAll(final);
       if (signal.aborted) return;
       if (this.#workload.check(this.#recorder.history).result === 'valid') {
         this.#convergedMs = this.#nowMs() - startedMs;

@@ -8,8 +8,8 @@ import { CommandError, ExitCode } from '../exit-code.ts';
 import { shellWord } from '../shell-word.ts';
 import type { Terminal } from '../terminal.ts';
 import { type ClusterView, memberNamed, viewCluster } from './cluster-view.ts';
-import { addressOf, hasStarted, type JoinOptions, joinedLearner, until } from './joining.ts';
-import { MembershipRefusal, performMembership } from './membership-call.ts';
+import { addressOf, hasStarted, type JoinOptions, joinAsLearner, until } from './joining.ts';
+import { MembershipRejection, performMembership } from './membership-call.ts';
 
 const STEP_TIMEOUT_MS = 5_000;
 /** A shorter attempt would likely time out, which leaves its outcome unknown. */
@@ -28,7 +28,7 @@ export async function addMember(
   terminal: Terminal,
 ): Promise<void> {
   const keepsPlaceFor = options.learner ? 'learner' : 'voter';
-  const member = await joinedLearner(name, { ...options, keepsPlaceFor }, terminal);
+  const member = await joinAsLearner(name, { ...options, keepsPlaceFor }, terminal);
   if (!hasStarted(member)) return showNotStarted(name ?? `m${member.id}`, member, options, terminal);
   if (member.isLearner && !options.learner) {
     await promote(locate(options), member, options, terminal);
@@ -55,7 +55,7 @@ export async function removeMember(name: string, options: MemberOptions, termina
   const isLeftBehind = located.local?.file.members.some((entry) => entry.name === name) === true;
   if (isLeftBehind && !view.members.some((member) => member.name === name)) {
     // The process was never added, or an interrupted run has removed the member but not the process.
-    await ended(located, name, terminal);
+    await waitForExit(located, name, terminal);
     terminal.data(options.json === true ? JSON.stringify({ removed: name }) : `${name} removed`);
     return;
   }
@@ -63,7 +63,7 @@ export async function removeMember(name: string, options: MemberOptions, termina
   const { id } = member;
   await changeWhenReady(located, [{ type: 'remove', member: id }], { timeoutMs: options.timeoutMs }, terminal);
   terminal.progress(`${name} is no longer a member.`);
-  if (hasStarted(member)) await ended(located, name, terminal);
+  if (hasStarted(member)) await waitForExit(located, name, terminal);
   terminal.data(options.json === true ? JSON.stringify({ removed: name, id }) : `${name} removed`);
 }
 
@@ -84,16 +84,16 @@ export async function replaceMember(
   const done = leaving === undefined && view.members.some((member) => member.name === name && !member.isLearner);
   if (!done) {
     const { id } = memberNamed(view, old);
-    const learner = await joinedLearner(name, options, terminal);
+    const learner = await joinAsLearner(name, options, terminal);
     const changes: NumberedChange[] = learner.isLearner ? [{ type: 'promote', member: learner.id }] : [];
     changes.push({ type: 'remove', member: id });
     // The cluster file lists the new member by now, and it may be the one that leads afterwards.
     await changeWhenReady(locate(options), changes, { learner, timeoutMs: options.timeoutMs }, terminal);
     terminal.progress(`${learner.name} has replaced ${old} as a voter.`);
-    await ended(located, old, terminal);
+    await waitForExit(located, old, terminal);
     return show(learner.name, options, terminal);
   }
-  await ended(located, old, terminal);
+  await waitForExit(located, old, terminal);
   await show(name ?? '', options, terminal);
 }
 
@@ -146,12 +146,12 @@ async function changeWhenReady(
       await performMembership(located, request, Math.min(stepMs, leftMs()));
       return;
     } catch (error) {
-      // A learner may catch up just before a step ends. Repeating the change is safe, because it names members by their IDs.
+      // A learner may catch up just before a step times out. Retrying is safe, because the change names members by ID.
       const isUnknown = error instanceof CommandError && error.exitCode === ExitCode.unknown;
       mayBeMade ||= isUnknown;
       if (isUnknown && learner !== undefined && leftMs() >= MIN_STEP_MS) continue;
       if (mayBeMade && !isUnknown && isMade(changes, await viewCluster(located))) return;
-      const code = error instanceof MembershipRefusal ? error.code : null;
+      const code = error instanceof MembershipRejection ? error.code : null;
       if (code === 'LearnerBehind' && learner !== undefined) {
         const [status, view] = await Promise.all([fetchStatus(learner.clientUrl), viewCluster(located)]);
         const reached = status === null ? 'does not answer' : `has ${status.lastIndex} of ${view.commit} entries`;
@@ -173,7 +173,7 @@ function isMade(changes: readonly NumberedChange[], { members }: ClusterView): b
 }
 
 /** Waits until a removed member has stopped, and drops it from the cluster file. */
-async function ended({ local }: LocatedCluster, name: string, terminal: Terminal): Promise<void> {
+async function waitForExit({ local }: LocatedCluster, name: string, terminal: Terminal): Promise<void> {
   if (local === null) {
     terminal.progress(`Its process stops by itself, with exit code ${ExitCode.removed}.`);
     return;

@@ -1,4 +1,4 @@
-/** Adds a new member as a learner, and starts its process if necessary. Each step can be repeated. */
+/** Adds a new member as a learner, and starts its process if necessary. Each step is idempotent. */
 import { clientUrl, readClusterFile } from '../cluster/cluster-file.ts';
 import { sendControlRequest } from '../cluster/control.ts';
 import { type ClusterFlags, type LocatedCluster, locate, parseEndpoint } from '../cluster/locate.ts';
@@ -16,14 +16,14 @@ const CALL_TIMEOUT_MS = 10_000;
 export interface JoinOptions extends ClusterFlags {
   /** The peer address of a process that was started with --join. */
   readonly peerUrl?: string;
-  /** If no process answers at `peerUrl`, add the member before it runs, in this role. Default: refuse. */
+  /** If no process responds at `peerUrl`, add the member in this role before it runs. Default: fail. */
   readonly keepsPlaceFor?: 'voter' | 'learner';
   /** Time limit for the learner to catch up. */
   readonly timeoutMs: number;
 }
 
 /** Returns the learner: a new one, or the one of an earlier run of the command that was interrupted. */
-export async function joinedLearner(
+export async function joinAsLearner(
   name: string | undefined,
   options: JoinOptions,
   terminal: Terminal,
@@ -38,7 +38,7 @@ export async function joinedLearner(
   }
   const { host, port } =
     options.peerUrl === undefined
-      ? await startedJoiner(located, wanted ?? '', view, terminal)
+      ? await startJoiner(located, wanted ?? '', view, terminal)
       : addressOf(parseEndpoint(options.peerUrl));
   const { keepsPlaceFor } = options;
   const add = { type: 'add', host, port, ...(keepsPlaceFor === undefined ? {} : { keepsPlaceFor }) } as const;
@@ -59,7 +59,7 @@ export function hasStarted({ name }: ConfiguredMember): boolean {
 }
 
 /** Lets `polder up` start a process, or continues with the one that an interrupted run started. */
-async function startedJoiner(located: LocatedCluster, name: string, view: ClusterView, terminal: Terminal) {
+async function startJoiner(located: LocatedCluster, name: string, view: ClusterView, terminal: Terminal) {
   const { local } = located;
   if (local === null) {
     const how = 'Start the member with "polder serve --join", then add it with --peer-url.';
@@ -67,7 +67,7 @@ async function startedJoiner(located: LocatedCluster, name: string, view: Cluste
   }
   const { file, directory } = local;
   const left = file.members.find((member) => member.name === name);
-  // Another member has taken its ID since, so the process has to start again from scratch.
+  // Another member has since taken its ID, so the process must start from scratch.
   if (left !== undefined && left.id !== view.nextMember) await sendControlRequest(local, { type: 'forget' }, name);
   await sendControlRequest(local, { type: 'join', id: view.nextMember }, name);
   const entry = readClusterFile(directory)?.members.find((member) => member.name === name);

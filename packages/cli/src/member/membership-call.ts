@@ -6,8 +6,8 @@ import { quorumAdvice, unreachableError } from '../cluster/unreachable.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { polderCommand } from '../shell-word.ts';
 
-/** The cluster refused the change, and nothing has changed. */
-export class MembershipRefusal extends CommandError {
+/** The cluster rejected the change, and nothing has changed. */
+export class MembershipRejection extends CommandError {
   readonly code: string;
 
   constructor(code: string, message: string) {
@@ -39,8 +39,9 @@ export async function performMembership(
     if (reply.type === 'answered') return reply.answer;
     const { code, outcome, message } = reply.refusal;
     // The other members know no leader either: those that do were asked first.
-    if (code === 'NoLeader') throw new MembershipRefusal(code, `No leader, so nothing was changed. ${quorumAdvice()}`);
-    throw outcome === 'unknown' ? unknown(message) : new MembershipRefusal(code, message);
+    if (code === 'NoLeader')
+      throw new MembershipRejection(code, `No leader, so nothing was changed. ${quorumAdvice()}`);
+    throw outcome === 'unknown' ? unknown(message) : new MembershipRejection(code, message);
   }
   throw await unreachableError(located, last);
 }

@@ -74,7 +74,9 @@ test('a missing or invalid plan exits with 2, and the error explains what to do'
   expect(missing.code).toBe(ExitCode.unknown);
   expect(missing.progress).toContain('run: polder plan --example');
   writeFileSync(join(directory, 'wrong.json'), '{"regions":[{"name":"ireland","member":1}]}');
-  const wrong = await polder('plan', join(directory, 'wrong.json'));
-  expect(wrong.code).toBe(ExitCode.unknown);
-  expect(wrong.progress).toContain('regions[0].member is not a known field; known are name, members, load, sessions');
+  const planError = await polder('plan', join(directory, 'wrong.json'));
+  expect(planError.code).toBe(ExitCode.unknown);
+  expect(planError.progress).toContain(
+    'regions[0].member is not a known field; known are name, members, load, sessions',
+  );
 });

@@ -1,31 +1,31 @@
 /** Reads the fields of a JSON object. Errors name the field. */
 import { CommandError, ExitCode } from '../exit-code.ts';
 
-export function wrong(path: string, sentence: string): CommandError {
+export function planError(path: string, sentence: string): CommandError {
   return new CommandError(ExitCode.unknown, `${path === '' ? 'The plan' : path} ${sentence}.`);
 }
 
 export interface Bounds {
-  readonly least: number;
-  readonly most: number;
+  readonly min: number;
+  readonly max: number;
 }
 
-export function numberAt(value: unknown, path: string, { least, most }: Bounds): number {
-  if (typeof value === 'number' && value >= least && value <= most) return value;
-  throw wrong(path, `must be a number from ${least} to ${most}, not ${shown(value)}`);
+export function parseNumber(value: unknown, path: string, { min, max }: Bounds): number {
+  if (typeof value === 'number' && value >= min && value <= max) return value;
+  throw planError(path, `must be a number from ${min} to ${max}, not ${shown(value)}`);
 }
 
-export function listAt(value: unknown, path: string, { least, most }: Bounds): readonly unknown[] {
-  if (!Array.isArray(value)) throw wrong(path, `must be a list, not ${shown(value)}`);
-  if (value.length >= least && value.length <= most) return value;
-  throw wrong(path, `must have from ${least} to ${most} elements, not ${value.length}`);
+export function parseList(value: unknown, path: string, { min, max }: Bounds): readonly unknown[] {
+  if (!Array.isArray(value)) throw planError(path, `must be a list, not ${shown(value)}`);
+  if (value.length >= min && value.length <= max) return value;
+  throw planError(path, `must have from ${min} to ${max} elements, not ${value.length}`);
 }
 
 function shown(value: unknown): string {
   return value === undefined ? 'missing' : (JSON.stringify(value) ?? typeof value).slice(0, 60);
 }
 
-/** Refused in names, because tables and pictures show them. */
+/** Characters that are rejected in names, because tables and pictures show them. */
 const UNPRINTABLE = /\p{Cc}|\p{Bidi_Control}|\p{Surrogate}/u;
 
 export class Fields {
@@ -35,11 +35,11 @@ export class Fields {
   /** Throws for fields that are not in `known`, because they may be misspelt. */
   constructor(value: unknown, path: string, known: readonly string[]) {
     if (typeof value !== 'object' || value === null || Array.isArray(value)) {
-      throw wrong(path, `must be an object with ${known.join(', ')}, not ${shown(value)}`);
+      throw planError(path, `must be an object with ${known.join(', ')}, not ${shown(value)}`);
     }
     const unknown = Object.keys(value).find((name) => !known.includes(name));
     if (unknown !== undefined)
-      throw wrong(this.#join(path, unknown), `is not a known field; known are ${known.join(', ')}`);
+      throw planError(this.#join(path, unknown), `is not a known field; known are ${known.join(', ')}`);
     this.path = path;
     this.#values = new Map(Object.entries(value));
   }
@@ -57,19 +57,19 @@ export class Fields {
   }
 
   number(name: string, bounds: Bounds, absent: number): number {
-    return this.has(name) ? numberAt(this.get(name), this.at(name), bounds) : absent;
+    return this.has(name) ? parseNumber(this.get(name), this.at(name), bounds) : absent;
   }
 
   integer(name: string, bounds: Bounds, absent: number): number {
     const value = this.number(name, bounds, absent);
     if (Number.isInteger(value)) return value;
-    throw wrong(this.at(name), `must be a whole number, not ${value}`);
+    throw planError(this.at(name), `must be an integer, not ${value}`);
   }
 
   text(name: string): string {
     const value = this.get(name);
     if (typeof value === 'string' && value.length > 0 && value.length <= 100 && !UNPRINTABLE.test(value)) return value;
-    throw wrong(this.at(name), `must be a text of 1 to 100 printable characters, not ${shown(value)}`);
+    throw planError(this.at(name), `must be a string of 1 to 100 printable characters, not ${shown(value)}`);
   }
 
   /** Returns an empty object if the field is absent, so that all of its fields have their defaults. */

@@ -30,7 +30,7 @@ export interface PbsComparison {
   readonly strongReads: readonly PbsLatency[];
   /** Writes ask a majority, then store at a majority. Adds the percentiles of both steps, so the real value is lower. */
   readonly strongWrites: readonly PbsLatency[];
-  /** The share of writes that reads see after this time, for R = W = 1 and the load of each region. */
+  /** The fraction of writes that reads see after this time, for R = W = 1 and the load of each region. */
   readonly seen: (us: number) => number;
 }
 
@@ -97,8 +97,8 @@ function trialsOf(
 function nearestMember(spec: PlanSpec, places: readonly number[], region: number): number {
   const own = places.indexOf(region);
   if (own >= 0) return own;
-  const least = (place: number): number => leastUs(spec.between[region]?.[place]);
-  return places.reduce((best, place, member) => (least(place) < least(places[best] ?? 0) ? member : best), 0);
+  const min = (place: number): number => leastUs(spec.between[region]?.[place]);
+  return places.reduce((best, place, member) => (min(place) < min(places[best] ?? 0) ? member : best), 0);
 }
 
 function leastUs(latency: Latency | undefined): number {

@@ -44,8 +44,8 @@ test('a link can have its own samples, distribution or mixture, by default in bo
   expect(samples.between[0]?.[1]).toEqual(measured);
   expect(samples.between[1]?.[0]).toEqual(measured);
   const mixture = [
-    { share: 0.9, oneWay: { paretoMs: { least: 30, alpha: 3.35 } } },
-    { share: 0.1, oneWay: { exponentialMs: { least: 10, mean: 110 } } },
+    { share: 0.9, oneWay: { paretoMs: { min: 30, alpha: 3.35 } } },
+    { share: 0.1, oneWay: { exponentialMs: { min: 10, mean: 110 } } },
   ];
   const one = planWith({ links: [{ from: 'virginia', to: 'ireland', oneWay: { mixture }, bothWays: false }] });
   expect(one.between[1]?.[0]).toEqual({
@@ -74,7 +74,7 @@ test.each<[string, unknown, string]>([
   ['no level at all', { regions: REGIONS, levels: { writes: { weak: 0 } } }, 'levels.writes must have a share above 0'],
   ['a share above 1', { regions: REGIONS, reads: 90 }, 'reads must be a number from 0 to 1, not 90'],
   ['a text for a number', { regions: REGIONS, perSecond: '100' }, 'perSecond must be a number from 0.001'],
-  ['half a request', { regions: REGIONS, requests: 1.5 }, 'requests must be a whole number, not 1.5'],
+  ['half a request', { regions: REGIONS, requests: 1.5 }, 'requests must be an integer, not 1.5'],
   [
     'one region twice',
     { regions: [{ name: 'a' }, { name: 'a' }] },

@@ -11,11 +11,11 @@ import {
   type Region,
 } from '@polder/core/simulation';
 import { MAX_MEMBERS } from '../cluster/cluster-file.ts';
-import { Fields, listAt, numberAt, wrong } from './field-reader.ts';
-import { halfOf, latencyAt, toUs } from './plan-latency.ts';
+import { Fields, parseList, parseNumber, planError } from './field-reader.ts';
+import { halfOf, parseLatency, toUs } from './plan-latency.ts';
 
-const SHARE = { least: 0, most: 1 };
-const MILLISECONDS = { least: 0, most: 60_000 };
+const SHARE = { min: 0, max: 1 };
+const MILLISECONDS = { min: 0, max: 60_000 };
 const MAX_REGIONS = 12;
 const MILLION = 1_000_000;
 const MAX_SIMULATED_SECONDS = 1_000_000;
@@ -46,7 +46,7 @@ export function readPlan(text: string, path: string): PlanSpec {
   try {
     parsed = JSON.parse(text);
   } catch (cause) {
-    throw wrong(
+    throw planError(
       path,
       `is not JSON: ${cause instanceof Error ? cause.message : cause}; for an example, run: polder plan --example`,
     );
@@ -58,8 +58,8 @@ export function readPlan(text: string, path: string): PlanSpec {
 export function checkDuration({ requests, requestsPerSecond }: PlanSpec): void {
   const seconds = Math.round(requests / requestsPerSecond);
   if (seconds <= MAX_SIMULATED_SECONDS) return;
-  const most = `at most ${MAX_SIMULATED_SECONDS} simulated seconds, not ${seconds}`;
-  throw wrong('requests', `divided by perSecond must be ${most}; use fewer requests, or more per second`);
+  const max = `at most ${MAX_SIMULATED_SECONDS} simulated seconds, not ${seconds}`;
+  throw planError('requests', `divided by perSecond must be ${max}; use fewer requests, or more per second`);
 }
 
 export function planOf(parsed: unknown): PlanSpec {
@@ -68,50 +68,50 @@ export function planOf(parsed: unknown): PlanSpec {
   const levels = fields.object('levels', ['reads', 'writes']);
   const keys = fields.object('keys', ['count', 'skew']);
   const timing = fields.object('timing', ['exchangeMs', 'retryMs']);
-  const requests = fields.integer('requests', { least: 1, most: 10_000_000 }, DEFAULTS.requests);
+  const requests = fields.integer('requests', { min: 1, max: 10_000_000 }, DEFAULTS.requests);
   return {
-    seed: fields.integer('seed', { least: 0, most: 1_000_000_000_000 }, 1),
+    seed: fields.integer('seed', { min: 0, max: 1_000_000_000_000 }, 1),
     regions,
     between: betweenOf(fields, regions),
-    client: fields.has('client') ? latencyAt(fields.get('client'), 'client') : halfOf(0, 0),
+    client: fields.has('client') ? parseLatency(fields.get('client'), 'client') : halfOf(0, 0),
     disk: diskOf(fields),
     timing: {
       ...REGISTER_TIMING,
-      exchangeUs: toUs(timing.number('exchangeMs', { least: 1, most: 3_600_000 }, REGISTER_TIMING.exchangeUs / 1_000)),
-      retryUs: toUs(timing.number('retryMs', { least: 1, most: 3_600_000 }, REGISTER_TIMING.retryUs / 1_000)),
+      exchangeUs: toUs(timing.number('exchangeMs', { min: 1, max: 3_600_000 }, REGISTER_TIMING.exchangeUs / 1_000)),
+      retryUs: toUs(timing.number('retryMs', { min: 1, max: 3_600_000 }, REGISTER_TIMING.retryUs / 1_000)),
     },
     requests,
-    requestsPerSecond: fields.number('perSecond', { least: 0.001, most: 100_000 }, DEFAULTS.perSecond),
+    requestsPerSecond: fields.number('perSecond', { min: 0.001, max: 100_000 }, DEFAULTS.perSecond),
     readsPerMillion: perMillion(fields.number('reads', SHARE, 0.8)),
     readLevels: weightsOf(levels.object('reads', LEVELS)),
     writeLevels: weightsOf(levels.object('writes', LEVELS)),
-    keys: keys.integer('count', { least: 1, most: 1_000_000 }, 1_000),
-    keySkewThousandths: Math.round(keys.number('skew', { least: 0, most: 3 }, 0) * 1_000),
+    keys: keys.integer('count', { min: 1, max: 1_000_000 }, 1_000),
+    keySkewThousandths: Math.round(keys.number('skew', { min: 0, max: 3 }, 0) * 1_000),
     roamingPerMillion: perMillion(fields.number('roaming', SHARE, 0)),
-    timeoutUs: toUs(fields.number('timeoutMs', { least: 1, most: 600_000 }, 5_000)),
+    timeoutUs: toUs(fields.number('timeoutMs', { min: 1, max: 600_000 }, 5_000)),
     faults: faultsOf(fields.object('faults', FAULTS)),
-    probes: fields.integer('probes', { least: 0, most: 100_000 }, DEFAULTS.probes),
+    probes: fields.integer('probes', { min: 0, max: 100_000 }, DEFAULTS.probes),
   };
 }
 
 function regionsOf(fields: Fields): PlanRegion[] {
-  const regions = listAt(fields.get('regions'), 'regions', { least: 1, most: MAX_REGIONS }).map(
+  const regions = parseList(fields.get('regions'), 'regions', { min: 1, max: MAX_REGIONS }).map(
     (value, i): PlanRegion => {
       const region = new Fields(value, `regions[${i}]`, ['name', 'members', 'load', 'sessions']);
       return {
         name: region.text('name'),
-        members: region.integer('members', { least: 0, most: MAX_MEMBERS }, 1),
-        load: region.number('load', { least: 0, most: 1_000_000 }, 1),
-        sessions: region.integer('sessions', { least: 1, most: 100_000 }, 10),
+        members: region.integer('members', { min: 0, max: MAX_MEMBERS }, 1),
+        load: region.number('load', { min: 0, max: 1_000_000 }, 1),
+        sessions: region.integer('sessions', { min: 1, max: 100_000 }, 10),
       };
     },
   );
   const twice = regions.find(({ name }, i) => regions.findIndex((other) => other.name === name) !== i);
-  if (twice !== undefined) throw wrong('regions', `must have different names, and ${twice.name} is there twice`);
+  if (twice !== undefined) throw planError('regions', `must have different names, and ${twice.name} is there twice`);
   const members = regions.reduce((sum, region) => sum + region.members, 0);
   if (members < 1 || members > MAX_MEMBERS)
-    throw wrong('regions', `must have from 1 to ${MAX_MEMBERS} members in all, not ${members}`);
-  if (regions.every(({ load }) => load === 0)) throw wrong('regions', 'must have a load somewhere');
+    throw planError('regions', `must have from 1 to ${MAX_MEMBERS} members in all, not ${members}`);
+  if (regions.every(({ load }) => load === 0)) throw planError('regions', 'must have a load somewhere');
   return regions;
 }
 
@@ -122,11 +122,11 @@ function betweenOf(fields: Fields, regions: readonly PlanRegion[]): Latency[][] 
     ? matrixAt(fields.get('roundTripMs'), regions.length)
     : knownMatrix(regions);
   const between = roundTrips.map((row) => row.map((ms) => halfOf(ms, jitter)));
-  const links = fields.has('links') ? listAt(fields.get('links'), 'links', { least: 0, most: MAX_REGIONS ** 2 }) : [];
+  const links = fields.has('links') ? parseList(fields.get('links'), 'links', { min: 0, max: MAX_REGIONS ** 2 }) : [];
   for (const [i, value] of links.entries()) {
     const link = new Fields(value, `links[${i}]`, ['from', 'to', 'oneWay', 'bothWays']);
     const [from, to] = [placeAt(link, 'from', regions), placeAt(link, 'to', regions)];
-    const latency = latencyAt(link.get('oneWay'), link.at('oneWay'));
+    const latency = parseLatency(link.get('oneWay'), link.at('oneWay'));
     (between[from] as Latency[])[to] = latency;
     if (link.get('bothWays') !== false) (between[to] as Latency[])[from] = latency;
   }
@@ -134,14 +134,16 @@ function betweenOf(fields: Fields, regions: readonly PlanRegion[]): Latency[][] 
 }
 
 function matrixAt(value: unknown, size: number): number[][] {
-  const exactly = { least: size, most: size };
-  const rows = listAt(value, 'roundTripMs', exactly).map((row, i) =>
-    listAt(row, `roundTripMs[${i}]`, exactly).map((ms, j) => numberAt(ms, `roundTripMs[${i}][${j}]`, MILLISECONDS)),
+  const exactly = { min: size, max: size };
+  const rows = parseList(value, 'roundTripMs', exactly).map((row, i) =>
+    parseList(row, `roundTripMs[${i}]`, exactly).map((ms, j) =>
+      parseNumber(ms, `roundTripMs[${i}][${j}]`, MILLISECONDS),
+    ),
   );
   for (const [i, row] of rows.entries()) {
     for (const [j, ms] of row.entries()) {
       if (rows[j]?.[i] !== ms)
-        throw wrong(`roundTripMs[${i}][${j}]`, `must be the same both ways, not ${ms} and ${rows[j]?.[i]}`);
+        throw planError(`roundTripMs[${i}][${j}]`, `must be the same both ways, not ${ms} and ${rows[j]?.[i]}`);
     }
   }
   return rows;
@@ -151,7 +153,7 @@ function knownMatrix(regions: readonly PlanRegion[]): number[][] {
   const names = regions.map(({ name }) => {
     const known = REGIONS.find((region) => region === name);
     if (known !== undefined) return known;
-    throw wrong(
+    throw planError(
       'roundTripMs',
       `is missing, and Polder does not know the latency of ${name}, only of ${REGIONS.join(', ')}`,
     );
@@ -163,7 +165,7 @@ function placeAt(link: Fields, field: string, regions: readonly PlanRegion[]): n
   const name = link.text(field);
   const place = regions.findIndex((region) => region.name === name);
   if (place >= 0) return place;
-  throw wrong(
+  throw planError(
     link.at(field),
     `must be one of the regions ${regions.map((region) => region.name).join(', ')}, not ${name}`,
   );
@@ -172,18 +174,18 @@ function placeAt(link: Fields, field: string, regions: readonly PlanRegion[]): n
 /** A durable write is an append and a sync. Each takes half of the time. */
 function diskOf(fields: Fields): PlanSpec['disk'] {
   const given = fields.has('diskWriteMs') ? fields.get('diskWriteMs') : [0.15, 0.3];
-  const [least = 0, most = 0] = listAt(given, 'diskWriteMs', { least: 2, most: 2 }).map((ms) =>
-    numberAt(ms, 'diskWriteMs', MILLISECONDS),
+  const [min = 0, max = 0] = parseList(given, 'diskWriteMs', { min: 2, max: 2 }).map((ms) =>
+    parseNumber(ms, 'diskWriteMs', MILLISECONDS),
   );
-  if (least > most) throw wrong('diskWriteMs', 'must be the minimum and the maximum, in this order');
-  return { minLatencyUs: toUs(least / 2), maxLatencyUs: toUs(most / 2) };
+  if (min > max) throw planError('diskWriteMs', 'must be the minimum and the maximum, in this order');
+  return { minLatencyUs: toUs(min / 2), maxLatencyUs: toUs(max / 2) };
 }
 
 /** Reads the share of each level. Without any, all requests use the default level, eventual. */
 function weightsOf(fields: Fields): LevelWeights {
   const given = LEVELS.some((level) => fields.has(level));
   const weight = (level: Level): number =>
-    fields.number(level, { least: 0, most: 1_000_000 }, !given && level === 'eventual' ? 1 : 0);
+    fields.number(level, { min: 0, max: 1_000_000 }, !given && level === 'eventual' ? 1 : 0);
   const weights = {
     weak: weight('weak'),
     eventual: weight('eventual'),
@@ -191,14 +193,14 @@ function weightsOf(fields: Fields): LevelWeights {
     strong: weight('strong'),
   };
   if (LEVELS.some((level) => weights[level] > 0)) return weights;
-  throw wrong(fields.path, `must have a share above 0 for one of ${LEVELS.join(', ')}`);
+  throw planError(fields.path, `must have a share above 0 for one of ${LEVELS.join(', ')}`);
 }
 
 const FAULTS = ['memberDown', 'outageSeconds', 'regionsCut', 'cutSeconds', 'loss', 'stall', 'stallMs'];
 
 function faultsOf(fields: Fields): PlanFaults {
-  const seconds = { least: 0.001, most: 86_400 };
-  const rare = { least: 0, most: 0.9 };
+  const seconds = { min: 0.001, max: 86_400 };
+  const rare = { min: 0, max: 0.9 };
   return {
     memberDownPerMillion: perMillion(fields.number('memberDown', rare, 0)),
     memberOutageUs: Math.round(fields.number('outageSeconds', seconds, 10) * MILLION),

@@ -1,19 +1,19 @@
 /** Reads the latency of a link. Files have milliseconds, the simulator needs microseconds. */
 import type { Latency, MixturePart } from '@polder/core/simulation';
-import { type Bounds, Fields, listAt, numberAt, wrong } from './field-reader.ts';
+import { type Bounds, Fields, parseList, parseNumber, planError } from './field-reader.ts';
 
-const MS: Bounds = { least: 0, most: 60_000 };
+const MS: Bounds = { min: 0, max: 60_000 };
 const MAX_SAMPLES = 100_000;
 const KINDS = ['uniformMs', 'exponentialMs', 'paretoMs', 'samplesMs', 'mixture'] as const;
 
 /** Reads a latency: a number for a constant one, or an object for a distribution. */
-export function latencyAt(value: unknown, path: string): Latency {
-  if (typeof value === 'number') return fixed(numberAt(value, path, MS));
+export function parseLatency(value: unknown, path: string): Latency {
+  if (typeof value === 'number') return fixed(parseNumber(value, path, MS));
   const fields = new Fields(value, path, KINDS);
   const given = KINDS.filter((kind) => fields.has(kind));
   const [kind] = given;
   if (kind === undefined || given.length > 1) {
-    throw wrong(path, `must be a number of milliseconds, or an object with one of ${KINDS.join(', ')}`);
+    throw planError(path, `must be a number of milliseconds, or an object with one of ${KINDS.join(', ')}`);
   }
   return ofKind(kind, fields.get(kind), fields.at(kind));
 }
@@ -21,46 +21,58 @@ export function latencyAt(value: unknown, path: string): Latency {
 function ofKind(kind: (typeof KINDS)[number], value: unknown, path: string): Latency {
   switch (kind) {
     case 'uniformMs': {
-      const [least = 0, most = 0] = listAt(value, path, { least: 2, most: 2 }).map((ms) => usAt(ms, path));
-      if (least > most) throw wrong(path, 'must be the minimum and the maximum, in this order');
-      return { type: 'uniform', minUs: least, maxUs: most };
+      const [min = 0, max = 0] = parseList(value, path, { min: 2, max: 2 }).map((ms) => parseMsAsUs(ms, path));
+      if (min > max) throw planError(path, 'must be the minimum and the maximum, in this order');
+      return { type: 'uniform', minUs: min, maxUs: max };
     }
     case 'exponentialMs': {
-      const fields = new Fields(value, path, ['least', 'mean']);
-      const minUs = fields.has('least') ? usAt(fields.get('least'), fields.at('least')) : 0;
-      const meanUs = usAt(fields.get('mean'), fields.at('mean')) - minUs;
-      if (meanUs < 0) throw wrong(fields.at('mean'), 'must not be below "least"');
+      const fields = new Fields(withMinAlias(value, path), path, ['min', 'mean']);
+      const minUs = fields.has('min') ? parseMsAsUs(fields.get('min'), fields.at('min')) : 0;
+      const meanUs = parseMsAsUs(fields.get('mean'), fields.at('mean')) - minUs;
+      if (meanUs < 0) throw planError(fields.at('mean'), 'must not be below "min"');
       return { type: 'exponential', minUs, meanUs };
     }
     case 'paretoMs': {
-      const fields = new Fields(value, path, ['least', 'alpha']);
-      const alpha = numberAt(fields.get('alpha'), fields.at('alpha'), { least: 0.5, most: 1_000 });
+      const fields = new Fields(withMinAlias(value, path), path, ['min', 'alpha']);
+      const alpha = parseNumber(fields.get('alpha'), fields.at('alpha'), { min: 0.5, max: 1_000 });
       return {
         type: 'pareto',
-        minUs: usAt(fields.get('least'), fields.at('least')),
+        minUs: parseMsAsUs(fields.get('min'), fields.at('min')),
         alphaThousandths: Math.round(alpha * 1_000),
       };
     }
     case 'samplesMs': {
-      const samples = listAt(value, path, { least: 1, most: MAX_SAMPLES });
-      const quantilesUs = samples.map((ms, i) => usAt(ms, `${path}[${i}]`)).sort((a, b) => a - b);
+      const samples = parseList(value, path, { min: 1, max: MAX_SAMPLES });
+      const quantilesUs = samples.map((ms, i) => parseMsAsUs(ms, `${path}[${i}]`)).sort((a, b) => a - b);
       return { type: 'measured', quantilesUs };
     }
     case 'mixture':
-      return mixtureAt(value, path);
+      return parseMixture(value, path);
     default:
       return kind satisfies never;
   }
 }
 
-function mixtureAt(value: unknown, path: string): Latency {
-  const parts = listAt(value, path, { least: 1, most: 10 }).map((part, i): MixturePart => {
+/** Accepts `least`, the deprecated name of `min`. */
+function withMinAlias(value: unknown, path: string): unknown {
+  if (typeof value !== 'object' || value === null || !('least' in value)) return value;
+  if ('min' in value) throw planError(path, 'has both "min" and its deprecated name "least"; remove "least"');
+  const { least, ...others } = value;
+  return { ...others, min: least };
+}
+
+function parseMixture(value: unknown, path: string): Latency {
+  const parts = parseList(value, path, { min: 1, max: 10 }).map((part, i): MixturePart => {
     const fields = new Fields(part, `${path}[${i}]`, ['share', 'oneWay']);
-    const share = numberAt(fields.get('share'), fields.at('share'), { least: 0, most: 1 });
-    return { perMillion: Math.round(share * 1_000_000), latency: latencyAt(fields.get('oneWay'), fields.at('oneWay')) };
+    const share = parseNumber(fields.get('share'), fields.at('share'), { min: 0, max: 1 });
+    return {
+      perMillion: Math.round(share * 1_000_000),
+      latency: parseLatency(fields.get('oneWay'), fields.at('oneWay')),
+    };
   });
   const sum = parts.reduce((all, { perMillion }) => all + perMillion, 0);
-  if (Math.abs(sum - 1_000_000) > 1_000) throw wrong(path, `must have shares whose sum is 1, not ${sum / 1_000_000}`);
+  if (Math.abs(sum - 1_000_000) > 1_000)
+    throw planError(path, `must have shares whose sum is 1, not ${sum / 1_000_000}`);
   return { type: 'mixture', parts };
 }
 
@@ -69,7 +81,7 @@ export function fixed(ms: number): Latency {
   return { type: 'uniform', minUs: us, maxUs: us };
 }
 
-/** The latency of one direction: half of the round trip, increased by up to the share `jitter`. */
+/** The one-way latency: half of the round trip, increased by up to the fraction `jitter`. */
 export function halfOf(roundTripMs: number, jitter: number): Latency {
   const minUs = toUs(roundTripMs / 2);
   return { type: 'uniform', minUs, maxUs: minUs + Math.round(minUs * jitter) };
@@ -79,6 +91,6 @@ export function toUs(ms: number): number {
   return Math.round(ms * 1_000);
 }
 
-function usAt(value: unknown, path: string): number {
-  return toUs(numberAt(value, path, MS));
+function parseMsAsUs(value: unknown, path: string): number {
+  return toUs(parseNumber(value, path, MS));
 }

@@ -14,7 +14,7 @@ interface Point {
   readonly height: number;
 }
 
-interface Place {
+interface PixelPoint {
   readonly x: number;
   readonly y: number;
 }
@@ -63,8 +63,8 @@ ${legend()}
 function readsPanel({ requests }: PlanReport): Panel {
   const reads = requests.filter(({ kind }) => kind === 'read');
   const staleOf = (withinVersions: readonly number[] | null): number => 1 - (withinVersions?.[0] ?? 1);
-  const most = Math.max(0.001, ...reads.map(({ withinVersions }) => staleOf(withinVersions)));
-  const top = niceAbove(most);
+  const max = Math.max(0.001, ...reads.map(({ withinVersions }) => staleOf(withinVersions)));
+  const top = niceAbove(max);
   const points = reads.flatMap(({ level, region, latency, withinVersions }) =>
     latency === null
       ? []
@@ -127,7 +127,7 @@ function drawPanel({ title, points, marks }: Panel, leftPx: number, fromUs: numb
   return parts.join('\n');
 }
 
-function hides(one: Place, other: Place): boolean {
+function hides(one: PixelPoint, other: PixelPoint): boolean {
   return Math.abs(one.x - other.x) < DOT_PX && Math.abs(one.y - other.y) < DOT_PX;
 }
 

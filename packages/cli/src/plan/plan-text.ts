@@ -90,7 +90,7 @@ function visibilityTable({ visibility, probedUs }: PlanReport, comparison: PbsCo
   return formatTable(['WRITTEN', 'READ', 'TRIED', ...heads, '99 % BY'], [...rows, opinion]);
 }
 
-/** Returns the first probed time from which on at least this share of the reads sees the write. */
+/** Returns the first probed time after which at least this fraction of reads sees the write. */
 export function seenByUs({ seen }: PlannedVisibility, probedUs: readonly number[], part: number): number | null {
   const missed = seen.findLastIndex((share) => share !== null && share < part);
   const next = seen.findIndex((share, step) => step > missed && share !== null);
@@ -123,7 +123,7 @@ function share(part: number | null | undefined): string {
   return part == null ? '–' : percent(part);
 }
 
-/** Formats a share. Rounds down, so that only 1 becomes 100 %. */
+/** Formats a fraction as a percentage. Rounds down, so that only 1 becomes 100 %. */
 export function percent(part: number): string {
   if (part === 1) return '100 %';
   return `${(Math.floor(part * 10_000) / 100).toFixed(part > 0.99 ? 2 : 1)} %`;

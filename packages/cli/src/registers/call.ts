@@ -1,11 +1,11 @@
-/** Sends register requests to members, and explains failures to people. */
+/** Sends register requests to members, and turns failures into messages for the user. */
 import { ClientError, type RegisterAnswer, type RegisterOperation, type Reply } from '@polder/client/polder';
 import { memberAt } from '../cluster/clients.ts';
 import type { LocatedCluster } from '../cluster/locate.ts';
 import { unreachableError } from '../cluster/unreachable.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 
-/** Time limit for the search of a key in the other store, which only helps to explain its absence. */
+/** The timeout for looking up a missing key in the other store, which only serves a hint. */
 const HINT_TIMEOUT_MS = 1_000;
 
 /** Sends a request to the first member that accepts a connection, and to no other. Throws a `CommandError`. */

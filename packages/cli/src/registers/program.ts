@@ -107,13 +107,13 @@ async function ask(operation: RegisterOperation, request: object, options: Regis
   const { level, degradeTo, tokenFile, timeoutMs } = options;
   const session = tokenFile === undefined ? {} : { token: existsSync(tokenFile) ? readTextFile(tokenFile).trim() : '' };
   const terms = { level, ...(degradeTo === undefined ? {} : { degradeTo }), ...session };
-  const answer = await askRegisters(locatedOf(options), operation, { ...request, ...terms }, timeoutMs);
+  const answer = await askRegisters(locateTarget(options), operation, { ...request, ...terms }, timeoutMs);
   if (tokenFile !== undefined && answer.token !== undefined) writeFileSync(tokenFile, `${answer.token}\n`);
   return answer;
 }
 
 /** The cluster, reduced to the member that the flags choose, if any. */
-function locatedOf({ member, ...flags }: RegisterOptions): LocatedCluster {
+function locateTarget({ member, ...flags }: RegisterOptions): LocatedCluster {
   const { local, members } = locate(flags);
   const chosen = members.filter(({ name }) => member === undefined || name === member);
   if (chosen.length > 0) return { local, members: chosen };

@@ -6,14 +6,14 @@ import { StopRequest } from './stop-request.ts';
 import { Systemd } from './systemd.ts';
 import { collectGarbageOnceStarted, tuneV8 } from './tune-v8.ts';
 
-/** For programs that do more with their member than `polder serve`. */
+/** Hooks for programs that extend `polder serve`. */
 export interface ServeHooks {
   readonly environment?: MemberEnvironment;
   /** Called again after each step of a replacement that restarts the member. */
   readonly onStarted?: (member: Member) => void;
 }
 
-/** Runs one member until a request to stop, or until it stops after a failure that replacing it cannot mend. */
+/** Runs one member until it is asked to stop, or until it fails in a way that self-replacement cannot repair. */
 export async function serve(config: MemberConfig, stopWithStdin: boolean, hooks: ServeHooks = {}): Promise<void> {
   tuneV8();
   const stop = new StopRequest(config.name, stopWithStdin);
@@ -27,9 +27,9 @@ export async function serve(config: MemberConfig, stopWithStdin: boolean, hooks:
 async function serveUntil(stop: StopRequest, config: MemberConfig, hooks: ServeHooks): Promise<void> {
   const systemd = new Systemd(process.env['NOTIFY_SOCKET']);
   const environment = { ...hooks.environment, signal: stop.signal };
-  let member = await systemd.whenStarted(started(config, environment));
+  let member = await systemd.whenStarted(startOrAbort(config, environment));
   collectGarbageOnceStarted();
-  for (let current = config; member !== null; member = await started(current, environment)) {
+  for (let current = config; member !== null; member = await startOrAbort(current, environment)) {
     hooks.onStarted?.(member);
     const ended = await Promise.race([stop.asked, member.stopped]);
     if (ended === 'asked') {
@@ -45,14 +45,14 @@ async function serveUntil(stop: StopRequest, config: MemberConfig, hooks: ServeH
   }
 }
 
-/** Resolves with null if a request to stop has ended the start. */
-async function started(config: MemberConfig, environment: MemberEnvironment): Promise<Member | null> {
+/** Resolves with null if a request to stop has aborted the start. */
+async function startOrAbort(config: MemberConfig, environment: MemberEnvironment): Promise<Member | null> {
   try {
     makeDataDirectory(config.dataDirectory);
     return await startMember(config, environment);
   } catch (error) {
     if (environment.signal?.aborted === true && codeOf(error) === 'Stopped') return null;
-    // It may find in its log that it was removed while it was down.
+    // The member may find in its log that it was removed while it was down.
     const isRemoved = codeOf(error) === 'Removed';
     throw failure(`${config.name} ${isRemoved ? 'stopped' : 'did not start'}`, error);
   }

@@ -24,7 +24,7 @@ const MEMBERS: Kind = {
   read: (value) => (typeof value === 'string' ? parseMembers(value) : Array.isArray(value) ? value : undefined),
 };
 
-/** Texts separated by commas, or an array of them. The member itself checks each. */
+/** A comma-separated string, or an array of strings. The member itself validates each. */
 function list(what: string): Kind {
   return {
     wanted: `${what}, separated by commas, or an array of them`,

@@ -71,7 +71,7 @@ async function restored(directory: string, existed: boolean, restore: () => Prom
   try {
     await restore();
   } catch (error) {
-    const left = await emptied(directory, existed).then(
+    const left = await removeRestored(directory, existed).then(
       () => '',
       () => ` Incomplete data is still in ${directory}.`,
     );
@@ -82,8 +82,8 @@ async function restored(directory: string, existed: boolean, restore: () => Prom
 }
 
 /** Deletes the restored files. Keeps a directory that existed before, because a disk may be mounted there. */
-async function emptied(directory: string, existed: boolean): Promise<void> {
-  const made = existed ? (await filesIn(directory)).map((name) => join(directory, name)) : [directory];
+async function removeRestored(directory: string, existed: boolean): Promise<void> {
+  const made = existed ? (await listFiles(directory)).map((name) => join(directory, name)) : [directory];
   for (const path of made) await rm(path, { recursive: true, force: true });
 }
 
@@ -91,7 +91,7 @@ async function emptied(directory: string, existed: boolean): Promise<void> {
 async function expectEmpty(directory: string): Promise<boolean> {
   let names: string[] = [];
   try {
-    names = await filesIn(directory);
+    names = await listFiles(directory);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
     return false;
@@ -101,7 +101,7 @@ async function expectEmpty(directory: string): Promise<boolean> {
   throw new CommandError(ExitCode.failure, text);
 }
 
-/** Leaves out the directory that ext4 creates on each new disk. */
-async function filesIn(directory: string): Promise<string[]> {
+/** Ignores lost+found, which ext4 creates on each new file system. */
+async function listFiles(directory: string): Promise<string[]> {
   return (await readdir(directory)).filter((name) => name !== 'lost+found');
 }

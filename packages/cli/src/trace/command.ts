@@ -5,7 +5,7 @@ import type { Terminal } from '../terminal.ts';
 import { type DiagramOptions, traceDiagram } from './diagram.ts';
 import { type QueryOptions, type Relation, traceChain, traceRelation } from './queries.ts';
 import { traceSummary } from './summary.ts';
-import { JOIN_THEM, type TraceOptions } from './trace-file.ts';
+import { JOIN_ADVICE, type TraceOptions } from './trace-file.ts';
 
 const MAX_LISTED = 50_000;
 
@@ -56,7 +56,7 @@ export function addTrace(program: Command, terminal: Terminal, setExit: (code: E
 function fileCommand(parent: Command, nameAndArguments: string): Command {
   const command = parent
     .command(nameAndArguments)
-    .showHelpAfterError(`To read several logs, give their directory, or ${JOIN_THEM}`)
+    .showHelpAfterError(`To read several logs, give their directory, or ${JOIN_ADVICE}`)
     .option('--trace <label>', 'trace to read, by label or number, if the file has several')
     .option(
       '--parser <regexp>',

@@ -27,7 +27,7 @@ export function joinLogs(texts: readonly string[]): string {
   while (changed) {
     changed = false;
     for (const log of logs) {
-      // Clocks only grow, so all events before one that has its causes have theirs, too.
+      // Clocks only grow, so if an event's causes are all present, so are those of earlier events.
       while (log.events.length > 0 && lacksCause(log)) {
         log.events.pop();
         lengths.set(log.process, log.events.length);

@@ -18,8 +18,8 @@ export const EVENT_LOG_EXTENSION = '.shiviz';
 /** GoVector writes a file with this ending for each process. */
 const GOVECTOR_ENDING = '-Log.txt';
 
-/** What to do with the logs of several processes. */
-export const JOIN_THEM = 'join them: cat LOG1 LOG2 > all.log';
+/** The advice for users who have one log per process. */
+export const JOIN_ADVICE = 'join them: cat LOG1 LOG2 > all.log';
 
 /** Errors that another --parser or --delimiter may fix. */
 const PATTERN_CODES = ['NoEvents', 'MalformedPattern', 'UnknownPattern'];
@@ -54,7 +54,7 @@ function textOf(path: string): string {
   const endings = `*${EVENT_LOG_EXTENSION} or *${GOVECTOR_ENDING}`;
   throw new CommandError(
     ExitCode.unknown,
-    `${path} has no event logs (${endings}). If yours have other names, ${JOIN_THEM}`,
+    `${path} has no event logs (${endings}). If yours have other names, ${JOIN_ADVICE}`,
   );
 }
 
@@ -93,6 +93,6 @@ export function problemText(path: string, problem: ClockProblem): string {
   const advice =
     absent === null
       ? `  should be     ${expected}`
-      : `If each process has a log of its own, give the directory of the logs, or ${JOIN_THEM}`;
+      : `If each process has a log of its own, give the directory of the logs, or ${JOIN_ADVICE}`;
   return [`${path}:${line}: ${process}: ${reason}`, `  it says       ${found}`, advice].join('\n');
 }

@@ -1,45 +1,45 @@
 /**
- * The clients of the dare. They take turns: each reads the number, and writes the next one. They act inside the
- * simulation, so what they do follows from the seed and a link need not name it.
+ * The clients of the dare. They take turns: each reads the counter and writes its successor. They run inside the
+ * simulation, so their operations follow from the seed and need not be encoded in links.
  */
 import { type ByteReader, type ByteWriter, defined, utf8 } from '@polder/core';
 import { type Actor, kv } from '@polder/core/simulation';
 import { groupsOf } from '../ring/river.ts';
 import { WRITERS } from '../run/dare.ts';
 import type { Link } from '../run/recording.ts';
-import { type AnySpec, CLIENTS, type Inside } from './engine.ts';
+import { type AnySpec, CLIENTS, type Instrumentation } from './engine.ts';
 import { clusterOf, ONLY_ELECTION_SAFETY } from './raft.ts';
 import type { AnyRun } from './recorder.ts';
 
-/** The clients look this often whether they have something to do. */
-const LOOK_US = 4_000;
-/** After this time a client no longer waits for the other one's turn to end. */
-const PATIENCE_US = 100_000;
-/** After a turn, the next one begins this much later. */
+/** The clients' polling interval. */
+const POLL_US = 4_000;
+/** After this time a client no longer waits for the other's turn to end. */
+const TURN_TIMEOUT_US = 100_000;
+/** The pause between two turns. */
 const REST_US = 8_000;
-/** Clients that have seen the number go back write nothing for this long, so that visitors see it, too. */
-const STARTLED_US = 60_000;
+/** After seeing the counter go backwards, clients do not write for this long, so that visitors notice it too. */
+const PAUSE_AFTER_LOSS_US = 60_000;
 const TIMEOUT_US = 1_500_000;
 
 /** A lost write must not end the run, and a member that notices the loss in its own data may stop. */
-export function dareCluster(members: number, inside: Inside): AnySpec {
+export function dareCluster(members: number, instrumentation: Instrumentation): AnySpec {
   const registers = kv.registers();
   const next: typeof registers.next = (intent, answers) => {
     const step = registers.next(intent, answers);
     const isFirst = Array.isArray(intent.value) && intent.value[0] === 0;
     if (!isFirst || step.type !== 'ask' || step.request.request.type !== 'txn') return step;
-    // The number 0 is a key that does not exist yet.
+    // A counter of 0 is represented by a missing key.
     const compare = [{ key: utf8(intent.key), target: 'version', result: 'equal', version: 0 }] as const;
     return { ...step, request: { ...step.request, request: { ...step.request.request, compare } } };
   };
-  const cluster = clusterOf(members, inside, {}, { mayStop: true });
+  const cluster = clusterOf(members, instrumentation, {}, { mayStop: true });
   return { ...cluster, workload: { ...registers, next }, rules: ONLY_ELECTION_SAFETY } as unknown as AnySpec;
 }
 
 interface Writer {
-  /** The member at which its operation waits, or 0 between two operations. */
+  /** The member at which its operation is pending, or 0 between two operations. */
   member: number;
-  /** When its turn began or it last got an answer. null between two turns. */
+  /** When its turn began or it last got a response. null between two turns. */
   sinceUs: number | null;
   /** When its last operation began. */
   askedUs: number;
@@ -49,12 +49,12 @@ interface Writer {
 
 interface State {
   writers: Writer[];
-  /** How many events of the history the clients have heard. */
+  /** How many events of the history the clients have processed. */
   heard: number;
   highest: number;
   /** Who has written last, and when. */
   last: { readonly writer: number; readonly atUs: number };
-  /** Until when the clients write nothing. */
+  /** The clients do not write until this time. */
   startledUs: number;
   isAwake: boolean;
 }
@@ -80,7 +80,7 @@ export class Writers implements Actor<unknown> {
 
   wake(): void {
     const { simulation } = this.#run;
-    if (!this.#state.isAwake) simulation.timer(this.#owner, simulation.nowUs + LOOK_US, 0);
+    if (!this.#state.isAwake) simulation.timer(this.#owner, simulation.nowUs + POLL_US, 0);
     this.#state.isAwake = true;
   }
 
@@ -89,7 +89,7 @@ export class Writers implements Actor<unknown> {
     this.#state.isAwake = false;
     // Without a running member there are no events, and the engine would never finish looking for the next one.
     if (!simulation.ids.some((id) => simulation.member(id).alive)) return;
-    this.#hear();
+    this.#processHistory();
     for (const [i, writer] of this.#state.writers.entries()) {
       if (writer.sinceUs === null && this.#isTurnOf(i)) writer.sinceUs = simulation.nowUs;
       if (writer.sinceUs !== null) this.#ask(i, writer);
@@ -97,7 +97,7 @@ export class Writers implements Actor<unknown> {
     this.wake();
   }
 
-  /** The answers are in the history. */
+  /** Outcomes are read from the history instead. */
   onOutcome(): void {}
 
   save(writer: ByteWriter): void {
@@ -108,7 +108,7 @@ export class Writers implements Actor<unknown> {
     this.#state = JSON.parse(reader.string());
   }
 
-  #hear(): void {
+  #processHistory(): void {
     const state = this.#state;
     const history = this.#run.clients?.history ?? [];
     for (const { process, type, f, value, time } of history.slice(state.heard)) {
@@ -117,8 +117,8 @@ export class Writers implements Actor<unknown> {
       writer.member = 0;
       writer.read = type === 'ok' && f === 'read' ? Number(value) : null;
       const isBack = writer.read !== null && writer.read < state.highest && writer.askedUs > state.last.atUs;
-      if (isBack) state.startledUs = time + STARTLED_US;
-      // A client whose write came second is not stuck, so the other one waits for its next try.
+      if (isBack) state.startledUs = time + PAUSE_AFTER_LOSS_US;
+      // A client that lost a compare-and-set is not stuck, so the other one waits for its retry.
       if (type === 'ok' || (type === 'fail' && f === 'cas')) writer.sinceUs = time;
       if (type !== 'ok' || !Array.isArray(value)) continue;
       writer.sinceUs = null;
@@ -133,32 +133,34 @@ export class Writers implements Actor<unknown> {
     const { nowUs } = this.#run.simulation;
     const { sinceUs } = defined(writers[1 - i], 'there are two clients');
     if (nowUs < last.atUs + REST_US) return false;
-    return sinceUs === null ? last.writer !== i : nowUs >= sinceUs + PATIENCE_US;
+    return sinceUs === null ? last.writer !== i : nowUs >= sinceUs + TURN_TIMEOUT_US;
   }
 
   /**
-   * A write counts only if the number is still the one that was read. Otherwise a write that has waited behind a cut
-   * could arrive late and put an old number back, in a cluster without any bug.
+   * Writes use compare-and-set. Otherwise a write delayed by a partition could arrive late and restore an old value,
+   * even in a cluster without any bug.
    */
   #ask(client: number, writer: Writer): void {
     const side = this.#sideOf(client);
     const [member] = side;
     if (member === undefined || side.includes(writer.member)) return;
     const { read } = writer;
-    // A client reads again when it gives up a write, or when the other one has written since its read began.
+    // A client reads again after abandoning a write, or if the other one has written since its read began.
     const writes = read !== null && writer.member === 0 && writer.askedUs > this.#state.last.atUs;
     if (writes && this.#run.simulation.nowUs < this.#state.startledUs) return;
     const intent = writes
       ? { f: 'cas', value: [read, Math.max(read, this.#state.highest) + 1] }
       : { f: 'read', value: null };
     this.#run.clients?.perform({ client, member, timeoutUs: TIMEOUT_US, key: 'x', ...intent });
-    // The history now has the end of an operation that was given up, which is no answer to the new one.
+    // Skips the end of the abandoned operation, which must not be mistaken for the response to the new one.
     this.#state.heard = this.#run.clients?.history.length ?? 0;
     writer.member = member;
     writer.askedUs = this.#run.simulation.nowUs;
   }
 
-  /** Returns the running members on the client's side of the water: the newest leader first, then the nearest ones. */
+  /**
+   * Returns the running members on the client's side of the partition: the newest leader first, then the nearest ones.
+   */
   #sideOf(client: number): number[] {
     const { simulation } = this.#run;
     const { ids, network, size } = simulation;

@@ -1,34 +1,36 @@
 /** What the page needs of a protocol. Each is loaded only when a run uses it. */
 import type { Latency, ProtocolTypes, RaftSimulationOptions, Scenario, Spec } from '@polder/core/simulation';
-import type { Language, Recorder } from './recorder.ts';
+import type { ProtocolAdapter, Recorder } from './recorder.ts';
 
-/** Returns the recorder that listens at this moment, or null while nobody does. */
+/** Returns the currently attached recorder, or null. */
 export type Tap = () => Recorder | null;
 
-/** What the page puts into the members: its tap, and for people who look for bugs a mistake of the zoo. */
-export interface Inside {
+/** What the page installs in the members: the recorder's tap, and optionally a bug of the zoo. */
+export interface Instrumentation {
   readonly tap: Tap;
-  readonly mistake: RaftSimulationOptions['sabotage'];
+  readonly bug: RaftSimulationOptions['sabotage'];
 }
 
 export type AnyScenario = Scenario<ProtocolTypes>;
 export type AnySpec = Spec<ProtocolTypes>;
 
-export type Campaigns = Readonly<Record<string, (inside: Inside) => AnyScenario>>;
+export type Campaigns = Readonly<Record<string, (instrumentation: Instrumentation) => AnyScenario>>;
 
-export interface Engine extends Language {
-  /** A calm cluster for people to break, slow enough to watch. */
-  readonly cluster: (members: number, inside: Inside) => AnySpec;
-  /** Whether the clients of that cluster ask by themselves, because people do not know what its members understand. */
+export interface Engine extends ProtocolAdapter {
+  /** A fault-free cluster for the user to break, slow enough to watch. */
+  readonly cluster: (members: number, instrumentation: Instrumentation) => AnySpec;
+  /**
+   * Whether the cluster's clients send their own requests, because the page does not know the protocol's operations.
+   */
   readonly hasOwnClients?: boolean;
   /** The scenarios of `polder hunt`, by their names in traces. The first one is the general campaign. */
   readonly campaigns: () => Promise<Campaigns>;
 }
 
-/** Number of clients of a calm cluster. Each write has its own, so that none gives up another's. */
+/** Number of clients of a calm cluster. Each write gets its own, so that it does not abandon a pending one. */
 export const CLIENTS = 16;
 
-/** Times of a calm cluster, with the proportions of a real one: members wait much longer than messages need. */
+/** The timing of a calm cluster, with realistic proportions: timeouts are much longer than message latencies. */
 export const TIMING = {
   electionTimeoutUs: 120_000,
   electionSpreadUs: 240_000,

@@ -1,4 +1,4 @@
-/** What an entry of a replicated store writes, in a few characters. */
+/** Short labels for the log entries of a replicated store. */
 import { decodeKvRequest, type Entry, type KvRequest, type RequestOp, text } from '@polder/core';
 import type { LogEntry } from '../run/recording.ts';
 
@@ -8,7 +8,7 @@ export function logEntryOf({ index, term, origin, command }: Entry): LogEntry {
   return { index, term, text: origin === null ? '' : commandText(command) };
 }
 
-/** What these entries write: the first text, and a sign that there are more. */
+/** Returns the label of the first write, with an ellipsis if there are more. */
 export function entriesText(entries: readonly Entry[]): string {
   const [first = '', ...more] = entries.map((entry) => logEntryOf(entry).text).filter((each) => each !== '');
   return more.length === 0 ? first : `${first} …`;

@@ -1,25 +1,25 @@
-/** Tells what the members did just before a moment, in the words of the simulator's account. */
+/** Explains what the members did just before a moment, using the simulator's `Account`. */
 import { type ProtocolTypes, StoryRecorder, type Timeline, tell } from '@polder/core/simulation';
 import { withNames } from '../run/scene.ts';
 
-/** Number of events that the account watches before the moment. It needs some to know the members' states. */
+/** Number of events that the account observes before the moment, to learn the members' states. */
 const BEFORE = 120;
 const SENTENCES = 3;
 
 /**
- * `timeline` is a copy that nobody else uses. `changed` are the events at which people changed the run: running on from
- * an earlier event does not repeat their changes, so the account begins again there.
+ * `timeline` must be a private copy. `changed` lists the events at which the user changed the run. Running forward from
+ * an earlier event does not reapply those changes, so the account restarts at each of them.
  */
 export function explain(timeline: Timeline<ProtocolTypes>, changed: readonly number[], event: number): string[] {
   const first = Math.max(0, event - BEFORE);
   const starts = [first, ...new Set(changed.filter((each) => each > first && each < event))];
   const sentences = starts.flatMap((start, i) => {
-    // Coming from the beginning, the timeline loads the run as it was after the change.
+    // Seeking from the start makes the timeline load the checkpoint from after the change.
     timeline.seek(0);
     timeline.seek(start);
     const { run } = timeline;
     const account = new StoryRecorder(run);
-    // What happened before is new to it, but not to us.
+    // Skips what happened before `start`, which the account reports on its first observation.
     account.observe();
     const known = account.steps.length;
     const end = starts[i + 1] ?? event;

@@ -3,32 +3,32 @@ import { type Fault, type ProtocolTypes, type QueuedFrame, Timeline } from '@pol
 import type { Change, TimedChange } from '../run/changes.ts';
 import type { Link, RecordingPart } from '../run/recording.ts';
 import { CLIENTS } from './engine.ts';
-import { type AnyRun, type Language, Recorder } from './recorder.ts';
+import { type AnyRun, type ProtocolAdapter, Recorder } from './recorder.ts';
 
 const REQUEST_TIMEOUT_US = 1_500_000;
 
-/** The recorder that listens to the members. Lanes share it, because a fork continues with the code of its origin. */
-export interface Listening {
+/** Holds the attached recorder. Lanes share the holder, because a fork keeps the closures of its origin. */
+export interface RecorderSlot {
   recorder: Recorder | null;
 }
 
-/** A change, and how many events came before it. */
-export interface Deed extends TimedChange {
+/** A change, with the number of events before it. */
+export interface AppliedChange extends TimedChange {
   readonly event: number;
 }
 
 export class Lane {
   readonly #timeline: Timeline<ProtocolTypes>;
-  readonly #listening: Listening;
-  readonly #language: Language;
+  readonly #listening: RecorderSlot;
+  readonly #adapter: ProtocolAdapter;
   readonly #recorder: Recorder;
-  #deeds: readonly Deed[] = [];
+  #changes: readonly AppliedChange[] = [];
 
-  constructor(timeline: Timeline<ProtocolTypes>, listening: Listening, language: Language, origin?: Recorder) {
+  constructor(timeline: Timeline<ProtocolTypes>, listening: RecorderSlot, adapter: ProtocolAdapter, origin?: Recorder) {
     this.#timeline = timeline;
     this.#listening = listening;
-    this.#language = language;
-    this.#recorder = new Recorder(() => timeline.run, language, origin);
+    this.#adapter = adapter;
+    this.#recorder = new Recorder(() => timeline.run, adapter, origin);
   }
 
   get size(): number {
@@ -43,14 +43,14 @@ export class Lane {
     return this.#recorder.recording.ending !== null;
   }
 
-  /** All that was changed in the run, in order. */
-  get deeds(): readonly Deed[] {
-    return this.#deeds;
+  /** All changes made to the run, in order. */
+  get changes(): readonly AppliedChange[] {
+    return this.#changes;
   }
 
-  /** Runs ahead by at most this many events. Returns what is new. */
+  /** Runs ahead by at most this many events, and returns what was recorded. */
   run(untilUs: number, events: number): RecordingPart {
-    this.#listen(() => {
+    this.#withRecorder(() => {
       const timeline = this.#timeline;
       timeline.seek(timeline.known);
       const last = timeline.event + events;
@@ -63,11 +63,11 @@ export class Lane {
     return this.#recorder.take();
   }
 
-  /** Changes the run at this time. What was known after it is forgotten. */
+  /** Changes the run at this time, and discards everything after it. */
   change(atUs: number, change: Change): RecordingPart {
-    this.#listen(() => {
+    this.#withRecorder(() => {
       const event = this.#rewind(atUs);
-      this.#deeds = [...this.#deeds.filter((deed) => deed.atUs <= atUs), { atUs, change, event }];
+      this.#changes = [...this.#changes.filter((applied) => applied.atUs <= atUs), { atUs, change, event }];
       this.#timeline.change((run) => {
         catchUp(run, atUs);
         this.#recorder.change(() => apply(run, change, this.#recorder));
@@ -76,21 +76,21 @@ export class Lane {
     return this.#recorder.take();
   }
 
-  /** Goes to the last event until this time, with the changes until then and no later ones. Returns that event. */
+  /** Rewinds to the last event at or before this time, with exactly the changes made until then. Returns that event. */
   #rewind(atUs: number): number {
     const timeline = this.#timeline;
     const event = timeline.seek(this.#recorder.recording.eventAt(atUs));
-    const since = this.#deeds.filter((deed) => deed.event === event);
-    if (event === 0 || since.every((deed) => deed.atUs <= atUs)) return event;
+    const since = this.#changes.filter((applied) => applied.event === event);
+    if (event === 0 || since.every((applied) => applied.atUs <= atUs)) return event;
     // The timeline has one checkpoint for all changes between two events. An empty change before it drops it.
     timeline.seek(event - 1);
     timeline.change(() => {});
     timeline.seek(event);
-    for (const deed of since.filter((each) => each.atUs <= atUs)) timeline.change((run) => repeat(run, deed));
+    for (const applied of since.filter((each) => each.atUs <= atUs)) timeline.change((run) => reapply(run, applied));
     return event;
   }
 
-  /** Returns what it takes to run the last events before this time again, without disturbing the recording. */
+  /** Returns what `explain` needs to rerun the last events before this time, without disturbing the recording. */
   before(atUs: number): {
     readonly timeline: Timeline<ProtocolTypes>;
     readonly changed: number[];
@@ -101,18 +101,18 @@ export class Lane {
     if (this.isOver) this.#timeline.seek(Math.max(0, event - 1));
     return {
       timeline: this.#timeline.fork(),
-      changed: this.#deeds.map((deed) => deed.event).filter((each) => each <= event),
+      changed: this.#changes.map((applied) => applied.event).filter((each) => each <= event),
       event,
     };
   }
 
   fork(): Lane {
-    const fork = new Lane(this.#timeline.fork(), this.#listening, this.#language, this.#recorder);
-    fork.#deeds = this.#deeds;
+    const fork = new Lane(this.#timeline.fork(), this.#listening, this.#adapter, this.#recorder);
+    fork.#changes = this.#changes;
     return fork;
   }
 
-  #listen(act: () => void): void {
+  #withRecorder(act: () => void): void {
     this.#listening.recorder = this.#recorder;
     try {
       act();
@@ -122,13 +122,13 @@ export class Lane {
   }
 }
 
-/** Members still handle what had arrived by this time: that is not counted as an event. */
+/** Lets members process what had arrived by this time. Those steps do not count as events. */
 function catchUp({ simulation }: AnyRun, atUs: number): void {
   while (simulation.nowUs < atUs && simulation.stepBy(atUs));
 }
 
-/** Does the same in another run, which has had the same events. */
-export function repeat(run: AnyRun, { atUs, change }: Deed): void {
+/** Reapplies a change to another run that has had the same events. */
+export function reapply(run: AnyRun, { atUs, change }: AppliedChange): void {
   catchUp(run, atUs);
   apply(run, change, null);
 }
@@ -152,7 +152,7 @@ function apply(run: AnyRun, change: Change, recorder: Recorder | null): void {
     }
     case 'read': {
       const { member } = change;
-      // Clients of writes are numbered from the other end.
+      // Readers take client numbers from the top, because writers start at the bottom.
       const client = CLIENTS - member;
       recorder?.onRead(member, client);
       return run.clients?.perform({ client, member, timeoutUs: REQUEST_TIMEOUT_US, f: 'read', key: 'x', value: null });
@@ -187,7 +187,7 @@ function apply(run: AnyRun, change: Change, recorder: Recorder | null): void {
   }
 }
 
-/** Cuts exactly these links. Messages that are on them are lost. */
+/** Cuts exactly these links. Messages in flight on them are lost. */
 function cut(run: AnyRun, links: readonly Link[], recorder: Recorder | null): void {
   const { ids, network } = run.simulation;
   if (ids.some((from) => ids.some((to) => network.isBlocked(from, to)))) run.inject({ type: 'heal' });

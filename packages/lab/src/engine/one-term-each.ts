@@ -1,6 +1,6 @@
 import type { Outbox, RaftMessage } from '@polder/core';
 
-/** Sends entries of one term at a time. In real clusters, only a message that is full parts them. */
+/** Sends entries of only one term per message. In real clusters, only the size limit of a message splits them. */
 export function oneTermEach(outbox: Outbox<RaftMessage>): Outbox<RaftMessage> {
   return {
     put: (effect) => {

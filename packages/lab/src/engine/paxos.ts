@@ -1,18 +1,18 @@
-/** Multi-Paxos: the cluster of the page, and what its messages say. */
+/** Multi-Paxos: the page's cluster, and the labels of its messages. */
 import { decodeFrame, type PaxosMessage, paxosCodec } from '@polder/core';
 import { generalPaxos, kv, type PaxosSimulationOptions, paxos, paxosStorm, scenario } from '@polder/core/simulation';
 import type { MemberState } from '../run/recording.ts';
 import { type AnyScenario, type AnySpec, CLIENTS, type Engine, LATENCY, type Tap, TIMING } from './engine.ts';
 import { commandText, entriesText } from './entry-text.ts';
-import type { Wording } from './recorder.ts';
-import { tapped } from './tapped-store.ts';
+import type { MessageLabel } from './recorder.ts';
+import { tapOptions } from './tapped-store.ts';
 
-type Mistake = NonNullable<PaxosSimulationOptions['sabotage']>;
+type Bug = NonNullable<PaxosSimulationOptions['sabotage']>;
 
 /** Options of members that report to the tap. */
-export const optionsOf = (tap: Tap, mistake?: Mistake): PaxosSimulationOptions => {
+export const optionsOf = (tap: Tap, bug?: Bug): PaxosSimulationOptions => {
   const isVote = (message: PaxosMessage, role: string): boolean => message.type === 'promise' && role === 'candidate';
-  return tapped(tap, isVote, mistake);
+  return tapOptions(tap, isVote, bug);
 };
 
 export const engine: Engine = {
@@ -28,11 +28,11 @@ export const engine: Engine = {
       paxos: ({ tap }) => generalPaxos(optionsOf(tap)) as unknown as AnyScenario,
       'paxos-storm': ({ tap }) => paxosStorm(optionsOf(tap)) as unknown as AnyScenario,
     }),
-  decidingOf: () => ({ by: 'promise' }),
+  quorumRuleOf: () => ({ by: 'promise' }),
   wordingOf: (frame, sender) => wordingOf(decodeFrame(paxosCodec, frame).message, sender),
 };
 
-function wordingOf(message: PaxosMessage, sender: MemberState): Wording {
+function wordingOf(message: PaxosMessage, sender: MemberState): MessageLabel {
   switch (message.type) {
     case 'prepare':
       return { word: 'promise?', tone: 'ask' };

@@ -1,16 +1,16 @@
-/** PBFT: the cluster of the page, and what its messages say. */
+/** PBFT: the page's cluster, and the labels of its messages. */
 import { direct, type Json, kv, longPbft, pbft, scenario } from '@polder/core/simulation';
 import type { LogEntry, MemberState } from '../run/recording.ts';
 import { type AnyScenario, type AnySpec, CLIENTS, type Engine, LATENCY } from './engine.ts';
-import type { Wording } from './recorder.ts';
+import type { MessageLabel } from './recorder.ts';
 
 export const TIMING = { viewTimeoutUs: 300_000, longestTimeoutUs: 2_400_000, statusUs: 150_000 };
 
-/** More than a batch contains. */
+/** An upper bound on the size of a batch. */
 const BATCH_MAX = 1_000;
 
-/** What each kind of message says. The others are routine. */
-const WORDS: Readonly<Record<string, Wording>> = {
+/** The label of each kind of message. The other kinds are routine. */
+const WORDS: Readonly<Record<string, MessageLabel>> = {
   request: { word: 'please', tone: 'quiet' },
   prepare: { word: '', tone: 'ask' },
   commit: { word: 'agreed', tone: 'yes' },
@@ -30,16 +30,16 @@ export const engine: Engine = {
   },
   campaigns: () => Promise.resolve({ pbft: () => longPbft() as unknown as AnyScenario }),
   wordingOf: (_, sender, kind, content, receiver) => {
-    // Liars also send nonsense.
+    // Byzantine members also send undecodable messages.
     if (content === null) return { word: '', tone: 'quiet' };
     if (kind === 'proposal') return { word: wordOf(entriesOf(content)), tone: 'entry' };
     if (kind === 'reply') return answerOf(content);
-    // The one that has proposed it need not hear what the others have heard.
+    // Prepares to the primary stay unlabelled, because it made the proposal itself.
     if (kind === 'prepare' && receiver.role !== 'leader') return { word: heardBy(sender, content), tone: 'ask' };
     return WORDS[kind] ?? { word: '', tone: 'quiet' };
   },
   entriesOf,
-  decidingOf: (members) => ({ by: 'vote', quorum: quorumOf(members) }),
+  quorumRuleOf: (members) => ({ by: 'vote', quorum: quorumOf(members) }),
   stateOf: ({ view, executed, primary }) => ({
     term: Number(view),
     commitIndex: Number(executed),
@@ -47,14 +47,14 @@ export const engine: Engine = {
   }),
 };
 
-/** Two quorums share an honest member, although fewer than a third of all may lie. */
+/** Returns the quorum size at which any two quorums share an honest member, if fewer than a third are Byzantine. */
 function quorumOf(members: number): number {
   return Math.floor((members + Math.floor((members - 1) / 3)) / 2) + 1;
 }
 
 /**
- * The primary's proposal contains the operations themselves; all other messages only name them. The operations of a
- * batch share one number, so their places lie between it and the one before.
+ * Only the primary's proposal contains the operations. Those of one batch share a sequence number, so they get
+ * fractional indexes below it.
  */
 function entriesOf(content: Json): LogEntry[] {
   if (content === null || typeof content !== 'object' || !('batch' in content) || !('view' in content)) return [];
@@ -63,19 +63,19 @@ function entriesOf(content: Json): LogEntry[] {
   return texts.map((text, i) => ({ index: sequence - 1 + (i + 1) / BATCH_MAX, term: view, text }));
 }
 
-/** Members tell each other only the digest of what they have heard. People want to see what it stands for. */
+/** A prepare carries only a digest, so the label shows the operations that it stands for. */
 function heardBy({ log }: MemberState, content: Json): string {
   const { sequence } = content as { readonly sequence: number };
   const heard = wordOf(log.filter(({ index }) => index > sequence - 1 && index <= sequence));
   return heard === '' ? '' : `${heard}?`;
 }
 
-/** Reads have a place in the log, too, but write nothing there. */
+/** Reads are also ordered in the log, but write nothing. */
 function wordOf(entries: readonly LogEntry[]): string {
   return entries.map(({ text }) => (text === '' ? 'read' : text)).join(', ');
 }
 
-function answerOf(content: Json): Wording {
+function answerOf(content: Json): MessageLabel {
   const { result } = content as { readonly result: string };
   return { word: result === 'fail' ? 'failed' : `x=${result}`, tone: 'got' };
 }

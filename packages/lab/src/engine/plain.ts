@@ -1,10 +1,10 @@
 /**
- * Protocols of which the page knows nothing: people's own scenarios, and the registers. Their messages and states are
- * shown as text, and their clients do what the scenario lets them do.
+ * Protocols that the page has no special drawing for: users' own scenarios, and the registers. Their messages and
+ * states are shown as text, and their clients run the scenario's workload.
  */
 import type { AnyScenario, AnySpec, Engine } from './engine.ts';
 
-/** Without trouble, clients need no long pauses. */
+/** Without faults, clients need no long think time. */
 const THINK_US = 4_000;
 const FOREVER_US = 1e12;
 
@@ -34,12 +34,12 @@ function calm({ spec }: AnyScenario, members: number): AnySpec {
   return { ...spec, options, faults: { sources: [], swarm: false } };
 }
 
-/** Loads the code that `polder lab --scenario` serves. Throws an error with a sentence for people. */
+/** Loads the code that `polder lab --scenario` serves. Throws an error with a message for the user. */
 export async function ownEngine(name: string, code: string | null): Promise<Engine> {
   const advice = 'Open the address that "polder lab --scenario FILE" prints.';
   if (code === null) throw new Error(`This page does not have the scenario "${name}". ${advice}`);
   let scenario: AnyScenario;
-  // Vite would look for the file while it builds the page if this stood in the next expression.
+  // If this were inlined in the next expression, Vite would try to resolve the file at build time.
   const here = import.meta.url;
   try {
     // The code is beside the page, whose scripts are in a folder of their own.

@@ -1,4 +1,4 @@
-/** Raft: the cluster of the page, and what its messages say. */
+/** Raft: the page's cluster, and the labels of its messages. */
 import { decodeFrame, type RaftMessage, raftCodec } from '@polder/core';
 import {
   createSpec,
@@ -9,28 +9,28 @@ import {
   type Spec,
 } from '@polder/core/simulation';
 import type { MemberState } from '../run/recording.ts';
-import { type AnySpec, CLIENTS, type Engine, type Inside, LATENCY, TIMING } from './engine.ts';
+import { type AnySpec, CLIENTS, type Engine, type Instrumentation, LATENCY, TIMING } from './engine.ts';
 import { commandText, entriesText } from './entry-text.ts';
-import type { Wording } from './recorder.ts';
-import { tapped } from './tapped-store.ts';
+import type { MessageLabel } from './recorder.ts';
+import { tapOptions } from './tapped-store.ts';
 
 /** Options of members that report to the tap. */
-export const optionsOf = ({ tap, mistake }: Inside): RaftSimulationOptions => {
+export const optionsOf = ({ tap, bug: bug }: Instrumentation): RaftSimulationOptions => {
   const isVote = (message: RaftMessage, role: string): boolean =>
     message.type === 'voteReply' && message.granted && role === (message.preVote ? 'precandidate' : 'candidate');
-  return tapped(tap, isVote, mistake);
+  return tapOptions(tap, isVote, bug);
 };
 
 /** Returns a bare spec, because `Scenario` and `raft` would add search, shrinking and the explorer to the first load. */
 export function clusterOf(
   members: number,
-  inside: Inside,
+  instrumentation: Instrumentation,
   special: RaftSimulationOptions = {},
   { mayStop = false } = {},
 ): Spec<RaftTypes> {
   const spec = createSpec<RaftTypes>({
     mayStop,
-    replicas: raftWithoutExplorer(members, { timing: TIMING, ...optionsOf(inside), ...special }),
+    replicas: raftWithoutExplorer(members, { timing: TIMING, ...optionsOf(instrumentation), ...special }),
     clients: CLIENTS,
     latency: LATENCY,
     paceUs: TIMING.electionTimeoutUs,
@@ -42,15 +42,15 @@ export function clusterOf(
 export const ONLY_ELECTION_SAFETY: ReadonlySet<string> = new Set(['Election Safety']);
 
 export const engine: Engine = {
-  cluster: (members, inside) => clusterOf(members, inside) as unknown as AnySpec,
+  cluster: (members, instrumentation) => clusterOf(members, instrumentation) as unknown as AnySpec,
   campaigns: async () => (await import('./raft-campaigns.ts')).campaigns,
   wordingOf: (frame, sender, _, __, receiver) => wordingOf(decodeFrame(raftCodec, frame).message, sender, receiver),
 };
 
-/** Whether a client of a person waits here for the answer to a read. */
+/** Whether one of the user's reads is pending at this member. */
 const reads = ({ read }: MemberState): boolean => read?.answer === null;
 
-function wordingOf(message: RaftMessage, sender: MemberState, receiver: MemberState): Wording {
+function wordingOf(message: RaftMessage, sender: MemberState, receiver: MemberState): MessageLabel {
   switch (message.type) {
     case 'requestVote':
       return { word: message.preVote ? 'may I?' : 'vote?', tone: 'ask' };

@@ -1,9 +1,8 @@
-/** Records a run as a recording while it goes ahead. What runs again after going back is known already and is ignored. */
+/** Records a run while it advances. Steps that are re-executed after a rewind are already recorded, and are ignored. */
 import type { HistoryEvent } from '@polder/core/checkers';
 import { printableText } from '@polder/core/clocks';
 import type { Fault, Json, ProtocolTypes, QueuedFrame, RaftTypes, Run } from '@polder/core/simulation';
 import {
-  type Deciding,
   type Fact,
   type Link,
   type LogEntry,
@@ -12,35 +11,36 @@ import {
   type Membership,
   type Moment,
   NEW_MEMBER,
+  type QuorumRule,
   Recording,
   type RecordingPart,
   type Tone,
 } from '../run/recording.ts';
 import type { Watcher } from './watch.ts';
 
-/** What a message says, in the words of the page. */
-export interface Wording {
+/** The label and colour of a message. */
+export interface MessageLabel {
   readonly word: string;
   readonly tone: Tone;
 }
 
-/** What only the protocol knows of its messages and members. */
-export interface Language {
-  /** Says what a frame contains, in the light of the state in which it was sent. `content` is its readable form. */
+/** Protocol-specific interpretation of messages and member states. */
+export interface ProtocolAdapter {
+  /** Labels a frame, given the states of its sender and receiver. `content` is its decoded form. */
   readonly wordingOf: (
     frame: Uint8Array,
     sender: MemberState,
     kind: string,
     content: Json,
     receiver: MemberState,
-  ) => Wording;
+  ) => MessageLabel;
   /** The entries in a message, for protocols whose members are not tapped. */
   readonly entriesOf?: (content: Json) => readonly LogEntry[];
-  /** How so many members decide. Absent: by a majority of votes. */
-  readonly decidingOf?: (members: number) => Deciding;
-  /** Whether the picture shows what members remember, as text. */
+  /** The quorum rule for a cluster of this size. Default: a majority of votes. */
+  readonly quorumRuleOf?: (members: number) => QuorumRule;
+  /** Whether the picture shows the members' states as text. */
   readonly showsState?: boolean;
-  /** What the status of a member means, if it has other names than a `MemberState`. */
+  /** Maps a member's status to a `MemberState`, if its fields have other names. */
   readonly stateOf?: (status: Readonly<Record<string, unknown>>) => Partial<MemberState>;
 }
 
@@ -56,15 +56,15 @@ type Status = ProtocolTypes['status'] &
 
 /** How many entries of a log are kept for the picture. */
 const LOG_ENTRIES = 16;
-/** Of what a member remembers, each value is shown this far, in characters. */
+/** Maximum characters in one line of a member's state. */
 const LONGEST_LINE = 300;
-/** How far a message gets on a link that loses it. */
-const BANK = 0.4;
+/** The fraction of a link that a lost message travels. */
+const LOST_AT_FRACTION = 0.4;
 
 export class Recorder implements Watcher {
   readonly recording: Recording;
   readonly #run: () => AnyRun;
-  readonly #language: Language;
+  readonly #adapter: ProtocolAdapter;
   #part = newPart();
   #states: MemberState[];
   #savedIndex = 0;
@@ -74,15 +74,15 @@ export class Recorder implements Watcher {
   #isChanging = false;
   readonly #memberships = new WeakMap<Configuration, Membership | null>();
 
-  constructor(run: () => AnyRun, language: Language, origin?: Recorder) {
+  constructor(run: () => AnyRun, adapter: ProtocolAdapter, origin?: Recorder) {
     this.#run = run;
-    this.#language = language;
+    this.#adapter = adapter;
     this.recording = origin === undefined ? new Recording(run().simulation.size) : origin.recording.copy();
     this.#states = this.#statesAt(this.recording.endUs);
     if (origin === undefined) {
-      const decides = language.decidingOf?.(this.recording.size);
-      if (decides !== undefined) for (const id of run().simulation.ids) this.#note(id, { decides });
-      for (const id of run().simulation.ids) this.#look(id);
+      const decides = adapter.quorumRuleOf?.(this.recording.size);
+      if (decides !== undefined) for (const id of run().simulation.ids) this.#updateState(id, { decides });
+      for (const id of run().simulation.ids) this.#recordMember(id);
     } else {
       this.#savedIndex = origin.#savedIndex;
       this.#typicalUs = origin.#typicalUs;
@@ -105,53 +105,53 @@ export class Recorder implements Watcher {
     this.#steps = simulation.steps;
     this.#part.events.push(simulation.nowUs);
     this.#part.hashes.push(simulation.fingerprint);
-    // A member that stops by itself has no further turn.
-    for (const id of simulation.stopped.keys()) this.#look(id);
-    this.#noteHistory();
+    // A member that stops itself processes no further input, so `onTurn` will not report it.
+    for (const id of simulation.stopped.keys()) this.#recordMember(id);
+    this.#recordHistory();
   }
 
-  #noteHistory(): void {
+  #recordHistory(): void {
     const { clients } = this.#run();
     if (clients === null) return;
     const known = this.recording.history.length + this.#part.history.length;
     for (const event of clients.history.slice(known)) {
       this.#part.history.push(event.type === 'invoke' ? { ...event, member: clients.memberOf(event.process) } : event);
-      if (event.f === 'read' && event.type !== 'invoke') this.#noteAnswer(event);
+      if (event.f === 'read' && event.type !== 'invoke') this.#recordReadResult(event);
     }
   }
 
-  /** Called when a person has a client read at a member. */
+  /** Called when the user sends a read to a member. */
   onRead(member: number, process: number): void {
-    this.#note(member, { read: { process, answer: null } });
+    this.#updateState(member, { read: { process, answer: null } });
   }
 
-  #noteAnswer({ process, type, value }: HistoryEvent): void {
+  #recordReadResult({ process, type, value }: HistoryEvent): void {
     const member = this.#states.findIndex((state) => state?.read?.answer === null && state.read.process === process);
     if (member < 0) return;
     const answer = type !== 'ok' ? 'no answer' : value === null ? 'nothing' : `x=${textOf(value as Json)}`;
-    this.#note(member, { read: { process, answer } });
+    this.#updateState(member, { read: { process, answer } });
   }
 
   onOver(): void {
-    this.#noteHistory();
+    this.#recordHistory();
     const { violation } = this.#run().report();
     this.#part.ending = { violation };
-    // A violation ends the run before its members are looked at.
-    for (const id of this.#run().simulation.ids) this.#look(id);
+    // A violation ends the run before the members' last states are recorded.
+    for (const id of this.#run().simulation.ids) this.#recordMember(id);
     if (violation !== null) this.#addMoment('violation', 0, violation.sentence);
   }
 
-  /** Forgets what comes after the present moment, runs `alter`, which changes the run, and records what it does. */
+  /** Discards the recording after the current moment, runs `alter`, which changes the run, and records its effects. */
   change(alter: () => void): void {
     this.take();
-    this.recording.cut(this.#nowUs);
+    this.recording.truncate(this.#nowUs);
     this.#states = this.#statesAt(this.#nowUs);
     this.#savedIndex = this.recording.moments.reduce((saved, { index }) => Math.max(saved, index), 0);
     this.#steps = this.#run().simulation.steps;
     this.#isChanging = true;
     alter();
     this.#isChanging = false;
-    for (const id of this.#run().simulation.ids) this.#look(id);
+    for (const id of this.#run().simulation.ids) this.#recordMember(id);
   }
 
   /** Notes that a frame in flight will arrive at these times. */
@@ -164,7 +164,12 @@ export class Recorder implements Watcher {
     const share = (atUs - due.sentUs) / Math.max(1, timeUs - due.sentUs);
     const turned = { atUs, share };
     const copies = [...due.arrivesUs.filter((each) => each !== timeUs), ...arrivesUs];
-    this.#part.redirected.push({ ...due, turned, arrivesUs: copies, lost: copies.length === 0 ? turned : null });
+    this.#part.redirected.push({
+      ...due,
+      redirectedAt: turned,
+      arrivesUs: copies,
+      lost: copies.length === 0 ? turned : null,
+    });
   }
 
   // ── what the watched members do ─────────────────────────────────────────────────────────────────────────────────
@@ -177,18 +182,21 @@ export class Recorder implements Watcher {
     const arrivesUs = copies.map(({ timeUs }) => timeUs);
     const [firstUs] = arrivesUs;
     if (firstUs !== undefined) this.#typicalUs = firstUs - sentUs;
-    const lost = firstUs === undefined ? { atUs: sentUs + Math.round(BANK * this.#typicalUs), share: BANK } : null;
+    const lost =
+      firstUs === undefined
+        ? { atUs: sentUs + Math.round(LOST_AT_FRACTION * this.#typicalUs), share: LOST_AT_FRACTION }
+        : null;
     const id = this.recording.flights.length + this.#part.flights.length;
     const { kind, content } = this.#read(frame);
     const [sender = NEW_MEMBER, receiver = NEW_MEMBER] = [this.#states[from], this.#states[to]];
-    const wording = this.#language.wordingOf(frame, sender, kind, content, receiver);
+    const wording = this.#adapter.wordingOf(frame, sender, kind, content, receiver);
     const facts = factsOf(content);
-    this.#part.flights.push({ id, from, to, sentUs, arrivesUs, lost, turned: null, kind, facts, ...wording });
-    for (const entry of this.#language.entriesOf?.(content) ?? []) this.onEntry(from, entry);
+    this.#part.flights.push({ id, from, to, sentUs, arrivesUs, lost, redirectedAt: null, kind, facts, ...wording });
+    for (const entry of this.#adapter.entriesOf?.(content) ?? []) this.onEntry(from, entry);
   }
 
   onReceived(member: number, frame: Uint8Array): void {
-    const { entriesOf } = this.#language;
+    const { entriesOf } = this.#adapter;
     if (entriesOf === undefined || !this.#isNew) return;
     for (const entry of entriesOf(this.#read(frame).content)) this.onEntry(member, entry);
   }
@@ -199,7 +207,7 @@ export class Recorder implements Watcher {
     try {
       return { kind, content: protocol.readable?.message(frame) ?? null };
     } catch {
-      // A damaged message, or one of a member that lies.
+      // The message is corrupted, or comes from a Byzantine member.
       return { kind, content: null };
     }
   }
@@ -208,11 +216,11 @@ export class Recorder implements Watcher {
     if (!this.#isNew) return;
     const { role } = this.#states[member] ?? NEW_MEMBER;
     const untilUs = role === 'leader' ? Number.POSITIVE_INFINITY : this.#nowUs + us;
-    this.#part.patience.push([member, { atUs: this.#nowUs, untilUs }]);
+    this.#part.timers.push([member, { atUs: this.#nowUs, untilUs }]);
   }
 
   onTurn(member: number): void {
-    if (this.#isNew) this.#look(member);
+    if (this.#isNew) this.#recordMember(member);
   }
 
   onFault(fault: Fault): void {
@@ -225,11 +233,11 @@ export class Recorder implements Watcher {
       const links: readonly Link[] = fault.type === 'heal' ? [] : [...(before?.links ?? []), ...fault.links];
       this.#part.cuts.push({ atUs, links });
     }
-    if (fault.type === 'crash') this.#note(member, { up: false, role: 'follower', leader: 0, votes: [] });
+    if (fault.type === 'crash') this.#updateState(member, { up: false, role: 'follower', leader: 0, votes: [] });
     this.#addMoment('fault', member, fault.type === 'control' ? fault.command.type : fault.type);
   }
 
-  /** The faults end between two steps, the last of which is recorded. */
+  /** Whether the fault is already recorded. The final repairs happen between two steps, so `#isNew` cannot tell. */
   #isKnown(atUs: number, fault: Fault): boolean {
     const isSameFault = (each: RecordingPart['faults'][number]): boolean =>
       each.atUs === atUs && JSON.stringify(each.fault) === JSON.stringify(fault);
@@ -241,7 +249,7 @@ export class Recorder implements Watcher {
   onVote(member: number, voter: number): void {
     if (!this.#isNew) return;
     const { votes } = this.#states[member] ?? NEW_MEMBER;
-    if (!votes.includes(voter)) this.#note(member, { votes: [...votes, voter] });
+    if (!votes.includes(voter)) this.#updateState(member, { votes: [...votes, voter] });
   }
 
   /** Called with an entry that a member appends to its log, in place of any other at its index and after it. */
@@ -250,12 +258,12 @@ export class Recorder implements Watcher {
     const { log } = this.#states[member] ?? NEW_MEMBER;
     if (log.some(({ index, term }) => index === entry.index && term === entry.term)) return;
     const kept = log.filter(({ index }) => index < entry.index);
-    this.#note(member, { log: [...kept, entry].slice(-LOG_ENTRIES) });
+    this.#updateState(member, { log: [...kept, entry].slice(-LOG_ENTRIES) });
   }
 
   /** Called with the log that a member finds on its disk when it starts. */
   onRecovered(member: number, log: readonly LogEntry[]): void {
-    if (this.#isNew) this.#note(member, { log: log.slice(-LOG_ENTRIES) });
+    if (this.#isNew) this.#updateState(member, { log: log.slice(-LOG_ENTRIES) });
   }
 
   // ── states ──────────────────────────────────────────────────────────────────────────────────────────────────────
@@ -273,24 +281,24 @@ export class Recorder implements Watcher {
     return this.recording.members.map((states) => latest(states, atUs) ?? NEW_MEMBER);
   }
 
-  /** Notes how a member is now, and what that means for all. */
-  #look(member: number): void {
+  /** Records a member's current state, and the notable moments that follow from it. */
+  #recordMember(member: number): void {
     const simulated = this.#run().simulation.member(member);
     const before = this.#states[member] ?? NEW_MEMBER;
     const { alive: up, paused } = simulated;
     const status = simulated.status() as Status | null;
-    if (status === null) return this.#note(member, { up, paused, role: 'follower', leader: 0, votes: [] });
-    const state = this.#language.stateOf?.({ ...status }) ?? status;
+    if (status === null) return this.#updateState(member, { up, paused, role: 'follower', leader: 0, votes: [] });
+    const state = this.#adapter.stateOf?.({ ...status }) ?? status;
     const { role = status.leads === true ? 'leader' : 'follower', term = 0, leader = 0, commitIndex = 0 } = state;
     const { log = before.log, state: lines } = state;
     const campaigns = role === 'candidate' || role === 'precandidate';
-    // A candidate of Paxos takes its new number only when it has the others' promises.
+    // A Paxos candidate adopts its new ballot only when it has the others' promises.
     const isNewTerm = term !== before.term && before.decides?.by !== 'promise';
     const isNewCampaign = campaigns && (role !== before.role || isNewTerm);
     const votes = isNewCampaign ? [member] : campaigns || role === 'leader' ? before.votes : [];
     const membership = this.#membershipOf(status.configuration);
-    const remembered = this.#language.showsState === true ? this.#linesOf(status) : lines;
-    this.#note(member, {
+    const remembered = this.#adapter.showsState === true ? this.#linesOf(status) : lines;
+    this.#updateState(member, {
       up,
       paused,
       role,
@@ -304,7 +312,7 @@ export class Recorder implements Watcher {
     });
     if (isNewCampaign) this.#addMoment('asks', member, role);
     if (role === 'leader' && before.role !== 'leader') this.#addMoment('elected', member, `term ${term}`);
-    this.#noteSaved(member, commitIndex);
+    this.#recordCommits(member, commitIndex);
   }
 
   #linesOf(status: ProtocolTypes['status']): readonly string[] {
@@ -314,7 +322,7 @@ export class Recorder implements Watcher {
     );
   }
 
-  /** Says nothing about a cluster in which everybody votes, which is the usual case. */
+  /** Returns null in the usual case, in which every member is a voter. */
   #membershipOf(configuration: Configuration | undefined): Membership | null {
     if (configuration === undefined) return null;
     const known = this.#memberships.get(configuration);
@@ -329,7 +337,7 @@ export class Recorder implements Watcher {
     return found;
   }
 
-  #noteSaved(member: number, commitIndex: number): void {
+  #recordCommits(member: number, commitIndex: number): void {
     if (commitIndex <= this.#savedIndex) return;
     const { log } = this.#states[member] ?? NEW_MEMBER;
     for (const { index, text } of log) {
@@ -339,7 +347,7 @@ export class Recorder implements Watcher {
     this.#savedIndex = commitIndex;
   }
 
-  #note(member: number, changed: Partial<MemberState>): void {
+  #updateState(member: number, changed: Partial<MemberState>): void {
     const before = this.#states[member] ?? NEW_MEMBER;
     const names = Object.keys(changed) as (keyof MemberState)[];
     if (before !== NEW_MEMBER && names.every((name) => isSame(before[name], changed[name]))) return;
@@ -359,7 +367,7 @@ function newPart(): Mutable<RecordingPart> {
     events: [],
     hashes: [],
     members: [],
-    patience: [],
+    timers: [],
     flights: [],
     redirected: [],
     cuts: [],
@@ -370,7 +378,7 @@ function newPart(): Mutable<RecordingPart> {
   };
 }
 
-/** Returns the parts of a message as its protocol shows them. */
+/** Returns the fields of a message or state as table rows. */
 function factsOf(content: Json): Fact[] {
   if (content === null) return [];
   if (typeof content !== 'object' || Array.isArray(content)) return [['content', textOf(content)]];

@@ -1,11 +1,11 @@
-/** The runs that one page shows. It answers the page's messages; worker.ts connects the two. */
+/** The runs of one page. It handles the page's messages; worker.ts connects the two. */
 import { Timeline } from '@polder/core/simulation';
 import type { TimedChange } from '../run/changes.ts';
 import { type Lane as LaneNumber, ownChanges, type Plan, type ToEngine, type ToPage } from '../run/messages.ts';
-import { beginning, engineOf } from './beginning.ts';
-import { Lane, type Listening } from './lane.ts';
+import { Lane, type RecorderSlot } from './lane.ts';
+import { engineOf, prepareRun } from './prepare-run.ts';
 
-/** How many events run between two looks at the page's messages. */
+/** Number of events that run between two checks for messages from the page. */
 const SLICE_EVENTS = 400;
 
 export class Session {
@@ -71,10 +71,10 @@ export class Session {
   async #open({ plan, opening, code }: ToEngine & { readonly type: 'open' }): Promise<void> {
     this.#lanes = [];
     const { setup, first } = plan;
-    const listening: Listening = { recorder: null };
+    const listening: RecorderSlot = { recorder: null };
     const engine = await engineOf(setup, code);
-    const { begin, language } = await beginning(setup, engine, () => listening.recorder);
-    const lane = new Lane(new Timeline(begin), listening, language);
+    const { begin, adapter } = await prepareRun(setup, engine, () => listening.recorder);
+    const lane = new Lane(new Timeline(begin), listening, adapter);
     this.#lanes = [lane];
     this.#untilUs = 0;
     this.#post({ type: 'opened', size: lane.size, opening });

@@ -1,4 +1,4 @@
-/** Looks into members that replicate the key-value store: who agrees to elect whom, and what is written in the logs. */
+/** Instruments members that replicate the key-value store, to observe votes and log entries. */
 import type { Effect, LogRecord } from '@polder/core';
 import { noSabotage, type Sabotage } from '@polder/core/simulation';
 import { logEntryOf } from './entry-text.ts';
@@ -7,19 +7,19 @@ import type { Recorder } from './recorder.ts';
 /** What tapped members report to. */
 export type StoreTracer = Pick<Recorder, 'onEntry' | 'onRecovered' | 'onVote'>;
 
-/** Whether a message agrees to elect its receiver, whose status is `role`. */
+/** Whether a message is a vote for its receiver, whose role is `role`. */
 export type IsVote<Message> = (message: Message, role: string) => boolean;
 
 /**
- * Returns options for simulated members that report to the tap. The tap uses the place where the zoo changes members,
- * but changes nothing itself.
+ * Returns options for simulated members that report to the tap. It uses the zoo's hook for injecting bugs, but changes
+ * no behaviour.
  */
-export function tapped<Message, Rules>(
+export function tapOptions<Message, Rules>(
   tap: () => StoreTracer | null,
   isVote: IsVote<Message>,
-  mistake: Sabotage<Message, Rules> = noSabotage(),
+  bug: Sabotage<Message, Rules> = noSabotage(),
 ): { readonly sabotage: Sabotage<Message, Rules> } {
-  const replica: typeof mistake.replica = (inner, outbox, self) => {
+  const replica: typeof bug.replica = (inner, outbox, self) => {
     const { member } = self;
     const put = outbox.put.bind(outbox);
     outbox.put = (effect: Effect<Message>) => {
@@ -36,9 +36,9 @@ export function tapped<Message, Rules>(
       if (event.type === 'receive' && isVote(event.message, inner.status().role)) tap()?.onVote(member, event.from);
       step(nowUs, event);
     };
-    return mistake.replica(inner, outbox, self);
+    return bug.replica(inner, outbox, self);
   };
-  return { sabotage: { ...mistake, replica } };
+  return { sabotage: { ...bug, replica } };
 }
 
 function entryOf(record: LogRecord) {

@@ -1,4 +1,4 @@
-/** Watches the members of any simulated protocol: what they send, when they want to wake up, and their status. */
+/** Observes the members of any simulated protocol: their messages, timers and status. */
 import type { Protocol, ProtocolTypes, Spec } from '@polder/core/simulation';
 
 export interface Watcher {
@@ -6,14 +6,17 @@ export interface Watcher {
   onSent(from: number, to: number, frame: Uint8Array): void;
   /** Called before a member handles a frame. */
   onReceived(member: number, frame: Uint8Array): void;
-  /** Called when a member has set its only wake-up, in microseconds from now. */
+  /** Called when a member sets its single timer, with the delay in microseconds. */
   onWakeIn(member: number, us: number): void;
-  /** Called when a member has handled what had arrived. */
+  /** Called when a member has processed a batch of input. */
   onTurn(member: number): void;
 }
 
-/** Returns the same spec, whose members report to the watcher of the moment. */
-export function watched<Types extends ProtocolTypes>(spec: Spec<Types>, watcher: () => Watcher | null): Spec<Types> {
+/** Returns the same spec, with members that report to the currently attached watcher. */
+export function withWatcher<Types extends ProtocolTypes>(
+  spec: Spec<Types>,
+  watcher: () => Watcher | null,
+): Spec<Types> {
   const { replicas } = spec.options;
   const choose = typeof replicas === 'function' ? replicas : () => replicas;
   const options = {

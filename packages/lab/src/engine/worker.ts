@@ -1,4 +1,4 @@
-/** The engine's thread. The page stays quick while thousands of events run here. */
+/** The engine's worker, which keeps the page responsive while thousands of events run. */
 import type { ToEngine } from '../run/messages.ts';
 import { Session } from './session.ts';
 
@@ -7,7 +7,7 @@ const { port1, port2 } = new MessageChannel();
 let isWorking = false;
 let handled = Promise.resolve();
 
-/** Works in slices, so that the page's messages are heard in between. */
+/** Works in slices, so that messages from the page are handled in between. */
 function work(): void {
   isWorking = session.work();
   if (isWorking) port2.postMessage(null);

@@ -4,9 +4,9 @@ import { Icon, type IconName } from './icons.tsx';
 export interface ActProps {
   readonly icon: IconName;
   readonly label: string;
-  /** The key that does the same, as in `KeyboardEvent.key`. */
+  /** The keyboard shortcut, as in `KeyboardEvent.key`. */
   readonly shortcut: string;
-  /** Further classes. `idle`: the button keeps its place, but does nothing now. */
+  /** Additional CSS classes. With `idle`, the button stays in the layout but is disabled. */
   readonly look?: string;
   readonly onClick: () => void;
 }

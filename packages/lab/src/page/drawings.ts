@@ -1,7 +1,7 @@
-/** Remembers how each canvas was drawn, so that a saved picture can have the same as shapes. */
+/** Remembers how each canvas was drawn, so that a saved picture can replay the drawing as vector shapes. */
 import type { Size } from './size.ts';
 
-/** What drawings may use. A saved picture has no real canvas. */
+/** The subset of the canvas API that drawings may use, which the SVG export also implements. */
 export type Pen = Pick<
   CanvasRenderingContext2D,
   | 'fillStyle'
@@ -34,7 +34,7 @@ export type Drawing = (pen: Pen) => void;
 
 const drawings = new WeakMap<HTMLCanvasElement, Drawing>();
 
-/** Draws on the whole canvas, as sharp as the screen allows. */
+/** Draws on the whole canvas, at the screen's pixel ratio. */
 export function drawOn(canvas: HTMLCanvasElement, { width, height }: Size, drawing: Drawing): void {
   const context = canvas.getContext('2d');
   if (context === null) return;

@@ -1,5 +1,5 @@
-/** Lets people drop a file anywhere on the page. Returns what ends that. */
-export function takeDrops(onFile: (file: File) => void): () => void {
+/** Accepts files dropped anywhere on the page. Returns a function that removes the listeners. */
+export function acceptDrops(onFile: (file: File) => void): () => void {
   const { classList } = document.body;
   const end = new AbortController();
   const listen = (type: 'dragover' | 'dragleave' | 'drop', act: (event: DragEvent) => void): void => {

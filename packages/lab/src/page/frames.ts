@@ -2,10 +2,10 @@ import { useEffect } from 'preact/hooks';
 import type { RunStore } from '../run/store.ts';
 import { nextStep } from '../strip/steps.ts';
 
-/** Those who want no motion see one step after the other, this far apart. */
+/** With `prefers-reduced-motion`, the run advances in discrete steps at this interval. */
 const STEP_MS = 900;
 
-/** Lets time pass while the page is visible. */
+/** Advances playback on each animation frame. */
 export function useFrames(run: RunStore, isResting: boolean): void {
   useEffect(() => {
     if (isResting) return;
@@ -25,6 +25,6 @@ export function useFrames(run: RunStore, isResting: boolean): void {
 function stepOn(run: RunStore): void {
   const { recording } = run;
   if (recording === null || !run.isPlaying.peek()) return;
-  // Messages that were sent together arrive soon after each other: that is one step.
+  // Messages that were sent together arrive close together, and count as one step.
   run.advance(nextStep(recording, run.atUs.peek() + recording.typicalUs / 3, 1, false), STEP_MS / 1_000);
 }

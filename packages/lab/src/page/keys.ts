@@ -1,6 +1,6 @@
 /**
- * Keys press buttons: a key does what the visible button with this `aria-keyshortcuts` does. So every key has a button,
- * and no view needs a table of its own.
+ * Keyboard shortcuts: a key clicks the visible button with that `aria-keyshortcuts`. So every shortcut has a button,
+ * and no view needs its own key map.
  */
 const NAMES: Readonly<Record<string, string>> = { ' ': 'Space' };
 
@@ -14,9 +14,9 @@ export function onKey(event: KeyboardEvent): void {
   const target = event.target instanceof Element ? event.target : null;
   if (target?.closest('input:not([type=radio], [type=range]), select, textarea, [contenteditable]')) return;
   const name = nameOfKey(event);
-  // Sliders and choices use arrows and Space, but no letters.
+  // Sliders and radio buttons use the arrow keys and Space, but no letters.
   if (name.length > 1 && target?.closest('input')) return;
-  // These keys belong to what has the focus.
+  // These keys belong to the focused element.
   if ((name === 'Space' || name === 'Enter') && target?.closest('button, a, summary, [role=button]')) return;
   const dialog = document.querySelector('dialog[open]');
   const buttons = (dialog ?? document).querySelectorAll<HTMLElement>(`[aria-keyshortcuts="${CSS.escape(name)}"]`);

@@ -1,4 +1,4 @@
-/** The frame around all views: header, words, picture, time. */
+/** The frame around all views: header, text column, picture and timeline. */
 import { batch, useSignal, useSignalEffect } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
@@ -10,7 +10,7 @@ import type { RunStore } from '../run/store.ts';
 import { isOwn, publicAddress } from '../save/link-for-others.ts';
 import { Strip } from '../strip/strip.tsx';
 import { Transport } from '../strip/transport.tsx';
-import { takeDrops } from './drops.ts';
+import { acceptDrops } from './drops.ts';
 import { useFrames } from './frames.ts';
 import { Icon, Logo } from './icons.tsx';
 import { onKey } from './keys.ts';
@@ -26,7 +26,7 @@ export function Page({ run }: { readonly run: RunStore }): JSX.Element {
   const view = useSignal(FIRST.id);
   useEffect(() => {
     const follow = (): void => {
-      // The page itself writes its address while a run is shown.
+      // Ignores addresses that the page has written itself.
       if (location.hash !== written) batch(() => openAddress(run, view));
     };
     follow();
@@ -38,17 +38,17 @@ export function Page({ run }: { readonly run: RunStore }): JSX.Element {
     };
   }, []);
   useSignalEffect(() => {
-    // Only the dare can show Ann and Ben, and it can show no other run.
+    // Switches to the view that fits the run: the dare and its run only work together.
     const right = run.setup.value.variant === 'dare' ? 'dare' : 'cluster';
     if (view.value !== (right === 'dare' ? 'cluster' : 'dare')) return;
     view.value = right;
     write(`#${right}`);
   });
-  useEffect(() => takeDrops((file) => void openFile(run, file)), []);
+  useEffect(() => acceptDrops((file) => void openFile(run, file)), []);
   const entry = entryOf(view.value);
   useFrames(run, entry.isReal === true);
   useSignalEffect(() => {
-    // A moving picture would change the address all the time.
+    // The address is only updated while paused, because playback would change it constantly.
     if (entryOf(view.value).isReal === true || run.isPlaying.value || run.scene.value === null) return;
     write(run.address(view.value));
   });
@@ -62,7 +62,7 @@ export function Page({ run }: { readonly run: RunStore }): JSX.Element {
   );
 }
 
-/** Shows a file in its view, whichever view is open. */
+/** Opens a dropped file in the Runs view, whichever view is open. */
 async function openFile(run: RunStore, file: File): Promise<void> {
   const { openDropped } = await import('../views/runs/view.tsx');
   openDropped(run, file);
@@ -72,7 +72,7 @@ async function openFile(run: RunStore, file: File): Promise<void> {
 let written: string | null = null;
 
 function write(address: string): void {
-  // A short link, such as #lessons/quorums/2, already says everything.
+  // A short link, such as #lessons/quorums/2, is already complete.
   if (location.hash.includes('/')) return;
   written = address;
   history.replaceState(null, '', address);

@@ -1,4 +1,4 @@
-/** Passes a link on: phones open their share sheet, and other devices copy it. */
+/** Shares a link: phones open their share sheet, and other devices copy it. */
 import type { RunStore } from '../run/store.ts';
 import { isLocal, linkForOthers } from '../save/link-for-others.ts';
 
@@ -8,8 +8,8 @@ export function hasShareSheet(): boolean {
 }
 
 /**
- * Shares an address of the page, with `text` before the link. Returns whether both are in the clipboard now. Call it
- * directly from a click: browsers refuse later.
+ * Shares an address of the page, with `text` before the link. Returns whether both were copied to the clipboard. Call
+ * it directly from a click handler, because browsers require a user gesture.
  */
 export async function share(run: RunStore, address: string, text = ''): Promise<boolean> {
   const url = linkForOthers(address);
@@ -20,7 +20,7 @@ export async function share(run: RunStore, address: string, text = ''): Promise<
       await navigator.share({ url, ...(text === '' ? {} : { text }) });
       return false;
     } catch (error) {
-      // The person has closed the sheet. After any other error, the clipboard may still work.
+      // The user has dismissed the sheet. After any other error, the clipboard may still work.
       if (error instanceof DOMException && error.name === 'AbortError') return false;
     }
   }
@@ -28,7 +28,7 @@ export async function share(run: RunStore, address: string, text = ''): Promise<
     await navigator.clipboard.writeText(`${text} ${url}`.trim());
     return true;
   } catch {
-    // Browsers allow it only on pages of this machine or with HTTPS.
+    // The clipboard is only available in secure contexts: on localhost or with HTTPS.
     run.notice.value = `This browser does not let the page copy. The link is ${url}`;
     return false;
   }

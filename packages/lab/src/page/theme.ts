@@ -1,14 +1,14 @@
-/** Light or dark: as the system wants it, until a person chooses. */
+/** The colour theme. It follows the system until the user chooses one. */
 import { signal } from '@preact/signals';
-import { store, stored } from '../run/stored.ts';
+import { readStored, writeStored } from '../run/stored.ts';
 
 const STORED = 'polder-theme';
 
-/** Changes with every change of the theme, for views that draw with colours of the style sheet. */
+/** Incremented on every theme change, for views that draw on a canvas with the style sheet's colours. */
 export const themeChanges = signal(0);
 
 export function startTheme(): void {
-  const chosen = new URLSearchParams(location.search).get('theme') ?? stored(STORED);
+  const chosen = new URLSearchParams(location.search).get('theme') ?? readStored(STORED);
   if (chosen === 'light' || chosen === 'dark') document.documentElement.dataset['theme'] = chosen;
   matchMedia('(prefers-color-scheme: dark)').addEventListener('change', () => themeChanges.value++);
 }
@@ -19,5 +19,5 @@ export function switchTheme(): void {
     (dataset['theme'] ?? (matchMedia('(prefers-color-scheme: dark)').matches ? 'dark' : 'light')) === 'dark';
   dataset['theme'] = isDark ? 'light' : 'dark';
   themeChanges.value++;
-  store(STORED, dataset['theme']);
+  writeStored(STORED, dataset['theme']);
 }

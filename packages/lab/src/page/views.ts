@@ -10,13 +10,13 @@ export interface ViewProps {
   readonly run: RunStore;
 }
 
-/** A view fills the same places as all others, so that the picture never moves. */
+/** Every view fills the same layout slots, so that the picture never moves. */
 export interface View {
-  /** The left column: what happens, and what one can do about it. */
+  /** The left column: the caption and the controls. */
   readonly Words: ComponentType<ViewProps>;
   /** The picture. */
   readonly Stage: ComponentType<ViewProps>;
-  /** What stands under both. Default: the buttons and the strip of the simulated run. */
+  /** The row below both. Default: the playback controls and timeline of the simulated run. */
   readonly Time?: ComponentType<ViewProps>;
 }
 
@@ -27,9 +27,9 @@ export interface ViewEntry {
   readonly load: () => View | Promise<View>;
   /** Whether the header lists it. Others can be opened by their address while they are being built. */
   readonly isReady: boolean;
-  /** Whether it shows the run of the page, or one of a file. */
+  /** Whether it shows a run: the page's own, or one from a file. */
   readonly hasRun: boolean;
-  /** Whether it shows a real cluster. Then the simulated run rests, and neither the header nor the link is about it. */
+  /** Whether it shows a real cluster. The simulated run is then paused, and left out of the header and the link. */
   readonly isReal?: boolean;
 }
 

@@ -1,36 +1,36 @@
-/** What the file of a run contains, and how it gets there. `polder hunt` writes the same. */
-import type { Opened } from '../views/runs/opened.ts';
-import type { Told } from '../views/runs/told.ts';
+/** The content of a saved report, and how it is embedded in the page. `polder hunt` writes the same format. */
+import type { OpenedFile } from '../views/runs/opened.ts';
+import type { ReplayedRun } from '../views/runs/replayed-run.ts';
 
 export interface ReportContent {
-  /** A run that was played; or a file of another kind as the page shows it. */
-  readonly shown: { readonly told: Told } | { readonly opened: Opened };
-  /** Where one can go on, such as commands. */
+  /** A replayed run, or another kind of file as the page shows it. */
+  readonly shown: { readonly told: ReplayedRun } | { readonly opened: OpenedFile };
+  /** Suggested next steps, such as commands. */
   readonly hints: readonly string[];
-  /** The run in the lab, or empty. */
+  /** A link to the run in the lab, or empty. */
   readonly link: string;
 }
 
-/** Stands in the template where the content belongs. */
-const PLACE = 'NOTHING</script>';
+/** The placeholder in the template that the content replaces. */
+const PLACEHOLDER = 'NOTHING</script>';
 
-/** The content is packed, so no text of people can end the script that contains it. */
+/** The content is deflated and base64-encoded, so user text cannot close the script element. */
 export async function reportOf(template: string, content: ReportContent): Promise<string> {
   const stream = new Blob([JSON.stringify(content)]).stream().pipeThrough(new CompressionStream('deflate'));
   const bytes = new Uint8Array(await new Response(stream).arrayBuffer());
   let text = '';
   for (const byte of bytes) text += String.fromCharCode(byte);
-  return template.replace(PLACE, () => `${btoa(text)}</script>`);
+  return template.replace(PLACEHOLDER, () => `${btoa(text)}</script>`);
 }
 
-/** Returns what `contentOf` unpacks, or null if the text is not the page of a run. The page itself is never run. */
-export function packedIn(page: string): string | null {
+/** Returns the encoded content of a report, or null if the text is not one. The page itself is never executed. */
+export function extractEncodedContent(page: string): string | null {
   return /<script type="text\/plain" id="run">([^<]*)/.exec(page)?.[1] ?? null;
 }
 
 /** Returns null if the file is only the template. */
-export async function contentOf(code: string): Promise<ReportContent | null> {
-  if (`${code}</script>` === PLACE) return null;
+export async function decodeContent(code: string): Promise<ReportContent | null> {
+  if (`${code}</script>` === PLACEHOLDER) return null;
   const bytes = Uint8Array.from(atob(code), (character) => character.charCodeAt(0));
   const stream = new Blob([bytes]).stream().pipeThrough(new DecompressionStream('deflate'));
   return JSON.parse(await new Response(stream).text());

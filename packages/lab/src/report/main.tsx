@@ -6,10 +6,10 @@ import '../views/runs/runs.css';
 import './report.css';
 import { render } from 'preact';
 import { startTheme } from '../page/theme.ts';
-import { contentOf } from './content.ts';
+import { decodeContent } from './content.ts';
 import { Report } from './report.tsx';
 
 startTheme();
-const content = await contentOf(document.getElementById('run')?.textContent ?? '');
+const content = await decodeContent(document.getElementById('run')?.textContent ?? '');
 if (content === null) document.body.append('This file contains no run. Save one in the lab.');
 else render(<Report content={content} />, document.body);

@@ -1,4 +1,4 @@
-/** An engine that only knows one finished run. */
+/** An engine that serves one finished recording. */
 
 import type { ToPage } from '../run/messages.ts';
 import type { RecordingPart } from '../run/recording.ts';

@@ -11,7 +11,7 @@ import {
   type Role,
   type Tone,
 } from '../run/recording.ts';
-import type { Told } from '../views/runs/told.ts';
+import type { ReplayedRun } from '../views/runs/replayed-run.ts';
 
 const ROLES: readonly string[] = ['follower', 'precandidate', 'candidate', 'leader'] satisfies Role[];
 /** How far a lost message gets. */
@@ -19,7 +19,7 @@ const BANK = 0.4;
 
 type Fields = { readonly [name: string]: Json };
 
-export function recordingOfSteps({ steps, members, history, violation }: Told): RecordingPart {
+export function recordingOfSteps({ steps, members, history, violation }: ReplayedRun): RecordingPart {
   const ids = Array.from({ length: members }, (_, i) => i + 1);
   // Of protocols without roles, what the members remember is shown as text.
   const hasRoles = steps.some(
@@ -31,7 +31,7 @@ export function recordingOfSteps({ steps, members, history, violation }: Told): 
     events: [...new Set(steps.map(({ atUs }) => atUs))],
     hashes: [],
     members: ids.flatMap((member) => statesOf(steps, member, hasRoles).map((state) => [member, state] as const)),
-    patience: [],
+    timers: [],
     flights: flightsOf(steps, hasRoles),
     redirected: [],
     cuts: cutsOf(steps),
@@ -57,7 +57,7 @@ function flightsOf(steps: readonly StoryStep[], hasRoles: boolean): Flight[] {
       sentUs: atUs,
       arrivesUs,
       lost,
-      turned: null,
+      redirectedAt: null,
       kind: message.kind,
       word,
       tone,

@@ -3,14 +3,14 @@ import { beforeAll, describe, expect, test } from 'vitest';
 import { sceneAt } from '../run/scene.ts';
 import { setupOfTrace } from '../run/trace-link.ts';
 import { replay } from '../views/runs/replay.ts';
-import type { Told } from '../views/runs/told.ts';
-import { contentOf, reportOf } from './content.ts';
+import type { ReplayedRun } from '../views/runs/replayed-run.ts';
+import { decodeContent, reportOf } from './content.ts';
 import { savedRun } from './saved-run.ts';
 
 const TRACE = readFileSync(new URL('../views/runs/examples/stale-read.trace.json', import.meta.url), 'utf8');
 
 describe('a saved run', () => {
-  let told: Told;
+  let told: ReplayedRun;
 
   beforeAll(async () => {
     const setup = { ...(await setupOfTrace(TRACE, null)), bug: 'r9-leader-reads-unconfirmed' };
@@ -18,7 +18,7 @@ describe('a saved run', () => {
     told = { ...replayed, name: 'a run', broken: null };
   });
 
-  const looksAt = (content: Told, atUs: number) => {
+  const looksAt = (content: ReplayedRun, atUs: number) => {
     const { run, files, story } = savedRun({ shown: { told: content }, hints: [], link: '' });
     if (run?.recording == null) expect.fail('it is a run');
     const leaders = sceneAt(run.recording, atUs, 0).members.filter(({ role }) => role === 'leader');
@@ -45,7 +45,7 @@ describe('a saved run', () => {
     const content = { shown: { told: { ...told, name } }, hints: [], link: '' };
     const page = await reportOf('<script id="run">NOTHING</script>', content);
     const [, code = ''] = /^<script id="run">([\w+/=]+)<\/script>$/.exec(page) ?? [];
-    expect(await contentOf(code)).toEqual(JSON.parse(JSON.stringify(content)));
-    expect(await contentOf('NOTHING')).toBeNull();
+    expect(await decodeContent(code)).toEqual(JSON.parse(JSON.stringify(content)));
+    expect(await decodeContent('NOTHING')).toBeNull();
   });
 });

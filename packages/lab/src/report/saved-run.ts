@@ -1,10 +1,10 @@
-/** From the content of a report to what its parts draw. */
+/** Converts the content of a report to the state that its components draw. */
 import { causalSlice, type StoryMoment } from '@polder/core/simulation';
 import { FIRST_SETUP } from '../run/setup.ts';
 import { RunStore } from '../run/store.ts';
 import { timeAt } from '../views/runs/axis.ts';
 import { Files } from '../views/runs/files.ts';
-import { LAST_MOMENTS, numbered, openedOf, type Told } from '../views/runs/told.ts';
+import { LAST_MOMENTS, renumberSteps, openedOf, type ReplayedRun } from '../views/runs/replayed-run.ts';
 import { storyOf } from '../views/runs/trace-chart.ts';
 import type { ReportContent } from './content.ts';
 import { recordedEngine } from './recorded-engine.ts';
@@ -12,12 +12,12 @@ import { recordingOfSteps } from './recording-of-steps.ts';
 
 export interface Saved {
   readonly files: Files;
-  /** null: the file is no run, but a history or a log. */
+  /** null if the file is a history or a log rather than a run. */
   readonly run: RunStore | null;
   readonly story: readonly StoryMoment[];
 }
 
-/** A run that keeps its promises has no story, so its last moments are enough. */
+/** A run without a violation has no story, so its last moments are enough. */
 const MOMENTS_MAX = { broken: 200, kept: 40 } as const;
 
 export function savedRun({ shown }: ReportContent): Saved {
@@ -28,7 +28,7 @@ export function savedRun({ shown }: ReportContent): Saved {
     files.show(shown.opened);
     return { files, run: null, story: [] };
   }
-  const told = { ...shown.told, steps: numbered(shown.told.steps) };
+  const told = { ...shown.told, steps: renumberSteps(shown.told.steps) };
   const run = runOf(told);
   const { finding, ...opened } = openedOf(told);
   // The whole story says the same and more.
@@ -41,21 +41,21 @@ export function savedRun({ shown }: ReportContent): Saved {
   };
 }
 
-function runOf(told: Told): RunStore {
+function runOf(told: ReplayedRun): RunStore {
   const recording = recordingOfSteps(told);
   const run = new RunStore(recordedEngine(told.members, recording));
   run.open({ setup: FIRST_SETUP, changes: [], first: null }, recording.endUs, '');
   return run;
 }
 
-/** Returns the time of a mark in the present view, or null if there is no such mark. */
+/** Returns the time of a mark in the current chart, or null if there is no such mark. */
 export function timeOfMark(files: Files, mark: number): number | null {
   const chart = files.chart.peek();
   const x = chart?.marks[mark]?.x;
   return x === undefined || chart?.clock == null ? null : Math.round(timeAt(chart.clock, x));
 }
 
-/** Returns the last thing that a replica did until this time, or -1. */
+/** Returns the last mark of a replica at or before this time, or -1. */
 export function markUntil(files: Files, atUs: number): number {
   const marks = files.chart.peek()?.marks ?? [];
   return marks.findLastIndex(({ id }, i) => id >= 0 && (timeOfMark(files, i) ?? 0) <= atUs);

@@ -21,7 +21,7 @@ export function clientShapes(clients: readonly SceneClient[], layout: Layout): C
 }
 
 /** A client stands beside a neighbour of the first replica, where no river and no description passes. */
-export function standOf(side: number, { isNarrow, centre, places, width }: Layout): Point {
+export function standOf(side: number, { isNarrow, centre, positions: places, width }: Layout): Point {
   const half = halfOf(isNarrow);
   const [first = centre, second = first] = places;
   const reach = Math.max(100, ...places.map(({ x }) => x - centre.x));
@@ -31,7 +31,7 @@ export function standOf(side: number, { isNarrow, centre, places, width }: Layou
 }
 
 function clientShape({ name, mood, says, member }: SceneClient, side: number, layout: Layout): ClientShape {
-  const { isNarrow, places, width: stage } = layout;
+  const { isNarrow, positions: places, width: stage } = layout;
   const half = halfOf(isNarrow);
   const { x, y } = standOf(side, layout);
   const height = isNarrow ? 24 : 32;

@@ -1,4 +1,4 @@
-/** Where replicas stand in the picture: on a ring, the first at the top. */
+/** The positions of the replicas: on a ring, with the first at the top. */
 import type { Size } from '../page/size.ts';
 
 export interface Point {
@@ -6,11 +6,11 @@ export interface Point {
   readonly y: number;
 }
 
-export interface Place extends Point {
+export interface ReplicaPosition extends Point {
   readonly id: number;
   /** Direction from the centre, clockwise from the top, in radians. */
   readonly angle: number;
-  /** Where its description stands. */
+  /** Where its description is drawn. */
   readonly side: 'left' | 'right' | 'below';
 }
 
@@ -22,10 +22,10 @@ export interface Layout extends Size {
   /** Radius of a replica's disc, and of the ring around it. */
   readonly disc: number;
   readonly halo: number;
-  readonly places: readonly Place[];
+  readonly positions: readonly ReplicaPosition[];
 }
 
-/** Below this width of the picture, descriptions stand under the replicas. */
+/** Below this picture width, descriptions are drawn under the replicas. */
 const NARROW = 720;
 /** In a narrow picture, the bubbles of clients have a row of this height above the replicas. */
 const BUBBLES_ROW = 26;
@@ -46,13 +46,13 @@ export function layoutOf(members: number, { width, height }: Size, hasClients = 
   const radiusY = Math.min(free / (1 + lowest), isNarrow ? radiusX : 250);
   const x = width / 2;
   const y = above + halo + margin + radiusY + Math.max(0, (free - radiusY * (1 + lowest)) / 2);
-  const places = angles.map((angle, i): Place => {
+  const places = angles.map((angle, i): ReplicaPosition => {
     const right = Math.sin(angle) > -0.01;
     const side = isNarrow && i > 0 ? 'below' : right ? 'right' : 'left';
     return { id: i + 1, angle, side, x: x + Math.sin(angle) * radiusX, y: y - Math.cos(angle) * radiusY };
   });
   const rounder = isNarrow ? radiusX : Math.min(radiusX, radiusY);
-  return { width, height, isNarrow, centre: { x, y }, radiusX: rounder, radiusY, disc, halo, places };
+  return { width, height, isNarrow, centre: { x, y }, radiusX: rounder, radiusY, disc, halo, positions: places };
 }
 
 export function between(a: Point, b: Point, share: number): Point {
@@ -64,7 +64,7 @@ export function distance(a: Point, b: Point): number {
 }
 
 /** Returns the part of the line between two replicas that neither of them covers. */
-export function chordOf({ places, halo }: Layout, from: number, to: number): readonly [Point, Point] {
+export function chordOf({ positions: places, halo }: Layout, from: number, to: number): readonly [Point, Point] {
   const a = places[from - 1] ?? { x: 0, y: 0 };
   const b = places[to - 1] ?? { x: 0, y: 0 };
   const gap = (halo + 7) / Math.max(1, distance(a, b));

@@ -1,4 +1,4 @@
-/** Draws on a canvas what changes in every frame: messages, of which there may be many, and the replicas' patience. */
+/** Draws on a canvas what changes in every frame: messages, of which there may be many, and the election timers. */
 import type { Pen as Surface } from '../page/drawings.ts';
 import type { ArcShape, MessageShape } from './shapes.ts';
 
@@ -50,7 +50,7 @@ export function drawMessages(pen: Pen, messages: readonly MessageShape[], picked
 /** As `.replica.dim` in the style sheet. */
 const DIM = 0.3;
 
-/** Draws how much of its patience each replica has left, clockwise from the top. `pointed` is the only one in full colour, or 0. */
+/** Draws how much of its election timeout each replica has left, clockwise from the top. `pointed` is the only one in full colour, or 0. */
 export function drawArcs(
   { context, palette, isNarrow }: Pen,
   arcs: readonly ArcShape[],

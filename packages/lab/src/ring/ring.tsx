@@ -174,7 +174,7 @@ function lengthOf([a, b]: Line): number {
 }
 
 function crossed({ layout, replicas }: RingShapes, line: Line): readonly Link[] {
-  const group = layout.places.filter((place) => sideOf(line, place) > 0).map(({ id }) => id);
+  const group = layout.positions.filter((place) => sideOf(line, place) > 0).map(({ id }) => id);
   return cutBetween(group, replicas.length);
 }
 

@@ -1,10 +1,10 @@
-/** A cut network is water: a river that separates the replicas. */
+/** Draws a network partition as a river between the replicas. */
 import type { Link } from '../run/recording.ts';
 import { isCut } from '../run/scene.ts';
 import { distance, type Layout, type Point } from './layout.ts';
 
 export interface River {
-  /** The middle of the river, as a path and as points close to each other. */
+  /** The centre line of the river, as an SVG path and as closely spaced points. */
   readonly path: string;
   readonly course: readonly Point[];
   readonly width: number;
@@ -43,7 +43,7 @@ export function cutBetween(group: readonly number[], members: number): Link[] {
   );
 }
 
-/** The last river of each layout. A picture moves while its water is still. */
+/** Caches the last river of each layout, which stays the same over many frames. */
 const rivers = new WeakMap<Layout, { readonly cuts: readonly Link[]; readonly river: River | null }>();
 
 /** Returns the river between two groups that are neighbours on the ring, or null if no river could separate them. */
@@ -56,12 +56,12 @@ export function riverOf(layout: Layout, cuts: readonly Link[]): River | null {
 }
 
 function newRiver(layout: Layout, cuts: readonly Link[]): River | null {
-  const members = layout.places.length;
+  const members = layout.positions.length;
   const groups = groupsOf(members, cuts);
   const [a, b] = groups;
   if (a === undefined || b === undefined || groups.length !== 2) return null;
   // The gaps on the ring in which one neighbour belongs to another group than the next.
-  const gaps = layout.places.filter(({ id }) => a.includes(id) !== a.includes((id % members) + 1));
+  const gaps = layout.positions.filter(({ id }) => a.includes(id) !== a.includes((id % members) + 1));
   const [in1, in2] = gaps.map(({ angle }) => gapOf(layout, angle + Math.PI / members));
   if (in1 === undefined || in2 === undefined || gaps.length !== 2) return null;
   // It bends around the smaller group.
@@ -83,8 +83,10 @@ function newRiver(layout: Layout, cuts: readonly Link[]): River | null {
   return { path: pathOf(course), course, width, ripples: ripplesOf(course, width), sides: [a, b] };
 }
 
-/** In a narrow picture, descriptions stand below the replicas. So at the sides, the river keeps near the lower neighbour. */
-function gapOf({ isNarrow, places }: Layout, angle: number): number {
+/**
+ * In a narrow picture, descriptions are below the replicas, so at the sides the river stays near the lower neighbour.
+ */
+function gapOf({ isNarrow, positions: places }: Layout, angle: number): number {
   const isBelowOne = isNarrow && angle > (2 * Math.PI) / places.length && Math.cos(angle) < 0.1;
   return isBelowOne ? angle + Math.sin(angle) * (1.15 / places.length) : angle;
 }
@@ -93,10 +95,10 @@ function onRing({ centre, radiusX, radiusY }: Layout, angle: number, times: numb
   return { x: centre.x + Math.sin(angle) * radiusX * times, y: centre.y - Math.cos(angle) * radiusY * times };
 }
 
-function middleOf({ places, centre }: Layout, group: readonly number[]): Point {
+function middleOf({ positions: places, centre }: Layout, group: readonly number[]): Point {
   const chosen = places.filter(({ id }) => group.includes(id));
-  const x = chosen.reduce((sum, place) => sum + place.x, 0) / chosen.length;
-  const y = chosen.reduce((sum, place) => sum + place.y, 0) / chosen.length;
+  const x = chosen.reduce((sum, position) => sum + position.x, 0) / chosen.length;
+  const y = chosen.reduce((sum, position) => sum + position.y, 0) / chosen.length;
   const share = 0.18;
   return { x: centre.x + (x - centre.x) * share, y: centre.y + (y - centre.y) * share };
 }
@@ -125,7 +127,7 @@ function pathOf(points: readonly Point[]): string {
   return `M${points.map(({ x, y }) => `${x.toFixed(1)} ${y.toFixed(1)}`).join('L')}`;
 }
 
-/** Places small waves along the river, by turns left and right of its middle. */
+/** Places small waves along the river, alternately left and right of its centre. */
 function ripplesOf(course: readonly Point[], width: number): Point[] {
   const apart = width * 0.92;
   const ripples: Point[] = [];
@@ -143,7 +145,7 @@ function ripplesOf(course: readonly Point[], width: number): Point[] {
   return ripples;
 }
 
-/** Returns how far a message gets from `a` to `b` before the river's bank stops it. */
+/** Returns the fraction of the way from `a` to `b` at which a message reaches the river's bank. */
 export function bankShare({ course, width }: River, a: Point, b: Point): number {
   const steps = 24;
   for (let i = 1; i < steps; i++) {

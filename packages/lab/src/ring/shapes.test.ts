@@ -21,7 +21,7 @@ function member(id: number, state: Partial<SceneMember> = {}): SceneMember {
     votes: [],
     commitIndex: 0,
   } as const;
-  return { id, name, ...base, log: [], reaches: [1, 2, 3, 4, 5], isHeard: false, patience: 0.5, ...state };
+  return { id, name, ...base, log: [], reaches: [1, 2, 3, 4, 5], hasQuorum: false, timeoutLeft: 0.5, ...state };
 }
 
 function scene(changes: Partial<Scene> = {}, members = 5): Scene {
@@ -37,7 +37,7 @@ function flight(changes: Partial<SceneFlight>): SceneFlight {
     sentUs: 0,
     arrivesUs: [10],
     lost: null,
-    turned: null,
+    redirectedAt: null,
     kind: 'append',
     facts: [],
   };
@@ -47,7 +47,7 @@ function flight(changes: Partial<SceneFlight>): SceneFlight {
 describe('the ring', () => {
   test.each([3, 4, 5, 7, 11])('%i replicas with their descriptions fit into any picture', (members) => {
     for (const size of [WIDE, PHONE, { width: 700, height: 500 }]) {
-      const { places, halo } = layoutOf(members, size);
+      const { positions: places, halo } = layoutOf(members, size);
       for (const { x, y } of places) {
         expect(x - halo).toBeGreaterThanOrEqual(0);
         expect(x + halo).toBeLessThanOrEqual(size.width);
@@ -59,8 +59,8 @@ describe('the ring', () => {
 
   test('a replica says in words what its shape says', () => {
     const members = [
-      member(1, { role: 'leader', isHeard: true }),
-      member(2, { role: 'leader', isHeard: false }),
+      member(1, { role: 'leader', hasQuorum: true }),
+      member(2, { role: 'leader', hasQuorum: false }),
       member(3, { role: 'candidate', votes: [3, 4] }),
       member(4, { up: false }),
       member(5),
@@ -149,7 +149,7 @@ describe('the river', () => {
         const river = riverOf(layoutOf(5, WIDE), cuts);
         const sides = river?.sides.map((side) => [...side]);
         expect(sides).toContainEqual([...group].sort((a, b) => a - b));
-        const { places, disc } = layoutOf(5, WIDE);
+        const { positions: places, disc } = layoutOf(5, WIDE);
         const nearest = Math.min(
           ...places.flatMap(({ x, y }) => (river?.course ?? []).map((at) => Math.hypot(at.x - x, at.y - y))),
         );
@@ -177,7 +177,9 @@ test.each([WIDE, { width: 628, height: 592 }, PHONE, { width: 366, height: 350 }
         for (const { x, y } of sideLabelShapes(scene({ cuts, ...(clients && { clients }) }), layout, river)) {
           const gap = (place: { x: number; y: number }): number =>
             Math.hypot(Math.max(0, Math.abs(place.x - x) - halfX), Math.max(0, Math.abs(place.y - y) - halfY));
-          expect(Math.min(...layout.places.map(gap)), `cut off: ${group.join()}`).toBeGreaterThanOrEqual(layout.halo);
+          expect(Math.min(...layout.positions.map(gap)), `cut off: ${group.join()}`).toBeGreaterThanOrEqual(
+            layout.halo,
+          );
         }
       }
     }

@@ -1,8 +1,8 @@
-/** From a moment of a run to the shapes of its picture. */
+/** Converts a scene to the shapes of its picture. */
 import type { Link, Membership, Read, Tone } from '../run/recording.ts';
 import { isCut, nameOf, type Scene, type SceneFlight, type SceneMember } from '../run/scene.ts';
 import { type ClientShape, clientShapes } from './clients.ts';
-import { between, chordOf, type Layout, type Place, type Point } from './layout.ts';
+import { between, chordOf, type Layout, type Point, type ReplicaPosition } from './layout.ts';
 import { bankShare, type River, riverOf } from './river.ts';
 
 export type Look = 'follower' | 'candidate' | 'leader' | 'alone' | 'stopped';
@@ -10,11 +10,11 @@ export type Look = 'follower' | 'candidate' | 'leader' | 'alone' | 'stopped';
 export interface CellShape extends Point {
   readonly width: number;
   readonly text: string;
-  /** `earlier` is the sign for entries that have no space. */
+  /** `earlier` is the ellipsis for entries that do not fit. */
   readonly look: 'saved' | 'waiting' | 'lost' | 'earlier';
 }
 
-export interface ReplicaShape extends Place {
+export interface ReplicaShape extends ReplicaPosition {
   readonly name: string;
   readonly look: Look;
   readonly lies: boolean;
@@ -25,9 +25,9 @@ export interface ReplicaShape extends Place {
   /** One arc for each member's vote; null unless it campaigns. */
   readonly votes: readonly VoteShape[] | null;
   readonly cells: readonly CellShape[];
-  /** What it remembers, as text below its role. */
+  /** Its state, as text below its role. */
   readonly lines: readonly string[];
-  /** What a client asks here, or has heard. */
+  /** The bubble with a pending read or its response. */
   readonly read: ReadShape | null;
   readonly anchor: 'start' | 'middle' | 'end';
   readonly textX: number;
@@ -78,7 +78,7 @@ export interface MessageShape extends Point {
   readonly opacity: number;
 }
 
-/** How much of its patience a replica has left. This changes all the time, and the replica does not. */
+/** The remaining fraction of a replica's election timeout. A separate shape, because it changes in every frame. */
 export interface ArcShape extends Point {
   readonly id: number;
   readonly share: number;
@@ -95,12 +95,12 @@ export interface RingShapes {
   readonly label: string;
 }
 
-/** With more worded messages than this in flight, the words are dropped. */
+/** With more labelled messages than this in flight, the labels are hidden. */
 const WORDS_MAX = 8;
 /** How many entries of a log are shown, and how much of each. */
 const CELLS_MAX = 3;
 const TEXT_MAX = 12;
-/** How much is shown of what a replica remembers, beside it and below it. */
+/** How much of a replica's state is shown, beside it or below it. */
 const LINES = { beside: { count: 4, length: 24 }, below: { count: 2, length: 13 } } as const;
 /** Space for entries under a replica, in pixels, in a ring of up to five replicas and in a fuller one. */
 const NARROW_CELLS = { few: 118, many: 82 } as const;
@@ -109,15 +109,15 @@ const EARLIER = { text: '…', look: 'earlier', width: 12 } as const;
 const CLIENT_WIDTH = 44;
 /** Half of the width of a role with its term, under a replica. */
 const WITH_TERM = 64;
-/** Messages appear once they have left their sender, where several begin at once, and vanish when they arrive. */
+/** Messages fade in after they have left their sender, where several overlap, and fade out as they arrive. */
 const APPEARS = { from: 0.03, to: 0.17 };
 const VANISHES = 0.06;
 
 export function ringShapes(scene: Scene, layout: Layout): RingShapes {
   const river = riverOf(layout, scene.cuts);
   const replicas = scene.members.flatMap((member) => {
-    const place = layout.places[member.id - 1];
-    return place === undefined ? [] : [replicaShape(member, describedAt(place, layout, river), scene, layout)];
+    const position = layout.positions[member.id - 1];
+    return position === undefined ? [] : [replicaShape(member, describedAt(position, layout, river), scene, layout)];
   });
   const speaks = scene.flights.filter(({ word }) => word !== '').length <= WORDS_MAX;
   const messages = scene.flights
@@ -125,19 +125,23 @@ export function ringShapes(scene: Scene, layout: Layout): RingShapes {
     .map((flight) => messageShape(flight, layout, river, speaks));
   const chords = chordShapes(scene, layout, river);
   const arcs = scene.members.flatMap((member): ArcShape[] => {
-    const { id, patience } = member;
-    const place = layout.places[id - 1];
-    if (place === undefined || patience === null || lookOf(member) !== 'follower') return [];
-    return [{ id, x: place.x, y: place.y, share: patience }];
+    const { id, timeoutLeft } = member;
+    const position = layout.positions[id - 1];
+    if (position === undefined || timeoutLeft === null || lookOf(member) !== 'follower') return [];
+    return [{ id, x: position.x, y: position.y, share: timeoutLeft }];
   });
   const clients = clientShapes(scene.clients ?? [], layout);
   return { layout, river, chords, replicas, clients, arcs, messages, label: ringLabel(scene) };
 }
 
-/** The description of the first replica stands on its right, unless a river flows there and none on its left. */
-export function describedAt(place: Place, { places }: Layout, river: River | null): Place {
-  const own = place.id === 1 ? river?.sides.find((side) => side.includes(1)) : undefined;
-  return own?.includes(2) === false && own.includes(places.length) ? { ...place, side: 'left' } : place;
+/** The first replica's description is on its right, unless a river runs there and none on its left. */
+export function describedAt(
+  position: ReplicaPosition,
+  { positions: places }: Layout,
+  river: River | null,
+): ReplicaPosition {
+  const own = position.id === 1 ? river?.sides.find((side) => side.includes(1)) : undefined;
+  return own?.includes(2) === false && own.includes(places.length) ? { ...position, side: 'left' } : position;
 }
 
 /** Of the messages that one link has lost, only the last one is shown. */
@@ -145,9 +149,9 @@ function isCovered({ from, to }: SceneFlight, later: readonly SceneFlight[]): bo
   return later.some((other) => other.isLost && other.tone !== 'quiet' && other.from === from && other.to === to);
 }
 
-export function lookOf({ up, role, isHeard }: SceneMember): Look {
+export function lookOf({ up, role, hasQuorum }: SceneMember): Look {
   if (!up) return 'stopped';
-  if (role === 'leader') return isHeard ? 'leader' : 'alone';
+  if (role === 'leader') return hasQuorum ? 'leader' : 'alone';
   return role === 'follower' ? 'follower' : 'candidate';
 }
 
@@ -159,12 +163,12 @@ const ROLES: { readonly [look in Look]: string } = {
   stopped: 'stopped',
 };
 
-function replicaShape(member: SceneMember, place: Place, scene: Scene, layout: Layout): ReplicaShape {
+function replicaShape(member: SceneMember, position: ReplicaPosition, scene: Scene, layout: Layout): ReplicaShape {
   const { name, lies, log, paused, role, term, votes, read, waiting } = member;
   const bubble = waiting === undefined ? read && (read.answer ?? 'x?') : `${waiting} waits`;
   const look = lookOf(member);
   const { halo } = layout;
-  const { side, x, y } = place;
+  const { side, x, y } = position;
   const campaigns = role === 'candidate' || role === 'precandidate';
   const inside = scene.showsTerms === true ? Math.max(WITH_TERM, Math.min(layout.width - WITH_TERM, x)) : x;
   const textX = side === 'below' ? inside : side === 'right' ? x + halo + 18 : x - halo - 18;
@@ -176,7 +180,7 @@ function replicaShape(member: SceneMember, place: Place, scene: Scene, layout: L
   const { count, length } = LINES[side === 'below' ? 'below' : 'beside'];
   const does = look === 'stopped' ? 'start' : 'stop';
   return {
-    ...place,
+    ...position,
     name,
     look,
     lies: lies === true,
@@ -184,10 +188,10 @@ function replicaShape(member: SceneMember, place: Place, scene: Scene, layout: L
     role: roleText,
     term: isPlain || !(scene.showsTerms ?? !layout.isNarrow) ? '' : `term ${term}`,
     votes: campaigns
-      ? scene.members.map((voter, i) => voteShape(place, layout, i, scene, votes.includes(voter.id)))
+      ? scene.members.map((voter, i) => voteShape(position, layout, i, scene, votes.includes(voter.id)))
       : null,
     read:
-      bubble === undefined ? null : readShape(bubble, waiting === undefined && read?.answer !== null, place, layout),
+      bubble === undefined ? null : readShape(bubble, waiting === undefined && read?.answer !== null, position, layout),
     cells: cellShapes(log, { x: textX, y: textY + 11 }, side, layout, scene.clients !== undefined),
     lines: look === 'stopped' ? [] : (member.state ?? []).slice(0, count).map((line) => shortened(line, length)),
     anchor: side === 'below' ? 'middle' : side === 'right' ? 'start' : 'end',
@@ -207,7 +211,7 @@ function readLabel(read: Read | undefined): string {
 function readShape(
   text: string,
   isAnswered: boolean,
-  { x, y, angle }: Place,
+  { x, y, angle }: ReplicaPosition,
   { disc, isNarrow, width: stage }: Layout,
 ): ReadShape {
   const height = isNarrow ? 20 : 26;
@@ -221,15 +225,15 @@ function readShape(
   return { x: inside, y: top, width, height, text, isAnswered, tip, root };
 }
 
-/** Shows the newest entries for which there is space, and a sign before them if there are more. */
+/** Shows the newest entries that fit, after an ellipsis if there are more. */
 function cellShapes(
   log: SceneMember['log'],
   corner: Point,
-  side: Place['side'],
+  side: ReplicaPosition['side'],
   layout: Layout,
   hasClients: boolean,
 ): readonly CellShape[] {
-  const { isNarrow, width, places } = layout;
+  const { isNarrow, width, positions: places } = layout;
   const edge = isNarrow && hasClients ? CLIENT_WIDTH : 0;
   const gap = isNarrow ? 4 : 5;
   const widthOf = (text: string): number => Math.round(text.length * (isNarrow ? 6.6 : 7.4) + (isNarrow ? 11 : 14));
@@ -256,9 +260,9 @@ function shortened(text: string, longest: number): string {
   return text.length > longest ? `${text.slice(0, longest - 1)}…` : text;
 }
 
-/** One arc around a candidate, which is filled when this member has agreed. The candidate's own vote comes first. */
+/** One arc around a candidate, which is filled when a member has voted for it. */
 function voteShape(
-  { x, y }: Place,
+  { x, y }: ReplicaPosition,
   { halo, isNarrow }: Layout,
   i: number,
   { members }: Scene,
@@ -277,7 +281,10 @@ function voteShape(
   return { path: arc(0.025), rim: arc(0), isGot };
 }
 
-/** Only the links of those that lead or campaign say something, unless nobody needs to. Cut links remain visible, so that one can heal them. */
+/**
+ * Draws only the links of leaders and candidates, or all links for a protocol without roles. Cut links stay visible, so
+ * that the user can heal them.
+ */
 function chordShapes(scene: Scene, layout: Layout, river: River | null): ChordShape[] {
   const isPlain = scene.members.some(({ state }) => state !== undefined);
   const speakers = scene.members.filter(({ up, role }) => up && (isPlain || role !== 'follower'));
@@ -313,16 +320,16 @@ function belongs(id: number, membership: Membership | null | undefined): boolean
 function messageShape(flight: SceneFlight, layout: Layout, river: River | null, speaks: boolean): MessageShape {
   const { id, copy, from, to, isLost, share, tone, word } = flight;
   const [start, end] = chordOf(layout, from, to);
-  // The engine does not know the river. What it loses on the way stops at the bank.
+  // The engine does not know about the river, so a lost message's path is scaled to end at the bank.
   const bank = flight.lost !== null && river !== null ? bankShare(river, start, end) / flight.lost.share : 1;
   const length = Math.max(1, Math.hypot(end.x - start.x, end.y - start.y));
-  // A word needs space before the water.
+  // A label needs some space before the river.
   const space = bank === 1 || word === '' ? 0 : (layout.isNarrow ? 10 : 18) / length;
   const at = between(start, end, Math.max(0, Math.min(1, share * bank - space)));
   const along = { x: (end.x - start.x) / length, y: (end.y - start.y) / length };
-  // Keep left, so that those who meet can be told apart.
+  // Messages keep to the left, so that those in opposite directions do not overlap.
   const aside = layout.isNarrow ? 2.5 : 4;
-  // What was lost hangs on a line to its sender.
+  // A lost message keeps a trail back to its sender.
   const trail = isLost ? share * bank * length : Math.min(share * length, layout.isNarrow ? 26 : 46);
   return {
     flight,
@@ -338,7 +345,7 @@ function messageShape(flight: SceneFlight, layout: Layout, river: River | null, 
   };
 }
 
-/** What people hear of a message. */
+/** Returns the screen reader label of a message. */
 export function messageLabel({ from, to, word }: SceneFlight): string {
   return `Message from ${nameOf(from)} to ${nameOf(to)}: ${word === '' ? 'heartbeat' : word}`;
 }

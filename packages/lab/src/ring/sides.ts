@@ -1,4 +1,4 @@
-/** While the network is cut, each side says what it can do. */
+/** The labels that show, during a partition, whether each side has a quorum. */
 import type { Scene } from '../run/scene.ts';
 import { standOf } from './clients.ts';
 import { distance, type Layout, type Point } from './layout.ts';
@@ -11,12 +11,14 @@ export interface SideLabelShape extends Point {
   readonly goesOn: boolean;
 }
 
-/** The places of each river's sides. A picture moves while its water is still. */
-const places = new WeakMap<River, readonly Point[]>();
+/** Caches the label positions of each river, which stays the same over many frames. */
+const labelPositions = new WeakMap<River, readonly Point[]>();
 
 export function sideLabelShapes({ members, majority, clients }: Scene, layout: Layout, river: River): SideLabelShape[] {
-  const points = places.get(river) ?? river.sides.map((side) => placeOf(side, layout, river, clients !== undefined));
-  places.set(river, points);
+  const points =
+    labelPositions.get(river) ??
+    river.sides.map((side) => findLabelPosition(side, layout, river, clients !== undefined));
+  labelPositions.set(river, points);
   return river.sides.map((side, i) => {
     const running = side.filter((id) => members[id - 1]?.up === true).length;
     const goesOn = running >= majority;
@@ -25,23 +27,23 @@ export function sideLabelShapes({ members, majority, clients }: Scene, layout: L
   });
 }
 
-/** The middle of a box, half of its width and height, and what it costs to cover it. */
+/** A box's centre, half its width and height, and the cost of covering it. */
 type Box = readonly [x: number, y: number, halfX: number, halfY: number, cost: number];
 
-/** A label moves this many pixels away rather than cover one more square pixel. */
+/** The cost of covering one square pixel, relative to moving the label by one pixel. */
 const COST = { replica: 20, words: 1, water: 0.2 } as const;
 const GRID = 8;
 
-/** Returns the point on this side of the water at which a label covers least, as near as possible to the side's middle. */
-function placeOf(side: readonly number[], layout: Layout, river: River, hasClients: boolean): Point {
+/** Returns the point on this side of the river at which a label covers the least, close to the side's centre. */
+function findLabelPosition(side: readonly number[], layout: Layout, river: River, hasClients: boolean): Point {
   const [halfX, halfY] = layout.isNarrow ? [46, 19] : [84, 17];
-  const own = layout.places.filter(({ id }) => side.includes(id));
-  const mean = (name: 'x' | 'y'): number => own.reduce((sum, place) => sum + place[name], 0) / own.length;
+  const own = layout.positions.filter(({ id }) => side.includes(id));
+  const mean = (name: 'x' | 'y'): number => own.reduce((sum, position) => sum + position[name], 0) / own.length;
   // Outside of the ring, no messages pass.
   const outside = (name: 'x' | 'y'): number => mean(name) * 1.3 - layout.centre[name] * 0.3;
   const wanted = { x: outside('x'), y: outside('y') };
   const water = river.course.map(({ x, y }): Box => [x, y, river.width / 2, river.width / 2, COST.water]);
-  const taken = [...takenIn(layout, river, hasClients), ...water];
+  const taken = [...occupiedBoxes(layout, river, hasClients), ...water];
   let best = { ...wanted, cost: Number.POSITIVE_INFINITY };
   for (let x = halfX; x <= layout.width - halfX; x += GRID) {
     for (let y = halfY; y <= layout.height - halfY; y += GRID) {
@@ -54,11 +56,11 @@ function placeOf(side: readonly number[], layout: Layout, river: River, hasClien
   return { x: best.x, y: best.y };
 }
 
-/** Returns the space that replicas, their descriptions and the clients with their bubbles may need. */
-function takenIn(layout: Layout, river: River, hasClients: boolean): Box[] {
+/** Returns the boxes that replicas, their descriptions, and the clients with their bubbles may occupy. */
+function occupiedBoxes(layout: Layout, river: River, hasClients: boolean): Box[] {
   const { halo, isNarrow } = layout;
   const margin = isNarrow ? 4 : 16;
-  const described = layout.places.map((place) => describedAt(place, layout, river));
+  const described = layout.positions.map((position) => describedAt(position, layout, river));
   const replicas = described.flatMap(({ x, y, side }): Box[] => [
     [x, y, halo + margin, halo + margin, COST.replica],
     side === 'below'

@@ -1,10 +1,10 @@
 /**
- * The page's address contains everything that is shown, so a link shows the same to others. All of it is in the
- * fragment, which browsers never send to a server:
+ * The page's address encodes everything that is shown, so a link reproduces it. All of it is in the fragment, which
+ * browsers never send to a server:
  *
- *   #cluster?raft=5&seed=7&do=400000:stop2~410000:start2&at=512000&pick=B&engine=k3f9
+ * #cluster?raft=5&seed=7&do=400000:stop2~410000:start2&at=512000&pick=B&engine=k3f9
  *
- * A view with moments of its own has short links, whose path says what it shows: #lessons/quorums/2.
+ * A view with its own steps has short links, whose path names the step: #lessons/quorums/2.
  */
 import type { Change, TimedChange } from './changes.ts';
 import type { Plan } from './messages.ts';
@@ -14,15 +14,15 @@ import { FIRST_SETUP, PROTOCOLS, type ProtocolId, type Setup, VARIANTS } from '.
 export interface Address {
   readonly view: string;
   readonly plan: Plan;
-  /** The moment that is shown; null: the run plays from its first election. */
+  /** The moment that is shown. If null, the run plays from its first election. */
   readonly atUs: number | null;
   /** The selected replica, such as `B`, or the number of the selected message. */
   readonly pick: string;
-  /** The hash of the run until this moment. Another version of the engine would hardly have the same. */
+  /** The hash of the run up to this moment, which reveals whether the engine has changed since the link was made. */
   readonly engine: string;
-  /** What only the present view knows. */
+  /** The current view's own state. */
   readonly viewState: string;
-  /** Where the code of the scenario is. Only the address that `polder lab --scenario` prints contains it. */
+  /** The path of the scenario's code. Only the address that `polder lab --scenario` prints contains it. */
   readonly code?: string;
 }
 
@@ -48,7 +48,7 @@ export function formatAddress({ view, plan, atUs, pick, engine, viewState }: Add
   return `#${view}?${given.join('&')}`;
 }
 
-/** Reads an address. Throws an error with a sentence for people if it is damaged. */
+/** Parses an address. Throws an error with a message for the user if it is malformed. */
 export function parseAddress(hash: string): Address {
   const [path = '', query = ''] = hash.replace(/^#/, '').split('?', 2);
   const [view = '', ...viewState] = path.split('/');
@@ -75,7 +75,7 @@ export function parseAddress(hash: string): Address {
 function setupOf(fields: URLSearchParams): Setup {
   const protocol = (Object.keys(PROTOCOLS) as ProtocolId[]).find((name) => fields.has(name)) ?? FIRST_SETUP.protocol;
   const members = fields.has(protocol) ? numberOf(fields.get(protocol), MEMBERS_MAX) : FIRST_SETUP.members;
-  if (members === 0) throw damaged('a cluster has members');
+  if (members === 0) throw malformedLink('a cluster has members');
   const seed = fields.has('seed') ? numberOf(fields.get('seed'), 2 ** 32) : FIRST_SETUP.seed;
   const [course = 'calm'] = /^(hunt|trace-[\w-]+)$/.exec(fields.get('course') ?? '') ?? [];
   const [bug] = /^[\w-]+$/.exec(fields.get('bug') ?? '') ?? [];
@@ -118,7 +118,8 @@ function changesOf(texts: readonly string[], members: number): TimedChange[] {
     const [, atUs, type = '', rest = ''] = /^(\d+):([a-z]+)([\d.-]*)$/.exec(each) ?? [];
     return { atUs: numberOf(atUs, 1e12), change: changeOf(type, rest, members) };
   });
-  if (changes.some(({ atUs }, i) => atUs < (changes[i - 1]?.atUs ?? 0))) throw damaged('its changes are out of order');
+  if (changes.some(({ atUs }, i) => atUs < (changes[i - 1]?.atUs ?? 0)))
+    throw malformedLink('its changes are out of order');
   return changes;
 }
 
@@ -126,12 +127,12 @@ function changeOf(type: string, rest: string, members: number): Change {
   const parts = rest.split('.');
   const memberOf = (text: string | undefined): number => {
     const member = numberOf(text, members);
-    if (member === 0) throw damaged('members are numbered from 1');
+    if (member === 0) throw malformedLink('members are numbered from 1');
     return member;
   };
   const linkOf = (text: string): Link => {
     const [from, to] = text.split('-').map(memberOf);
-    if (from === undefined || to === undefined || from === to) throw damaged(`"${text}" is no link`);
+    if (from === undefined || to === undefined || from === to) throw malformedLink(`"${text}" is not a link`);
     return [from, to];
   };
   const listOf = (text: string): number[] => (text === '' ? [] : text.split('-').map(memberOf));
@@ -148,7 +149,7 @@ function changeOf(type: string, rest: string, members: number): Change {
       return { type, member: memberOf(parts[0]), value: numberOf(parts[1], 1e9) };
     case 'clock': {
       const percent = numberOf(parts[1], 190);
-      if (percent < 10) throw damaged('a clock never stands still');
+      if (percent < 10) throw malformedLink('a clock never stands still');
       return { type, member: memberOf(parts[0]), percent };
     }
     case 'members': {
@@ -161,16 +162,16 @@ function changeOf(type: string, rest: string, members: number): Change {
       return { type, from, to, dueUs, arrivesUs };
     }
     default:
-      throw damaged(`"${type}" is no change`);
+      throw malformedLink(`"${type}" is not a change`);
   }
 }
 
 function numberOf(text: string | null | undefined, max: number): number {
   const number = /^\d{1,13}$/.test(text ?? '') ? Number(text) : Number.NaN;
-  if (!(number <= max)) throw damaged(`"${text ?? ''}" is not a number up to ${max}`);
+  if (!(number <= max)) throw malformedLink(`"${text ?? ''}" is not a number up to ${max}`);
   return number;
 }
 
-function damaged(what: string): Error {
+function malformedLink(what: string): Error {
   return new Error(`This link is damaged: ${what}. Here is a new run.`);
 }

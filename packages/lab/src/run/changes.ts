@@ -1,12 +1,12 @@
-/** What a person does to a run. A link contains the list, so that it shows the same run to others. */
+/** The changes that a user can make to a run. A link contains their list, so that it reproduces the run. */
 import type { Link } from './recording.ts';
 
 export type Change =
   | { readonly type: 'stop'; readonly member: number }
   | { readonly type: 'start'; readonly member: number }
-  /** Its machine loses power, and with it everything that the disk had not stored yet. */
+  /** The member's machine loses power, and with it all unsynced writes. */
   | { readonly type: 'power'; readonly member: number }
-  /** From now on this member of PBFT tells each other member something else. */
+  /** From now on this PBFT member equivocates. */
   | { readonly type: 'lie'; readonly member: number }
   /** From now on exactly these links are cut. */
   | { readonly type: 'cut'; readonly links: readonly Link[] }
@@ -14,9 +14,9 @@ export type Change =
   | { readonly type: 'write'; readonly member: number; readonly value: number }
   /** A client asks this member for `x`. */
   | { readonly type: 'read'; readonly member: number }
-  /** From now on its clock runs at this share of the right speed. */
+  /** From now on the member's clock runs at this percentage of the true speed. */
   | { readonly type: 'clock'; readonly member: number; readonly percent: number }
-  /** An operator asks this leader to change, in one step, who belongs to the cluster. */
+  /** An operator asks this leader for a single membership change. */
   | ({ readonly type: 'members'; readonly member: number } & MemberChanges)
   /** The message that would arrive at `dueUs` arrives at these times instead. */
   | {
@@ -28,9 +28,9 @@ export type Change =
     };
 
 export interface MemberChanges {
-  /** They get copies, but no vote. */
+  /** Members to add as learners. */
   readonly add: readonly number[];
-  /** They get a vote. */
+  /** Learners to promote to voters. */
   readonly promote: readonly number[];
   readonly remove: readonly number[];
 }

@@ -1,11 +1,11 @@
-/** Which run a view shows when its address names no moment. */
+/** Chooses the run that a view shows when its address names no moment. */
 import { DARE_SETUP } from './dare.ts';
 import type { Setup } from './setup.ts';
 import type { RunStore } from './store.ts';
 
 /**
- * A link to another view keeps the run. But only the dare has Ann and Ben, and in the cluster only the visitor breaks
- * things. `named` is the setup in the address.
+ * Switching views keeps the run, with two exceptions: the dare needs its own clients, and the Cluster view drops
+ * scheduled changes. `named` is the setup in the address.
  */
 export function enter(run: RunStore, view: string, named: Setup): void {
   const isShown = run.scene.peek() !== null;

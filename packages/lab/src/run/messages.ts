@@ -1,13 +1,13 @@
-/** What the page and the engine's worker say to each other. */
+/** The messages between the page and the engine's worker. */
 import type { Change, TimedChange } from './changes.ts';
 import type { RecordingPart } from './recording.ts';
 import type { Setup } from './setup.ts';
 
-/** A run with what was changed in it, and perhaps an earlier run from which it was forked. */
+/** A run's setup and changes, and optionally the earlier run from which it was forked. */
 export interface Plan {
   readonly setup: Setup;
   readonly changes: readonly TimedChange[];
-  /** The run that continues without the changes that were made since the fork; null: there is none. */
+  /** The original run, which continues without the changes made since the fork. null if there is no fork. */
   readonly first: { readonly forkUs: number; readonly changes: readonly TimedChange[] } | null;
 }
 
@@ -19,7 +19,7 @@ export function ownChanges({ changes, first }: Plan): readonly TimedChange[] {
 }
 
 export type ToEngine =
-  /** `code`: where the code of people's own scenario is, or null. */
+  /** `code` is the path of the user's own scenario, or null. */
   | { readonly type: 'open'; readonly plan: Plan; readonly opening: number; readonly code: string | null }
   /** Runs ahead until this time. */
   | { readonly type: 'run'; readonly untilUs: number }
@@ -28,7 +28,7 @@ export type ToEngine =
   /** Asks what the members did just before this time. */
   | { readonly type: 'explain'; readonly atUs: number };
 
-/** Lane 0 is the run that people change. Lane 1 is the run from which it was forked, if there is one. */
+/** Lane 0 is the run that the user changes. Lane 1 is the run from which it was forked, if any. */
 export type Lane = 0 | 1;
 
 export type ToPage =
@@ -36,10 +36,10 @@ export type ToPage =
   /** All changes of the plan have been made. */
   | { readonly type: 'replayed' }
   | { readonly type: 'part'; readonly lane: Lane; readonly part: RecordingPart }
-  /** The run is another one after this time. */
+  /** The run was changed at this time, so the recording after it is obsolete. */
   | { readonly type: 'changed'; readonly atUs: number }
   /** Lane 1 is now a copy of lane 0. */
   | { readonly type: 'forked' }
   | { readonly type: 'explained'; readonly atUs: number; readonly sentences: readonly string[] }
-  /** `opening` names the run that could not be opened. null: a run that was open. */
+  /** `opening` identifies the run that could not be opened. It is null if an open run failed. */
   | { readonly type: 'failed'; readonly sentence: string; readonly opening: number | null };

@@ -4,31 +4,31 @@
  */
 import { signal } from '@preact/signals';
 import type { Setup } from './setup.ts';
-import { store, stored } from './stored.ts';
+import { readStored, writeStored } from './stored.ts';
 
 export interface OwnScenario {
   readonly name: string;
   readonly members: number;
-  /** Where its code is, below the page. */
+  /** The path of its code, relative to the page. */
   readonly code: string;
 }
 
 const CODE = /^scenario-[\w-]+\.js$/;
 
-/** null: the page was opened without one. */
+/** null if the page was opened without a scenario. */
 export const ownScenario = signal<OwnScenario | null>(null);
 
 export function keepScenario(own: OwnScenario): void {
   if (!CODE.test(own.code)) return;
   ownScenario.value = own;
-  store(keyOf(own.name), own.code);
+  writeStored(keyOf(own.name), own.code);
 }
 
-/** Returns where the code of the setup's scenario is, or null if it needs none or is not known. */
+/** Returns the path of the scenario's code, or null if the setup needs none or the path is unknown. */
 export function codeOf({ protocol, scenario = '', members }: Setup): string | null {
   if (protocol !== 'own') return null;
   if (ownScenario.peek()?.name !== scenario) {
-    const code = stored(keyOf(scenario)) ?? '';
+    const code = readStored(keyOf(scenario)) ?? '';
     if (!CODE.test(code)) return null;
     ownScenario.value = { name: scenario, members, code };
   }

@@ -1,41 +1,43 @@
-/** How fast a run is shown: slowly while messages say something, faster while the members only wait. */
+/** The playback speed: slow while labelled messages are in flight, faster while the members are idle. */
 import { latest, type Recording } from './recording.ts';
 
-/** A message that says something takes about this long to cross the picture. */
+/** A labelled message takes about this long to cross the picture. */
 const CROSSING_S = 0.85;
-/** How many times faster waiting passes. */
+/** The speedup while no labelled message is in flight. */
 const WAITING = 2.6;
-/** Where nothing happens for so many flights of a message, all of the silence passes within about a second. */
+/** A silence longer than this many message latencies is played in `SILENCE_S` seconds. */
 const LONG_SILENCE = 40;
 const SILENCE_S = 1.2;
 
-/** Returns how much virtual time passes in a second, in microseconds. */
+/** Returns the virtual microseconds to play per real second. */
 export function paceAt(recording: Recording, atUs: number): number {
   const slowUs = recording.typicalUs / CROSSING_S;
   const speaks = recording.flightsAt(atUs).some(({ word }) => word !== '');
   if (speaks) return slowUs;
-  // When all members have stopped, the silence lasts until a person ends it.
+  // When all members have stopped, the silence lasts until the user restarts one, so it is not skipped.
   const isDead = !recording.members.some((states) => latest(states, atUs)?.up === true);
   const silenceUs = isDead ? 0 : recording.silenceAt(atUs);
   return silenceUs > LONG_SILENCE * recording.typicalUs ? silenceUs / SILENCE_S : slowUs * WAITING;
 }
 
-/** What a view says about a moment. */
+/** A view's caption for one moment. */
 export interface Narration {
   readonly text: string;
-  /** How long the run stands still when the text appears, in seconds. */
+  /** How long playback pauses when the caption appears, in seconds. */
   readonly stillS: number;
 }
 
-/** People read a word in about this time. */
+/** The time to read one word. */
 const WORD_S = 0.18;
 
-/** Keeps a run from going on before people have read what is said about it. */
-export class Reader {
+/** Holds playback back until the user has had time to read the caption. */
+export class ReadingTimer {
   #text = '';
   #shownS = 0;
 
-  /** Notes that `shown` was visible for this much longer. Returns whether the run may go on to where `next` is said. */
+  /**
+   * Records that `shown` was visible for `seconds` more. Returns whether playback may advance to the caption `next`.
+   */
   allows(shown: Narration, next: Narration, seconds: number): boolean {
     this.#shownS = shown.text === this.#text ? this.#shownS + seconds : 0;
     this.#text = shown.text;

@@ -1,6 +1,6 @@
 /**
- * What one run looked like, from its beginning to as far as the engine has run it. The engine's worker records it and
- * sends it in parts; all views read it. Times are virtual microseconds, members are numbered from 1.
+ * The recording of one run, from its start to as far as the engine has simulated it. The engine's worker sends it in
+ * parts, and all views read it. Times are virtual microseconds, and members are numbered from 1.
  */
 import type { HistoryEvent } from '@polder/core/checkers';
 import type { Fault, TracedViolation } from '@polder/core/simulation';
@@ -11,11 +11,11 @@ export type Role = 'follower' | 'precandidate' | 'candidate' | 'leader';
 export interface LogEntry {
   readonly index: number;
   readonly term: number;
-  /** What it writes, such as `x=1`. Empty for entries that a leader adds for itself. */
+  /** The write, such as `x=1`. Empty for a leader's no-op entries. */
   readonly text: string;
 }
 
-/** A member from `atUs` until its next state. */
+/** A member's state from `atUs` until its next change. */
 export interface MemberState {
   readonly atUs: number;
   readonly up: boolean;
@@ -24,43 +24,43 @@ export interface MemberState {
   readonly term: number;
   /** The member that it follows, or 0. */
   readonly leader: number;
-  /** Who has agreed to elect it, in its present campaign. */
+  /** The members that have voted for it in its current campaign. */
   readonly votes: readonly number[];
   /** The newest entries of its log. */
   readonly log: readonly LogEntry[];
   readonly commitIndex: number;
-  /** What it remembers, in lines such as `last: 1`. Only of protocols that the page shows as text. */
+  /** Its state as lines such as `last: 1`. Only set for protocols that the page shows as text. */
   readonly state?: readonly string[];
-  /** The last read that a person had a client do here. */
+  /** The last read that the user sent to this member. */
   readonly read?: Read;
-  /** Who belongs to the cluster, as far as this member knows. null or absent: everybody, and everybody votes. */
+  /** The configuration as this member knows it. null or absent if all members are voters. */
   readonly membership?: Membership | null;
-  /** Present if its protocol decides otherwise than Raft, by a majority of votes. */
-  readonly decides?: Deciding;
+  /** Present if the protocol's quorum differs from Raft's majority of votes. */
+  readonly decides?: QuorumRule;
 }
 
-export interface Deciding {
-  /** What a member asks the others for, in order to lead. */
+export interface QuorumRule {
+  /** What a candidate collects from the others in order to lead. */
   readonly by: 'vote' | 'promise';
-  /** How many members must agree, if some may lie. Absent: a majority. */
+  /** The quorum size under Byzantine faults. Default: a majority. */
   readonly quorum?: number;
 }
 
 export interface Read {
-  /** The client's number in the history. */
+  /** The client's process number in the history. */
   readonly process: number;
-  /** What the client has heard, such as `x=1`, or null while it waits. */
+  /** The response, such as `x=1`, or null while the client waits. */
   readonly answer: string | null;
 }
 
 export interface Membership {
-  /** Each of these groups must agree by majority. There are two while the voters change. */
+  /** Each of these sets needs a majority. There are two during joint consensus. */
   readonly voters: readonly (readonly number[])[];
-  /** Members that only copy the log. */
+  /** Members that replicate the log without voting. */
   readonly learners: readonly number[];
 }
 
-/** A member of which nothing is known yet. */
+/** The initial state of a member. */
 export const NEW_MEMBER: MemberState = {
   atUs: 0,
   up: true,
@@ -74,40 +74,40 @@ export const NEW_MEMBER: MemberState = {
   membership: null,
 };
 
-/** How long a member waits for a leader before it campaigns. */
-export interface Patience {
+/** A member's election timer, which was set at `atUs`. */
+export interface ElectionTimer {
   readonly atUs: number;
-  /** When it campaigns unless it hears a leader before. `Infinity`: it does not wait. */
+  /** When it fires unless the member hears from a leader. `Infinity` if it is not running. */
   readonly untilUs: number;
 }
 
-/** What a message is about, which decides its colour. */
+/** The category of a message, which determines its colour. */
 export type Tone = 'lead' | 'entry' | 'got' | 'ask' | 'yes' | 'no' | 'quiet';
 
-/** A message between two members. */
+/** A message in flight between two members. */
 export interface Flight {
   readonly id: number;
   readonly from: number;
   readonly to: number;
   readonly sentUs: number;
-  /** When each copy arrives. Empty: it is lost. */
+  /** When each copy arrives. Empty if the message is lost. */
   readonly arrivesUs: readonly number[];
-  /** When it is lost, and how far it came: from 0, the sender, to 1. */
+  /** When it is lost, and how far it got: from 0 at the sender to 1 at the receiver. */
   readonly lost: { readonly atUs: number; readonly share: number } | null;
-  /** Where it was when a person changed its fate. Until then it moved as it was sent. */
-  readonly turned: { readonly atUs: number; readonly share: number } | null;
+  /** Its position when the user delayed, duplicated or dropped it. Until then it moved as originally scheduled. */
+  readonly redirectedAt: { readonly atUs: number; readonly share: number } | null;
   /** Its name in the protocol, such as `requestVote`. */
   readonly kind: string;
-  /** What it says in a word or two. Empty for heartbeats and other routine. */
+  /** A label of one or two words. Empty for heartbeats and other routine messages. */
   readonly word: string;
   readonly tone: Tone;
   readonly facts: readonly Fact[];
 }
 
-/** A name and a value, for tables. */
+/** A field of a message or state, as a table row. */
 export type Fact = readonly [name: string, value: string];
 
-/** Links that are cut from `atUs` on, each in one direction. */
+/** The directed links that are cut from `atUs` on. */
 export interface Cuts {
   readonly atUs: number;
   readonly links: readonly Link[];
@@ -115,21 +115,21 @@ export interface Cuts {
 
 export type Link = readonly [from: number, to: number];
 
-/** Something worth stopping at. */
+/** A notable event, at which stepping through the run stops. */
 export interface Moment {
   readonly atUs: number;
   readonly type: 'asks' | 'elected' | 'saved' | 'fault' | 'violation';
-  /** Whom it concerns, or 0. */
+  /** The member concerned, or 0. */
   readonly member: number;
   readonly text: string;
-  /** Of a saved entry, its place in the log; otherwise 0. */
+  /** The log index of a committed entry; otherwise 0. */
   readonly index: number;
 }
 
-/** What a client does or hears. The beginning of an operation names the member that was asked. */
+/** An event of the clients' history. An invocation also names the member that it was sent to. */
 export type ClientEvent = HistoryEvent & { readonly member?: number };
 
-/** A piece of a recording. What it contains comes after everything that was sent before. */
+/** An increment of a recording. Its content follows everything that was sent before. */
 export interface RecordingPart {
   readonly endUs: number;
   /** The time of each new event. */
@@ -137,9 +137,9 @@ export interface RecordingPart {
   /** The rolling hash of the run after each of them. */
   readonly hashes: readonly number[];
   readonly members: readonly (readonly [member: number, state: MemberState])[];
-  readonly patience: readonly (readonly [member: number, patience: Patience])[];
+  readonly timers: readonly (readonly [member: number, timer: ElectionTimer])[];
   readonly flights: readonly Flight[];
-  /** Flights that were sent before and now have another fate. */
+  /** Flights from earlier parts whose arrival times have changed. */
   readonly redirected: readonly Flight[];
   readonly cuts: readonly Cuts[];
   readonly moments: readonly Moment[];
@@ -151,7 +151,7 @@ export interface RecordingPart {
 
 type Timed = { readonly atUs: number };
 
-/** Returns how many of the items come at or before this time. Items are in the order of time. */
+/** Counts the items at or before this time, by binary search. The items must be sorted by time. */
 export function countUntil<Item>(items: readonly Item[], atUs: number, timeOf: (item: Item) => number): number {
   let low = 0;
   let high = items.length;
@@ -165,18 +165,18 @@ export function countUntil<Item>(items: readonly Item[], atUs: number, timeOf: (
 
 const timeOf = ({ atUs }: Timed): number => atUs;
 
-/** Returns the item that holds at this time, or null before the first. */
+/** Returns the last item at or before this time, or null. */
 export function latest<Item extends Timed>(items: readonly Item[], atUs: number): Item | null {
   return items[countUntil(items, atUs, timeOf) - 1] ?? null;
 }
 
-/** How many messages before a silence are asked when they arrived. */
+/** How many preceding messages are examined to find where a silence begins. */
 const NEIGHBOURS = 30;
 
-/** How many messages are measured to know how long one usually takes. */
+/** How many messages are sampled to estimate the typical latency. */
 const MEASURED_FLIGHTS = 200;
 
-/** A run as far as it is known. */
+/** A run, as far as it has been simulated. */
 export class Recording {
   readonly size: number;
   endUs = 0;
@@ -185,25 +185,25 @@ export class Recording {
   readonly events: number[] = [];
   readonly hashes: number[] = [];
   readonly members: MemberState[][];
-  readonly patience: Patience[][];
+  readonly timers: ElectionTimer[][];
   readonly flights: Flight[] = [];
   readonly cuts: Cuts[] = [];
   readonly moments: Moment[] = [];
   readonly faults: { readonly atUs: number; readonly fault: Fault }[] = [];
   readonly history: ClientEvent[] = [];
-  /** No message took longer than this. */
+  /** The longest latency of any message. */
   #longestUs = 0;
-  /** The first messages that arrived, and the time that they took together. */
+  /** The number and the total latency of the sampled messages. */
   #measured = 0;
   #measuredUs = 0;
 
   constructor(size: number) {
     this.size = size;
     this.members = Array.from({ length: size + 1 }, () => []);
-    this.patience = Array.from({ length: size + 1 }, () => []);
+    this.timers = Array.from({ length: size + 1 }, () => []);
   }
 
-  /** How long a message usually takes. */
+  /** The typical latency of a message. */
   get typicalUs(): number {
     return this.#measured === 0 ? 1_000 : this.#measuredUs / this.#measured;
   }
@@ -214,23 +214,23 @@ export class Recording {
     for (const each of part.events) this.events.push(each);
     for (const each of part.hashes) this.hashes.push(each);
     for (const [member, state] of part.members) this.members[member]?.push(state);
-    for (const [member, patience] of part.patience) this.patience[member]?.push(patience);
+    for (const [member, timer] of part.timers) this.timers[member]?.push(timer);
     for (const flight of part.flights) {
       this.flights.push(flight);
-      this.#noteLength(flight);
+      this.#recordLatency(flight);
     }
     for (const flight of part.redirected) {
       const index = this.flights.findLastIndex(({ id }) => id === flight.id);
       if (index >= 0) this.flights[index] = flight;
-      this.#noteLength(flight);
+      this.#recordLatency(flight);
     }
     for (const name of ['cuts', 'moments', 'faults', 'history'] as const) {
       for (const each of part[name]) (this[name] as unknown[]).push(each);
     }
   }
 
-  /** Forgets everything after this time, because the run was changed there. */
-  cut(atUs: number): void {
+  /** Discards everything after this time, because the run was changed there. */
+  truncate(atUs: number): void {
     this.endUs = Math.min(this.endUs, atUs);
     this.ending = null;
     shorten(this.events, atUs, (each) => each);
@@ -238,10 +238,10 @@ export class Recording {
     shorten(this.flights, atUs, ({ sentUs }) => sentUs);
     shorten(this.history, atUs, ({ time }) => time);
     for (const items of [this.cuts, this.moments, this.faults]) shorten(items as Timed[], atUs, timeOf);
-    for (const items of [...this.members, ...this.patience]) shorten(items as Timed[], atUs, timeOf);
+    for (const items of [...this.members, ...this.timers]) shorten(items as Timed[], atUs, timeOf);
   }
 
-  /** Returns a recording with the same past. */
+  /** Returns an independent copy. */
   copy(): Recording {
     const copy = new Recording(this.size);
     copy.add({
@@ -250,7 +250,7 @@ export class Recording {
       events: this.events,
       hashes: this.hashes,
       members: this.members.flatMap((states, member) => states.map((state) => [member, state] as const)),
-      patience: this.patience.flatMap((each, member) => each.map((patience) => [member, patience] as const)),
+      timers: this.timers.flatMap((each, member) => each.map((timer) => [member, timer] as const)),
       flights: this.flights,
       redirected: [],
       cuts: this.cuts,
@@ -266,7 +266,7 @@ export class Recording {
     return countUntil(this.events, atUs, (each) => each);
   }
 
-  /** Messages that are on their way at this time, or were lost at most `lingerUs` before. */
+  /** Returns the messages that are in flight at this time, or were lost at most `lingerUs` before. */
   flightsAt(atUs: number, lingerUs = 0): Flight[] {
     const found: Flight[] = [];
     for (let i = countUntil(this.flights, atUs, ({ sentUs }) => sentUs) - 1; i >= 0; i--) {
@@ -277,7 +277,10 @@ export class Recording {
     return found.reverse();
   }
 
-  /** Returns how long no message is on its way around this time. 0: one is, or nobody knows when the next one comes. */
+  /**
+   * Returns the length of the gap without messages around this time. 0 if one is in flight, or the next one is not
+   * known yet.
+   */
   silenceAt(atUs: number): number {
     const sent = countUntil(this.flights, atUs, ({ sentUs }) => sentUs);
     const before = this.flights.slice(Math.max(0, sent - NEIGHBOURS), sent);
@@ -292,7 +295,7 @@ export class Recording {
     return this.hashes[last] === other.hashes[last];
   }
 
-  #noteLength(flight: Flight): void {
+  #recordLatency(flight: Flight): void {
     const [arrivesUs] = flight.arrivesUs;
     if (arrivesUs !== undefined && this.#measured < MEASURED_FLIGHTS) {
       this.#measured++;

@@ -3,9 +3,9 @@ import type { Fault } from '@polder/core/simulation';
 import { type Flight, type Link, type LogEntry, latest, type MemberState, type Recording } from './recording.ts';
 
 export interface SceneEntry extends LogEntry {
-  /** Whether a majority has it, so that no failure of a minority can undo it. */
+  /** Whether the entry is committed. */
   readonly isSaved: boolean;
-  /** Whether a mistake has undone it, although it was saved. Only a view can know. */
+  /** Whether an injected bug has lost the entry after it was committed. Set by views. */
   readonly isLost?: boolean;
 }
 
@@ -14,32 +14,32 @@ export interface SceneMember extends Omit<MemberState, 'log'> {
   readonly name: string;
   /** The entries that write something, oldest first. */
   readonly log: readonly SceneEntry[];
-  /** Running members that can hear it and answer, itself included. */
+  /** The running members to which it has links in both directions, including itself. */
   readonly reaches: readonly number[];
-  /** Whether it leads and a majority can hear it. */
-  readonly isHeard: boolean;
-  /** How much of its patience is left, from 1 to 0. null: it does not wait for anybody. */
-  readonly patience: number | null;
-  /** Whether it tells each member something else. */
+  /** Whether it is the leader and reaches a quorum. */
+  readonly hasQuorum: boolean;
+  /** The remaining fraction of its election timeout, from 1 to 0. null if the timer is not running. */
+  readonly timeoutLeft: number | null;
+  /** Whether it equivocates. */
   readonly lies?: boolean;
-  /** Stands instead of its role in the picture, unless it is empty. */
+  /** A label that replaces its role in the picture, unless it is empty. */
   readonly title?: string;
-  /** A write that waits here and is in no log that counts, such as `x=1`. */
+  /** A pending write, such as `x=1`, that is not in the current leader's log. */
   readonly waiting?: string;
 }
 
 export interface SceneFlight extends Flight {
-  /** How far it has come, from 0, the sender, to 1. */
+  /** Its progress, from 0 at the sender to 1 at the receiver. */
   readonly share: number;
   /** Its number among the copies of the same message. */
   readonly copy: number;
   readonly isLost: boolean;
 }
 
-/** Somebody who uses the cluster. */
+/** A client, drawn as a figure beside the ring. */
 export interface SceneClient {
   readonly name: string;
-  /** The text of its bubble, at most 24 characters. Empty: it has no bubble. */
+  /** The text of its speech bubble, at most 24 characters. Empty for no bubble. */
   readonly says: string;
   /** `waits` is hollow, `heard` dark, `saved` green, and `protests` red. */
   readonly mood: 'waits' | 'heard' | 'saved' | 'protests';
@@ -49,14 +49,14 @@ export interface SceneClient {
 
 export interface Scene {
   readonly atUs: number;
-  /** How many members it takes to decide. Where some may lie, that can be more than half and one. */
+  /** The quorum size. With Byzantine faults it can exceed a simple majority. */
   readonly majority: number;
   readonly members: readonly SceneMember[];
   readonly flights: readonly SceneFlight[];
   readonly cuts: readonly Link[];
   /** Whether the picture shows terms. Default: only if it is wide. */
   readonly showsTerms?: boolean;
-  /** The member that the picture points out. */
+  /** The member that the picture highlights. */
   readonly marked?: number;
   /** At most two clients, which a view adds. The ring keeps space for them even if the list is empty. */
   readonly clients?: readonly SceneClient[];
@@ -74,7 +74,7 @@ export function withNames(text: string): string {
   );
 }
 
-/** The links of each list, by number: in each frame, the same list is asked for every pair of members. */
+/** Caches each list of cuts as a set, because every frame queries it for every pair of members. */
 const known = new WeakMap<readonly Link[], ReadonlySet<number>>();
 
 export function isCut(cuts: readonly Link[], from: number, to: number): boolean {
@@ -91,18 +91,18 @@ function numberOf(from: number, to: number): number {
   return from * 65_536 + to;
 }
 
-/** `states` begins with member 0. */
+/** `states` is indexed by member, so its first element is unused. */
 function runningOf(states: readonly (MemberState | null)[]): number[] {
   return states.flatMap((state, id) => (state?.up === true ? [id] : []));
 }
 
-/** Whom each member reached when this was last asked about a list of cuts. Most frames ask the same. */
+/** Caches, for each list of cuts, whom each member reaches. Most frames repeat the same query. */
 const reaching = new WeakMap<
   readonly Link[],
   { readonly running: string; readonly by: Map<number, readonly number[]> }
 >();
 
-/** Returns a function that tells which of the running members can hear a member and answer, itself included. */
+/** Returns a function that lists the running members with which a member can exchange messages, including itself. */
 function reachOf(running: readonly number[], cuts: readonly Link[]): (member: number) => readonly number[] {
   if (cuts.length === 0) return () => running;
   const name = running.join();
@@ -125,10 +125,10 @@ function reachOf(running: readonly number[], cuts: readonly Link[]): (member: nu
 }
 
 /**
- * Whether a majority can hear this leader, and has elected nobody since. `states` begins with member 0. Only a cluster
- * with a mistake has two majorities without a common member, and then two such leaders.
+ * Whether this leader reaches a quorum that has not elected a newer one. `states` is indexed by member. Only a cluster
+ * with an injected bug can have two disjoint quorums, and thus two such leaders.
  */
-export function isHeard(states: readonly (MemberState | null)[], cuts: readonly Link[], leader: number): boolean {
+export function leadsQuorum(states: readonly (MemberState | null)[], cuts: readonly Link[], leader: number): boolean {
   const own = states[leader];
   if (own?.up !== true || own.paused || own.role !== 'leader') return false;
   const reachedBy = reachOf(runningOf(states), cuts);
@@ -143,19 +143,19 @@ export function isHeard(states: readonly (MemberState | null)[], cuts: readonly 
   return voters.every((group) => group.filter((id) => reached.includes(id)).length * 2 > group.length);
 }
 
-/** The leader that a majority hears; with several, that of the latest term. */
+/** Returns the leader that reaches a quorum; if there are several, the one with the highest term. */
 export function leaderOf({ members }: Scene): SceneMember | null {
-  const heard = members.filter(({ isHeard }) => isHeard).sort((a, b) => b.term - a.term);
+  const heard = members.filter(({ hasQuorum }) => hasQuorum).sort((a, b) => b.term - a.term);
   return heard[0] ?? null;
 }
 
-/** Returns what there was at this time. Lost messages remain for `lingerUs`. */
+/** Returns the scene at this time. Lost messages remain for `lingerUs`. */
 export function sceneAt(recording: Recording, atUs: number, lingerUs: number): Scene {
   const cuts = latest(recording.cuts, atUs)?.links ?? [];
   const states = recording.members.map((each) => latest(each, atUs));
   const voters = states.find((state) => state?.role === 'leader')?.membership?.voters[0]?.length ?? recording.size;
   const majority = states[1]?.decides?.quorum ?? Math.floor(voters / 2) + 1;
-  const saved = savedEntries(states);
+  const saved = committedEntries(states);
   const reachedBy = reachOf(runningOf(states), cuts);
   const members = states.flatMap((state, id) => {
     if (state === null) return [];
@@ -167,9 +167,10 @@ export function sceneAt(recording: Recording, atUs: number, lingerUs: number): S
         .filter(({ text }) => text !== '')
         .map((entry) => ({ ...entry, isSaved: saved.has(nameOfEntry(entry)) })),
       reaches: reachedBy(id),
-      isHeard: isHeard(states, cuts, id),
+      hasQuorum: leadsQuorum(states, cuts, id),
       title: titleOf(state, id),
-      patience: state.up && state.role !== 'leader' && mayAsk(state, id) ? patienceAt(recording, id, atUs) : null,
+      timeoutLeft:
+        state.up && state.role !== 'leader' && isVoter(state, id) ? timeoutLeftAt(recording, id, atUs) : null,
       lies: lies(recording, id, atUs),
     };
   });
@@ -183,12 +184,12 @@ export function sceneAt(recording: Recording, atUs: number, lingerUs: number): S
 }
 
 /** Marks the copies of a write, such as `x=1`, as lost. */
-export function markingLost(scene: Scene, text: string): Scene {
+export function markLost(scene: Scene, text: string): Scene {
   const marked = (entry: SceneEntry): SceneEntry => (entry.text === text ? { ...entry, isLost: true } : entry);
   return { ...scene, members: scene.members.map((member) => ({ ...member, log: member.log.map(marked) })) };
 }
 
-/** A member that starts again is honest. */
+/** Whether the member is Byzantine at this time. A restart makes it honest again. */
 function lies({ faults }: Recording, member: number, atUs: number): boolean {
   const isLie = (fault: Fault): boolean => fault.type === 'control' && fault.command.type === 'equivocate';
   const last = faults.findLast(({ atUs: sinceUs, fault }) => {
@@ -197,8 +198,10 @@ function lies({ faults }: Recording, member: number, atUs: number): boolean {
   return last !== undefined && isLie(last.fault);
 }
 
-/** Returns what any member takes for saved. After a mistake, these may be two entries with the same index. */
-function savedEntries(states: readonly (MemberState | null)[]): ReadonlySet<string> {
+/**
+ * Returns the entries that any member considers committed. With an injected bug, two of them may have the same index.
+ */
+function committedEntries(states: readonly (MemberState | null)[]): ReadonlySet<string> {
   const saved = new Set<string>();
   for (const state of states) {
     for (const entry of state?.log ?? []) if (entry.index <= (state?.commitIndex ?? 0)) saved.add(nameOfEntry(entry));
@@ -210,26 +213,26 @@ function nameOfEntry({ index, term }: LogEntry): string {
   return `${index}:${term}`;
 }
 
-/** Whether the member has a vote. Others never ask to lead. */
-function mayAsk({ membership }: MemberState, id: number): boolean {
+/** Whether the member is a voter. Others never campaign. */
+function isVoter({ membership }: MemberState, id: number): boolean {
   return membership?.voters.some((group) => group.includes(id)) ?? true;
 }
 
-/** Names those that do not vote. */
+/** Returns the label of a non-voting member. */
 function titleOf(state: MemberState, id: number): string {
-  if (!state.up || mayAsk(state, id)) return '';
+  if (!state.up || isVoter(state, id)) return '';
   return state.membership?.learners.includes(id) === true ? 'learner' : 'not a member';
 }
 
-function patienceAt(recording: Recording, member: number, atUs: number): number | null {
-  const patience = latest(recording.patience[member] ?? [], atUs);
-  if (patience === null || !Number.isFinite(patience.untilUs)) return null;
-  const whole = patience.untilUs - patience.atUs;
-  return whole <= 0 ? 0 : Math.max(0, Math.min(1, (patience.untilUs - atUs) / whole));
+function timeoutLeftAt(recording: Recording, member: number, atUs: number): number | null {
+  const timer = latest(recording.timers[member] ?? [], atUs);
+  if (timer === null || !Number.isFinite(timer.untilUs)) return null;
+  const whole = timer.untilUs - timer.atUs;
+  return whole <= 0 ? 0 : Math.max(0, Math.min(1, (timer.untilUs - atUs) / whole));
 }
 
 function copiesAt(flight: Flight, atUs: number): SceneFlight[] {
-  const { sentUs, arrivesUs, lost, turned } = flight;
+  const { sentUs, arrivesUs, lost, redirectedAt: turned } = flight;
   const start = turned !== null && atUs >= turned.atUs ? turned : { atUs: sentUs, share: 0 };
   const shareBy = (end: { readonly atUs: number; readonly share: number }): number => {
     const done = (atUs - start.atUs) / Math.max(1, end.atUs - start.atUs);

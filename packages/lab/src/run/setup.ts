@@ -1,7 +1,7 @@
-/** Which run is shown. */
+/** The setup that identifies a run. */
 /**
- * Protocols that the page can run, with the numbers of members that people can choose. Of those that are `plain`, the
- * page shows messages and states as text, because it does not know what they mean.
+ * The protocols that the page can run, with the cluster sizes that users can choose. For an `isPlain` protocol, the
+ * page shows messages and states as text, because it does not know their meaning.
  */
 export const PROTOCOLS = {
   raft: { name: 'Raft', members: [3, 5, 7], isPlain: false },
@@ -19,13 +19,13 @@ export interface Setup {
   readonly members: number;
   readonly seed: number;
   /**
-   * What happens by itself. `calm`: nothing, so that people can break it. `hunt`: what `polder hunt` does with this
-   * seed. `trace-…`: what the packed trace names; see trace-link.ts.
+   * The source of faults. `calm`: none, so that the user can inject them. `hunt`: those of `polder hunt` for this seed.
+   * `trace-…`: those of the encoded trace; see trace-link.ts.
    */
   readonly course: 'calm' | 'hunt' | `trace-${string}`;
-  /** A mistake of the zoo that all members of Raft make, by its ID in `BUGS`. */
+  /** A bug of the zoo that is injected into all Raft members, by its ID in `BUGS`. */
   readonly bug?: string;
-  /** Whether the members keep the rule that they break in this trace of the zoo. Links never say so. */
+  /** Whether this zoo trace runs without its bug, for comparison. Never encoded in links. */
   readonly keepsRule?: true;
   /** The name of the scenario, if the protocol is `own`. */
   readonly scenario?: string;
@@ -33,10 +33,12 @@ export interface Setup {
 }
 
 /**
- * Calm clusters of Raft that lessons and the dare need. In them, a run continues after a broken promise, to show what follows.
- * `full-messages`: a message carries writes of one term only, as if it had no space for more. `leases`: leaders answer
- * reads under a lease. `joining`: three members start, and the others wait to be added. `dare`: two
- * clients write in turn.
+ * Fault-free Raft clusters for the lessons and the dare. Their runs continue after a violation, to show its
+ * consequences.
+ * `full-messages`: a message carries entries of only one term, as if it were full.
+ * `leases`: leaders serve reads under a lease.
+ * `joining`: three members start, and the others wait to be added.
+ * `dare`: two clients take turns writing.
  */
 export const VARIANTS = ['full-messages', 'leases', 'joining', 'dare'] as const;
 export type Variant = (typeof VARIANTS)[number];

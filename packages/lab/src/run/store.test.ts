@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { newRun } from '../engine/session.test-support.ts';
 import { cutBetween } from '../ring/river.ts';
 import { parseAddress } from './address.ts';
-import { FIRST_OPENING } from './prologue.ts';
+import { FIRST_OPENING } from './opening.ts';
 import type { Scene } from './scene.ts';
 import { FIRST_SETUP, type Setup } from './setup.ts';
 import type { RunStore } from './store.ts';
@@ -39,7 +39,7 @@ async function playUntil(
   return expect.fail(`it does not come true within a minute: ${run.address('cluster')}`);
 }
 
-const leader = ({ members }: Scene): number => members.find(({ isHeard }) => isHeard)?.id ?? 0;
+const leader = ({ members }: Scene): number => members.find(({ hasQuorum }) => hasQuorum)?.id ?? 0;
 
 describe('the first run', () => {
   test('opens at an election in which one replica asks', async () => {
@@ -92,7 +92,7 @@ describe('what people do', () => {
       ),
     );
     await settle();
-    expect(sceneOf(run).members[member - 1]).toMatchObject({ role: 'leader', isHeard: false, reaches: [member] });
+    expect(sceneOf(run).members[member - 1]).toMatchObject({ role: 'leader', hasQuorum: false, reaches: [member] });
     const next = leader(await playUntil(run, settle, (scene) => leader(scene) !== 0));
     run.cut([]);
     await playUntil(run, settle, ({ members }) => members[member - 1]?.leader === next);
@@ -134,12 +134,12 @@ describe('time', () => {
     await playUntil(run, settle, (scene) => leader(scene) !== 0);
     run.fork();
     await settle();
-    expect(run.partedUs.value).toBeNull();
+    expect(run.divergedUs.value).toBeNull();
     const atUs = run.atUs.value;
     run.stop(leader(sceneOf(run)));
     run.seek(atUs);
     await settle();
-    expect(run.partedUs.value).toBeGreaterThanOrEqual(atUs);
+    expect(run.divergedUs.value).toBeGreaterThanOrEqual(atUs);
     expect(run.first?.members.flat().every(({ up, atUs: changedUs }) => up || changedUs < atUs)).toBe(true);
   });
 });
@@ -180,7 +180,7 @@ describe('a link', () => {
     expect(other.run.notice.value).toBe('');
     expect(sceneOf(other.run)).toEqual(sceneOf(run));
     expect(other.run.address('cluster')).toBe(address);
-    expect(other.run.partedUs.value).toBe(run.partedUs.value);
+    expect(other.run.divergedUs.value).toBe(run.divergedUs.value);
     expect(other.run.first?.moments.slice(0, 12)).toEqual(run.first?.moments.slice(0, 12));
   });
 

@@ -1,43 +1,43 @@
 /**
- * The run that the page shows, for all views. A view reads the signals and calls the methods; nothing else talks to the
- * engine. `scene` is the present moment, `recording` the whole run.
+ * The state of the run that the page shows, shared by all views. A view reads the signals and calls the methods;
+ * nothing else talks to the engine. `scene` is the current moment, and `recording` the whole run.
  */
 import { batch, computed, type ReadonlySignal, signal } from '@preact/signals';
 import { formatAddress } from './address.ts';
 import type { Change, TimedChange } from './changes.ts';
 import { ownChanges, type Plan, type ToEngine, type ToPage } from './messages.ts';
+import { FIRST_OPENING, findOpening, firstPlan } from './opening.ts';
 import { codeOf } from './own-scenario.ts';
-import { type Narration, paceAt, Reader } from './pace.ts';
-import { FIRST_OPENING, firstPlan, opening } from './prologue.ts';
+import { type Narration, paceAt, ReadingTimer } from './pace.ts';
 import { type Link, Recording } from './recording.ts';
 import { type Scene, sceneAt } from './scene.ts';
 import { FIRST_SETUP, type Setup } from './setup.ts';
 
-/** The engine is this far ahead of what is shown, so that it is known when each message arrives. */
+/** The engine runs this far ahead of the playhead, so that the arrival time of each message is known. */
 const AHEAD_US = 400_000;
-/** Lost messages remain visible for this share of a second. */
+/** Lost messages remain visible for this many seconds. */
 const LINGER_S = 0.9;
-/** In the dare, people follow the clients rather than each message, so it plays this many times faster. */
+/** In the dare, users follow the clients rather than each message, so it plays this many times faster. */
 const DARE_SPEED = 2.3;
 
 type Narrator = (scene: Scene, recording: Recording) => Narration;
 
-/** The engine's worker, or in tests what takes its place. */
+/** The engine's worker, or a test double. */
 export interface Engine {
   readonly send: (message: ToEngine) => void;
   /** Calls this with each message of the engine, in order. */
   readonly listen: (onMessage: (message: ToPage) => void) => void;
 }
 
-/** A moment that shall be shown as soon as the run is known so far. */
-interface Wanted {
+/** A moment to show as soon as the engine has simulated that far. */
+interface SeekTarget {
   readonly atUs: number;
-  /** The hash that the run had there, or empty if it is not known. */
+  /** The expected hash of the run at that moment, or empty if it is not known. */
   readonly engine: string;
   readonly plays: boolean;
 }
 
-/** Returns a moment as the page shows it: lost messages remain for a while. */
+/** Returns the scene at this time, in which lost messages linger briefly. */
 export function shownScene(recording: Recording, atUs: number): Scene {
   return sceneAt(recording, atUs, LINGER_S * paceAt(recording, atUs));
 }
@@ -45,34 +45,37 @@ export function shownScene(recording: Recording, atUs: number): Scene {
 export class RunStore {
   readonly #engine: Engine;
   readonly #plan = signal<Plan>({ setup: FIRST_SETUP, changes: [], first: null });
-  /** Recordings grow in place, so that long runs need not be copied. The list is a new one whenever one of them has grown. */
+  /**
+   * Recordings grow in place, so that long runs need not be copied. The array is replaced whenever one has grown, to
+   * notify subscribers.
+   */
   readonly #recordings = signal<readonly Recording[]>([]);
   readonly #atUs = signal(0);
   readonly #isPlaying = signal(true);
-  #wanted: Wanted | null = null;
-  /** Whether the moment that shall be shown is not known yet. */
+  #target: SeekTarget | null = null;
+  /** Whether the engine has yet to reach the moment to show. */
   readonly #isSearching = signal(true);
   #isOpening = false;
   #isReplayed = false;
-  /** How many runs were opened, and whether the engine has come to the last one. */
+  /** How many runs were opened, and whether the engine has acknowledged the last one. */
   #opening = 0;
   #isOpened = false;
   #askedUs = 0;
   #paceUs = 0;
   /** Whether playing stopped because the run was over. */
   #stoppedAtEnd = false;
-  /** How far people have come in the present run. */
+  /** The furthest moment that the user has seen in the current run. */
   #seenUs = 0;
   #narrator: Narrator | null = null;
-  readonly #reader = new Reader();
-  /** The moment at which a link has opened this run. null: the run is the visitor's own, or the visitor has changed it. */
+  readonly #reader = new ReadingTimer();
+  /** The moment at which a link opened this run. null if the user started or changed the run. */
   readonly linkedUs = signal<number | null>(null);
 
-  /** The selected replica or message: its letter, or the number of its flight. Empty: none. */
+  /** The selected replica's letter or message's flight ID. Empty if nothing is selected. */
   readonly pick = signal('');
-  /** What only the present view knows, and what belongs into its address. */
+  /** The current view's own state, which is stored in the address. */
   readonly viewState = signal('');
-  /** A sentence about something that went wrong. Empty: nothing did. */
+  /** An error message for the user. Empty if there is none. */
   readonly notice = signal('');
   /** What the members did just before the moment for which `explain` was called last. */
   readonly explained: ReadonlySignal<readonly string[]>;
@@ -86,8 +89,8 @@ export class RunStore {
     const atUs = this.#atUs.value;
     return recording === null || this.#isSearching.value ? null : shownScene(recording, atUs);
   });
-  /** The first change that only the present run has, if it made a difference to the run that was forked; or null. */
-  readonly partedUs: ReadonlySignal<number | null> = computed(() => {
+  /** The time of the first change since the fork, if it made the two runs diverge; otherwise null. */
+  readonly divergedUs: ReadonlySignal<number | null> = computed(() => {
     const [own] = ownChanges(this.#plan.value);
     return this.first === null || this.recording?.equals(this.first) !== false ? null : (own?.atUs ?? null);
   });
@@ -99,12 +102,12 @@ export class RunStore {
     engine.listen((message) => this.#onMessage(message));
   }
 
-  /** Which run it is, with everything that people did in it. */
+  /** The setup of the run, and all changes that the user made to it. */
   get plan(): Plan {
     return this.#plan.value;
   }
 
-  /** The whole run, or null until the engine has started. Who reads it in a view is told when it grows. */
+  /** The whole run, or null until the engine has started. A component that reads it is re-rendered when it grows. */
   get recording(): Recording | null {
     return this.#recordings.value[0] ?? null;
   }
@@ -116,16 +119,16 @@ export class RunStore {
 
   // ── which run ───────────────────────────────────────────────────────────────────────────────────────────────────
 
-  /** Opens a new run, at its first election that one can follow. */
+  /** Opens a new run, at the first election that the user can follow. */
   begin(setup: Setup): void {
     this.notice.value = '';
     const isFirst = JSON.stringify(setup) === JSON.stringify(FIRST_SETUP);
     if (!isFirst) return this.open({ setup, changes: [], first: null }, null, '');
     this.open(firstPlan(), FIRST_OPENING.atUs, '');
-    this.#wanted = { atUs: FIRST_OPENING.atUs, engine: '', plays: true };
+    this.#target = { atUs: FIRST_OPENING.atUs, engine: '', plays: true };
   }
 
-  /** Opens a run at a moment. `engine` is the hash that the run then had, if it is known. */
+  /** Opens a run at a moment. `engine` is the expected hash of the run there, or empty. */
   open(plan: Plan, atUs: number | null, engine: string): void {
     batch(() => {
       this.#plan.value = plan;
@@ -140,23 +143,23 @@ export class RunStore {
     this.#seenUs = 0;
     this.#isReplayed = false;
     this.#isOpening = atUs === null;
-    this.#wanted = atUs === null ? null : { atUs, engine, plays: false };
+    this.#target = atUs === null ? null : { atUs, engine, plays: false };
     this.#isOpened = false;
     this.#engine.send({ type: 'open', plan, opening: ++this.#opening, code: codeOf(plan.setup) });
-    this.#askFor(atUs ?? 0);
+    this.#runAheadTo(atUs ?? 0);
   }
 
   /** Forgets the changes that are still to come, such as the rest of a lesson. */
   dropFuture(): void {
     const { changes, ...plan } = this.#plan.peek();
-    const atUs = this.#wanted?.atUs ?? this.#atUs.peek();
+    const atUs = this.#target?.atUs ?? this.#atUs.peek();
     const past = changes.filter((each) => each.atUs <= atUs);
     if (past.length === changes.length || plan.first !== null) return;
     this.open({ ...plan, changes: past }, atUs, '');
     this.play();
   }
 
-  /** Everything that a link needs to show the same. */
+  /** Returns the URL fragment that reproduces what is shown. */
   address(view: string): string {
     const event = this.#recordings.value[0]?.eventAt(this.#atUs.value) ?? 0;
     const engine = (this.#recordings.value[0]?.hashes[event - 1] ?? 0).toString(36);
@@ -187,20 +190,20 @@ export class RunStore {
     const endUs = this.#recordings.value[0]?.endUs ?? 0;
     this.#atUs.value = Math.round(Math.max(0, Math.min(atUs, endUs)));
     this.#seenUs = Math.max(this.#seenUs, this.#atUs.value);
-    this.#askFor(this.#atUs.value);
+    this.#runAheadTo(this.#atUs.value);
   }
 
-  /** Lets the engine run ahead to the end, for views that tell a whole run. Only for runs that end by themselves. */
+  /** Lets the engine run to the end, for views that explain a whole run. Only for runs that terminate. */
   finish(): void {
-    this.#askFor(Number.MAX_SAFE_INTEGER / 2);
+    this.#runAheadTo(Number.MAX_SAFE_INTEGER / 2);
   }
 
-  /** Lets this much real time pass. */
+  /** Advances playback by this much real time. */
   tick(seconds: number): void {
     const [recording] = this.#recordings.peek();
     if (recording === undefined || !this.#isPlaying.peek()) return;
     const wantedUs = paceAt(recording, this.#atUs.peek()) * (this.setup.peek().variant === 'dare' ? DARE_SPEED : 1);
-    // Changes of pace are gentle.
+    // Eases towards the target speed.
     this.#paceUs += (wantedUs - this.#paceUs) * Math.min(1, seconds * 5);
     this.advance(this.#atUs.peek() + this.#paceUs * seconds, seconds);
     if (recording.ending === null || this.#atUs.peek() < recording.endUs) return;
@@ -208,10 +211,10 @@ export class RunStore {
     this.#stoppedAtEnd = true;
   }
 
-  /** Plays on to this moment, `seconds` after the last call, unless people are still reading. */
+  /** Plays on to this moment, `seconds` after the last call, unless the user needs more time to read the caption. */
   advance(toUs: number, seconds: number): void {
     const [recording] = this.#recordings.peek();
-    // Just after a change, the engine has not come back to the present yet. Playing never goes backwards.
+    // Just after a change, the engine has not caught up with the playhead yet. Playback never goes backwards.
     if (recording === undefined || recording.endUs < this.#atUs.peek()) return;
     const shown = this.scene.peek();
     const tell = this.#narrator;
@@ -222,7 +225,10 @@ export class RunStore {
     this.seek(toUs);
   }
 
-  /** Lets the run wait for those who read what the view says. The view calls the result when it closes. */
+  /**
+   * Makes playback wait long enough for the view's captions to be read. Returns a function that unregisters the
+   * narrator.
+   */
   narrate(narrator: Narrator): () => void {
     this.#narrator = narrator;
     return () => {
@@ -240,7 +246,7 @@ export class RunStore {
       this.notice.value = 'This run is over. Go back in time to change it.';
       return;
     }
-    // What people have seen is not lost when they change something before it.
+    // Changing the past forks the run, so that what the user has seen is kept.
     if (atUs < this.#seenUs) this.fork();
     this.#seenUs = this.#atUs.peek();
     this.linkedUs.value = null;
@@ -250,7 +256,7 @@ export class RunStore {
     this.#engine.send({ type: 'change', atUs, change });
   }
 
-  /** Whether people have not seen the moment of this change yet. */
+  /** Whether the user has not yet seen the moment of this change. */
   isPlanned({ atUs }: TimedChange): boolean {
     return atUs > Math.max(this.#atUs.value, this.#seenUs);
   }
@@ -268,7 +274,7 @@ export class RunStore {
     this.change({ type: 'cut', links });
   }
 
-  /** Asks the engine what its members have just done. The answer is in `explained`. */
+  /** Asks the engine what the members have just done. The result appears in `explained`. */
   explain(): void {
     this.#engine.send({ type: 'explain', atUs: this.#atUs.peek() });
   }
@@ -283,7 +289,7 @@ export class RunStore {
 
   // ── the engine ──────────────────────────────────────────────────────────────────────────────────────────────────
 
-  #askFor(atUs: number): void {
+  #runAheadTo(atUs: number): void {
     const untilUs = atUs + AHEAD_US;
     if (untilUs < this.#askedUs + AHEAD_US / 4 && this.#askedUs > 0) return;
     this.#askedUs = untilUs;
@@ -292,7 +298,7 @@ export class RunStore {
 
   #onMessage(message: ToPage): void {
     if (message.type === 'opened') this.#isOpened = message.opening === this.#opening;
-    // What remains belongs to an earlier run.
+    // Ignores leftover messages of an earlier run.
     if (!this.#isOpened && message.type !== 'failed') return;
     switch (message.type) {
       case 'opened':
@@ -305,8 +311,8 @@ export class RunStore {
         this.#recordings.value[message.lane]?.add(message.part);
         return this.#onGrown();
       case 'changed':
-        this.#recordings.value[0]?.cut(message.atUs);
-        // The end was that of the run before the change.
+        this.#recordings.value[0]?.truncate(message.atUs);
+        // Playback had stopped at an end that the change has removed.
         if (this.#stoppedAtEnd) this.play();
         return;
       case 'forked': {
@@ -319,7 +325,7 @@ export class RunStore {
         return;
       case 'failed':
         if (message.opening !== null && message.opening !== this.#opening) return;
-        // Rather another run than none.
+        // Falls back to the default run.
         if (message.opening !== null) this.begin(FIRST_SETUP);
         this.notice.value = message.sentence;
         return;
@@ -333,7 +339,7 @@ export class RunStore {
       this.#recordings.value = [...this.#recordings.value];
       if (!this.#isReplayed) return;
       if (this.#isOpening) this.#findOpening();
-      if (this.#wanted !== null) this.#findWanted(this.#wanted);
+      if (this.#target !== null) this.#seekTarget(this.#target);
     });
   }
 
@@ -341,8 +347,8 @@ export class RunStore {
   #findOpening(): void {
     const [recording] = this.#recordings.value;
     if (recording === undefined) return;
-    const found = opening(recording, this.#plan.value);
-    if (found.type === 'wait') return this.#askFor(recording.endUs);
+    const found = findOpening(recording, this.#plan.value);
+    if (found.type === 'wait') return this.#runAheadTo(recording.endUs);
     this.#isOpening = found.type === 'change';
     this.#isSearching.value = this.#isOpening;
     this.#atUs.value = found.atUs;
@@ -350,10 +356,10 @@ export class RunStore {
     for (const change of found.changes) this.change(change);
   }
 
-  #findWanted({ atUs, engine, plays }: Wanted): void {
+  #seekTarget({ atUs, engine, plays }: SeekTarget): void {
     const [recording] = this.#recordings.value;
-    if (recording === undefined || (recording.endUs < atUs && recording.ending === null)) return this.#askFor(atUs);
-    this.#wanted = null;
+    if (recording === undefined || (recording.endUs < atUs && recording.ending === null)) return this.#runAheadTo(atUs);
+    this.#target = null;
     this.#isSearching.value = false;
     this.seek(atUs);
     if (plays) this.play();

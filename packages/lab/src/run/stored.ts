@@ -1,6 +1,6 @@
-/** What this browser remembers between visits. It may forbid storage, or be full; then it remembers nothing. */
+/** Access to localStorage. If the browser forbids it or it is full, nothing is stored. */
 
-export function stored(key: string): string | null {
+export function readStored(key: string): string | null {
   try {
     return localStorage.getItem(key);
   } catch {
@@ -8,7 +8,7 @@ export function stored(key: string): string | null {
   }
 }
 
-export function store(key: string, text: string): void {
+export function writeStored(key: string, text: string): void {
   try {
     localStorage.setItem(key, text);
   } catch {

@@ -1,12 +1,15 @@
-/** Traces of `polder hunt` in links: as short as they get, and with characters that addresses may have. */
+/** Encodes traces of `polder hunt` for links, with deflate and base64url. */
 import type { OwnScenario } from './own-scenario.ts';
 import type { ProtocolId, Setup } from './setup.ts';
 import { PROTOCOLS } from './setup.ts';
 
-/** Returns the setup that plays the trace in this text. `own`: people's own scenario, if there is one. Throws an error with a sentence for people. */
+/**
+ * Returns the setup that replays this trace. `own` is the user's own scenario, if any. Throws an error with a message
+ * for the user.
+ */
 export async function setupOfTrace(text: string, own: OwnScenario | null): Promise<Setup> {
   const { scenario, members, seed } = headOf(text);
-  const course = `trace-${await packed(text)}` as const;
+  const course = `trace-${await encodeTrace(text)}` as const;
   if (scenario === own?.name) return { protocol: 'own', members, seed, course, scenario };
   const protocol = (Object.keys(PROTOCOLS) as ProtocolId[]).find((id) => id !== 'own' && scenario.split('-')[0] === id);
   if (protocol === undefined) {
@@ -18,7 +21,7 @@ export async function setupOfTrace(text: string, own: OwnScenario | null): Promi
 }
 
 function headOf(text: string): { readonly scenario: string; readonly members: number; readonly seed: number } {
-  const malformed = new Error('This file is no trace. Choose one that "polder hunt" has written.');
+  const malformed = new Error('This file is not a trace. Choose one that "polder hunt" has written.');
   try {
     const trace = JSON.parse(text);
     if (trace?.polder !== 'trace' || typeof trace.scenario !== 'string') throw malformed;
@@ -28,7 +31,7 @@ function headOf(text: string): { readonly scenario: string; readonly members: nu
   }
 }
 
-async function packed(text: string): Promise<string> {
+async function encodeTrace(text: string): Promise<string> {
   const bytes = await through(new TextEncoder().encode(text), new CompressionStream('deflate-raw'));
   return btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(''))
     .replaceAll('+', '-')
@@ -36,7 +39,7 @@ async function packed(text: string): Promise<string> {
     .replaceAll('=', '');
 }
 
-export async function unpacked(code: string): Promise<string> {
+export async function decodeTrace(code: string): Promise<string> {
   try {
     const characters = atob(code.replaceAll('-', '+').replaceAll('_', '/'));
     const bytes = Uint8Array.from(characters, (character) => character.charCodeAt(0));

@@ -2,7 +2,7 @@
 
 import { titleOf } from '../run/setup.ts';
 import type { RunStore } from '../run/store.ts';
-import { openFiles, presentLink } from '../views/runs/open-files.ts';
+import { openFiles, currentLink } from '../views/runs/open-files.ts';
 import { download, fileNameOf } from './download.ts';
 import { linkForOthers } from './link-for-others.ts';
 import { paintSvg } from './paint-svg.ts';
@@ -23,7 +23,7 @@ export async function savePicture(run: RunStore, view: SavedView, format: 'svg' 
   if (stage === null) return;
   const heading = document.querySelector<HTMLElement>('.words h1')?.innerText.replace(/\s+/g, ' ').trim() ?? '';
   const title = heading === '' ? view.name : heading;
-  const address = view.id === 'runs' ? await presentLink() : view.id === 'live' ? '' : run.address(view.id);
+  const address = view.id === 'runs' ? await currentLink() : view.id === 'live' ? '' : run.address(view.id);
   const picture = pictureOf(stage, { title, about: aboutOf(run, view), link: linkForOthers(address) });
   const name = fileNameOf(title, format);
   if (format === 'svg') {

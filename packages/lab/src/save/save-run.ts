@@ -2,8 +2,8 @@
 
 import { type ReportContent, reportOf } from '../report/content.ts';
 import type { RunStore } from '../run/store.ts';
-import { openFiles, presentLink, presentRun } from '../views/runs/open-files.ts';
-import type { Opened, ToView } from '../views/runs/opened.ts';
+import { openFiles, currentLink, currentRun } from '../views/runs/open-files.ts';
+import type { OpenedFile, ToView } from '../views/runs/opened.ts';
 import { download, fileNameOf } from './download.ts';
 import { linkForOthers } from './link-for-others.ts';
 
@@ -16,7 +16,7 @@ export async function saveRun(run: RunStore, view: string): Promise<void> {
   if (opened === null) throw new Error('Open a file first. There is nothing to save yet.');
   const { told } = opened;
   const shown = told === null ? { opened } : { told: { ...told, steps: told.steps.slice(-STEPS_MAX) } };
-  const link = isFile ? await presentLink() : run.address(view);
+  const link = isFile ? await currentLink() : run.address(view);
   const content: ReportContent = { shown, hints: [], link: linkForOthers(link) };
   const response = await fetch('./report.html');
   if (!response.ok) throw new Error('The page has no template for runs. Build it with: npm run lab');
@@ -25,14 +25,14 @@ export async function saveRun(run: RunStore, view: string): Promise<void> {
 }
 
 /** Plays the run again in a worker, which notes what happens. */
-function tellRun(run: RunStore): Promise<Opened> {
+function tellRun(run: RunStore): Promise<OpenedFile> {
   const worker = new Worker(new URL('../views/runs/worker.ts', import.meta.url), { type: 'module' });
-  return new Promise<Opened>((resolve, reject) => {
+  return new Promise<OpenedFile>((resolve, reject) => {
     worker.onmessage = ({ data }: MessageEvent<ToView>) => {
       if (data.type === 'opened') resolve(data.opened);
       if (data.type === 'failed') reject(new Error(data.sentence));
     };
     worker.onerror = ({ message }) => reject(new Error(`The run cannot be told: ${message}`));
-    worker.postMessage(presentRun(run));
+    worker.postMessage(currentRun(run));
   }).finally(() => worker.terminate());
 }

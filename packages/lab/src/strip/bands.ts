@@ -1,6 +1,6 @@
 /** Who led when: the whole run as coloured bands. */
 import { latest, type Recording } from '../run/recording.ts';
-import { isHeard } from '../run/scene.ts';
+import { leadsQuorum } from '../run/scene.ts';
 
 export interface Band {
   readonly type: 'none' | 'asks' | 'leads' | 'alone';
@@ -40,7 +40,7 @@ function rulers(recording: Recording, atUs: number): Pick<Band, 'type' | 'member
   const cuts = latest(recording.cuts, atUs)?.links ?? [];
   const leaders = states.flatMap((state, member) => (state?.up === true && state.role === 'leader' ? [member] : []));
   if (leaders.length > 0) {
-    return leaders.map((member) => ({ type: isHeard(states, cuts, member) ? 'leads' : 'alone', member }));
+    return leaders.map((member) => ({ type: leadsQuorum(states, cuts, member) ? 'leads' : 'alone', member }));
   }
   const campaigns = states.some((state) => state?.up === true && state.role !== 'follower');
   return [{ type: campaigns ? 'asks' : 'none', member: 0 }];

@@ -34,7 +34,7 @@ describe('the strip', () => {
 
   test('shows the first run above the fork, from which the present one comes', async () => {
     const { run, recording, first } = await split();
-    const { forkUs, partedUs } = { forkUs: run.forkUs.value, partedUs: run.partedUs.value };
+    const { forkUs, partedUs } = { forkUs: run.forkUs.value, partedUs: run.divergedUs.value };
     const shapes = stripShapes({ recording, first, forkUs, partedUs, fromUs: 0, toUs: 1_300_000, width: 1_300 });
     expect(shapes.fork).toEqual({ x: 650, partedX: 650 });
     expect(shapes.bands.every(({ x }) => x >= 650)).toBe(true);

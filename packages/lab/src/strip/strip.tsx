@@ -84,7 +84,7 @@ function useSpan(run: RunStore): Zoom {
 function useShapes(run: RunStore, { fromUs, toUs }: Span, width: number): StripShapes | null {
   const { recording, first } = run;
   const forkUs = run.forkUs.value;
-  const partedUs = run.partedUs.value;
+  const partedUs = run.divergedUs.value;
   return useMemo(
     () =>
       recording === null || width === 0

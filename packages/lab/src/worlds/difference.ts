@@ -1,6 +1,6 @@
 /** Finds the first thing that people can see happen in one of two worlds, and not in the other. */
 import type { Words } from '../ring/names.tsx';
-import { type Asked, askedIn, valueText } from '../run/asked.ts';
+import { type ClientOperation, operationsIn, valueText } from '../run/client-operations.ts';
 import { latest, type MemberState, type Recording } from '../run/recording.ts';
 
 /** Two runs with the same clients and the same faults. The replicas of one keep a rule, and those of the other do not. */
@@ -74,7 +74,7 @@ function flightUs({ flights }: Recording): number {
 /** Returns them in the order of time. Of those at the same moment, what matters most to people comes first. */
 function happeningsOf(recording: Recording): Happening[] {
   const all = [
-    ...askedIn(recording, []).flatMap((asked, request) => answerOf(asked, request, flightUs(recording))),
+    ...operationsIn(recording, []).flatMap((asked, request) => answerOf(asked, request, flightUs(recording))),
     ...decisionsOf(recording),
     ...recording.members.flatMap(resignationsOf),
     ...repliesOf(recording),
@@ -83,7 +83,7 @@ function happeningsOf(recording: Recording): Happening[] {
   return all.sort((a, b) => a.atUs - b.atUs);
 }
 
-function answerOf({ f, key, value, end }: Asked, request: number, messageUs: number): Happening[] {
+function answerOf({ f, key, value, end }: ClientOperation, request: number, messageUs: number): Happening[] {
   if (end === null) return [];
   const text = valueText(value, key);
   const read = value === null ? `hears that ${key} has no value` : `reads ${text}`;

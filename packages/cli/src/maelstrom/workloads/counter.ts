@@ -36,12 +36,12 @@ export function checkCounter(history: readonly Operation[]): Findings {
   }
   const finalReads = history.filter(({ f, outcome, final }) => f === 'read' && outcome === 'ok' && final);
   const wrong = finalReads.filter(({ result }) => !sums.has(Number(result)));
-  const [least, most] = [Math.min(...sums), Math.max(...sums)];
-  const expected = least === most ? `${least}` : `one of the ${sums.size} possible sums from ${least} to ${most}`;
+  const [min, max] = [Math.min(...sums), Math.max(...sums)];
+  const expected = min === max ? `${min}` : `one of the ${sums.size} possible sums from ${min} to ${max}`;
   const violations = wrong.map(
     ({ node, result }) => `${node} reads ${String(result)} in the end; expected ${expected}`,
   );
-  const doubts = finalReads.length === 0 ? ['no final read succeeded, so nobody knows what the sum became'] : [];
+  const doubts = finalReads.length === 0 ? ['no final read succeeded, so the final sum is unknown'] : [];
   return findings([...new Set(violations)].slice(0, 5), doubts, {
     acknowledgedSum: acknowledged,
     possibleSums: sums.size,

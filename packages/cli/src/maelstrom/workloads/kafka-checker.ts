@@ -36,7 +36,7 @@ type Anomaly =
 /** The meaning of each anomaly. The names are those of Maelstrom, if it has one. */
 const MEANING: Readonly<Record<Anomaly, string>> = {
   'inconsistent-offsets': 'one offset held two messages',
-  duplicate: 'one message stands at two offsets',
+  duplicate: 'one message appears at two offsets',
   'lost-write': 'an offset before others that were polled was never polled',
   unseen: 'an acknowledged message was never polled, not even in the end from the beginning',
   'poll-skip': 'a poll began after an offset that exists and that the client had not read',
@@ -68,7 +68,7 @@ export function checkLog(history: readonly Operation[]): Findings {
   const violations = [...found].map(
     ([anomaly, list]) => `${anomaly} (${MEANING[anomaly]}), ${list.length} times: ${examples(list.slice(0, 3))}`,
   );
-  const doubts = drained ? [] : ['no final read of the logs succeeded, so nobody knows what was lost'];
+  const doubts = drained ? [] : ['no final read of the logs succeeded, so lost messages cannot be detected'];
   const sends = history.filter(({ f }) => f === 'send');
   return findings(violations, doubts, {
     keys: logs.size,

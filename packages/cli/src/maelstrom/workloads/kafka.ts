@@ -85,7 +85,7 @@ class LogSession implements Session {
     const messages = messagesOf(await this.#call({ type: 'poll', offsets: from }), from);
     for (const [key, pairs] of Object.entries(messages)) {
       if (pairs.length === 0) continue;
-      const highest = pairs.reduce((most, [offset]) => Math.max(most, offset), 0);
+      const highest = pairs.reduce((max, [offset]) => Math.max(max, offset), 0);
       this.#next[key] = Math.max(this.#next[key] ?? 0, highest + 1);
       this.#seen.set(key, Math.max(this.#seen.get(key) ?? 0, highest));
     }

@@ -144,7 +144,7 @@ function judge(elements: readonly Element[], reads: readonly Operation[]): Findi
     violations.push(`one read shows the same element twice: ${examples(duplicated.map(({ value }) => value))}`);
   }
   const doubts: string[] = [];
-  if (finalReads.length === 0) doubts.push('no final read succeeded, so nobody knows what was lost');
+  if (finalReads.length === 0) doubts.push('no final read succeeded, so lost elements cannot be detected');
   else if (known.length === 0) doubts.push('no element was ever added');
   return findings(violations, doubts, {
     attempted: elements.length - invented.length,

@@ -29,7 +29,7 @@ export async function compare(flags: CompareFlags, terminal: Terminal, signal: A
       let step = steps.next();
       while (step.done !== true) {
         doing = `${contestant.name}: ${step.value}`;
-        // Lets Ctrl-C and the progress line take their turn.
+        // Yields to the event loop, for Ctrl-C and the progress line.
         await setImmediate();
         if (signal.aborted) return ExitCode.ok;
         step = steps.next();
@@ -46,12 +46,12 @@ export async function compare(flags: CompareFlags, terminal: Terminal, signal: A
 
 async function load(file: string): Promise<Contestant> {
   const path = resolve(file);
-  if (!existsSync(path)) throw wrong(`${file} does not exist. Use a module that exports a \`contestant\`.`);
+  if (!existsSync(path)) throw usageError(`${file} does not exist. Use a module that exports a \`contestant\`.`);
   let module: { readonly contestant?: Partial<Contestant> };
   try {
     module = await import(pathToFileURL(path).href);
   } catch (cause) {
-    throw wrong(`Cannot load ${file}: ${messageOf(cause)}`, cause);
+    throw usageError(`Cannot load ${file}: ${messageOf(cause)}`, cause);
   }
   const { contestant } = module;
   const isOne =
@@ -59,9 +59,9 @@ async function load(file: string): Promise<Contestant> {
     typeof contestant.write === 'function' &&
     Array.isArray(contestant.sizes);
   if (isOne && contestant.sizes?.length !== 0) return contestant as Contestant;
-  throw wrong(`${file} must export a \`contestant\` with name, protocol, write and sizes (docs/BENCHMARKS.md).`);
+  throw usageError(`${file} must export a \`contestant\` with name, protocol, write and sizes (docs/BENCHMARKS.md).`);
 }
 
-function wrong(message: string, cause?: unknown): CommandError {
+function usageError(message: string, cause?: unknown): CommandError {
   return new CommandError(ExitCode.unknown, message, { cause });
 }

@@ -27,7 +27,7 @@ export function comparisonTable(all: readonly Compared[], markdown: boolean): st
   return markdown ? inMarkdown(table) : inColumns(table);
 }
 
-/** A measured number, and what the papers say about it. */
+/** Formats a measured number next to the one that the papers predict. */
 function beside(measured: number, expected: number | undefined, formula = ''): string {
   if (expected === undefined) return short(measured);
   const agrees = Math.abs(measured - expected) <= expected * TOLERANCE;
@@ -49,7 +49,7 @@ function inMarkdown([head = [], ...rows]: readonly (readonly string[])[]): strin
   return [line(head), `|${'---|'.repeat(head.length)}`, ...rows.map(line)].join('\n');
 }
 
-/** The protocols one below the other, because the texts are too long for columns. */
+/** Lists the protocols one below the other, because the cells are too wide for columns. */
 function inColumns([head = [], ...rows]: readonly (readonly string[])[]): string {
   const width = Math.max(...rows.map(([title = '']) => title.length));
   return head

@@ -66,7 +66,7 @@ function unreadable(path: string, why: string): CommandError {
 /** Chooses the campaign to which most files belong, and one file for each of its parts. */
 function selectParts(files: readonly PartFile[]): { own: PartFile[]; doubts: MergeProblems } {
   const sameAs = (file: PartFile): PartFile[] => files.filter((other) => campaignOf(other) === campaignOf(file));
-  const main = files.map(sameAs).reduce((most, each) => (each.length > most.length ? each : most));
+  const main = files.map(sameAs).reduce((max, each) => (each.length > max.length ? each : max));
   const first = main[0] as PartFile;
   // A part that ran twice counts once, with the file that has more seeds.
   const own = [...new Set(main.map(({ part }) => part.index))].map((index) =>

@@ -1,6 +1,6 @@
 /**
- * Runs inside the simulated process before the service, during `--init` only. It reports the routes that frameworks have
- * registered, and the variables and body fields that the service looks for. Reports are printed lines.
+ * Instrumentation that is preloaded into the simulated service during `--init`. It reports the registered routes, and
+ * the environment variables and body fields that the service reads. Reports are lines on stdout.
  */
 import { subscribe } from 'node:diagnostics_channel';
 import { type Declared, REPORT_PREFIX, type Report } from './report.ts';
@@ -35,7 +35,7 @@ interface FastifyRoute {
 export interface Frameworks {
   readonly express?: Express;
   readonly koa?: { readonly prototype: object };
-  /** Hono's `SmartRouter`, from its ES module and from its CommonJS. */
+  /** Hono's `SmartRouter`, from both its ESM and its CommonJS build. */
   readonly hono?: readonly { readonly prototype: object }[];
 }
 
@@ -96,7 +96,7 @@ function watchEnvironment(): void {
   });
 }
 
-/** The explorer ends its bodies with a tab, so that no other JSON is watched. */
+/** The explorer ends its request bodies with a tab, which distinguishes them from other JSON. */
 function watchBodies(): void {
   const watched = (value: unknown, path: readonly string[]): unknown => {
     if (typeof value !== 'object' || value === null || Array.isArray(value)) return value;
@@ -124,7 +124,7 @@ function watchFastify(): void {
   });
 }
 
-/** Returns undefined for what is no JSON Schema, such as an object of Zod. */
+/** Returns undefined for anything that cannot be converted to JSON Schema. */
 function plainSchema(schema: unknown): unknown {
   try {
     const plain = Object(schema).toJSONSchema?.({ io: 'input', unrepresentable: 'any' }) ?? schema;

@@ -16,15 +16,15 @@ type Send = (body: unknown) => Promise<BodyReply>;
 const MAX_ROUNDS = 8;
 const MAX_REPAIRS = 24;
 /** Properties that libraries look for on any object. */
-const NO_FIELD =
+const NOT_A_FIELD =
   /^(?:then|to[A-Z]\w*|length|constructor|inspect|nodeType|pipe|buffer|_.*|\$.*|\d+|is[A-Z]\w*(?:Ref|Schema|Joi|Instance|Builder)\w*)$/;
 /** How Ajv, class-validator, Joi, Yup and Zod name a missing field. */
 const MISSING_FIELD =
   /required property '(\w+)'|"(\w+) (?:must|should) |"(?:\\")?(\w+)(?:\\")? is (?:a )?required|\\?"path\\?":[\s\\n]*\[[\s\\n]*\\?"(\w+)\\?"[\s\\n]*\]/g;
 
 /**
- * Sends an empty body, and adds the fields that the service reads or complains about, until it asks for no more. A new field is
- * an object at first, so that reads inside of it show.
+ * Sends an empty body, and adds the fields that the service reads or complains about, until it asks for no more. A new
+ * field starts as an object, so that reads of nested fields are detected.
  */
 export async function learnBody(send: Send): Promise<Fields> {
   const body: Fields = {};
@@ -76,7 +76,7 @@ function addField(body: Fields, path: readonly string[]): (readonly [Fields, str
   const owner = path.slice(0, -1).reduce<unknown>((part, step) => Object(part)[step], body);
   // The service may call a method of the string or array that it expects in this place.
   const isMethod = path.length > 1 && [String, Array, Number].some(({ prototype }) => name in prototype);
-  if (typeof owner !== 'object' || owner === null || name in owner || isMethod || NO_FIELD.test(name)) return [];
+  if (typeof owner !== 'object' || owner === null || name in owner || isMethod || NOT_A_FIELD.test(name)) return [];
   Reflect.set(owner, name, {});
   return [[owner as Fields, name]];
 }

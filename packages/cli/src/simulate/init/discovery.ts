@@ -1,4 +1,4 @@
-/** Probes a service until a way to start it works. */
+/** Probes a service until it finds a way to start it. */
 import { createRequire } from 'node:module';
 import { resolve } from 'node:path';
 import { type Databases, readSchema } from './databases.ts';
@@ -22,13 +22,13 @@ export interface DiscoveryOptions {
   readonly signal: AbortSignal;
 }
 
-/** A service may show the next missing variable only when it has the previous one. */
+/** A service may only report the next missing variable once the previous one is set. */
 const MAX_ROUNDS = 4;
 const MAX_DETAIL_LENGTH = 120;
 /** The simulator's ports for `listen(undefined)` begin here. */
 const FIRST_EPHEMERAL_PORT = 49_152;
 
-/** Returns the first start that serves HTTP, or else the failure of the best one. */
+/** Returns the first start command that serves HTTP, or else the failure of the most likely one. */
 export async function discover(options: DiscoveryOptions): Promise<Discovery> {
   const [best, ...others] = options.starts;
   const first = await discoverWith(best, options);
@@ -39,7 +39,7 @@ export async function discover(options: DiscoveryOptions): Promise<Discovery> {
   return first;
 }
 
-/** Sets the variables that the service lacks for as long as that does no harm. */
+/** Sets the variables that the service is missing, as long as the result does not get worse. */
 async function discoverWith(start: Start, options: DiscoveryOptions): Promise<Discovery> {
   const { project, databases } = options;
   let found = await probeWith(start, findEnvironment(project, databases, start.env), options);
@@ -47,7 +47,8 @@ async function discoverWith(start: Start, options: DiscoveryOptions): Promise<Di
     const { environment, exploration, failure, output, unset } = found;
     const hasPort = exploration !== null && exploration.port < FIRST_EPHEMERAL_PORT;
     if (hasPort && exploration.routes.every(({ status }) => status !== null && status < 500)) break;
-    // Validators read a copy of the environment, but name what it lacks.
+    // Validators read a copy of the environment, which the agent cannot see, but their errors name the missing
+    // variables.
     const named = [failure, ...output].join('\n').match(/\b[A-Z][A-Z_]{3,}\b/g) ?? [];
     const isSet = (name: string): boolean => name in environment.inherited || name in environment.overrides;
     const names = [...unset, ...named].filter(
@@ -76,7 +77,7 @@ async function probeWith(start: Start, environment: Environment, options: Discov
   const env = { ...environment.inherited, ...environment.overrides };
   const hints: Hints = {
     documented: readOpenApiFile(project),
-    paths: pathsIn(project.read(start.file)),
+    paths: findPathLiterals(project.read(start.file)),
     ports: Object.entries(env).flatMap(([name, value]) =>
       /^(?:APP_|API_|HTTP_|SERVER_)?PORT$/.test(name) ? [Number(value)] : [],
     ),
@@ -121,8 +122,8 @@ function readOpenApiFile(project: Project): Route[] {
   }
 }
 
-/** A string that ends with a slash is taken for the prefix of an id. */
-function pathsIn(code: string): string[] {
+/** Finds string literals that look like paths. A trailing slash is assumed to precede an ID. */
+function findPathLiterals(code: string): string[] {
   const paths = [...code.matchAll(/['"`](?:[A-Z]+ )?(\/[\w/.-]*)['"`]/g)].map(([, path = '']) =>
     path.replace(/(.\/)$/, '$1:id'),
   );

@@ -15,7 +15,7 @@ export interface Environment {
   readonly files: readonly string[];
   /** The variables of these files. */
   readonly inherited: Variables;
-  /** The variables that the scenario spells out. */
+  /** The variables that the scenario sets explicitly. */
   readonly overrides: Variables;
 }
 
@@ -52,7 +52,7 @@ export function findEnvironment(project: Project, servers: Servers, fromScript: 
   return { files, inherited, overrides };
 }
 
-/** Removes the private values of `.env` from what the service has said, because scenarios are committed. */
+/** Removes the private values of `.env` from the service's output, because scenarios are committed. */
 export function redact(project: Project, text: string): string {
   const example = findExample(project);
   const published = Object.values(example === undefined ? {} : readVariables(project, example));
@@ -67,7 +67,7 @@ export function documentedVariables(project: Project): Variables {
   return project.has(file) ? readVariables(project, file) : {};
 }
 
-/** Returns values for those of these unset variables whose names say what they mean. */
+/** Returns values for those unset variables whose purpose is clear from their names. */
 export function fillVariables(names: readonly string[], servers: Servers): Variables {
   const hasUrl = names.some((name) => POSTGRES_VARIABLE.test(name) && URL_SUFFIX.test(name));
   return Object.fromEntries(
@@ -100,7 +100,7 @@ function isSecret(name: string): boolean {
   );
 }
 
-/** Returns null if the variable is no address of a simulated server. `value` is null for a variable that is unset. */
+/** Returns null if the variable is not the address of a simulated server. `value` is null if the variable is unset. */
 function simulatedAddress(name: string, value: string | null, servers: Servers): string | null {
   if (servers.postgres && /^postgres(?:ql)?:/.test(value ?? '')) return POSTGRES_URL;
   if (servers.redis && /^rediss?:/.test(value ?? '')) return REDIS_URL;

@@ -32,7 +32,10 @@ export interface Exploration {
 export interface Hints {
   /** The routes of an OpenAPI file. */
   readonly documented: readonly Route[];
-  /** Strings of the program that look like paths. They count only if the service responds to them in a special way. */
+  /**
+   * Strings in the program that look like paths. They count only if the service responds differently than to an unknown
+   * path.
+   */
   readonly paths: readonly string[];
   /** Ports that the environment names, which are preferred to others, such as one for metrics. */
   readonly ports: readonly number[];
@@ -49,9 +52,9 @@ const REQUEST_LIMIT_MS = 2_000;
 /** Keeps the explorer below the usual rate limits. */
 const PAUSE_MS = 100;
 const MAX_ROUTES = 100;
-/** As long as the numbers that a scenario takes from the clock. */
+/** Has as many digits as the numbers that a generated scenario derives from the clock. */
 const ACCOUNT_NUMBER = '67200000';
-/** What a service answers to an invalid body, with validation or without. */
+/** The statuses with which a service rejects an invalid body, with or without validation. */
 const REJECTIONS = [400, 422, 500];
 const UNKNOWN_PATH = '/no-such-route';
 const DOCUMENTATION = ['/docs', '/doc', '/api', '/api/docs', '/api-docs', '/swagger', '/documentation', '/openapi', ''];
@@ -69,7 +72,7 @@ const ENDS_SESSION = /log-?out|sign-?out|^DELETE .*\/(?:me|user|account|sessions
 export class Explorer {
   /** Why a route crashed the service, by `routeKey`. */
   readonly crashes = new Map<string, string>();
-  /** The `routeKey` of the route that was asked last, or null. */
+  /** The `routeKey` of the most recently requested route, or null. */
   current: string | null = null;
   readonly #hints: Hints;
   readonly #declared = new Map<string, Route>();
@@ -162,7 +165,7 @@ export class Explorer {
     return null;
   }
 
-  /** Finds the routes of a server without a router: those for which it responds otherwise than for an unknown path. */
+  /** Finds the routes of a server without a router: the paths whose response differs from that of an unknown path. */
   async #confirmPaths(): Promise<Route[]> {
     const shapeOf = async (method: string, path: string): Promise<string> => {
       const { status, text } = await this.#send({ method, path, ...(method.startsWith('P') && { body: {} }) });
@@ -316,7 +319,7 @@ function findToken(value: unknown, path: readonly string[]): { path: readonly st
   return inner.map(([name, each]) => findToken(each, [...path, name])).find((each) => each !== null) ?? null;
 }
 
-/** Inside of an operation, timers are virtual. */
+/** Inside an operation, timers use virtual time. */
 function sleep(ms: number): Promise<void> {
   return new Promise((done) => setTimeout(done, ms));
 }

@@ -15,14 +15,14 @@ import { isBroken, scenarioText } from './scenario-text.ts';
 import { findStarts } from './start.ts';
 
 export interface InitFlags {
-  /** The service's file, or true if it is to be found. */
+  /** The service's entry file, or true to detect it. */
   readonly init: string | true;
   /** The file to write. */
   readonly scenario?: string;
   readonly json?: boolean;
 }
 
-/** Node runs this file as a module in every kind of project, and `tsc` leaves it alone. */
+/** An .mjs file is an ES module in every kind of project, and `tsc` ignores it. */
 const SCENARIO = 'polder.scenario.mjs';
 const SETUP_HEADER = '// Applies the migrations. It runs in the simulator, before each start of the service.\n';
 const STAGGER = `// Members take turns, so that they do not race to create the tables.
@@ -32,8 +32,8 @@ const USUAL_PORT = 3_000;
 const MAX_LINE_LENGTH = 300;
 
 /**
- * Throws a `CommandError` if there is no service, or if the scenario's file exists. A service that does not start in the
- * simulator still gets a scenario, with which the user can go on.
+ * Throws a `CommandError` if there is no service, or if the scenario file exists. A service that does not start in the
+ * simulator still gets a scenario, which the user can then fix.
  */
 export async function init(
   flags: InitFlags,
@@ -58,7 +58,7 @@ export async function init(
   };
   let found: Discovery;
   try {
-    // The empty file claims the name before the slow part.
+    // Creating the file empty reserves its name before the slow part.
     create(scenario, '');
     if (!hasSetup && databases.setup !== null) create(setupName, setupText(databases.setup(urlOf), databases.postgres));
     terminal.progress(`Starting ${starts[0].file} in the simulator.`);
@@ -97,7 +97,7 @@ export async function init(
   return ExitCode.ok;
 }
 
-/** Members share a PostgreSQL, and migration tools are not safe against each other on an empty database. */
+/** Members share one PostgreSQL, and migration tools race on an empty database, so their starts are staggered. */
 function setupText(code: string, isShared: boolean): string {
   return SETUP_HEADER + (isShared ? code.replace('\n\n', `\n\n${STAGGER}\n`) : code);
 }

@@ -1,4 +1,4 @@
-/** Writes plain JSON as code. A string from the service stays a string, whatever it contains. */
+/** Formats a JSON value as source code. Strings from the service are escaped, so they cannot inject code. */
 export function literal(value: unknown): string {
   if (typeof value === 'string' && /^[ -&(-[\]-~]*$/.test(value)) return `'${value}'`;
   // These separators would end a comment around the string.

@@ -10,7 +10,7 @@ import { REPORT_PREFIX, type Report } from './report.ts';
 /** Each route that crashes the service costs one run. */
 const MAX_RUNS = 8;
 const OUTPUT_LINES = 8;
-/** The exploration is one operation, and must end before the simulator demands progress. */
+/** The whole exploration is one operation, and must end before the simulator's liveness check fails. */
 const EXPLORATION_US = seconds(3_600);
 
 async function run(request: ProbeRequest): Promise<ProbeResult> {

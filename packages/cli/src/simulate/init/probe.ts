@@ -1,4 +1,7 @@
-/** Runs a service in the simulator to learn about it. A thread does that, so that a busy loop can be ended. */
+/**
+ * Runs a service in the simulator to discover its routes. It runs in a worker thread, so that a busy loop can be
+ * terminated.
+ */
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -27,7 +30,7 @@ export interface ProbeResult {
   readonly exploration: Exploration | null;
   /** Why there is no exploration. */
   readonly failure: string | null;
-  /** The environment variables that the service read in vain. */
+  /** The unset environment variables that the service read. */
   readonly unset: readonly string[];
   /** The last lines that it printed. */
   readonly output: readonly string[];
@@ -57,7 +60,7 @@ export async function probe(project: Project, request: ProbeRequest, signal: Abo
   }
 }
 
-/** Returns a module that hands the agent the service's own copies of the frameworks. */
+/** Returns a module that passes the service's own copies of the frameworks to the agent. */
 function agentEntry(project: Project): string {
   const find = (name: string, ...dependents: string[]): string | null =>
     project.dependsOn(name.replace(/\/.*/, ''), ...dependents) ? project.resolvePackage(name, dependents) : null;

@@ -1,4 +1,4 @@
-/** What the agent in the simulated process tells the probe. */
+/** The reports that the agent in the simulated process sends to the probe. */
 
 export const REPORT_PREFIX = 'polder-init-report ';
 

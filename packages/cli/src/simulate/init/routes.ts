@@ -12,7 +12,7 @@ export interface Route {
 
 export const METHODS = ['POST', 'GET', 'PUT', 'PATCH', 'DELETE'];
 
-/** Returns null for a route that clients cannot ask as it stands, such as one with a wildcard. */
+/** Returns null for a route that cannot be requested literally, such as one with a wildcard. */
 export function toRoute({ method, path: declared, body, query }: Declared, document?: unknown): Route | null {
   const path = `/${declared}`
     .replace(/(:\w+)(?:\([^/]*\)|\{[^/]*\})?\??/g, '$1')
@@ -32,7 +32,7 @@ export function routeKey({ method, path }: Route): string {
   return `${method} ${path.replace(/\?.*/, '').replace(/:\w+/g, ':')}`;
 }
 
-/** Adds what a document knows to the routes of a framework. It may leave out the prefix under which they are mounted. */
+/** Merges documented routes into those of the framework. The document may omit their mount prefix. */
 export function mergeRoutes(declared: readonly Route[], documented: readonly Route[]): Route[] {
   const routes = new Map(declared.map((route) => [routeKey(route), route]));
   for (const route of documented) {

@@ -23,7 +23,7 @@ async function story(act: (run: RunStore, scene: Scene) => void, setup = FIRST_S
     if (scene === null) expect.fail('nothing is shown');
     const { main } = captionOf(scene);
     if (told.at(-1) !== text(main)) told.push(text(main));
-    if (!hasActed && scene.members.some(({ isHeard }) => isHeard) && scene.flights.length === 0) {
+    if (!hasActed && scene.members.some(({ hasQuorum }) => hasQuorum) && scene.flights.length === 0) {
       act(run, scene);
       hasActed = true;
     }
@@ -64,7 +64,7 @@ describe('the caption', () => {
     expect(text(captionOf(scene).more)).toBe(
       'Four of seven are too few. Some may lie, so it takes five to save anything.',
     );
-    expect(scene.members.filter(({ isHeard }) => isHeard)).toEqual([]);
+    expect(scene.members.filter(({ hasQuorum }) => hasQuorum)).toEqual([]);
   });
 
   test('tells how a write is saved', async () => {
@@ -141,7 +141,7 @@ test('quick writes stay in one run and in order, although the engine answers lat
     run.change({ type: 'write', member: 2, value });
     run.tick(0.05);
     // The page has heard that the run is another one from here, and not yet how it goes on.
-    run.recording?.cut(run.changes.value.at(-1)?.atUs ?? 0);
+    run.recording?.truncate(run.changes.value.at(-1)?.atUs ?? 0);
     run.tick(0.05);
     if (value % 2 === 0) await settle();
   }

@@ -29,7 +29,7 @@ export function withWaitingWrites(scene: Scene, recording: Recording | null): Sc
       .filter((event) => event.member === member.id)
       .map(({ key, value }) => `${key}=${JSON.stringify(value)}`);
     const waiting = texts.find((text) => !taken.includes(text));
-    return waiting === undefined || !member.up || member.isHeard ? member : { ...member, waiting };
+    return waiting === undefined || !member.up || member.hasQuorum ? member : { ...member, waiting };
   });
   return { ...scene, members };
 }
@@ -43,7 +43,7 @@ export function narrationOf(scene: Scene, recording: Recording): Narration {
 export function captionOf(scene: Scene): Caption {
   const { members, majority } = scene;
   const up = members.filter((member) => member.up);
-  const alone = members.find(({ up: runs, role, isHeard }) => runs && role === 'leader' && !isHeard);
+  const alone = members.find(({ up: runs, role, hasQuorum }) => runs && role === 'leader' && !hasQuorum);
   const leader = leaderOf(scene);
   if (up.length < majority) return tooFew(scene, up);
   if (alone !== undefined) return cutOff(scene, alone, leader);

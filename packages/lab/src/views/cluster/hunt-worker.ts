@@ -1,10 +1,10 @@
 /** Runs seeds of a scenario beside the page. It answers each question with one message. */
 import { defined } from '@polder/core';
 import { formatTrace } from '@polder/core/simulation';
-import { engineOf } from '../../engine/beginning.ts';
 import type { AnyScenario } from '../../engine/engine.ts';
+import { engineOf } from '../../engine/prepare-run.ts';
 import type { ToSearch, ToSearcher } from '../zoo/search.ts';
-import type { Short } from '../zoo/trials.ts';
+import type { ShrunkRun } from '../zoo/trials.ts';
 import type { Hunted } from './seed-hunt.ts';
 
 /** More attempts hardly make a run shorter, but people wait for them. */
@@ -12,7 +12,7 @@ const ATTEMPTS_MAX = 300;
 
 let scenario: Promise<AnyScenario> | null = null;
 
-onmessage = async ({ data: { type, mistake: hunted, seed } }: MessageEvent<ToSearcher>): Promise<void> => {
+onmessage = async ({ data: { type, bug: hunted, seed } }: MessageEvent<ToSearcher>): Promise<void> => {
   try {
     scenario ??= scenarioOf(JSON.parse(hunted));
     postMessage(answerTo(type, await scenario, seed));
@@ -31,7 +31,7 @@ async function scenarioOf({ setup, code }: Hunted): Promise<AnyScenario> {
     'every protocol has a campaign',
   )({
     tap: () => null,
-    mistake: undefined,
+    bug: undefined,
   });
 }
 
@@ -39,7 +39,7 @@ function answerTo(type: ToSearcher['type'], chosen: AnyScenario, seed: number): 
   const { events, violation, trace } = chosen.record(seed);
   if (type === 'try') return { type: 'tried', trial: { seed, events, isFailure: violation !== null } };
   const short = shortened(chosen, defined(trace ?? undefined, 'the run was recorded'));
-  return { type: 'shortened', short: { seed, trace: formatTrace(short), asked: [] } satisfies Short };
+  return { type: 'shortened', short: { seed, trace: formatTrace(short), asked: [] } satisfies ShrunkRun };
 }
 
 function shortened(chosen: AnyScenario, trace: Parameters<AnyScenario['shrink']>[0]): typeof trace {

@@ -5,7 +5,7 @@ import { nameOf, type Scene, type SceneMember } from '../../run/scene.ts';
 
 function roleOf(member: SceneMember): string {
   if (member.title !== undefined && member.title !== '') return member.title;
-  return member.role === 'leader' && !member.isHeard ? 'leader that no majority hears' : lookOf(member);
+  return member.role === 'leader' && !member.hasQuorum ? 'leader that no majority hears' : lookOf(member);
 }
 
 export function MembersTable({ scene }: { readonly scene: Scene }): JSX.Element {

@@ -5,7 +5,7 @@ import type { Setup } from '../../run/setup.ts';
 import type { RunStore } from '../../run/store.ts';
 import { setupOfTrace } from '../../run/trace-link.ts';
 import { Search, type Searcher } from '../zoo/search.ts';
-import type { Short } from '../zoo/trials.ts';
+import type { ShrunkRun } from '../zoo/trials.ts';
 
 /** What the workers run; a `Search` passes it on as text. */
 export interface Hunted {
@@ -60,7 +60,7 @@ export class SeedHunt {
     this.search.find(hunted, this.found.peek());
   }
 
-  async #onFound(short: Short | null): Promise<void> {
+  async #onFound(short: ShrunkRun | null): Promise<void> {
     const tried = this.search.trials.peek().size;
     this.search.stop();
     if (short === null) {

@@ -1,6 +1,6 @@
 /**
- * All lessons, in the order in which they build on each other. To add one, write its file in `lessons/`, list it here, and
- * run lessons.test.ts with `--update`. It says what the run does not do as the lesson says.
+ * All lessons, in the order in which they build on each other. To add one, write its file in `lessons/`, list it here,
+ * and run lessons.test.ts with `--update`. That test reports where the run contradicts the lesson.
  */
 import type { AnyLesson } from './lesson.ts';
 import { backoff } from './lessons/backoff.ts';

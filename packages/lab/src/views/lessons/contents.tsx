@@ -3,7 +3,7 @@ import type { JSX } from 'preact';
 import { Icon } from '../../page/icons.tsx';
 import { LESSONS } from './catalog.ts';
 import { isFinished } from './finished.ts';
-import { linkTo } from './place.ts';
+import { linkTo } from './position.ts';
 
 /** The first lessons have the keys 1 to 9. */
 const KEYS = 9;

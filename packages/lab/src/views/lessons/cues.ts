@@ -1,4 +1,4 @@
-/** The cues of lessons, and ways to look at what they show. */
+/** The cues of lessons, and queries on the scenes that they show. */
 import { cutBetween } from '../../ring/river.ts';
 import type { MemberChanges } from '../../run/changes.ts';
 import type { Flight, Moment, Recording } from '../../run/recording.ts';
@@ -12,12 +12,12 @@ export const write = (member: number, value: number): Cue => ({
   change: { type: 'write', member, value },
 });
 export const read = (member: number): Cue => ({ type: 'change', change: { type: 'read', member } });
-/** Lets a clock run at this share of the right speed. */
+/** Makes a member's clock run at this percentage of the true speed. */
 export const slowClock = (member: number, percent: number): Cue => ({
   type: 'change',
   change: { type: 'clock', member, percent },
 });
-/** Asks the leader to change, in one step, who belongs to the cluster. */
+/** Asks the leader for a single membership change. */
 export const members = (leader: number, changes: Partial<MemberChanges>): Cue => ({
   type: 'change',
   change: { type: 'members', member: leader, add: [], promote: [], remove: [], ...changes },
@@ -45,12 +45,12 @@ export const leads = (member: number): Cue =>
 export const saved = (value: number): Cue =>
   moment(`x = ${value} is saved`, ({ type, text }) => type === 'saved' && text === `x=${value}`);
 
-/** Time passes until the members are as `isSo` wants them. `name` says how. */
+/** Time passes until the scene satisfies `isSo`. `name` describes the condition. */
 export function until(name: string, isSo: (states: Scene) => boolean): Cue {
   return { type: 'event', name, find: (recording, afterUs) => firstScene(recording, afterUs, isSo) };
 }
 
-/** Time passes until the leader has heard from these replicas that they have what it sent them. */
+/** Time passes until these followers' acknowledgements have reached the leader. */
 export function confirmed(leader: number, followers: readonly number[]): Cue {
   const name = `${followers.map(nameOf).join(' and ')} confirm their copies to ${nameOf(leader)}`;
   const find = (recording: Recording, afterUs: number): number | null => {
@@ -66,7 +66,7 @@ export function confirmed(leader: number, followers: readonly number[]): Cue {
   return { type: 'event', name, find };
 }
 
-/** Members change only at events. */
+/** Tests only the times at which a member's state changes. */
 function firstScene(recording: Recording, afterUs: number, isSo: (scene: Scene) => boolean): number | null {
   const times = recording.members.flatMap((states) => states.map(({ atUs }) => atUs)).filter((atUs) => atUs > afterUs);
   return [...new Set(times)].sort((a, b) => a - b).find((atUs) => isSo(sceneAt(recording, atUs, 0))) ?? null;
@@ -74,7 +74,7 @@ function firstScene(recording: Recording, afterUs: number, isSo: (scene: Scene) 
 
 /** All replicas follow a leader. */
 export const calm = until('all replicas follow a leader', ({ members }) =>
-  members.every(({ leader, up }) => !up || (leader !== 0 && members[leader - 1]?.isHeard === true)),
+  members.every(({ leader, up }) => !up || (leader !== 0 && members[leader - 1]?.hasQuorum === true)),
 );
 
 const text = (value: number): string => `x=${value}`;
@@ -97,17 +97,17 @@ export function savedAtUs({ moments }: Recording, value: number): number {
   return moments.find((each) => each.type === 'saved' && each.text === text(value))?.atUs ?? Number.POSITIVE_INFINITY;
 }
 
-/** Whether the client that wrote this value knows that it is saved. */
+/** Whether the write of this value has been acknowledged to its client. */
 export function isAnswered({ history }: Recording, { atUs }: Scene, value: number): boolean {
   return history.some(({ type, time, value: written }) => type === 'ok' && time <= atUs && written === value);
 }
 
-/** What the client that reads at this replica has heard, or null. */
+/** The result of the read at this replica, or null. */
 export function answerAt(scene: Scene, id: number): string | null {
   return member(scene, id).read?.answer ?? null;
 }
 
-/** Who has agreed to elect this replica. */
+/** The replicas that have voted for this one. */
 export function votesFor({ members }: Scene, id: number): string {
   return members
     .filter((voter) => members[id - 1]?.votes.includes(voter.id))
@@ -115,19 +115,19 @@ export function votesFor({ members }: Scene, id: number): string {
     .join();
 }
 
-/** The members that vote, as this one knows. While the voters change, those of both groups. */
+/** The voters as this member knows them. During joint consensus, those of both configurations. */
 export function votersFor(scene: Scene, id: number): string {
   const all = scene.members.map((each) => each.id);
   const { voters } = member(scene, id).membership ?? { voters: [all] };
   return all.filter((each) => voters.some((group) => group.includes(each))).join();
 }
 
-/** The replicas that lead and that a majority hears. */
+/** The leaders that reach a quorum. */
 export function leadersOf({ members }: Scene): number[] {
-  return members.filter(({ isHeard }) => isHeard).map(({ id }) => id);
+  return members.filter(({ hasQuorum }) => hasQuorum).map(({ id }) => id);
 }
 
-/** The replicas that ask for votes, or whether they may. */
+/** The candidates and pre-candidates. */
 export function requestsOf({ members }: Scene): number[] {
   return members.filter(({ up, role }) => up && (role === 'precandidate' || role === 'candidate')).map(({ id }) => id);
 }
@@ -148,12 +148,12 @@ export function haveAll(scene: Scene, ...values: readonly number[]): boolean {
   return values.every((value) => copiesOf(scene, value).length === scene.members.length);
 }
 
-/** The messages with this text that are sent until the answer has been seen. */
+/** The messages with this label that are sent between the question and the answer. */
 export function messagesOf({ recording, start: { atUs }, end }: Seen, word: string): Flight[] {
   return recording.flights.filter((each) => each.word === word && each.sentUs >= atUs && each.sentUs <= end.atUs);
 }
 
-/** What the first replica sends the other to write, in the order of time. */
+/** The labels of the entries that one replica sends to another, in time order. */
 export function entriesSent({ recording, start: { atUs }, end }: Seen, from: number, to: number): string[] {
   return recording.flights
     .filter((each) => each.from === from && each.to === to && each.sentUs >= atUs && each.sentUs <= end.atUs)

@@ -1,7 +1,7 @@
 /**
- * What a lesson is made of. It tells a run in steps: each asks a question, and then the run shows the answer. Most lessons
- * are about a cluster in the ring. They refer to events, never to times; rehearse.ts finds the times. Others have a picture
- * of their own, from `pictures/`.
+ * The types of a lesson. A lesson presents a run in steps: each asks a question, and the run then shows the answer.
+ * Most lessons use the cluster ring. They refer to events, never to times; rehearse.ts computes the times. The others
+ * have their own picture, from `pictures/`.
  */
 import type { Words } from '../../ring/names.tsx';
 import type { Change } from '../../run/changes.ts';
@@ -24,7 +24,7 @@ export type Cue =
       readonly find: (recording: Recording, afterUs: number) => number | null;
     };
 
-/** What a person has seen of a step. */
+/** What the user has seen of a step. */
 export interface Seen {
   readonly recording: Recording;
   /** The moment of the question. */
@@ -33,14 +33,14 @@ export interface Seen {
   readonly end: Scene;
 }
 
-/** Whether something is so in what a person has seen. */
+/** A predicate on what the user has seen. */
 export type Check<What = Seen> = (seen: What) => boolean;
 
 export interface Question<What = Seen> {
   readonly asks: string;
   /**
-   * Possible answers, and how to see in the run whether they are right. Exactly one is. Each of the others says in one
-   * sentence why it is wrong, to the person who has chosen it.
+   * The possible answers, each with a check of whether the run makes it right. Exactly one is. Each of the others has
+   * one sentence that tells the user why it is wrong.
    */
   readonly options: readonly (readonly [text: string, isRight: Check<What>, whyNot?: string | undefined])[];
 }
@@ -48,19 +48,19 @@ export interface Question<What = Seen> {
 interface StepOf<Part, What> {
   /** One to three words, for the strip. */
   readonly name: string;
-  /** What comes before the question, while the caption is read. */
+  /** The cues before the question, which play while the caption is read. */
   readonly before: readonly Part[];
   readonly says: Words;
   readonly question: Question<What>;
-  /** What shows the answer. */
+  /** The cues that show the answer. */
   readonly shows: readonly Part[];
-  /** Why it is so. */
+  /** The explanation of the answer. */
   readonly because: Words;
-  /** Each fact in the texts, and how to see it in the run. */
+  /** Each claim in the step's text, with the check that verifies it against the run. */
   readonly claims: Readonly<Record<string, Check<What>>>;
 }
 
-/** Where to read on. */
+/** Further reading. */
 export interface Source {
   /** Authors, title and year. */
   readonly paper: string;
@@ -76,22 +76,22 @@ interface LessonOf<Step> {
   /** Its name in links. */
   readonly id: string;
   readonly name: string;
-  /** What the field calls it, so that people can look it up. */
+  /** The technical term, so that readers can look it up. */
   readonly term: string;
   /** The question that the whole lesson answers. */
   readonly about: string;
   readonly steps: readonly Step[];
-  /** What to remember. */
+  /** The takeaways. */
   readonly learned: readonly string[];
   readonly source: Source;
-  /** Where people can try it themselves. Default: the Cluster view, with the run of the lesson. */
+  /** Where users can try it themselves. Default: the Cluster view, with the lesson's run. */
   readonly view?: { readonly link: string; readonly text: string };
 }
 
 export interface Step extends StepOf<Cue, Seen> {
-  /** Another run begins with this step. Absent: the run of the step before continues. */
+  /** Starts a new run at this step. Default: the previous step's run continues. */
   readonly setup?: Setup;
-  /** A saved value that the step loses. The answer marks its remaining copies. */
+  /** A committed value that the step loses. The answer marks its remaining copies. */
   readonly loses?: number;
   /**
    * The two worlds that the step shows side by side. One has the setup of the step's run, which the checks see. The
@@ -103,17 +103,17 @@ export interface Step extends StepOf<Cue, Seen> {
 /** A lesson about a cluster in the ring. */
 export interface Lesson extends LessonOf<Step> {
   readonly setup: Setup;
-  /** Whether clients stand at the ring. They do in each lesson that speaks of them. */
+  /** Whether clients are drawn beside the ring. Set in each lesson that mentions them. */
   readonly hasClients?: true;
-  /** Whether the picture shows terms. It does in each lesson that names a term. */
+  /** Whether the picture shows Raft terms. Set in each lesson that mentions one. */
   readonly showsTerms?: true;
 }
 
-/** What a person has seen of a step in another picture. */
+/** What the user has seen of a step with its own picture. */
 export interface Shown<Frame> {
   /** The moment of the question. */
   readonly start: Frame;
-  /** Everything from then on, and its last moment, the answer. */
+  /** All frames from the question on, and the last one, which shows the answer. */
   readonly frames: readonly Frame[];
   readonly end: Frame;
 }
@@ -123,7 +123,7 @@ export interface PictureLesson<Id extends PictureId> extends LessonOf<StepOf<Par
   readonly picture: Id;
 }
 
-/** What can be read of all lessons with pictures of their own. Only their recordings know what their checks need. */
+/** Any lesson with its own picture, with the types of its parts and frames erased. */
 export interface AnyPictureLesson extends LessonOf<StepOf<unknown, never>> {
   readonly picture: PictureId;
 }
@@ -135,7 +135,7 @@ export function titleOf({ name, term }: AnyLesson): string {
   return `${name}: ${term}`;
 }
 
-/** Writes a sentence in which numbers of members become their names. */
+/** A template tag for sentences, in which member numbers become their names. */
 export function say(texts: TemplateStringsArray, ...members: readonly number[]): Words {
   return texts.flatMap((text, i) => {
     const member = members[i];

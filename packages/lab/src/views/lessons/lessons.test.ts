@@ -14,9 +14,9 @@ import { firstDifference } from '../../worlds/difference.ts';
 import { LESSONS } from './catalog.ts';
 import { answerAt, member } from './cues.ts';
 import type { Lesson } from './lesson.ts';
-import { drawnScene, runOf } from './place.ts';
+import { drawnScene, runOf } from './position.ts';
 import { rehearse } from './rehearse.ts';
-import { besideOf, drawnWorlds } from './worlds.ts';
+import { drawnWorlds, otherWorldOf } from './worlds.ts';
 
 async function project(plan: Plan, untilUs: number): Promise<Recording> {
   const { run, settle } = newRun();
@@ -163,7 +163,7 @@ test('steps with two worlds stop at the first difference, and name it', async ()
       if (step.worlds === undefined) continue;
       const place = { lesson, schedule, index, step, number: 0 };
       const [startUs, endUs] = schedule.steps[index] as readonly [number, number];
-      const { plan, recordingsOf } = besideOf(place, step.worlds);
+      const { plan, recordingsOf } = otherWorldOf(place, step.worlds);
       const recordings = recordingsOf(
         recordingOf(index) ?? expect.fail('each step has a recording'),
         await project(plan, endUs),

@@ -1,10 +1,10 @@
-/** How far a person has come in the present step, and how to go on. */
+/** The user's progress in the current step. */
 import { signal } from '@preact/signals';
 
 export interface Progress {
   /** The step to which this belongs, as in its link. */
   readonly viewState: string;
-  /** What a person has answered, or null. */
+  /** The option that the user has chosen, or null. */
   readonly guess: number | null;
   /** Whether the answer has been seen. */
   readonly isSeen: boolean;
@@ -25,7 +25,7 @@ export function hasBegun(viewState: string): boolean {
   return progress.peek().viewState === viewState;
 }
 
-/** Notes the answer of a person, of which only the first one counts. Returns whether it does. */
+/** Records the user's guess. Only the first one counts; returns whether this was it. */
 export function guess(viewState: string, option: number): boolean {
   const before = progressOf(viewState);
   if (before.guess !== null) return false;
@@ -33,17 +33,17 @@ export function guess(viewState: string, option: number): boolean {
   return true;
 }
 
-export function seen(viewState: string): void {
+export function markSeen(viewState: string): void {
   progress.value = { ...progressOf(viewState), isSeen: true };
 }
 
-/** Moves a picture, whatever it shows. */
+/** Controls the playback of any kind of picture. */
 export interface Player {
   readonly isPlaying: boolean;
   readonly play: () => void;
   readonly pause: () => void;
   /** Shows the answer again from the question on. */
   readonly again: () => void;
-  /** Returns the number of the answer that the run gives. */
+  /** Returns the index of the option that the run makes right. */
   readonly answer: () => number | null;
 }

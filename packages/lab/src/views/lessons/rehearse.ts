@@ -1,4 +1,6 @@
-/** Finds out when everything in a lesson happens. The result is kept in schedules.ts, so that the page need not search. */
+/**
+ * Computes when everything in a lesson happens. The result is stored in schedules.ts, so that the page need not search.
+ */
 import type { TimedChange } from '../../run/changes.ts';
 import type { Plan } from '../../run/messages.ts';
 import type { Recording } from '../../run/recording.ts';
@@ -6,21 +8,21 @@ import { firstDifference } from '../../worlds/difference.ts';
 import type { Cue, Lesson, Step } from './lesson.ts';
 
 export interface Schedule {
-  /** The runs of the lesson: the step with which each begins, from 0, and what is done in it. */
+  /** The runs of the lesson: the 0-based step at which each begins, and its changes. */
   readonly runs: readonly { readonly first: number; readonly changes: readonly TimedChange[] }[];
   /** When each step asks, and when the answer has been seen. */
   readonly steps: readonly (readonly [startUs: number, endUs: number])[];
 }
 
 /** Returns the recording of a run until at least this time. */
-export type Project = (plan: Plan, untilUs: number) => Promise<Recording>;
+export type RecordRun = (plan: Plan, untilUs: number) => Promise<Recording>;
 
 /** Separates what a question shows from what follows it. */
 const PAUSE_US = 1_000;
-/** No event may take longer: people wait for it. */
+/** The maximum wait for a cue's event, because the user has to watch it. */
 const LONGEST_US = 2_000_000;
 
-export async function rehearse(lesson: Lesson, project: Project): Promise<Schedule> {
+export async function rehearse(lesson: Lesson, recordRun: RecordRun): Promise<Schedule> {
   let { setup } = lesson;
   let changes: TimedChange[] = [];
   let nowUs = 0;
@@ -30,9 +32,9 @@ export async function rehearse(lesson: Lesson, project: Project): Promise<Schedu
     for (const cue of cues) {
       if (cue.type === 'change') changes.push({ atUs: nowUs, change: cue.change });
       else if (cue.type === 'wait') nowUs += cue.ms * 1_000;
-      else if (cue.type === 'difference') nowUs = await differenceUs(worlds, changes, nowUs, project, where);
+      else if (cue.type === 'difference') nowUs = await differenceUs(worlds, changes, nowUs, recordRun, where);
       else {
-        const recording = await project({ setup, changes, first: null }, nowUs + LONGEST_US);
+        const recording = await recordRun({ setup, changes, first: null }, nowUs + LONGEST_US);
         const foundUs = cue.find(recording, nowUs);
         if (foundUs === null || foundUs > nowUs + LONGEST_US) {
           const sentence = `${where}: "${cue.name}" does not happen within ${LONGEST_US / 1e6} s after ${nowUs} us.`;
@@ -59,7 +61,7 @@ async function differenceUs(
   worlds: Step['worlds'],
   changes: readonly TimedChange[],
   nowUs: number,
-  project: Project,
+  project: RecordRun,
   where: string,
 ): Promise<number> {
   if (worlds === undefined) throw new Error(`${where} waits for a difference, but has one world. Set "worlds".`);

@@ -3,7 +3,7 @@ import type { Moment, Recording } from '../../run/recording.ts';
 import { nameOf } from '../../run/scene.ts';
 import { type Band, bandsOf } from '../../strip/bands.ts';
 import type { AnyLesson } from './lesson.ts';
-import { type PicturePlace, type RingPlace, runOf, timesOf } from './place.ts';
+import { type PicturePosition, type RingPosition, runOf, timesOf } from './position.ts';
 
 export interface LessonStrip {
   readonly steps: readonly { readonly x: number; readonly name: string; readonly index: number }[];
@@ -24,7 +24,7 @@ const ROW = 17;
 const NEAR = 24;
 
 /** Returns the strip of a lesson with a picture of its own: only its steps, and the present one. */
-export function pictureStrip({ lesson, index }: PicturePlace, width: number): LessonStrip {
+export function pictureStrip({ lesson, index }: PicturePosition, width: number): LessonStrip {
   const steps = stepsOf(lesson, width);
   return { steps, bands: [], pools: [], stops: [], nowX: steps[index]?.x ?? 0 };
 }
@@ -35,7 +35,7 @@ function stepsOf({ steps }: AnyLesson, width: number): LessonStrip['steps'] {
 }
 
 /** Shows only what has happened until now: the rest would give the answers away. */
-export function lessonStrip(recording: Recording, place: RingPlace, atUs: number, width: number): LessonStrip {
+export function lessonStrip(recording: Recording, place: RingPosition, atUs: number, width: number): LessonStrip {
   const { lesson, schedule, index } = place;
   const steps = stepsOf(lesson, width);
   const share = width / steps.length;

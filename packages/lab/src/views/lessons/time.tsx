@@ -6,40 +6,44 @@ import type { ViewProps } from '../../page/views.ts';
 import type { RunStore } from '../../run/store.ts';
 import { OwnTime } from '../controls/own-time.tsx';
 import { picturePlayer } from './pictures/show.ts';
-import { linkTo, type PicturePlace, type Place, placeOf, type RingPlace } from './place.ts';
 import { ringPlayer } from './play.ts';
+import { type LessonPosition, linkTo, type PicturePosition, parsePosition, type RingPosition } from './position.ts';
 import { type Player, progressOf } from './progress.ts';
 import { type LessonStrip, lessonStrip, pictureStrip } from './strip-shapes.ts';
 
 export function Time({ run }: ViewProps): JSX.Element {
-  const place = placeOf(run.viewState.value);
-  if (place === null) return <OwnTime run={run} />;
-  const player = place.schedule === null ? picturePlayer(place) : ringPlayer(run, place);
+  const position = parsePosition(run.viewState.value);
+  if (position === null) return <OwnTime run={run} />;
+  const player = position.schedule === null ? picturePlayer(position) : ringPlayer(run, position);
   return (
     <>
-      <Steps viewState={run.viewState.value} place={place} player={player} />
-      {place.schedule === null ? <PictureTime run={run} place={place} /> : <LessonTime run={run} place={place} />}
+      <Steps viewState={run.viewState.value} position={position} player={player} />
+      {position.schedule === null ? (
+        <PictureTime run={run} position={position} />
+      ) : (
+        <LessonTime run={run} position={position} />
+      )}
     </>
   );
 }
 
 interface StepsProps {
   readonly viewState: string;
-  readonly place: Place;
+  readonly position: LessonPosition;
   readonly player: Player;
 }
 
-function Steps({ viewState, place, player }: StepsProps): JSX.Element {
-  const { lesson, index } = place;
+function Steps({ viewState, position, player }: StepsProps): JSX.Element {
+  const { lesson, index } = position;
   const { isPlaying } = player;
   const { isSeen } = progressOf(viewState);
   return (
     <div class="transport steps">
-      <StepLink place={place} index={index - 1} icon="left" label="Previous step" shortcut="ArrowLeft" />
+      <StepLink position={position} index={index - 1} icon="left" label="Previous step" shortcut="ArrowLeft" />
       <span class="clock">
         step {index + 1} of {lesson.steps.length + 1}
       </span>
-      <StepLink place={place} index={index + 1} icon="right" label="Next step" shortcut="ArrowRight" />
+      <StepLink position={position} index={index + 1} icon="right" label="Next step" shortcut="ArrowRight" />
       <button
         type="button"
         class="round quiet"
@@ -54,14 +58,14 @@ function Steps({ viewState, place, player }: StepsProps): JSX.Element {
 }
 
 interface StepLinkProps {
-  readonly place: Place;
+  readonly position: LessonPosition;
   readonly index: number;
   readonly icon: 'left' | 'right';
   readonly label: string;
   readonly shortcut: string;
 }
 
-function StepLink({ place: { lesson }, index, icon, label, shortcut }: StepLinkProps): JSX.Element {
+function StepLink({ position: { lesson }, index, icon, label, shortcut }: StepLinkProps): JSX.Element {
   const isThere = index >= 0 && index <= lesson.steps.length;
   if (!isThere) return <span class="round quiet" />;
   return (
@@ -71,42 +75,44 @@ function StepLink({ place: { lesson }, index, icon, label, shortcut }: StepLinkP
   );
 }
 
-interface LessonTimeProps<AnyPlace extends Place> {
+interface LessonTimeProps<AnyPlace extends LessonPosition> {
   readonly run: RunStore;
-  readonly place: AnyPlace;
+  readonly position: AnyPlace;
 }
 
-function LessonTime({ run, place }: LessonTimeProps<RingPlace>): JSX.Element {
+function LessonTime({ run, position }: LessonTimeProps<RingPosition>): JSX.Element {
   const { box, size } = useSize();
   const { width } = size.value;
   const { recording } = run;
   const isThere = recording !== null && run.scene.value !== null && width > 0;
   return (
     <div class="strip lesson-strip" ref={box}>
-      {isThere && <Drawing place={place} strip={lessonStrip(recording, place, run.atUs.value, width)} width={width} />}
+      {isThere && (
+        <Drawing position={position} strip={lessonStrip(recording, position, run.atUs.value, width)} width={width} />
+      )}
     </div>
   );
 }
 
 /** Pictures have no strip of their own, so it only names the steps. */
-function PictureTime({ run, place }: LessonTimeProps<PicturePlace>): JSX.Element {
+function PictureTime({ run, position }: LessonTimeProps<PicturePosition>): JSX.Element {
   const { box, size } = useSize();
   const { width } = size.value;
   return (
     <div class="strip lesson-strip" ref={box}>
       <OwnTime run={run} />
-      {width > 0 && <Drawing place={place} strip={pictureStrip(place, width)} width={width} />}
+      {width > 0 && <Drawing position={position} strip={pictureStrip(position, width)} width={width} />}
     </div>
   );
 }
 
 interface DrawingProps {
-  readonly place: Place;
+  readonly position: LessonPosition;
   readonly strip: LessonStrip;
   readonly width: number;
 }
 
-function Drawing({ place: { lesson, index }, strip, width }: DrawingProps): JSX.Element {
+function Drawing({ position: { lesson, index }, strip, width }: DrawingProps): JSX.Element {
   return (
     <>
       <svg width={width} height={60} aria-hidden="true">

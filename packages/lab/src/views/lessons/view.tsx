@@ -11,37 +11,39 @@ import { differ } from './cues.ts';
 import type { Step } from './lesson.ts';
 import './lessons.css';
 import { PictureStage } from './pictures/picture-stage.tsx';
-import { drawnScene, placeOf, type RingPlace, timesOf } from './place.ts';
+import { drawnScene, parsePosition, type RingPosition, timesOf } from './position.ts';
 import { progressOf } from './progress.ts';
 import { Time } from './time.tsx';
 import { Words } from './words.tsx';
-import { besideOf, drawnWorlds } from './worlds.ts';
+import { drawnWorlds, otherWorldOf } from './worlds.ts';
 
 export const view: View = { Words, Stage, Time };
 
 function Stage({ run }: ViewProps): JSX.Element {
   const viewState = run.viewState.value;
-  const place = placeOf(viewState);
-  if (place === null) return <Contents />;
-  if (place.schedule === null) return <PictureStage key={place.lesson.id} place={place} viewState={viewState} />;
-  if (place.step?.worlds !== undefined) return <WorldsStage run={run} place={place} worlds={place.step.worlds} />;
-  return <RingStage run={run} place={place} />;
+  const position = parsePosition(viewState);
+  if (position === null) return <Contents />;
+  if (position.schedule === null)
+    return <PictureStage key={position.lesson.id} position={position} viewState={viewState} />;
+  if (position.step?.worlds !== undefined)
+    return <WorldsStage run={run} position={position} worlds={position.step.worlds} />;
+  return <RingStage run={run} position={position} />;
 }
 
-function RingStage({ run, place }: ViewProps & { readonly place: RingPlace }): JSX.Element {
+function RingStage({ run, position }: ViewProps & { readonly position: RingPosition }): JSX.Element {
   const { recording } = run;
   const scene = run.scene.value;
-  return <Ring scene={recording === null || scene === null ? scene : drawnScene(place, recording, scene)} />;
+  return <Ring scene={recording === null || scene === null ? scene : drawnScene(position, recording, scene)} />;
 }
 
 interface WorldsStageProps extends ViewProps {
-  readonly place: RingPlace;
+  readonly position: RingPosition;
   readonly worlds: NonNullable<Step['worlds']>;
 }
 
-function WorldsStage({ run, place, worlds }: WorldsStageProps): JSX.Element {
-  const { endUs } = timesOf(place.schedule, place.index);
-  const { plan, recordingsOf } = besideOf(place, worlds);
+function WorldsStage({ run, position, worlds }: WorldsStageProps): JSX.Element {
+  const { endUs } = timesOf(position.schedule, position.index);
+  const { plan, recordingsOf } = otherWorldOf(position, worlds);
   const { recording } = run;
   const beside = otherWorld(run, plan, endUs);
   const atUs = run.scene.value?.atUs;
@@ -50,11 +52,15 @@ function WorldsStage({ run, place, worlds }: WorldsStageProps): JSX.Element {
   const lengths = [recordings?.withRule.endUs, recordings?.withoutRule.endUs];
   const difference = useMemo(() => recordings && firstDifference(recordings, endUs), [recording, beside, ...lengths]);
   // A second world would hint at the answer to a question that comes before the difference.
-  if (place.step?.shows.includes(differ) === true && progressOf(run.viewState.value).guess === null) {
-    return <RingStage run={run} place={place} />;
+  if (position.step?.shows.includes(differ) === true && progressOf(run.viewState.value).guess === null) {
+    return <RingStage run={run} position={position} />;
   }
   const notes = { withRule: worlds.withRule.note, withoutRule: worlds.withoutRule.note };
   return (
-    <TwoWorlds scenes={recordings && drawnWorlds(place, recordings, atUs ?? 0)} difference={difference} notes={notes} />
+    <TwoWorlds
+      scenes={recordings && drawnWorlds(position, recordings, atUs ?? 0)}
+      difference={difference}
+      notes={notes}
+    />
   );
 }

@@ -13,43 +13,56 @@ import { Welcome } from './contents.tsx';
 import { remember } from './finished.ts';
 import { titleOf, unbroken } from './lesson.ts';
 import { enterPicture, picturePlayer } from './pictures/show.ts';
-import { linkTo, type PicturePlace, type Place, placeOf, type RingPlace, timesOf } from './place.ts';
 import { enter, isOtherRun, ringPlayer, stopInTime } from './play.ts';
+import {
+  type LessonPosition,
+  linkTo,
+  type PicturePosition,
+  parsePosition,
+  type RingPosition,
+  timesOf,
+} from './position.ts';
 import { guess, type Player, progressOf } from './progress.ts';
 
 export function Words({ run }: ViewProps): JSX.Element {
-  const place = placeOf(run.viewState.value);
+  const position = parsePosition(run.viewState.value);
   useSignalEffect(() => stopInTime(run));
   useSignalEffect(() => {
     if (isOtherRun(run)) location.hash = '#cluster';
   });
-  if (place === null) return <Welcome />;
-  return place.schedule === null ? <PictureWords run={run} place={place} /> : <RingWords run={run} place={place} />;
+  if (position === null) return <Welcome />;
+  return position.schedule === null ? (
+    <PictureWords run={run} position={position} />
+  ) : (
+    <RingWords run={run} position={position} />
+  );
 }
 
 const NOTHING: Scene = { atUs: 0, majority: 0, members: [], flights: [], cuts: [] };
 
-interface PlaceProps<AnyPlace extends Place> {
+interface PlaceProps<AnyPlace extends LessonPosition> {
   readonly run: RunStore;
-  readonly place: AnyPlace;
+  readonly position: AnyPlace;
 }
 
-function PictureWords({ run, place }: PlaceProps<PicturePlace>): JSX.Element {
+function PictureWords({ run, position }: PlaceProps<PicturePosition>): JSX.Element {
   const viewState = run.viewState.value;
-  useEffect(() => enterPicture(viewState, place), [linkTo(place.lesson, place.index)]);
-  return <Texts viewState={viewState} place={place} player={picturePlayer(place)} asked={NOTHING} scene={NOTHING} />;
+  useEffect(() => enterPicture(viewState, position), [linkTo(position.lesson, position.index)]);
+  return (
+    <Texts viewState={viewState} position={position} player={picturePlayer(position)} asked={NOTHING} scene={NOTHING} />
+  );
 }
 
-function RingWords({ run, place }: PlaceProps<RingPlace>): JSX.Element {
+function RingWords({ run, position }: PlaceProps<RingPosition>): JSX.Element {
   const { recording } = run;
   const scene = run.scene.value;
-  const { startUs } = timesOf(place.schedule, place.index);
-  const where = linkTo(place.lesson, place.index);
-  useEffect(() => enter(run, place), [where]);
+  const { startUs } = timesOf(position.schedule, position.index);
+  const where = linkTo(position.lesson, position.index);
+  useEffect(() => enter(run, position), [where]);
   // The text is about this moment, also when the picture shows a later one.
   const isKnown = recording !== null && recording.endUs >= startUs;
   const asked = useMemo(() => (isKnown ? sceneAt(recording, startUs, 0) : scene), [where, isKnown]);
-  const texts = { viewState: run.viewState.value, place, player: ringPlayer(run, place) };
+  const texts = { viewState: run.viewState.value, position, player: ringPlayer(run, position) };
   return (
     <>
       <Texts {...texts} asked={asked ?? NOTHING} scene={scene ?? NOTHING} />
@@ -60,7 +73,7 @@ function RingWords({ run, place }: PlaceProps<RingPlace>): JSX.Element {
 
 interface TextsProps {
   readonly viewState: string;
-  readonly place: Place;
+  readonly position: LessonPosition;
   readonly player: Player;
   /** The moment of the question, and the present one. */
   readonly asked: Scene;
@@ -68,7 +81,7 @@ interface TextsProps {
 }
 
 function Texts(props: TextsProps): JSX.Element {
-  const { lesson, index, number, step } = props.place;
+  const { lesson, index, number, step } = props.position;
   // On a phone, the link to this step was below the picture in which the step begins.
   useEffect(() => scrollTo({ top: 0 }), [lesson, index]);
   return (
@@ -76,21 +89,21 @@ function Texts(props: TextsProps): JSX.Element {
       <p class="where">
         <a href="#lessons">Lesson {number}</a> · {titleOf(lesson)}
       </p>
-      {step === null ? <End place={props.place} /> : <Asking {...props} step={step} />}
+      {step === null ? <End position={props.position} /> : <Asking {...props} step={step} />}
     </div>
   );
 }
 
-type AskingProps = TextsProps & { readonly step: NonNullable<Place['step']> };
+type AskingProps = TextsProps & { readonly step: NonNullable<LessonPosition['step']> };
 
 function Asking(props: AskingProps): JSX.Element {
-  const { viewState, place, player, asked, step } = props;
+  const { viewState, position, player, asked, step } = props;
   const { question, says } = step;
   const box = useRef<HTMLDivElement>(null);
   const { guess: guessed, isSeen } = progressOf(viewState);
   const right = isSeen ? player.answer() : null;
   useEffect(() => {
-    if (isSeen) remember(place.lesson, place.index);
+    if (isSeen) remember(position.lesson, position.index);
     // People who answered by keyboard continue by keyboard.
     if (!isSeen || box.current?.contains(document.activeElement) !== true) return;
     const usesKeyboard = document.activeElement?.matches(':focus-visible') === true;
@@ -135,8 +148,8 @@ function showPicture(): void {
   document.querySelector('.stage')?.scrollIntoView({ block: 'nearest' });
 }
 
-function Answer({ viewState, place, player, step, scene }: AskingProps): JSX.Element {
-  const { lesson, index } = place;
+function Answer({ viewState, position, player, step, scene }: AskingProps): JSX.Element {
+  const { lesson, index } = position;
   const next = lesson.steps[index + 1];
   const { guess: guessed, isSeen } = progressOf(viewState);
   const whyNot = step.question.options[guessed ?? -1]?.[2];
@@ -173,7 +186,7 @@ function Answer({ viewState, place, player, step, scene }: AskingProps): JSX.Ele
   );
 }
 
-function End({ place: { lesson, number } }: { readonly place: Place }): JSX.Element {
+function End({ position: { lesson, number } }: { readonly position: LessonPosition }): JSX.Element {
   const next = LESSONS[number];
   const { link, text } = lesson.view ?? { link: '#cluster', text: 'Break this cluster yourself' };
   return (

@@ -6,10 +6,10 @@ import type { Scene } from '../../run/scene.ts';
 import { shownScene } from '../../run/store.ts';
 import type { Worlds } from '../../worlds/difference.ts';
 import type { Step } from './lesson.ts';
-import { drawnScene, type RingPlace, runOf, timesOf } from './place.ts';
+import { drawnScene, type RingPosition, runOf, timesOf } from './position.ts';
 
-/** Returns the plan of the world beside the lesson's run, and a function that sorts the recordings of both. */
-export function besideOf({ lesson, schedule, index }: RingPlace, worlds: NonNullable<Step['worlds']>) {
+/** Returns the plan of the other world, and a function that labels the recordings of both. */
+export function otherWorldOf({ lesson, schedule, index }: RingPosition, worlds: NonNullable<Step['worlds']>) {
   const { plan } = runOf(lesson, schedule, index);
   const keepsRule = JSON.stringify(plan.setup) === JSON.stringify(worlds.withRule.setup);
   // Later steps may name a replica that the other world does not have.
@@ -22,12 +22,12 @@ export function besideOf({ lesson, schedule, index }: RingPlace, worlds: NonNull
 
 /** Returns a moment of both worlds. Only the one without the rule loses a write. */
 export function drawnWorlds(
-  place: RingPlace,
+  position: RingPosition,
   { withRule, withoutRule }: Worlds<Recording>,
   atUs: number,
 ): Worlds<Scene> {
   return {
-    withRule: drawnScene({ ...place, step: null }, withRule, shownScene(withRule, atUs)),
-    withoutRule: drawnScene(place, withoutRule, shownScene(withoutRule, atUs)),
+    withRule: drawnScene({ ...position, step: null }, withRule, shownScene(withRule, atUs)),
+    withoutRule: drawnScene(position, withoutRule, shownScene(withoutRule, atUs)),
   };
 }

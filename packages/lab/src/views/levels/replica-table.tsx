@@ -26,7 +26,7 @@ export interface TableProps {
 export function ReplicaTable(props: TableProps): JSX.Element {
   const { moment, isNarrow, levels = LEVELS, read, isStill = false } = props;
   const { held, answers } = moment;
-  const most = held.length / 2;
+  const max = held.length / 2;
   return (
     <table>
       <caption class="unseen">Versions of x, and what a read of each level would get at each replica</caption>
@@ -38,7 +38,7 @@ export function ReplicaTable(props: TableProps): JSX.Element {
               {isStill ? <span class="replica-disc">{nameOf(i + 1)}</span> : <Replica member={i + 1} />}
               <Version
                 held={version}
-                isSaved={held.filter(({ value }) => value === version.value).length > most}
+                isSaved={held.filter(({ value }) => value === version.value).length > max}
                 hasTag={!isStill}
               />
             </th>

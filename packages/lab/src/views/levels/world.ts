@@ -157,7 +157,7 @@ export class RegisterWorld {
       (['weak', 'eventual', 'causal'] as const).map((level) => members.map((member) => ({ member, level }))),
     );
     const strong = members.flatMap((member) => this.#ask(bytes, [[{ member, level: 'strong' }]]).flat());
-    const newest = weak.reduce<Tag | null>((most, { tag }) => (compareTags(tag, most) > 0 ? tag : most), null);
+    const newest = weak.reduce<Tag | null>((max, { tag }) => (compareTags(tag, max) > 0 ? tag : max), null);
     const answerOf = ({ tag, value, afterUs }: Reply): Answer => {
       const type = value === null ? 'refused' : compareTags(tag, newest) < 0 ? 'old' : 'newest';
       return { type, value, afterUs };

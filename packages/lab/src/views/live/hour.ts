@@ -54,16 +54,16 @@ export function hourShapes(
         text,
       };
     });
-  const most = Math.max(...slowness.map(({ slowestMs }) => slowestMs), 0);
+  const max = Math.max(...slowness.map(({ slowestMs }) => slowestMs), 0);
   const points = slowness
     .filter((each) => each.atMs >= fromMs)
-    .map((each) => `${x(each.atMs).toFixed(1)} ${(LINE_HEIGHT * (1 - each.slowestMs / Math.max(1, most))).toFixed(1)}`);
+    .map((each) => `${x(each.atMs).toFixed(1)} ${(LINE_HEIGHT * (1 - each.slowestMs / Math.max(1, max))).toFixed(1)}`);
   return {
     ticks: ticksOf(fromMs, atMs, width, (ms) => timeOf(ms, minutes <= 2)),
     bands,
     notes: notesOf(reigns, fromMs, x, width),
-    line: points.length < 2 || most === 0 ? '' : `M${points.join('L')}`,
-    lineText: most === 0 ? '' : `slowest 1 %, up to ${duration(most)}`,
+    line: points.length < 2 || max === 0 ? '' : `M${points.join('L')}`,
+    lineText: max === 0 ? '' : `slowest 1 %, up to ${duration(max)}`,
     label: reigns
       .filter(({ toMs }) => toMs > fromMs)
       .map(

@@ -32,8 +32,8 @@ export function sceneOf({ atMs, members, cuts, majority }: LiveState): Scene {
             : [{ index: lastIndex, term, text: `#${grouped(lastIndex)}`, isSaved: lastIndex <= saved }],
         commitIndex: commit,
         reaches,
-        isHeard: role === 'leader' && voters >= majority && term === newestTerm,
-        patience: null,
+        hasQuorum: role === 'leader' && voters >= majority && term === newestTerm,
+        timeoutLeft: null,
       };
     }),
   };

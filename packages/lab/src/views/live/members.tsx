@@ -7,7 +7,7 @@ import { behindOf, grouped } from './live-scene.ts';
 
 export function Members({ state, scene }: { readonly state: LiveState; readonly scene: Scene }): JSX.Element {
   const { load, past } = state;
-  const reached = scene.members.find(({ isHeard }) => isHeard)?.reaches ?? [];
+  const reached = scene.members.find(({ hasQuorum }) => hasQuorum)?.reaches ?? [];
   const slow = past.slowness.reduce((sum, piece) => sum + piece.slow, 0);
   return (
     <>

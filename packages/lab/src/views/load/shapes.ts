@@ -94,14 +94,14 @@ export function chartShapes(input: ChartInput): ChartShapes {
 }
 
 function sentPanel(place: Place, { samples, mostSent }: ChartInput): PanelShape {
-  const most = mostSent ?? roundAbove(Math.max(1_200, ...samples.map(({ load }) => load)));
-  const { y, line, area } = new Plot(place, most);
+  const max = mostSent ?? roundAbove(Math.max(1_200, ...samples.map(({ load }) => load)));
+  const { y, line, area } = new Plot(place, max);
   const first: Curve = ({ load, retries }) => load - retries;
   const all: Curve = ({ load }) => load;
   return {
     id: 'sent',
     ...place,
-    marks: [most / 2, most].map((value) => ({ y: y(value), text: countText(value) })),
+    marks: [max / 2, max].map((value) => ({ y: y(value), text: countText(value) })),
     areas: [
       { tone: 'first', path: area(samples, first) },
       { tone: 'retries', path: area(samples, all, first) },
@@ -135,12 +135,12 @@ function donePanel(place: Place, { samples, before, settings, width }: ChartInpu
 }
 
 function latencyPanel(place: Place, samples: readonly FleetSample[]): PanelShape {
-  const most = roundAbove(Math.max(2_000, ...samples.map(({ latencyMs }) => latencyMs)));
-  const { y, line } = new Plot(place, most);
+  const max = roundAbove(Math.max(2_000, ...samples.map(({ latencyMs }) => latencyMs)));
+  const { y, line } = new Plot(place, max);
   return {
     id: 'latency',
     ...place,
-    marks: [{ y: y(most), text: secondsText(most) }],
+    marks: [{ y: y(max), text: secondsText(max) }],
     areas: [],
     lines: [
       { tone: 'limit', path: `M0 ${y(timeoutMs)}H${place.width}` },
@@ -154,9 +154,9 @@ class Plot {
   readonly #place: Place;
   readonly #most: number;
 
-  constructor(place: Place, most: number) {
+  constructor(place: Place, max: number) {
     this.#place = place;
-    this.#most = most;
+    this.#most = max;
   }
 
   readonly y = (value: number): number => {

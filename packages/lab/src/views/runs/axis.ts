@@ -1,17 +1,17 @@
-/** An axis on which every moment has space, however soon it follows the one before. */
+/** A nonlinear time axis, on which every moment gets space, however soon it follows the previous one. */
 
 import type { ChartClock } from '@polder/core/clocks';
 
 /** Longer silences take more space, but never more than this many steps. */
 const LONGEST_STEPS = 4;
-/** Space on both sides of a moment that people look for. */
+/** The margin on both sides of a highlighted moment. */
 const MARGIN_STEPS = 3.6;
 
 export class Axis {
   readonly clock: ChartClock;
   readonly length: number;
 
-  /** `wideUs`: the moments that need more space. */
+  /** `wideUs` lists the moments that get a margin. */
   constructor(timesUs: readonly number[], wideUs: readonly number[] = []) {
     const wide = new Set(wideUs);
     const times = [...new Set(timesUs)].sort((a, b) => a - b);
@@ -28,18 +28,18 @@ export class Axis {
     this.length = x + 1 + MARGIN_STEPS;
   }
 
-  /** Returns the place of a time, also between two moments. */
+  /** Returns the x coordinate of a time, interpolating between moments. */
   at(atUs: number): number {
     return between(this.clock.timesUs, this.clock.xs, atUs);
   }
 }
 
-/** Returns the time of a place. */
+/** Returns the time at an x coordinate. */
 export function timeAt({ xs, timesUs }: ChartClock, x: number): number {
   return between(xs, timesUs, x);
 }
 
-/** Both lists ascend. Returns what corresponds to `value` of the first list in the second one. */
+/** Maps `value` from one ascending list to the other, by linear interpolation. */
 function between(from: readonly number[], to: readonly number[], value: number): number {
   let [low, high] = [0, from.length];
   while (low < high) {

@@ -1,11 +1,14 @@
-/** The file that the view shows, and what people look at in it. The worker that reads it ends when it is not needed. */
+/**
+ * The open file of the Runs view, and the user's selection and zoom in it. The worker that reads the file is terminated
+ * when idle.
+ */
 
 import type { Chart, ChartMark } from '@polder/core/clocks';
 import { batch, computed, type ReadonlySignal, signal } from '@preact/signals';
 import { ownScenario } from '../../run/own-scenario.ts';
 import { HEAD_BYTES, rejectForeignFile } from './file-kind.ts';
 import { type Cone, firstFrom, type Window } from './layout.ts';
-import type { Finding, MarkId, NamedChart, Opened, Progress, ToView, ToWorker } from './opened.ts';
+import type { Finding, MarkId, NamedChart, OpenedFile, Progress, ToView, ToWorker } from './opened.ts';
 
 export interface ReaderWorker {
   postMessage(message: ToWorker): void;
@@ -14,27 +17,27 @@ export interface ReaderWorker {
   onerror: ((event: { readonly message: string }) => void) | null;
 }
 
-/** At first, a step of the axis is this wide, unless the whole file has space with narrower ones. */
+/** The initial width of one axis step, unless the whole file fits with narrower steps. */
 const STEP_PX = 32;
-/** Operations of clients have their text inside, so they need more. */
+/** Client operations are drawn with their text inside, so they need wider steps. */
 const OPERATION_PX = 56;
-const LEAST_STEP_PX = 4.6;
-/** No closer than this. */
-const LEAST_STEPS = 3;
+const MIN_STEP_PX = 4.6;
+/** The maximum zoom shows this many steps. */
+const MIN_STEPS = 3;
 
 export class Files {
   readonly #createWorker: () => ReaderWorker;
   #worker: ReaderWorker | null = null;
   #reading: ToWorker | null = null;
 
-  readonly opened = signal<Opened | null>(null);
+  readonly opened = signal<OpenedFile | null>(null);
   /** Where the open file came from. */
   origin: ToWorker | null = null;
   readonly progress = signal<Progress | null>(null);
-  /** Why the last file could not be opened. Empty: it could. */
+  /** Why the last file could not be opened. Empty if it was. */
   readonly problem = signal('');
   readonly viewNumber = signal(0);
-  /** The chosen mark of the present view, or -1. */
+  /** The selected mark of the current chart, or -1. */
   readonly chosen = signal(-1);
   readonly window = signal<Window>({ from: 0, to: 1 });
   readonly search = signal('');
@@ -49,12 +52,12 @@ export class Files {
     const chart = this.chart.value;
     return chart === null || this.mark.value === null ? null : coneOf(chart, this.chosen.value);
   });
-  /** The mark that breaks the rules, or -1. */
+  /** The mark with the violation, or -1. */
   readonly broken: ReadonlySignal<number> = computed(() => {
     const { result, focus } = this.opened.value?.finding ?? {};
     return result === 'broken' ? (this.chart.value?.marks.findIndex(({ id }) => id === focus) ?? -1) : -1;
   });
-  /** The marks that contain the searched text, or null if nobody searches. */
+  /** The marks that match the search, or null if there is no search. */
   readonly found: ReadonlySignal<readonly number[] | null> = computed(() => {
     const wanted = this.search.value.trim().toLowerCase();
     if (wanted === '') return null;
@@ -95,12 +98,12 @@ export class Files {
     worker.postMessage(file);
   }
 
-  /** Shows what was read elsewhere. */
-  show(opened: Opened): void {
+  /** Shows a file that was already parsed. */
+  show(opened: OpenedFile): void {
     this.#onOpened(opened);
   }
 
-  /** Ends the reading or the check. What is known already stays. */
+  /** Cancels the reading or the check, and keeps what is known so far. */
   stop(): void {
     this.#end();
     const opened = this.opened.peek();
@@ -126,7 +129,7 @@ export class Files {
     });
   }
 
-  /** Chooses the mark with this ID, in another view if the present one leaves it out. */
+  /** Selects the mark with this ID, in another chart if the current one omits it. */
   goTo(id: MarkId): void {
     const views = this.opened.peek()?.views ?? [];
     const numbers = [this.viewNumber.peek(), ...views.keys()];
@@ -155,7 +158,7 @@ export class Files {
     });
   }
 
-  /** Chooses the next mark in this direction: of those that were found, or on the same lane, or of all. */
+  /** Selects the next mark in this direction: the next match during a search, otherwise the next of all. */
   step(direction: 1 | -1): void {
     const marks = this.chart.peek()?.marks ?? [];
     const found = this.found.peek();
@@ -178,10 +181,10 @@ export class Files {
     if (chart === null || present === null) return this.step(1);
     for (let lane = present.lane + direction; lane >= 0 && lane < chart.lanes.length; lane += direction) {
       let nearest = -1;
-      let least = Number.POSITIVE_INFINITY;
+      let min = Number.POSITIVE_INFINITY;
       for (const [i, mark] of chart.marks.entries()) {
         const distance = Math.abs(mark.x - present.x);
-        if (mark.lane === lane && distance < least) [nearest, least] = [i, distance];
+        if (mark.lane === lane && distance < min) [nearest, min] = [i, distance];
       }
       if (nearest >= 0) return this.choose(nearest);
     }
@@ -197,7 +200,7 @@ export class Files {
     const { from, to } = this.window.peek();
     const at = centre ?? this.mark.peek()?.x ?? (from + to) / 2;
     const length = this.chart.peek()?.length ?? 1;
-    const span = Math.min(length, Math.max(LEAST_STEPS, (to - from) * factor));
+    const span = Math.min(length, Math.max(MIN_STEPS, (to - from) * factor));
     const share = (at - from) / (to - from);
     const start = at - span * Math.max(0, Math.min(1, share));
     this.#show(start, start + span);
@@ -213,7 +216,7 @@ export class Files {
   #showStart(): void {
     const { length = 1, arrows = [] } = this.chart.peek() ?? {};
     const usual = arrows.length === 0 ? OPERATION_PX : STEP_PX;
-    const step = length * LEAST_STEP_PX <= this.widthPx && arrows.length > 0 ? LEAST_STEP_PX : usual;
+    const step = length * MIN_STEP_PX <= this.widthPx && arrows.length > 0 ? MIN_STEP_PX : usual;
     this.#show(0, Math.min(length, Math.max(8, this.widthPx / step)));
   }
 
@@ -254,7 +257,7 @@ export class Files {
     }
   }
 
-  #onOpened(opened: Opened): void {
+  #onOpened(opened: OpenedFile): void {
     this.origin = this.#reading;
     batch(() => {
       this.opened.value = opened;
@@ -266,7 +269,7 @@ export class Files {
     });
   }
 
-  /** People may already look around, so the diagram moves only if there is something to see. */
+  /** The user may already be looking around, so the diagram only moves if the finding has a focus. */
   #onFound(finding: Finding, view: NamedChart | null): void {
     const opened = this.opened.peek();
     if (opened === null) return;
@@ -305,8 +308,8 @@ export function coneOf({ lanes, marks, arrows, bars }: Chart, mark: number): Con
   const byLane: number[][] = lanes.map(() => []);
   for (const [i, { lane }] of marks.entries()) byLane[lane]?.push(i);
   const xOf = (each: number | undefined, otherwise: number): number => marks[each ?? -1]?.x ?? otherwise;
-  const past = reached(byLane, marks, mark, into);
-  const future = reached(
+  const past = findReachable(byLane, marks, mark, into);
+  const future = findReachable(
     byLane.map((each) => each.toReversed()),
     marks,
     mark,
@@ -318,8 +321,8 @@ export function coneOf({ lanes, marks, arrows, bars }: Chart, mark: number): Con
   };
 }
 
-/** Returns the furthest mark of each lane that `start` reaches. `byLane` has the marks as they are passed on the way. */
-function reached(
+/** Returns the furthest mark of each lane that `start` reaches. `byLane` lists each lane's marks in traversal order. */
+function findReachable(
   byLane: readonly (readonly number[])[],
   marks: readonly ChartMark[],
   start: number,

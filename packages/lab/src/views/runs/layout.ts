@@ -88,13 +88,13 @@ export interface Shapes {
 
 const TICKS_HEIGHT = 26;
 const TITLE_HEIGHT = 34;
-const CLIENT = { least: 26, most: 54 } as const;
-const PROCESS = { least: 34, most: 96 } as const;
+const CLIENT = { min: 26, max: 54 } as const;
+const PROCESS = { min: 34, max: 96 } as const;
 const TICK_APART = 120;
 /** Dots that are closer than this hide each other. */
 const LEAST_APART = 1.5;
 /** In less space than this, a text is not cut but stands beside its bar. */
-const LEAST_CUT = 80;
+const MIN_CUT = 80;
 
 export function leftOf({ lanes }: Pick<Chart, 'lanes'>, width: number): number {
   const longest = Math.max(...lanes.slice(0, 200).map(({ name }) => widthOf(name)), 0);
@@ -145,8 +145,8 @@ function lanesOf(
     0,
     Math.min(
       1,
-      (space - clients * CLIENT.least - processes * PROCESS.least) /
-        Math.max(1, clients * (CLIENT.most - CLIENT.least) + processes * (PROCESS.most - PROCESS.least)),
+      (space - clients * CLIENT.min - processes * PROCESS.min) /
+        Math.max(1, clients * (CLIENT.max - CLIENT.min) + processes * (PROCESS.max - PROCESS.min)),
     ),
   );
   const titles: { text: string; y: number }[] = [];
@@ -159,8 +159,8 @@ function lanesOf(
       });
       y += TITLE_HEIGHT;
     }
-    const { least, most } = type === 'client' ? CLIENT : PROCESS;
-    const own = least + share * (most - least);
+    const { min, max } = type === 'client' ? CLIENT : PROCESS;
+    const own = min + share * (max - min);
     y += own;
     return { lane, name, type, y: y - own / 2, height: own };
   });
@@ -184,7 +184,7 @@ function barsOf({ bars }: Chart, window: Window, xOf: (x: number) => number, lan
     const space = own < 17 ? 0 : end - Math.max(start, xOf(window.from)) - 14;
     const hasIcon = space > widthOf(text) + 26;
     const whole = fitted(text, hasIcon ? space - 18 : space);
-    const inside = whole === text || space > LEAST_CUT ? whole : '';
+    const inside = whole === text || space > MIN_CUT ? whole : '';
     shapes.push({ from, to, text, outcome, x: start, width, y: y - own / 2, height: own, inside, hasIcon });
   }
   return shapes;
@@ -287,9 +287,9 @@ function ticksOf({ clock, length }: Chart, window: Window, xOf: (x: number) => n
   return ticks.filter(({ text }, i) => text !== ticks[i - 1]?.text);
 }
 
-function roundStep(least: number): number {
-  const power = 10 ** Math.floor(Math.log10(Math.max(1, least)));
-  return ([1, 2, 5, 10].find((factor) => factor * power >= least) ?? 10) * power;
+function roundStep(min: number): number {
+  const power = 10 ** Math.floor(Math.log10(Math.max(1, min)));
+  return ([1, 2, 5, 10].find((factor) => factor * power >= min) ?? 10) * power;
 }
 
 export function timeText(us: number): string {
@@ -304,10 +304,10 @@ export function markAt({ bars, dots }: Shapes, x: number, y: number): number {
     (each) => x >= each.x - 4 && x <= each.x + each.width + 4 && y >= each.y - 4 && y <= each.y + each.height + 4,
   );
   if (bar !== undefined) return bar.to >= 0 ? bar.to : bar.from;
-  let [found, least] = [-1, REACH ** 2];
+  let [found, min] = [-1, REACH ** 2];
   for (const dot of dots) {
     const distance = (dot.x - x) ** 2 + (dot.y - y) ** 2;
-    if (distance < least) [found, least] = [dot.mark, distance];
+    if (distance < min) [found, min] = [dot.mark, distance];
   }
   return found;
 }

@@ -1,4 +1,4 @@
-/** The file that the Runs view shows. It stays when people look at another view and come back. */
+/** The file that the Runs view shows. It stays open while the user visits other views. */
 
 import { decodeText } from '@polder/core';
 import { formatAddress } from '../../run/address.ts';
@@ -15,8 +15,8 @@ export const openFiles = new Files(
   () => new Worker(new URL('./worker.ts', import.meta.url), { type: 'module' }) as unknown as ReaderWorker,
 );
 
-/** The run in the file and the moment that people look at. null: the file is no run. */
-export async function presentPlan(): Promise<{ readonly plan: Plan; readonly atUs: number } | null> {
+/** Returns the run in the file and the selected moment, or null if the file is not a run. */
+export async function currentPlan(): Promise<{ readonly plan: Plan; readonly atUs: number } | null> {
   const { origin } = openFiles;
   const opened = openFiles.opened.peek();
   if (origin === null || opened?.told == null || opened.plan === null) return null;
@@ -33,17 +33,17 @@ async function planOf({ source, bug, own }: ToWorker): Promise<Plan> {
   return { setup: bug === null ? setup : { ...setup, bug }, changes: isFile ? [] : source.changes, first: null };
 }
 
-/** Returns the address of the run for others, or nothing if the file is no run. Other files stay in this browser. */
-export async function presentLink(): Promise<string> {
-  const present = await presentPlan();
+/** Returns a shareable address of the run, or '' if the file is not a run. Other files stay in this browser. */
+export async function currentLink(): Promise<string> {
+  const present = await currentPlan();
   return present === null ? '' : formatAddress({ view: 'runs', ...present, pick: '', engine: '', viewState: '' });
 }
 
 /**
- * Returns the run that the other views show, for the worker that plays it again. A run that never ends by itself is
- * told until the moment that is shown.
+ * Returns the page's current run, for the worker that replays it. A run that never ends is replayed up to the current
+ * moment.
  */
-export function presentRun(run: RunStore): ToWorker {
+export function currentRun(run: RunStore): ToWorker {
   const { setup, changes } = run.plan;
   const { course, seed } = setup;
   const title = titleOf(setup);

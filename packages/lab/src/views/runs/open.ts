@@ -1,49 +1,49 @@
-/** Opens a file of any kind that the view knows. Its content decides, not its name. */
+/** Opens a file of any supported kind, which is detected from its content rather than its name. */
 
 import { decodeText } from '@polder/core';
 import { type HistoryEvent, inModelWords, isKvHistory, readHistory } from '@polder/core/checkers';
 import { readShiViz, type Trace } from '@polder/core/clocks';
 import { parseTrace } from '@polder/core/simulation';
-import { contentOf, packedIn } from '../../report/content.ts';
+import { decodeContent, extractEncodedContent } from '../../report/content.ts';
 import { parseAddress } from '../../run/address.ts';
 import type { Plan } from '../../run/messages.ts';
 import { setupOfTrace } from '../../run/trace-link.ts';
 import { historyChart, logChart } from './file-charts.ts';
 import { ADVICE, rejectForeignFile } from './file-kind.ts';
 import { findingOf } from './history-finding.ts';
-import type { Finding, NamedChart, Opened, Tell, ToWorker } from './opened.ts';
-import { type Replayed, replay } from './replay.ts';
-import { numbered, openedOf, type Told } from './told.ts';
+import type { Finding, NamedChart, OpenedFile, PostToView, ToWorker } from './opened.ts';
+import { type ReplayRequest, replay } from './replay.ts';
+import { renumberSteps, openedOf, type ReplayedRun } from './replayed-run.ts';
 import { plural, valueText } from './words.ts';
 
-/** A line with a vector clock, with the process before it, or a log's first line that says where the clocks are. */
+/** Matches a line with a process and its vector clock, or a log's header line with the pattern for the clocks. */
 const CLOCK = /^(?:\d+ )?\S+ \{\s*\\?"[^{}\n]*\\?":\s*\d+[^{}\n]*\}|^.*\(\?<clock>/m;
 const TRACE = /^\s*\{\s*"polder":\s*"trace"/;
 /** Every format of histories has this word. */
 const OPERATION = /\binvoke\b/;
 const MARKUP = /^\s*<(?:!doctype html|html|svg|\?xml)/i;
-/** How much of a file tells its kind. */
+/** Number of characters that are examined to detect a file's kind. */
 const START = 100_000;
 
-export async function open(asked: ToWorker, tell: Tell): Promise<void> {
+export async function open(asked: ToWorker, post: PostToView): Promise<void> {
   const { name, source } = asked;
-  if (source instanceof Uint8Array) await openFile(asked, source, tell);
-  else await openRun(name, source, null, tell);
-  tell({ type: 'done' });
+  if (source instanceof Uint8Array) await openFile(asked, source, post);
+  else await openRun(name, source, null, post);
+  post({ type: 'done' });
 }
 
-async function openRun(name: string, replayed: Replayed, broken: Told['broken'], tell: Tell): Promise<void> {
-  tell({ type: 'opened', opened: openedOf({ ...(await replay(replayed, tell)), name, broken }) });
+async function openRun(name: string, replayed: ReplayRequest, broken: ReplayedRun['broken'], post: PostToView): Promise<void> {
+  post({ type: 'opened', opened: openedOf({ ...(await replay(replayed, post)), name, broken }) });
 }
 
-async function openFile({ name, bug, own }: ToWorker, bytes: Uint8Array, tell: Tell): Promise<void> {
+async function openFile({ name, bug, own }: ToWorker, bytes: Uint8Array, post: PostToView): Promise<void> {
   rejectForeignFile(name, bytes.length, bytes);
   const text = decodeText(bytes);
   const start = text.slice(0, START);
   if (text.trim() === '') throw new Error('This file is empty.');
-  if (MARKUP.test(start)) return tell({ type: 'opened', opened: await savedPage(name, text) });
-  if (CLOCK.test(start)) return openLog(name, text, tell);
-  if (!TRACE.test(start)) return openHistory(name, text, tell);
+  if (MARKUP.test(start)) return post({ type: 'opened', opened: await savedPage(name, text) });
+  if (CLOCK.test(start)) return openLog(name, text, post);
+  if (!TRACE.test(start)) return openHistory(name, text, post);
   const { violation } = parseTrace(text);
   const setup = await setupOfTrace(text, own);
   const replayed = {
@@ -52,25 +52,25 @@ async function openFile({ name, bug, own }: ToWorker, bytes: Uint8Array, tell: T
     changes: [],
     untilUs: null,
   };
-  await openRun(name, replayed, violation, tell);
+  await openRun(name, replayed, violation, post);
 }
 
 /** Reads a page that the lab or `polder hunt` has saved. */
-async function savedPage(name: string, text: string): Promise<Opened> {
-  const packed = packedIn(text);
+async function savedPage(name: string, text: string): Promise<OpenedFile> {
+  const packed = extractEncodedContent(text);
   const damaged = (): never => {
     throw new Error(`The run in ${name} is damaged, perhaps because the file was cut off. Save it again.`);
   };
-  const content = packed === null ? null : await contentOf(packed).catch(damaged);
+  const content = packed === null ? null : await decodeContent(packed).catch(damaged);
   if (content === null) throw new Error(`${name} contains no run. To save one, choose "The run, as a page".`);
   const { shown, hints, link } = content;
   if ('opened' in shown) return { ...shown.opened, name };
-  const opened = openedOf({ ...shown.told, steps: numbered(shown.told.steps) });
+  const opened = openedOf({ ...shown.told, steps: renumberSteps(shown.told.steps) });
   const finding = { ...opened.finding, notes: [...opened.finding.notes, ...hints] };
   return { ...opened, name, finding, plan: planOf(link) };
 }
 
-/** Returns null if the link names no run that this version can play. */
+/** Returns null if the link does not name a run that this version can replay. */
 function planOf(link: string): Plan | null {
   const [address] = /#.*\?.*/.exec(link) ?? [];
   try {
@@ -80,8 +80,8 @@ function planOf(link: string): Plan | null {
   }
 }
 
-function openHistory(name: string, text: string, tell: Tell): void {
-  tell({ type: 'progress', text: 'Reading', share: null });
+function openHistory(name: string, text: string, post: PostToView): void {
+  post({ type: 'progress', text: 'Reading', share: null });
   const read = historyIn(name, text);
   const events = isKvHistory(read.events) ? read.events : inModelWords(read.events);
   const whole: NamedChart = { name: 'All keys', chart: historyChart(events, null) };
@@ -93,13 +93,13 @@ function openHistory(name: string, text: string, tell: Tell): void {
     order: null,
     notes: [],
   };
-  tell({ type: 'opened', opened: { name, views: [whole], finding: checking, told: null } });
-  tell({ type: 'progress', text: 'Looking for an order that explains every answer', share: null });
+  post({ type: 'opened', opened: { name, views: [whole], finding: checking, told: null } });
+  post({ type: 'progress', text: 'Looking for an order that explains every answer', share: null });
   const finding = findingOf({ ...read, events });
-  tell({ type: 'found', finding, view: keyView(events, finding) });
+  post({ type: 'found', finding, view: keyView(events, finding) });
 }
 
-/** Any text that is of no other kind ends up here, so an error must not assume that it was meant as a history. */
+/** History is the fallback for unrecognized files, so an error must not assume that the file was meant to be one. */
 function historyIn(name: string, text: string): ReturnType<typeof readHistory> {
   try {
     return readHistory(text);
@@ -117,8 +117,8 @@ function keyView(events: readonly HistoryEvent[], { result, focus }: Finding): N
   return isOnly ? null : { name: `Only ${valueText(event.key)}`, chart: historyChart(events, event.key) };
 }
 
-function openLog(name: string, text: string, tell: Tell): void {
-  tell({ type: 'progress', text: 'Reading', share: null });
+function openLog(name: string, text: string, post: PostToView): void {
+  post({ type: 'progress', text: 'Reading', share: null });
   const traces = readShiViz(text);
   const views: NamedChart[] = [];
   const notes: string[] = [];
@@ -142,8 +142,8 @@ function openLog(name: string, text: string, tell: Tell): void {
     order: null,
     notes,
   };
-  const opened: Opened = { name, views, finding, told: null };
-  tell({ type: 'opened', opened });
+  const opened: OpenedFile = { name, views, finding, told: null };
+  post({ type: 'opened', opened });
 }
 
 function problemOf({ label }: Trace, { line, process, reason, found, expected, absent }: ClockProblem): string {

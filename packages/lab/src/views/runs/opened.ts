@@ -1,24 +1,24 @@
-/** What the view shows of a file. The worker makes it, and the page draws it. */
+/** What the Runs view shows of a file. The worker computes it, and the page draws it. */
 
 import type { Chart } from '@polder/core/clocks';
 import type { Plan } from '../../run/messages.ts';
 import type { OwnScenario } from '../../run/own-scenario.ts';
-import type { Replayed } from './replay.ts';
-import type { Told } from './told.ts';
+import type { ReplayRequest } from './replay.ts';
+import type { ReplayedRun } from './replayed-run.ts';
 
-/** One way to look at a file, such as only what a violation depends on. */
+/** One chart of a file, such as only the events that a violation depends on. */
 export interface NamedChart {
   readonly name: string;
   readonly chart: Chart;
 }
 
-/** The place of a mark in the file, whichever view is drawn. */
+/** Identifies a mark within the file, across all its charts. */
 export type MarkId = number;
 
 export interface Step {
   readonly id: MarkId;
   readonly text: string;
-  /** What is the case after it, such as `x is 2`. */
+  /** The state after the step, such as `x is 2`. */
   readonly after: string;
 }
 
@@ -26,25 +26,25 @@ export interface Finding {
   readonly result: 'kept' | 'broken' | 'unknown' | 'read';
   readonly title: string;
   readonly more: string;
-  /** The place that people should see first, or null. */
+  /** The mark to show first, or null. */
   readonly focus: MarkId | null;
-  /** Operations that matter most, in an order that the rules allow. The last one breaks it if `result` is `broken`. */
+  /** The most relevant operations, in a valid order. If `result` is `broken`, the last one is the violation. */
   readonly order: { readonly title: string; readonly steps: readonly Step[]; readonly leftOut: number } | null;
-  /** Sentences such as which lines were left out. */
+  /** Remarks, such as which lines were skipped. */
   readonly notes: readonly string[];
 }
 
-export interface Opened {
+export interface OpenedFile {
   readonly name: string;
   readonly views: readonly NamedChart[];
   readonly finding: Finding;
-  /** The run, which the page can show in its ring of replicas. null: the file is none. */
-  readonly told: Told | null;
-  /** How to play the run of a saved page again, or null if the page has no link. Other files leave it out. */
+  /** The run, which the page can show in its ring of replicas. null if the file is not a run. */
+  readonly told: ReplayedRun | null;
+  /** How to replay the run of a saved page, or null if the page has no link. Absent for other files. */
   readonly plan?: Plan | null;
 }
 
-/** What is told while a file is read. `share`: from 0 to 1, or null if nobody knows. */
+/** A progress report while a file is read. `share` is from 0 to 1, or null if unknown. */
 export interface Progress {
   readonly text: string;
   readonly share: number | null;
@@ -52,21 +52,21 @@ export interface Progress {
 
 export type ToView =
   | ({ readonly type: 'progress' } & Progress)
-  /** The diagram is ready, and what it means is still being checked. */
-  | { readonly type: 'opened'; readonly opened: Opened }
-  /** `view`: a better first one, if there is one. */
+  /** The diagram is ready, but the check is still running. */
+  | { readonly type: 'opened'; readonly opened: OpenedFile }
+  /** `view` is a more relevant chart to show first, if any. */
   | { readonly type: 'found'; readonly finding: Finding; readonly view: NamedChart | null }
   | { readonly type: 'failed'; readonly sentence: string }
   | { readonly type: 'done' };
 
-export type Tell = (message: ToView) => void;
+export type PostToView = (message: ToView) => void;
 
 export interface ToWorker {
   readonly name: string;
   /** The content of a file, or a run of the page. */
-  readonly source: Uint8Array | Replayed;
-  /** A mistake of the zoo that all members of a trace make, by its ID in `BUGS`, or null. */
+  readonly source: Uint8Array | ReplayRequest;
+  /** A bug of the zoo to inject into all members, by its ID in `BUGS`, or null. */
   readonly bug: string | null;
-  /** People's own scenario, to which a trace may belong, or null. */
+  /** The user's own scenario, to which a trace may belong, or null. */
   readonly own: OwnScenario | null;
 }

@@ -1,45 +1,45 @@
-/** Runs a trace, a seed or what people did on the page again, and notes what happens. */
+/** Replays a trace, a seed or the user's changes, and records the story of the run. */
 import { type ProtocolTypes, type Run, StoryRecorder, type StoryStep, Timeline } from '@polder/core/simulation';
-import { beginning, engineOf } from '../../engine/beginning.ts';
-import { Lane, type Listening, repeat } from '../../engine/lane.ts';
+import { Lane, type RecorderSlot, reapply } from '../../engine/lane.ts';
+import { engineOf, prepareRun } from '../../engine/prepare-run.ts';
 import type { TimedChange } from '../../run/changes.ts';
 import type { Setup } from '../../run/setup.ts';
-import type { Tell } from './opened.ts';
-import type { Told } from './told.ts';
+import type { PostToView } from './opened.ts';
+import type { ReplayedRun } from './replayed-run.ts';
 
-export interface Replayed {
+export interface ReplayRequest {
   readonly setup: Setup;
-  /** Where the code of people's own scenario is, or null. */
+  /** The path of the user's own scenario, or null. */
   readonly code: string | null;
-  /** What people did in the run. */
+  /** The user's changes to the run. */
   readonly changes: readonly TimedChange[];
-  /** Where the run ends unless it ends by itself before, or null. */
+  /** The time at which to stop if the run has not ended, or null. */
   readonly untilUs: number | null;
 }
 
-const EVENTS_BETWEEN_NEWS = 500;
+const EVENTS_PER_PROGRESS = 500;
 
 type AnyRun = Run<ProtocolTypes>;
 
 export async function replay(
-  { setup, code, changes, untilUs }: Replayed,
-  tell: Tell,
-): Promise<Omit<Told, 'name' | 'broken'>> {
+  { setup, code, changes, untilUs }: ReplayRequest,
+  post: PostToView,
+): Promise<Omit<ReplayedRun, 'name' | 'broken'>> {
   const engine = await engineOf(setup, code);
-  const listening: Listening = { recorder: null };
-  const { begin, language } = await beginning(setup, engine, () => listening.recorder);
-  const lane = new Lane(new Timeline(begin), listening, language);
+  const listening: RecorderSlot = { recorder: null };
+  const { begin, adapter } = await prepareRun(setup, engine, () => listening.recorder);
+  const lane = new Lane(new Timeline(begin), listening, adapter);
   for (const { atUs, change } of changes) {
     reach(lane, atUs);
     lane.change(atUs, change);
   }
   const run = begin();
   const account = new StoryRecorder(run);
-  for (const deed of lane.deeds) {
-    advance(run, tell, ({ simulation }) => simulation.events >= deed.event);
-    repeat(run, deed);
+  for (const applied of lane.changes) {
+    advance(run, post, ({ simulation }) => simulation.events >= applied.event);
+    reapply(run, applied);
   }
-  advance(run, tell, ({ simulation }) => untilUs !== null && simulation.nowUs >= untilUs);
+  advance(run, post, ({ simulation }) => untilUs !== null && simulation.nowUs >= untilUs);
   account.observe();
   const { violation, clients, simulation } = run;
   const steps: readonly StoryStep[] = account.steps;
@@ -52,13 +52,13 @@ export async function replay(
   };
 }
 
-/** The engine has made each change after the last event that was known at its time. */
+/** Runs up to a change, as the engine did, so that it is applied after the same event. */
 function reach(lane: Lane, atUs: number): void {
-  while (!lane.isOver && lane.endUs <= atUs) lane.run(atUs + 1, EVENTS_BETWEEN_NEWS);
+  while (!lane.isOver && lane.endUs <= atUs) lane.run(atUs + 1, EVENTS_PER_PROGRESS);
 }
 
-function advance(run: AnyRun, tell: Tell, isReached: (run: AnyRun) => boolean): void {
+function advance(run: AnyRun, post: PostToView, isReached: (run: AnyRun) => boolean): void {
   for (let events = 1; !isReached(run) && run.step(); events++) {
-    if (events % EVENTS_BETWEEN_NEWS === 0) tell({ type: 'progress', text: 'Running it again', share: null });
+    if (events % EVENTS_PER_PROGRESS === 0) post({ type: 'progress', text: 'Running it again', share: null });
   }
 }

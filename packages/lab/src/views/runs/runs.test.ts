@@ -11,8 +11,8 @@ import { clientLanes } from './file-charts.ts';
 import { coneOf, Files, type ReaderWorker } from './files.ts';
 import { layOut, markAt } from './layout.ts';
 import { open } from './open.ts';
-import { presentRun } from './open-files.ts';
-import type { Finding, Opened, ToWorker } from './opened.ts';
+import { currentRun } from './open-files.ts';
+import type { Finding, OpenedFile, ToWorker } from './opened.ts';
 import { replay } from './replay.ts';
 
 /** The mistake that the members of the example make. */
@@ -21,16 +21,16 @@ const BUG = 'r9-leader-reads-unconfirmed';
 const example = (file: string): string => readFileSync(new URL(`./examples/${file}`, import.meta.url), 'utf8');
 
 /** Returns what the view shows in the end. */
-async function opened(content: string | Uint8Array, bug: string | null = null): Promise<Opened> {
-  let shown: Opened | null = null;
+async function opened(content: string | Uint8Array, bug: string | null = null): Promise<OpenedFile> {
+  let shown: OpenedFile | null = null;
   const source = typeof content === 'string' ? new TextEncoder().encode(content) : content;
   await open({ name: 'file', source, bug, own: null }, (message) => {
     if (message.type === 'opened') shown = message.opened;
     if (message.type !== 'found' || shown === null) return;
     const { finding, view } = message;
-    shown = { ...(shown as Opened), finding, views: [...(view === null ? [] : [view]), ...(shown as Opened).views] };
+    shown = { ...(shown as OpenedFile), finding, views: [...(view === null ? [] : [view]), ...(shown as OpenedFile).views] };
   });
-  return shown as unknown as Opened;
+  return shown as unknown as OpenedFile;
 }
 
 const history = (events: readonly Partial<HistoryEvent>[]): string =>
@@ -47,7 +47,7 @@ const history = (events: readonly Partial<HistoryEvent>[]): string =>
     })),
   );
 
-const chartOf = (file: Opened, view = 0): Chart => file.views[view]?.chart as Chart;
+const chartOf = (file: OpenedFile, view = 0): Chart => file.views[view]?.chart as Chart;
 const frame = (chart: Chart) => ({ width: 900, height: 600, top: 0, window: { from: 0, to: chart.length } });
 
 describe('a saved page', () => {
@@ -102,13 +102,13 @@ describe('a trace', () => {
   });
 
   test('of another broken promise begins at what broke it, in each view', async () => {
-    let shown: Opened | null = null;
+    let shown: OpenedFile | null = null;
     const setup = { protocol: 'raft', members: 5, seed: 6, course: 'hunt', bug: 's1-half-elects' } as const;
     const source = { setup, code: null, changes: [], untilUs: null };
     await open({ name: 'seed', source, bug: null, own: null }, (message) => {
       if (message.type === 'opened') shown = message.opened;
     });
-    const { finding, views } = shown as unknown as Opened;
+    const { finding, views } = shown as unknown as OpenedFile;
     expect(finding.more).toBe('This breaks "Election Safety".');
     const [, second] = /^[A-E] and ([A-E]) both lead term \d+\.$/.exec(finding.title) ?? expect.fail(finding.title);
     for (const { chart } of views) {
@@ -134,7 +134,7 @@ describe('a trace', () => {
       run.seek(run.atUs.value + 150_000);
       await settle();
     }
-    const { source } = presentRun(run);
+    const { source } = currentRun(run);
     if (source instanceof Uint8Array) expect.fail('it is a run of the page');
     const { history, steps } = await replay(source, () => {});
     const past = (run.recording?.history ?? []).filter(({ time }) => time <= run.atUs.value);

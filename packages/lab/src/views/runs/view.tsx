@@ -8,7 +8,7 @@ import { formatAddress } from '../../run/address.ts';
 import { ownScenario } from '../../run/own-scenario.ts';
 import type { RunStore } from '../../run/store.ts';
 import type { Files } from './files.ts';
-import { openFiles as files, presentPlan, presentRun } from './open-files.ts';
+import { openFiles as files, currentPlan, currentRun } from './open-files.ts';
 import type { ToWorker } from './opened.ts';
 import { Chosen, Controls, Diagram, Overview, Told } from './viewer.tsx';
 
@@ -64,7 +64,7 @@ async function openPresent(run: RunStore): Promise<void> {
     return;
   }
   followed = JSON.stringify(run.plan);
-  files.open(presentRun(run));
+  files.open(currentRun(run));
 }
 
 /** `polder lab FILE` serves the file, and names it in the address. */
@@ -78,7 +78,7 @@ async function openServed(path: string, name: string): Promise<void> {
 
 /** Shows the chosen moment in the ring of replicas. */
 async function watch(): Promise<void> {
-  const present = await presentPlan();
+  const present = await currentPlan();
   if (present === null) return;
   followed = JSON.stringify(present.plan);
   location.hash = formatAddress({ view: 'cluster', ...present, pick: '', engine: '', viewState: '' });

@@ -217,8 +217,8 @@ export function Diagram({ files }: { readonly files: Files }): JSX.Element {
   });
   /** Scrolls the lanes, if they need more than there is. */
   const scroll = (by: number): void => {
-    const most = (shapes.peek()?.contentHeight ?? 0) - size.peek().height;
-    top.value = Math.max(0, Math.min(most, top.peek() + by));
+    const max = (shapes.peek()?.contentHeight ?? 0) - size.peek().height;
+    top.value = Math.max(0, Math.min(max, top.peek() + by));
   };
   const perPx = (): number => {
     const { from, to } = files.window.peek();
@@ -340,7 +340,7 @@ function overviewOf({ marks, spans, length }: Chart, width: number, height: numb
     columns[column] = (columns[column] ?? 0) + 1;
     if (tone === 'fault' || tone === 'bad') trouble[column] = 1;
   }
-  const most = Math.max(...columns);
+  const max = Math.max(...columns);
   const blocks: Block[] = [];
   const middle = height - 12;
   for (const { x, endX, type } of spans) {
@@ -355,7 +355,7 @@ function overviewOf({ marks, spans, length }: Chart, width: number, height: numb
   }
   for (const [column, count] of columns.entries()) {
     if (count === 0) continue;
-    const high = Math.max(2, (count / most) * (middle - 6));
+    const high = Math.max(2, (count / max) * (middle - 6));
     blocks.push({
       x: column * COLUMN,
       width: COLUMN - 1,

@@ -2,12 +2,12 @@
 import { open } from './open.ts';
 import type { ToView, ToWorker } from './opened.ts';
 
-const tell = (message: ToView): void => postMessage(message);
+const post = (message: ToView): void => postMessage(message);
 
 onmessage = async ({ data }: MessageEvent<ToWorker>): Promise<void> => {
   try {
-    await open(data, tell);
+    await open(data, post);
   } catch (error) {
-    tell({ type: 'failed', sentence: error instanceof Error ? error.message : String(error) });
+    post({ type: 'failed', sentence: error instanceof Error ? error.message : String(error) });
   }
 };

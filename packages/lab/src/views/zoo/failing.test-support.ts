@@ -1,18 +1,18 @@
-/** Finds runs in which a mistake shows, and plays them in the engine, as the page does. */
+/** Finds runs in which a bug shows, and plays them in the engine, as the page does. */
 import { expect } from 'vitest';
 import { newRun } from '../../engine/session.test-support.ts';
 import { sceneAt } from '../../run/scene.ts';
 import type { Setup } from '../../run/setup.ts';
 import { setupOfTrace } from '../../run/trace-link.ts';
 import { firstDifference } from '../../worlds/difference.ts';
-import { type Mistake, mistakeOf } from './mistakes.ts';
+import { loadBugScenario } from './bug-scenario.ts';
+import { findBug, type ZooBug } from './bugs.ts';
 import { type Compared, drawnScene } from './scenes.ts';
-import { stagingOf } from './stagings.ts';
 import { requestsOf, storyOf } from './story.ts';
-import { shorten, tryMistake } from './trials.ts';
+import { runTrial, shrinkRun } from './trials.ts';
 
-export function known(id: string): Mistake {
-  return mistakeOf(id) ?? expect.fail(`there is no mistake "${id}"`);
+export function known(id: string): ZooBug {
+  return findBug(id) ?? expect.fail(`there is no bug "${id}"`);
 }
 
 async function played(setup: Setup, untilUs: number) {
@@ -24,14 +24,14 @@ async function played(setup: Setup, untilUs: number) {
 
 /** Returns the first run that the view shows after this seed. */
 export async function failing(id: string, after = 0) {
-  const mistake = known(id);
-  const staging = await stagingOf(mistake);
+  const bug = known(id);
+  const bugScenario = await loadBugScenario(bug);
   for (let seed = after + 1; seed <= after + 100; seed++) {
-    const short = tryMistake(staging, mistake, seed).isFailure ? shorten(staging, mistake, seed) : null;
+    const short = runTrial(bugScenario, bug, seed).isFailure ? shrinkRun(bugScenario, bug, seed) : null;
     if (short === null) continue;
     const setup = await setupOfTrace(short.trace, null);
     const { recording, run, settle } = await played(setup, 1e10);
-    const story = storyOf(recording, { mistake, asked: short.asked });
+    const story = storyOf(recording, { bug, asked: short.asked });
     const drawn = (atUs: number) => drawnScene(sceneAt(recording, atUs, 0), story);
     const compare = async (): Promise<Compared> => {
       const recordings = {

@@ -1,4 +1,4 @@
-/** What the view knows beside the run that is shown: the search, the story of the run found, and where one is in it. */
+/** The state of the zoo view: the search, the story of the failing run, and the position in that story. */
 
 import { computed, effect, type ReadonlySignal, signal, untracked } from '@preact/signals';
 import type { RunStore } from '../../run/store.ts';
@@ -6,57 +6,57 @@ import { setupOfTrace } from '../../run/trace-link.ts';
 import { firstDifference } from '../../worlds/difference.ts';
 import { otherWorld } from '../../worlds/other-world.ts';
 import {
-  BROKEN_PROTOCOLS,
-  type BrokenProtocol,
-  MISTAKES,
-  type Mistake,
-  mistakeOf,
-  mistakesIn,
-  type Promised,
-} from './mistakes.ts';
+  bugsOfProtocol,
+  findBug,
+  type Guarantee,
+  ZOO_BUGS,
+  ZOO_PROTOCOLS,
+  type ZooBug,
+  type ZooProtocol,
+} from './bugs.ts';
 import type { Compared } from './scenes.ts';
 import { type Search, searchInWorkers } from './search.ts';
 import { requestsOf, type Stop, stopAt, storyOf } from './story.ts';
-import type { Short } from './trials.ts';
+import type { ShrunkRun } from './trials.ts';
 
 export interface Found {
-  readonly mistake: Mistake;
-  /** Whether the page has chosen the mistake and keeps its name to itself. */
+  readonly bug: ZooBug;
+  /** Whether the page chose the bug at random and hides its name. */
   readonly isSecret: boolean;
   readonly seed: number;
-  /** The replicas that clients asked, in order. Older links have only the last ones. */
+  /** The replica that received each request, in order. Older links have only the last ones. */
   readonly asked: readonly number[];
-  /** The mistake whose rule somebody has chosen, or empty. */
+  /** The bug whose rule the user has guessed, or empty. */
   readonly guess: string;
 }
 
-export function formatFound({ mistake, isSecret, seed, asked, guess }: Found): string {
-  return [mistake.id, isSecret ? 1 : 0, seed, asked.join('-'), guess].join('.');
+export function formatFound({ bug, isSecret, seed, asked, guess }: Found): string {
+  return [bug.id, isSecret ? 1 : 0, seed, asked.join('-'), guess].join('.');
 }
 
 /** Returns null if the address has no failing run. */
 export function parseFound(viewState: string): Found | null {
   const [, id = '', secret, seed, asked = '', guess = ''] =
     /^([\w-]+)\.([01])\.(\d{1,9})\.([\d-]*)\.([\w-]*)$/.exec(viewState) ?? [];
-  const mistake = mistakeOf(id);
-  if (mistake === undefined) return null;
+  const bug = findBug(id);
+  if (bug === undefined) return null;
   return {
-    mistake,
+    bug,
     isSecret: secret === '1',
     seed: Number(seed),
     asked: asked.split('-').map(Number),
-    guess: mistakeOf(guess)?.id ?? '',
+    guess: findBug(guess)?.id ?? '',
   };
 }
 
-/** Returns four mistakes, whose rules are the possible answers. The seed decides where the right one stands. */
-export function answersOf({ mistake, seed }: Found): readonly Mistake[] {
-  const answers = mistake.others.map((id) => mistakeOf(id)).filter((each) => each !== undefined);
-  const place = (seed * 7 + MISTAKES.indexOf(mistake)) % 4;
-  return [...answers.slice(0, place), mistake, ...answers.slice(place)];
+/** Returns four bugs, whose rules are the possible answers. The seed determines the position of the right one. */
+export function answersOf({ bug, seed }: Found): readonly ZooBug[] {
+  const answers = bug.others.map((id) => findBug(id)).filter((each) => each !== undefined);
+  const place = (seed * 7 + ZOO_BUGS.indexOf(bug)) % 4;
+  return [...answers.slice(0, place), bug, ...answers.slice(place)];
 }
 
-const HARM: { readonly [promised in Promised]: string } = {
+const HARM: { readonly [guarantee in Guarantee]: string } = {
   'one leader': 'had two leaders at once',
   'saved writes stay': 'lost a saved write',
   'reads are up to date': 'gave an old answer',
@@ -64,42 +64,42 @@ const HARM: { readonly [promised in Promised]: string } = {
   'replicas agree': 'had two truths at once',
 };
 
-/** Says which promise the run breaks, but not why. */
-export function headlineOf({ mistake, seed }: Found): string {
-  return `Run ${seed} ${HARM[mistake.promised]}.`;
+/** Says which guarantee the run violates, but not why. */
+export function headlineOf({ bug, seed }: Found): string {
+  return `Run ${seed} ${HARM[bug.guarantee]}.`;
 }
 
-/** Says how both worlds end, or returns null if the run with the rule breaks a promise, too. */
-export function outcomeOf({ mistake }: Found, { withRule, withoutRule }: Compared['recordings']): string | null {
+/** Says how both worlds end, or returns null if the run with the rule also has a violation. */
+export function outcomeOf({ bug }: Found, { withRule, withoutRule }: Compared['recordings']): string | null {
   if ((withRule.ending?.violation?.atUs ?? Number.POSITIVE_INFINITY) <= withoutRule.endUs) return null;
-  return `The run without the rule ${HARM[mistake.promised]}; the same run with the rule did not.`;
+  return `The run without the rule ${HARM[bug.guarantee]}; the same run with the rule did not.`;
 }
 
-/** Later than the end of any run that breaks a promise. */
+/** Later than the end of any failing run. */
 const THE_END_US = 1e10;
-/** The picture moves for this many flights of a message before it rests at the next moment. */
+/** Playback starts this many message latencies before the next moment, and stops there. */
 const APPROACH_FLIGHTS = 3;
 
 export class Hunt {
   readonly #run: RunStore;
   readonly search: Search;
-  /** What is looked for at present, or was last. */
-  #wanted: { readonly mistake: Mistake; readonly isSecret: boolean } | null = null;
+  /** The bug that is being searched for, or was last. */
+  #wanted: { readonly bug: ZooBug; readonly isSecret: boolean } | null = null;
   /** Whether a new run waits to be shown from its first moment. */
   #isNew = false;
-  /** Whether somebody has just guessed, and waits for the two worlds. */
+  /** Whether the user has just guessed, and is waiting for the two worlds. */
   readonly #hasGuessed = signal(false);
-  /** Where the picture shall rest, or null. */
+  /** The time at which playback will stop, or null. */
   readonly #target = signal<number | null>(null);
-  /** The protocol whose mistakes are offered. */
-  readonly protocol: ReadonlySignal<BrokenProtocol>;
+  /** The protocol whose bugs are offered. */
+  readonly protocol: ReadonlySignal<ZooProtocol>;
   /** The failing run that the picture shows, or null. */
   readonly found: ReadonlySignal<Found | null>;
   readonly story: ReadonlySignal<readonly Stop[]>;
-  /** The number of the present moment in the story. */
+  /** The index of the current moment in the story. */
   readonly at: ReadonlySignal<number>;
   readonly isOver: ReadonlySignal<boolean>;
-  /** The run beside the same one with the rule, or null until both are known. */
+  /** The run, compared with the same run without the bug; null until both are known. */
   readonly compared: ReadonlySignal<Compared | null>;
 
   constructor(run: RunStore) {
@@ -109,8 +109,7 @@ export class Hunt {
       (sentence) => (run.notice.value = sentence),
     );
     this.protocol = computed(
-      () =>
-        this.found.value?.mistake.protocol ?? BROKEN_PROTOCOLS.find((each) => each === run.viewState.value) ?? 'raft',
+      () => this.found.value?.bug.protocol ?? ZOO_PROTOCOLS.find((each) => each === run.viewState.value) ?? 'raft',
     );
     this.found = computed(() => (run.setup.value.course.startsWith('trace-') ? parseFound(run.viewState.value) : null));
     this.story = computed(() => {
@@ -134,7 +133,7 @@ export class Hunt {
     });
   }
 
-  /** Begins to follow the run. Returns what ends it, and the search. */
+  /** Starts following the run. Returns a function that stops that, and the search. */
   start(): () => void {
     const { found, story } = this;
     const ends = [
@@ -144,7 +143,7 @@ export class Hunt {
         if (story.value.length > 0 && this.#isNew) this.show(0);
       }),
       effect(() => {
-        // Reading this starts the other world as soon as there is a story, so that nobody waits after the guess.
+        // Reading `compared` starts the other world as soon as there is a story, so that it is ready after the guess.
         if (this.compared.value === null || !this.#hasGuessed.value) return;
         this.#hasGuessed.value = false;
         untracked(() => this.toDifference());
@@ -158,35 +157,35 @@ export class Hunt {
       }),
     ];
     const present = found.peek();
-    if (present !== null) this.search.begin(present.mistake.id);
+    if (present !== null) this.search.begin(present.bug.id);
     return () => {
       for (const end of ends) end();
       this.search.stop();
     };
   }
 
-  /** Offers the mistakes of another protocol. */
-  offer(protocol: BrokenProtocol): void {
+  /** Offers the bugs of another protocol. */
+  offer(protocol: ZooProtocol): void {
     this.#run.viewState.value = protocol;
   }
 
-  /** Looks for the first run with this mistake, or with one that the page chooses. */
+  /** Searches for the first run that shows this bug, or a random bug if the ID is unknown. */
   find(id: string): void {
-    const mistakes = mistakesIn(this.protocol.peek());
-    const secret = mistakes[Math.floor(Math.random() * mistakes.length)] as Mistake;
-    const mistake = mistakes.find((each) => each.id === id);
-    this.#wanted = { mistake: mistake ?? secret, isSecret: mistake === undefined };
-    this.search.find(this.#wanted.mistake.id, 0);
+    const bugs = bugsOfProtocol(this.protocol.peek());
+    const secret = bugs[Math.floor(Math.random() * bugs.length)] as ZooBug;
+    const bug = bugs.find((each) => each.id === id);
+    this.#wanted = { bug: bug ?? secret, isSecret: bug === undefined };
+    this.search.find(this.#wanted.bug.id, 0);
   }
 
   findNext(): void {
     const found = this.found.peek();
     if (found === null || this.search.isWaiting.peek()) return;
     this.#wanted = found;
-    this.search.find(found.mistake.id, found.seed);
+    this.search.find(found.bug.id, found.seed);
   }
 
-  /** Goes back to the choice of mistakes. */
+  /** Goes back to the list of bugs. */
   leave(): void {
     this.search.stop();
     this.offer(this.protocol.peek());
@@ -205,7 +204,7 @@ export class Hunt {
     this.show(0);
   }
 
-  /** Shows a moment of the story at once. */
+  /** Jumps to a moment of the story. */
   show(number: number): void {
     this.#showAt(this.story.peek()[number]?.atUs ?? 0);
   }
@@ -217,7 +216,7 @@ export class Hunt {
     this.#run.seek(atUs);
   }
 
-  /** Lets the picture move on to the next moment, or shows it at once if it is on its way. */
+  /** Plays on to the next moment, or jumps there if playback is already under way. */
   next(): void {
     const now = this.#run.atUs.peek();
     const stop = this.story.peek().find(({ atUs }) => atUs > now);
@@ -230,7 +229,7 @@ export class Hunt {
     if (atUs !== undefined) this.#approach(atUs, 0);
   }
 
-  /** Lets both worlds run on until one of them breaks its promise. */
+  /** Plays both worlds until one of them has its violation. */
   toEnd(): void {
     this.#approach(this.story.peek().at(-1)?.atUs ?? 0, this.#run.atUs.peek());
   }
@@ -245,23 +244,23 @@ export class Hunt {
     run.play();
   }
 
-  async #onFound(short: Short | null): Promise<void> {
+  async #onFound(short: ShrunkRun | null): Promise<void> {
     if (this.#wanted === null) return;
     if (short === null) {
-      this.#run.notice.value = 'No further run breaks a promise. Choose another mistake.';
+      this.#run.notice.value = 'No further run fails. Choose another bug.';
       return;
     }
-    const { mistake, isSecret } = this.#wanted;
+    const { bug, isSecret } = this.#wanted;
     const setup = await setupOfTrace(short.trace, null);
     this.#isNew = true;
     this.#run.open({ setup, changes: [], first: null }, THE_END_US, '');
-    this.#run.viewState.value = formatFound({ ...short, mistake, isSecret, guess: '' });
+    this.#run.viewState.value = formatFound({ ...short, bug, isSecret, guess: '' });
   }
 }
 
 const hunts = new WeakMap<RunStore, Hunt>();
 
-/** Returns the same for all parts of the view. */
+/** Returns the instance that all components of the view share. */
 export function huntOf(run: RunStore): Hunt {
   const hunt = hunts.get(run) ?? new Hunt(run);
   hunts.set(run, hunt);

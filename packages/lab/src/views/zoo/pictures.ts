@@ -1,5 +1,5 @@
 /** The shapes of the view: a moment as a small picture, and the runs of a search as a strip with one line each. */
-import type { Layout, Place } from '../../ring/layout.ts';
+import type { Layout, ReplicaPosition } from '../../ring/layout.ts';
 import { groupsOf, riverOf } from '../../ring/river.ts';
 import { type Look, lookOf } from '../../ring/shapes.ts';
 import type { Scene, SceneEntry } from '../../run/scene.ts';
@@ -30,7 +30,7 @@ const RADIUS = { x: 44, y: 40 } as const;
 export function pictureOf(scene: Scene, lost = ''): Picture {
   const layout = smallLayout(scene.members.length);
   const members = scene.members.map((member): PictureMember => {
-    const { x, y, side } = layout.places[member.id - 1] as Place;
+    const { x, y, side } = layout.positions[member.id - 1] as ReplicaPosition;
     const newest = member.log.at(-1);
     const [, value = ''] = newest?.text.split('=') ?? [];
     const aside = (side === 'left' ? -1 : 1) * (PICTURE.disc + 12);
@@ -49,7 +49,7 @@ function lookOfCell({ text, isSaved }: SceneEntry, lost: string): CellLook {
 function smallLayout(members: number): Layout {
   const { width, height, disc } = PICTURE;
   const centre = { x: width / 2, y: height / 2 + 4 };
-  const places = Array.from({ length: members }, (_, i): Place => {
+  const places = Array.from({ length: members }, (_, i): ReplicaPosition => {
     const angle = (i * 2 * Math.PI) / members;
     const x = centre.x + Math.sin(angle) * RADIUS.x;
     return {
@@ -60,7 +60,17 @@ function smallLayout(members: number): Layout {
       y: centre.y - Math.cos(angle) * RADIUS.y,
     };
   });
-  return { width, height, isNarrow: true, centre, radiusX: RADIUS.x, radiusY: RADIUS.y, disc, halo: disc, places };
+  return {
+    width,
+    height,
+    isNarrow: true,
+    centre,
+    radiusX: RADIUS.x,
+    radiusY: RADIUS.y,
+    disc,
+    halo: disc,
+    positions: places,
+  };
 }
 
 export interface SeedShape {
@@ -92,10 +102,10 @@ const LINES_MIN = 100;
 export function seedStrip({ trials, shown, width, height }: SeedStripInput): SeedStrip {
   const all = [...trials.values()].sort((a, b) => a.seed - b.seed);
   const apart = width / Math.max(LINES_MIN, all.at(-1)?.seed ?? 0);
-  const most = Math.max(1, ...all.map(({ events }) => events));
+  const max = Math.max(1, ...all.map(({ events }) => events));
   const lines = all.map(({ seed, events, isFailure }): SeedShape => {
     // Failing runs end early, and would be the shortest.
-    const share = isFailure ? 1 : 0.25 + (0.5 * events) / most;
+    const share = isFailure ? 1 : 0.25 + (0.5 * events) / max;
     return { seed, x: (seed - 0.5) * apart, length: share * height, isFailure, isShown: seed === shown };
   });
   const failed = all.filter(({ isFailure }) => isFailure).length;

@@ -1,17 +1,23 @@
-/** A moment as the view draws it: with the clients of the story, and with a mark on what is lost. */
-import { type Asked, askedIn, clientsAt, peopleOf, valueText } from '../../run/asked.ts';
+/** Adds the story's clients to a scene, and marks the write that is lost. */
+import {
+  assignFigures,
+  type ClientOperation,
+  clientsAt,
+  operationsIn,
+  valueText,
+} from '../../run/client-operations.ts';
 import type { Recording } from '../../run/recording.ts';
-import { markingLost, type Scene, type SceneClient } from '../../run/scene.ts';
+import { markLost, type Scene, type SceneClient } from '../../run/scene.ts';
 import type { Difference, Worlds } from '../../worlds/difference.ts';
 import type { Stop } from './story.ts';
 
 /** `asked` are the requests that the clients show. */
 export function drawnScene(scene: Scene, story: readonly Stop[], asked = toldRequests(story)): Scene {
   const { lost = '', isEnd = false } = story.findLast(({ atUs }) => atUs <= scene.atUs) ?? {};
-  const { members } = markingLost(scene, lost);
+  const { members } = markLost(scene, lost);
   if (asked.length === 0) return { ...scene, members };
   const read = isEnd ? story.at(-1)?.asked.findLast(({ f }) => f === 'read') : undefined;
-  const people = peopleOf(asked, members.length);
+  const people = assignFigures(asked, members.length);
   const wronged = read === undefined ? -1 : people[asked.findIndex((each) => isSame(each, read))];
   const clients = clientsOf(scene, asked, people).map((client, person): SceneClient => {
     if (person !== wronged) return client;
@@ -21,15 +27,15 @@ export function drawnScene(scene: Scene, story: readonly Stop[], asked = toldReq
   return { ...scene, members, clients };
 }
 
-/** What is known of a run and of the same run with the rule. */
+/** A failing run, and the same run without the bug. */
 export interface Compared {
   readonly recordings: Worlds<Recording>;
   readonly difference: Difference | null;
-  /** All that clients asked in the run without the rule. */
-  readonly requests: readonly Asked[];
+  /** All operations of the run with the bug. */
+  readonly requests: readonly ClientOperation[];
 }
 
-/** Returns a moment of both worlds. The same person makes the same request in both. */
+/** Returns a moment of both worlds. The same figure makes the same request in both. */
 export function drawnWorlds(scenes: Worlds<Scene>, story: readonly Stop[], compared: Compared): Worlds<Scene> {
   const { recordings, difference, requests } = compared;
   const { withRule, withoutRule } = scenes;
@@ -38,25 +44,25 @@ export function drawnWorlds(scenes: Worlds<Scene>, story: readonly Stop[], compa
   const asked = differing === undefined ? toldRequests(story) : [differing];
   const drawn = drawnScene(withoutRule, story, asked);
   if (asked.length === 0) return { withRule, withoutRule: drawn };
-  const others = askedIn(recordings.withRule, []);
-  const answered = asked.map((each): Asked => {
+  const others = operationsIn(recordings.withRule, []);
+  const answered = asked.map((each): ClientOperation => {
     const { value = each.value, end = null } = others[requests.findIndex((other) => isSame(each, other))] ?? {};
     return { ...each, value, end };
   });
-  const clients = clientsOf(withRule, answered, peopleOf(asked, withRule.members.length));
+  const clients = clientsOf(withRule, answered, assignFigures(asked, withRule.members.length));
   return { withRule: { ...withRule, clients }, withoutRule: drawn };
 }
 
-function toldRequests(story: readonly Stop[]): readonly Asked[] {
+function toldRequests(story: readonly Stop[]): readonly ClientOperation[] {
   return [...new Set(story.flatMap((stop) => stop.asked))].sort((a, b) => a.beganUs - b.beganUs);
 }
 
-function isSame(a: Asked, b: Asked): boolean {
+function isSame(a: ClientOperation, b: ClientOperation): boolean {
   return a.beganUs === b.beganUs && a.member === b.member && a.f === b.f && a.value === b.value;
 }
 
-/** Only links between replicas are cut, but a line across the water would say that the cut does not hold. */
-function clientsOf({ members, atUs, cuts }: Scene, asked: readonly Asked[], people: number[]): SceneClient[] {
+/** Hides the clients' lines during a partition: a line across the river would suggest that the partition leaks. */
+function clientsOf({ members, atUs, cuts }: Scene, asked: readonly ClientOperation[], people: number[]): SceneClient[] {
   const clients = clientsAt(asked, members.length, atUs, 0, people);
   return cuts.length > 0 ? clients.map((client) => ({ ...client, member: 0 })) : clients;
 }

@@ -1,69 +1,69 @@
-/** Looks for runs in which a mistake shows: one seed after the other, in several workers at once. */
+/** Searches for runs in which a bug shows, by running consecutive seeds in several workers. */
 import { signal } from '@preact/signals';
-import type { Short, Trial } from './trials.ts';
+import type { ShrunkRun, Trial } from './trials.ts';
 
 export interface ToSearcher {
   readonly type: 'try' | 'shorten';
-  readonly mistake: string;
+  readonly bug: string;
   readonly seed: number;
 }
 
 export type ToSearch =
   | { readonly type: 'tried'; readonly trial: Trial }
   /** `short` is null if the run cannot be shown. */
-  | { readonly type: 'shortened'; readonly short: Short | null };
+  | { readonly type: 'shortened'; readonly short: ShrunkRun | null };
 
-/** A worker, or in tests what takes its place. */
+/** A worker, or a test double. */
 export interface Searcher {
   readonly ask: (question: ToSearcher, onAnswer: (answer: ToSearch) => void) => void;
   readonly end: () => void;
 }
 
-/** So many seeds run in any case, so that people see how often the mistake shows. */
+/** At least this many seeds always run, so that the user sees how often the bug shows. */
 const SEEDS = 100;
 const SEEDS_MAX = 2_000;
 
 export class Search {
   /** The runs so far, by their seeds. Seeds begin with 1. */
   readonly trials = signal<ReadonlyMap<number, Trial>>(new Map());
-  /** Whether somebody waits for a failing run. */
+  /** Whether the user is waiting for a failing run. */
   readonly isWaiting = signal(false);
   readonly #newSearcher: () => Searcher;
   readonly #count: number;
-  readonly #onFound: (short: Short | null) => void;
+  readonly #onFound: (short: ShrunkRun | null) => void;
   #searchers: readonly Searcher[] = [];
   #idle: Searcher[] = [];
-  #mistake = '';
+  #bug = '';
   /** The last seed that was begun. */
   #begun = 0;
-  /** The failing run is wanted that comes next after this seed. */
+  /** The search wants the first failing run after this seed. */
   #after = 0;
   #isShortening = false;
 
-  /** `onFound` is called with each run that `find` wanted, or with null if there is none. */
-  constructor(newSearcher: () => Searcher, count: number, onFound: (short: Short | null) => void) {
+  /** `onFound` is called with the result of each `find`, or with null if no run fails. */
+  constructor(newSearcher: () => Searcher, count: number, onFound: (short: ShrunkRun | null) => void) {
     this.#newSearcher = newSearcher;
     this.#count = count;
     this.#onFound = onFound;
   }
 
-  /** Begins to run seeds with this mistake, unless that is done already. */
-  begin(mistake: string): void {
-    if (mistake === this.#mistake) return;
+  /** Starts running seeds with this bug, unless that is already under way. */
+  begin(bug: string): void {
+    if (bug === this.#bug) return;
     this.stop();
-    this.#mistake = mistake;
+    this.#bug = bug;
     this.#begun = 0;
     this.trials.value = new Map();
     this.#searchers = Array.from({ length: this.#count }, this.#newSearcher);
-    for (const searcher of this.#searchers) this.#employ(searcher);
+    for (const searcher of this.#searchers) this.#assignWork(searcher);
   }
 
-  /** Looks for the first run after this seed in which the mistake shows. */
-  find(mistake: string, after: number): void {
-    this.begin(mistake);
+  /** Searches for the first run after this seed in which the bug shows. */
+  find(bug: string, after: number): void {
+    this.begin(bug);
     this.#after = after;
     this.isWaiting.value = true;
-    for (const searcher of this.#idle.splice(0)) this.#employ(searcher);
+    for (const searcher of this.#idle.splice(0)) this.#assignWork(searcher);
   }
 
   /** Ends all workers. */
@@ -71,12 +71,12 @@ export class Search {
     for (const searcher of this.#searchers) searcher.end();
     this.#searchers = [];
     this.#idle = [];
-    this.#mistake = '';
+    this.#bug = '';
     this.#isShortening = false;
     this.isWaiting.value = false;
   }
 
-  #employ(searcher: Searcher): void {
+  #assignWork(searcher: Searcher): void {
     const wanted = this.isWaiting.peek() && !this.#isShortening ? firstFailure(this.trials.peek(), this.#after) : null;
     if (wanted !== null) {
       this.#isShortening = true;
@@ -89,7 +89,7 @@ export class Search {
   }
 
   #ask(searcher: Searcher, type: ToSearcher['type'], seed: number): void {
-    searcher.ask({ type, mistake: this.#mistake, seed }, (answer) => {
+    searcher.ask({ type, bug: this.#bug, seed }, (answer) => {
       if (answer.type === 'tried') {
         this.trials.value = new Map(this.trials.peek()).set(seed, answer.trial);
       } else {
@@ -97,11 +97,11 @@ export class Search {
         if (answer.short === null) this.#after = seed;
         else this.#end(answer.short);
       }
-      for (const each of [searcher, ...this.#idle.splice(0)]) this.#employ(each);
+      for (const each of [searcher, ...this.#idle.splice(0)]) this.#assignWork(each);
     });
   }
 
-  #end(short: Short | null): void {
+  #end(short: ShrunkRun | null): void {
     this.isWaiting.value = false;
     this.#onFound(short);
   }
@@ -110,7 +110,10 @@ export class Search {
 /** More workers would hardly find anything sooner. */
 const SEARCHERS_MAX = 4;
 
-export function searchInWorkers(onFound: (short: Short | null) => void, onError: (sentence: string) => void): Search {
+export function searchInWorkers(
+  onFound: (short: ShrunkRun | null) => void,
+  onError: (sentence: string) => void,
+): Search {
   const newSearcher = (): Searcher => {
     const worker = new Worker(new URL('./worker.ts', import.meta.url), { type: 'module' });
     worker.onerror = ({ message }) => onError(`The search has failed: ${message}`);

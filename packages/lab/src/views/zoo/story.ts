@@ -4,10 +4,10 @@ import type { HistoryEvent } from '@polder/core/checkers';
 import type { TracedViolation } from '@polder/core/simulation';
 import type { Words } from '../../ring/names.tsx';
 import { groupsOf } from '../../ring/river.ts';
-import { type Asked, askedIn, valueText } from '../../run/asked.ts';
+import { type ClientOperation, operationsIn, valueText } from '../../run/client-operations.ts';
 import { countUntil, latest, type MemberState, type Moment, type Recording } from '../../run/recording.ts';
 import { nameOf } from '../../run/scene.ts';
-import type { Mistake } from './mistakes.ts';
+import type { ZooBug } from './bugs.ts';
 
 interface Told {
   /** A few words for the small picture. */
@@ -19,7 +19,7 @@ interface Told {
 /** A moment, with the requests of which its text speaks. */
 interface AnswerStop extends Told {
   readonly atUs: number;
-  readonly asked: readonly Asked[];
+  readonly asked: readonly ClientOperation[];
 }
 
 export interface Stop extends AnswerStop {
@@ -41,24 +41,24 @@ interface Outcome {
 
 /** What a link says about a run, beside the run itself. */
 interface Known {
-  readonly mistake: Pick<Mistake, 'promised'>;
+  readonly bug: Pick<ZooBug, 'guarantee'>;
   /** The replicas that clients asked, in order. Older links have only some, up to the last read. */
   readonly asked: readonly number[];
 }
 
 /** Returns all that clients asked in a run. */
-export function requestsOf(recording: Recording, { asked: members }: Pick<Known, 'asked'>): readonly Asked[] {
-  const reads = askedIn(recording, []).findLastIndex(({ f }) => f === 'read') + 1;
-  return askedIn(recording, [...Array<number>(Math.max(0, reads - members.length)).fill(0), ...members]);
+export function requestsOf(recording: Recording, { asked: members }: Pick<Known, 'asked'>): readonly ClientOperation[] {
+  const reads = operationsIn(recording, []).findLastIndex(({ f }) => f === 'read') + 1;
+  return operationsIn(recording, [...Array<number>(Math.max(0, reads - members.length)).fill(0), ...members]);
 }
 
 /** Returns an empty story while the end of the run is not known. */
 export function storyOf(recording: Recording, known: Known): readonly Stop[] {
   const violation = recording.ending?.violation ?? null;
   if (violation === null) return [];
-  const { mistake } = known;
+  const { bug } = known;
   const asked = requestsOf(recording, known);
-  const noticed = mistake.promised === 'saved writes stay' ? noticedLoss(recording, asked) : null;
+  const noticed = bug.guarantee === 'saved writes stay' ? noticedLoss(recording, asked) : null;
   if (noticed !== null) return noticed;
   const endAfter = (atUs: number): End => endOf(recording, violation, asked, trouble(recording, atUs, recording.endUs));
   const stops = recording.moments.some(({ type }) => type === 'elected')
@@ -71,7 +71,7 @@ export function storyOf(recording: Recording, known: Known): readonly Stop[] {
 }
 
 /** Tells a run that goes on after a loss, until the client of the write reads. Returns null for any other run. */
-function noticedLoss(recording: Recording, asked: readonly Asked[]): Stop[] | null {
+function noticedLoss(recording: Recording, asked: readonly ClientOperation[]): Stop[] | null {
   const last = asked.at(-1);
   const healedUs = recording.faults.findLast(({ fault }) => fault.type === 'heal')?.atUs;
   const write = asked
@@ -103,7 +103,7 @@ function noticedLoss(recording: Recording, asked: readonly Asked[]): Stop[] | nu
 }
 
 /** Tells of replicas that stop by themselves, because a leader contradicts what they know as saved. */
-function selfStop(recording: Recording, lost: string, write: Asked, fromUs: number, toUs: number): Stop[] {
+function selfStop(recording: Recording, lost: string, write: ClientOperation, fromUs: number, toUs: number): Stop[] {
   const crashes = (id: number, atUs: number): boolean =>
     recording.faults.some((each) => each.atUs === atUs && each.fault.type === 'crash' && each.fault.member === id);
   const stops = recording.members.flatMap((states, id) => {
@@ -164,7 +164,7 @@ function copiesText(holders: readonly number[], reader: number, lost: string): W
 /** Tells the run by who leads and what is saved, above all the write that is `lost` in the end. */
 function leaderStops(
   recording: Recording,
-  asked: readonly Asked[],
+  asked: readonly ClientOperation[],
   endUs: number,
   lost: string,
 ): readonly AnswerStop[] {
@@ -243,7 +243,7 @@ type End = Told & Partial<Pick<Stop, 'lost' | 'asked'>>;
 function endOf(
   recording: Recording,
   { rule, details = {} }: TracedViolation,
-  asked: readonly Asked[],
+  asked: readonly ClientOperation[],
   before: Words,
 ): End {
   if (rule === 'Election Safety') return twoLeaders(recording, details, before);
@@ -343,7 +343,7 @@ function contradiction(recording: Recording, details: Details, before: Words): E
 /** Tells the run by what clients heard before its end, for protocols without a leader. */
 function answerStops(
   recording: Recording,
-  asked: readonly Asked[],
+  asked: readonly ClientOperation[],
   endUs: number,
   count: number,
 ): readonly AnswerStop[] {
@@ -359,7 +359,7 @@ function answerStops(
   });
 }
 
-type Heard = Asked & { readonly atUs: number; readonly type: HistoryEvent['type'] };
+type Heard = ClientOperation & { readonly atUs: number; readonly type: HistoryEvent['type'] };
 
 function toldAnswer(recording: Recording, { member, f, value, atUs, type }: Heard, before: Words): Told {
   const text = valueText(value);
@@ -378,7 +378,7 @@ function toldAnswer(recording: Recording, { member, f, value, atUs, type }: Hear
 }
 
 /** Tells why the last answer is wrong. */
-function wrongAnswer(asked: readonly Asked[], before: Words): End {
+function wrongAnswer(asked: readonly ClientOperation[], before: Words): End {
   const read = asked.findLast(({ f, end }) => f === 'read' && end?.type === 'ok');
   if (read === undefined) return { title: 'A wrong answer', main: before, more: [] };
   const got = valueText(read.value);

@@ -1,4 +1,4 @@
-/** Find the bug: a mistake is switched on, and the page looks for a run in which it shows. */
+/** Find the bug: a bug is switched on, and the page looks for a run in which it shows. */
 import './zoo.css';
 import type { JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
@@ -12,15 +12,15 @@ import { PROTOCOLS } from '../../run/setup.ts';
 import { shownScene } from '../../run/store.ts';
 import { TwoWorlds } from '../../worlds/two-worlds.tsx';
 import { MembersTable } from '../cluster/members-table.tsx';
+import { bugsOfProtocol, paperOf, placeOf, ZOO_PROTOCOLS, type ZooProtocol } from './bugs.ts';
 import { answersOf, type Found, type Hunt, headlineOf, huntOf, outcomeOf } from './hunt.ts';
-import { BROKEN_PROTOCOLS, type BrokenProtocol, mistakesIn, paperOf, placeOf } from './mistakes.ts';
 import { PICTURE, type Picture, pictureOf, seedStrip } from './pictures.ts';
 import { drawnScene, drawnWorlds } from './scenes.ts';
 import type { Stop } from './story.ts';
 
 export const view: View = { Words, Stage };
 
-/** The form that the list of mistakes in the picture's place belongs to. */
+/** The form that the list of bugs in the picture's place belongs to. */
 const FORM = 'mistakes';
 
 function Words({ run }: ViewProps): JSX.Element {
@@ -62,7 +62,7 @@ function unbroken(words: Stop['main']): Stop['main'] {
   return words.map((part) => (typeof part === 'number' ? part : part.replaceAll(' = ', '\u00a0=\u00a0')));
 }
 
-const TASKS: { readonly [protocol in BrokenProtocol]: string } = {
+const TASKS: { readonly [protocol in ZooProtocol]: string } = {
   raft: 'Up to five replicas keep the same data, and make one classic mistake.',
   registers: 'Up to five replicas without a leader keep one value, and make one classic mistake.',
   paxos: 'Up to five replicas agree by Paxos, and make one classic mistake.',
@@ -100,7 +100,7 @@ function Choice({ hunt }: { readonly hunt: Hunt }): JSX.Element {
       </div>
       <fieldset class="protocols">
         <legend class="unseen">Protocol</legend>
-        {BROKEN_PROTOCOLS.map((id) => (
+        {ZOO_PROTOCOLS.map((id) => (
           <label key={id}>
             <input type="radio" name="protocol" checked={id === hunt.protocol.value} onChange={() => hunt.offer(id)} />
             <span>{PROTOCOLS[id].name}</span>
@@ -132,9 +132,9 @@ function Question({ hunt, found }: { readonly hunt: Hunt; readonly found: Found 
 }
 
 function Cause({ hunt, found }: { readonly hunt: Hunt; readonly found: Found }): JSX.Element {
-  const { mistake, guess } = found;
-  const isRight = guess === mistake.id;
-  const paper = paperOf(mistake);
+  const { bug, guess } = found;
+  const isRight = guess === bug.id;
+  const paper = paperOf(bug);
   const isOver = hunt.isOver.value;
   // An old answer is often the first difference and the end at once.
   const hasEnd = hunt.compared.value?.difference?.atUs !== hunt.story.value.at(-1)?.atUs;
@@ -146,11 +146,11 @@ function Cause({ hunt, found }: { readonly hunt: Hunt; readonly found: Found }):
         <p class={isRight ? 'verdict right' : 'verdict'}>
           {isRight ? 'Yes, they broke this rule:' : 'That rule held. They broke this one:'}
         </p>
-        <h1>{mistake.rule}</h1>
-        <p class="more">{mistake.why}</p>
+        <h1>{bug.rule}</h1>
+        <p class="more">{bug.why}</p>
         <p class="source">
           <a href={paper.url} target="_blank" rel="noreferrer">
-            Read it in {paper.name}, {mistake.section}
+            Read it in {paper.name}, {bug.section}
           </a>
         </p>
       </div>
@@ -227,12 +227,12 @@ function Mistakes({ hunt }: { readonly hunt: Hunt }): JSX.Element {
           <small>The page chooses one, and does not say which.</small>
         </span>
       </label>
-      {mistakesIn(protocol).map((mistake) => (
-        <label key={mistake.id}>
-          <input type="radio" name="mistake" value={mistake.id} form={FORM} />
+      {bugsOfProtocol(protocol).map((bug) => (
+        <label key={bug.id}>
+          <input type="radio" name="mistake" value={bug.id} form={FORM} />
           <span>
-            {mistake.name}
-            <small>{placeOf(mistake)}</small>
+            {bug.name}
+            <small>{placeOf(bug)}</small>
           </span>
         </label>
       ))}

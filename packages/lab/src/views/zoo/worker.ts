@@ -1,16 +1,17 @@
 /** Runs seeds beside the page. It answers each question with one message. */
-import { mistakeOf } from './mistakes.ts';
-import type { ToSearch, ToSearcher } from './search.ts';
-import { stagingOf } from './stagings.ts';
-import { shorten, tryMistake } from './trials.ts';
 
-onmessage = async ({ data: { type, mistake: id, seed } }: MessageEvent<ToSearcher>): Promise<void> => {
-  const mistake = mistakeOf(id);
-  if (mistake === undefined) throw new Error(`There is no mistake "${id}".`);
-  const staging = await stagingOf(mistake);
+import { loadBugScenario } from './bug-scenario.ts';
+import { findBug } from './bugs.ts';
+import type { ToSearch, ToSearcher } from './search.ts';
+import { runTrial, shrinkRun } from './trials.ts';
+
+onmessage = async ({ data: { type, bug: id, seed } }: MessageEvent<ToSearcher>): Promise<void> => {
+  const bug = findBug(id);
+  if (bug === undefined) throw new Error(`There is no bug "${id}".`);
+  const bugScenario = await loadBugScenario(bug);
   const answer: ToSearch =
     type === 'try'
-      ? { type: 'tried', trial: tryMistake(staging, mistake, seed) }
-      : { type: 'shortened', short: shorten(staging, mistake, seed) };
+      ? { type: 'tried', trial: runTrial(bugScenario, bug, seed) }
+      : { type: 'shortened', short: shrinkRun(bugScenario, bug, seed) };
   postMessage(answer);
 };

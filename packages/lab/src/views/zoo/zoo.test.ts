@@ -2,24 +2,24 @@ import { BUGS } from '@polder/core/simulation';
 import { describe, expect, test } from 'vitest';
 import { spoken as said } from '../../ring/names.tsx';
 import { type Scene, sceneAt } from '../../run/scene.ts';
+import { ZOO_BUGS } from './bugs.ts';
 import { failing, known } from './failing.test-support.ts';
 import { answersOf, type Found, formatFound, headlineOf, parseFound } from './hunt.ts';
-import { MISTAKES } from './mistakes.ts';
 import { pictureOf, seedStrip } from './pictures.ts';
 import { firstFailure, Search, type Searcher, type ToSearch, type ToSearcher } from './search.ts';
 import { stopAt } from './story.ts';
 import type { Trial } from './trials.ts';
 
 describe('the list of mistakes', () => {
-  test.each(MISTAKES.map((mistake) => [mistake.id, mistake] as const))('%s is a bug of the zoo', (id, mistake) => {
-    const bug = BUGS.find((each) => each.id === id) ?? expect.fail('the zoo has no such bug');
-    if (mistake.protocol === 'raft') expect(bug.caughtBy).toHaveProperty('raft');
-    const [section = ''] = /§[\d.]+|Figure 2/.exec(mistake.section) ?? [];
+  test.each(ZOO_BUGS.map((bug) => [bug.id, bug] as const))('%s is a bug of the zoo', (id, bug) => {
+    const inZoo = BUGS.find((each) => each.id === id) ?? expect.fail('the zoo has no such bug');
+    if (bug.protocol === 'raft') expect(inZoo.caughtBy).toHaveProperty('raft');
+    const [section = ''] = /§[\d.]+|Figure 2/.exec(bug.section) ?? [];
     // Here the zoo names another paper, which says the same.
     const elsewhere = ['r9-leader-reads-unconfirmed', 'b11-reads-without-order'];
-    if (!elsewhere.includes(id)) expect(bug.source).toContain(section);
-    expect(new Set([id, ...mistake.others]).size).toBe(4);
-    expect(mistake.others.map((other) => known(other).protocol)).toEqual(Array(3).fill(mistake.protocol));
+    if (!elsewhere.includes(id)) expect(inZoo.source).toContain(section);
+    expect(new Set([id, ...bug.others]).size).toBe(4);
+    expect(bug.others.map((other) => known(other).protocol)).toEqual(Array(3).fill(bug.protocol));
   });
 });
 
@@ -213,9 +213,9 @@ describe('the search', () => {
 });
 
 describe('the link', () => {
-  const FOUND: Found = { mistake: known('s1-half-elects'), isSecret: true, seed: 12, asked: [1, 3], guess: '' };
+  const FOUND: Found = { bug: known('s1-half-elects'), isSecret: true, seed: 12, asked: [1, 3], guess: '' };
 
-  test('keeps the mistake and the guess', () => {
+  test('keeps the bug and the guess', () => {
     for (const found of [FOUND, { ...FOUND, isSecret: false, guess: 's1-half-commits' }]) {
       expect(parseFound(formatFound(found))).toEqual(found);
     }
@@ -228,7 +228,7 @@ describe('the link', () => {
   });
 
   test('the question has four answers, one of them right, at a place that depends on the seed', () => {
-    const places = [1, 2, 3, 4].map((seed) => answersOf({ ...FOUND, seed }).indexOf(FOUND.mistake));
+    const places = [1, 2, 3, 4].map((seed) => answersOf({ ...FOUND, seed }).indexOf(FOUND.bug));
     expect(places.toSorted()).toEqual([0, 1, 2, 3]);
     expect(answersOf(FOUND)).toHaveLength(4);
     expect(headlineOf(FOUND)).toBe('Run 12 had two leaders at once.');

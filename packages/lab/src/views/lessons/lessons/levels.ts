@@ -169,5 +169,5 @@ export const levels: PictureLesson<'registers'> = {
 };
 
 function slowest(frame: Frame): Level {
-  return frame.levels.reduce((most, level) => (waitsMs(frame, A, level) > waitsMs(frame, A, most) ? level : most));
+  return frame.levels.reduce((max, level) => (waitsMs(frame, A, level) > waitsMs(frame, A, max) ? level : max));
 }

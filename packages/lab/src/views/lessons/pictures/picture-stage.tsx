@@ -1,7 +1,7 @@
 /** The picture of a lesson that has its own, and the time in it. */
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import type { PicturePlace } from '../place.ts';
+import type { PicturePosition } from '../position.ts';
 import { goOn, picturePlayer, presentFrame } from './show.ts';
 import { STAGES } from './stages.ts';
 
@@ -12,24 +12,24 @@ interface LoadedStage {
 }
 
 export interface PictureStageProps {
-  readonly place: PicturePlace;
+  readonly position: PicturePosition;
   readonly viewState: string;
 }
 
 /** Faster pictures are not shown frame by frame to people who want no motion. */
 const QUICK_MS = 300;
 
-export function PictureStage({ place, viewState }: PictureStageProps): JSX.Element | null {
-  const { picture } = place.lesson;
+export function PictureStage({ position, viewState }: PictureStageProps): JSX.Element | null {
+  const { picture } = position.lesson;
   const [stage, setStage] = useState<LoadedStage | null>(null);
   useEffect(() => void STAGES[picture]().then(setStage), [picture]);
-  const frame = presentFrame(place);
-  const { isPlaying } = picturePlayer(place);
+  const frame = presentFrame(position);
+  const { isPlaying } = picturePlayer(position);
   const frameMs = stage?.frameMs ?? 0;
   useEffect(() => {
     if (!isPlaying || frameMs === 0) return;
     const isHasty = frameMs < QUICK_MS && matchMedia('(prefers-reduced-motion: reduce)').matches;
-    const timer = setInterval(() => goOn(viewState, place, isHasty), frameMs);
+    const timer = setInterval(() => goOn(viewState, position, isHasty), frameMs);
     return () => clearInterval(timer);
   }, [isPlaying, frameMs, viewState]);
   if (stage === null || frame === null) return null;

@@ -1,6 +1,6 @@
 /**
- * The pictures of lessons that need another one than the ring. A lesson names the parts of what happens. A worker runs
- * them with Polder's code (`recording.ts` of each picture), and the page draws the frames one after the other (`stage.tsx`).
+ * The pictures of lessons that do not use the ring. A lesson lists the parts of what happens. A worker runs them with
+ * Polder's code (each picture's `recording.ts`), and the page draws the resulting frames (`stage.tsx`).
  */
 import type { JSX } from 'preact';
 import type * as calls from './calls/recording.ts';
@@ -9,7 +9,7 @@ import type * as fleet from './fleet/recording.ts';
 import type * as registers from './registers/recording.ts';
 import type * as seeds from './seeds/recording.ts';
 
-/** What each picture understands, and what it draws. */
+/** The input and frame types of each picture. */
 interface Pictures {
   readonly clocks: readonly [part: clocks.Part, frame: clocks.Frame];
   readonly registers: readonly [part: registers.Part, frame: registers.Frame];
@@ -22,8 +22,8 @@ export type PictureId = keyof Pictures;
 export type PartOf<Id extends PictureId> = Pictures[Id][0];
 export type FrameOf<Id extends PictureId> = Pictures[Id][1];
 
-/** Returns what one sees when `next` happens after `past`: at least the present moment. */
-export type Recording<Id extends PictureId> = (
+/** Returns the frames for `next`, given that `past` has happened. There is at least one. */
+export type RecordFrames<Id extends PictureId> = (
   past: readonly PartOf<Id>[],
   next: readonly PartOf<Id>[],
 ) => FrameOf<Id>[];

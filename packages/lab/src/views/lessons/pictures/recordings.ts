@@ -1,8 +1,8 @@
-/** Runs what lessons with a picture of their own tell. */
-import type { PictureId, Recording } from './pictures.ts';
+/** Computes the frames of lessons that have their own picture. */
+import type { PictureId, RecordFrames } from './pictures.ts';
 import type { Frames, Script } from './script.ts';
 
-const RECORDINGS: { readonly [Id in PictureId]: () => Promise<Recording<Id>> } = {
+const RECORDINGS: { readonly [Id in PictureId]: () => Promise<RecordFrames<Id>> } = {
   clocks: async () => (await import('./clocks/recording.ts')).recording,
   registers: async () => (await import('./registers/recording.ts')).recording,
   fleet: async () => (await import('./fleet/recording.ts')).recording,

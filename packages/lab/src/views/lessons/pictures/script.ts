@@ -1,8 +1,8 @@
-/** What the page and the worker say to each other about a step of a lesson. */
+/** The messages between the page and the worker that computes a step's frames. */
 import type { AnyPictureLesson } from '../lesson.ts';
 import type { PictureId } from './pictures.ts';
 
-/** A step without its texts. */
+/** A step without its text. */
 export interface Script {
   readonly picture: PictureId;
   /** What happened in the steps before. */
@@ -13,11 +13,11 @@ export interface Script {
 
 export interface Frames {
   readonly frames: readonly unknown[];
-  /** The number of the frame that one sees at the question, from 0. The answer begins with it. */
+  /** The index of the frame shown at the question, with which the answer begins. */
   readonly asked: number;
 }
 
-/** `id` says which step it is about. */
+/** `id` identifies the step. */
 export interface ToWorker {
   readonly id: number;
   readonly script: Script;

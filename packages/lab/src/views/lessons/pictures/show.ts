@@ -1,7 +1,7 @@
 /** Shows the frames of a step one after the other: until the question, and then the answer. */
 import { batch, signal } from '@preact/signals';
-import type { PicturePlace } from '../place.ts';
-import { begin, type Player, progressOf, seen } from '../progress.ts';
+import type { PicturePosition } from '../position.ts';
+import { begin, markSeen, type Player, progressOf } from '../progress.ts';
 import { type Frames, scriptOf, type ToPage, type ToWorker } from './script.ts';
 
 /** The frames of the present step. Those of the step before stay until the worker has them, if their picture is the same. */
@@ -15,7 +15,7 @@ let picture = '';
 /** How many steps were entered, and whether the frames of the last one are there. */
 let [entered, isReady] = [0, false];
 
-export function enterPicture(viewState: string, { lesson, index }: PicturePlace): void {
+export function enterPicture(viewState: string, { lesson, index }: PicturePosition): void {
   begin(viewState);
   worker ??= startWorker();
   isReady = false;
@@ -43,13 +43,13 @@ function startWorker(): Worker {
 }
 
 /** The present frame, or null before the first one is there. */
-export function presentFrame({ lesson }: PicturePlace): unknown {
+export function presentFrame({ lesson }: PicturePosition): unknown {
   const frame = shown.value.frames[at.value] ?? null;
   return picture === lesson.picture ? frame : null;
 }
 
 /** Shows the next frame, or with `isHasty` the last one before the picture stops. */
-export function goOn(viewState: string, { step }: PicturePlace, isHasty: boolean): void {
+export function goOn(viewState: string, { step }: PicturePosition, isHasty: boolean): void {
   if (!isReady) return;
   const { guess, isSeen } = progressOf(viewState);
   const { frames, asked } = shown.peek();
@@ -57,10 +57,10 @@ export function goOn(viewState: string, { step }: PicturePlace, isHasty: boolean
   if (at.peek() < last) at.value = isHasty ? last : at.peek() + 1;
   if (at.peek() < last) return;
   isPlaying.value = false;
-  if (guess !== null && !isSeen) seen(viewState);
+  if (guess !== null && !isSeen) markSeen(viewState);
 }
 
-export function picturePlayer({ step }: PicturePlace): Player {
+export function picturePlayer({ step }: PicturePosition): Player {
   return {
     isPlaying: isPlaying.value,
     play: () => (isPlaying.value = true),

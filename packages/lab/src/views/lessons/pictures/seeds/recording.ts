@@ -10,11 +10,11 @@ import {
   scenario,
 } from '@polder/core/simulation';
 import { LATENCY, TIMING } from '../../../../engine/engine.ts';
-import { type StoreTracer, tapped } from '../../../../engine/tapped-store.ts';
+import { type StoreTracer, tapOptions } from '../../../../engine/tapped-store.ts';
 import type { LogEntry } from '../../../../run/recording.ts';
 import { nameOf } from '../../../../run/scene.ts';
-import { SLOW_DISKS, WRITES } from '../../../zoo/staging/store.ts';
-import { TROUBLE } from '../../../zoo/staging/trouble.ts';
+import { FAULT_MIXES } from '../../../zoo/scenarios/faults.ts';
+import { SLOW_DISKS, WRITES } from '../../../zoo/scenarios/store.ts';
 import { type Band, type Call, passing, type State, type Timeline, type World } from '../timeline/timeline.ts';
 
 export interface Test {
@@ -110,7 +110,7 @@ function played({ bug, trouble }: Test, seed: number, tracer?: Tracer): Run<Raft
   const mistake = caughtBy !== undefined && 'raft' in caughtBy ? caughtBy.raft : undefined;
   if (bug !== null && mistake === undefined) throw new Error(`The zoo has no mistake "${bug}" of Raft.`);
   const sabotage: Sabotage = { ...noSabotage(), ...mistake };
-  const options = tapped(
+  const options = tapOptions(
     () => tracer ?? null,
     () => false,
     sabotage,
@@ -127,7 +127,7 @@ function played({ bug, trouble }: Test, seed: number, tracer?: Tracer): Run<Raft
     faultPhaseUs: UNTIL_MS * 1_000,
   })
     .workload(WRITES)
-    .faults(...(trouble === 'none' ? [] : TROUBLE[trouble]))
+    .faults(...(trouble === 'none' ? [] : FAULT_MIXES[trouble]))
     .always(raft.leaderCompleteness);
   const run = new Run(spec, seed);
   for (let goesOn = true; goesOn && run.simulation.nowUs < UNTIL_MS * 1_000; tracer?.onStep(run)) goesOn = run.step();

@@ -1,10 +1,10 @@
-/** What clients do in the stagings of the replicated key-value store, and how a lost write is seen. */
+/** The zoo's workloads for the replicated key-value store, and the detection of lost writes. */
 import type { Effect, Outbox } from '@polder/core';
 import { kv, type RaftTypes, type RunReport, type Workload } from '@polder/core/simulation';
 import { logEntryOf } from '../../../engine/entry-text.ts';
-import type { Written } from '../stagings.ts';
+import type { Written } from '../bug-scenario.ts';
 
-/** A write then takes as long as a message, so that it matters which one comes first. */
+/** A disk write takes as long as a message, so that their order matters. */
 export const SLOW_DISKS = { minLatencyUs: 8_000, maxLatencyUs: 16_000 } as const;
 
 const REGISTERS: Workload<RaftTypes['request']> = kv.registers({ keys: 1, mix: { reads: 35, writes: 65 } });
@@ -21,8 +21,8 @@ export const WRITES: typeof REGISTERS = {
   begin: ({ fresh }) => ({ f: 'write', key: 'x', value: fresh() }),
 };
 
-/** Notes what a replica writes into its log. */
-export function noting<Message>(inner: Outbox<Message>, written: Written): Outbox<Message> {
+/** Records the entries that a replica writes to its log. */
+export function recordWrites<Message>(inner: Outbox<Message>, written: Written): Outbox<Message> {
   return {
     put: (effect: Effect<Message>) => {
       const record = effect.type === 'persist' ? effect.record : null;
@@ -34,7 +34,7 @@ export function noting<Message>(inner: Outbox<Message>, written: Written): Outbo
   };
 }
 
-/** Returns the values at lost places of the log, of which clients have heard that they are saved. */
+/** Returns the acknowledged values at the lost log indexes. */
 export function lostValues({ history }: RunReport, written: Written, isLost: (index: number) => boolean): unknown[] {
   return history.flatMap(({ type, f, value }) =>
     type === 'ok' && f === 'write' && isLost(written.get(`x=${String(value)}`) ?? 0) ? [value] : [],

@@ -1,24 +1,24 @@
-/** What clients asked and heard in a run, and how two people at the ring show it. */
+/** The clients' operations in a run, and how the two figures beside the ring act them out. */
 import type { HistoryEvent } from '@polder/core/checkers';
 import type { Recording } from './recording.ts';
 import type { SceneClient } from './scene.ts';
 
-export interface Asked {
-  /** The client's number in the history. */
+export interface ClientOperation {
+  /** The client's process number in the history. */
   readonly process: number;
-  /** The replica that the client asked, or 0 if it is not known. */
+  /** The replica that received the request, or 0 if it is not known. */
   readonly member: number;
   readonly f: string;
   readonly key: string;
-  /** What was written, or read. */
+  /** The value that was written or read. */
   readonly value: unknown;
   readonly beganUs: number;
-  /** Null: the client still waits. */
+  /** null while the operation is pending. */
   readonly end: { readonly atUs: number; readonly type: HistoryEvent['type'] } | null;
 }
 
-/** Returns what clients asked, in the order in which they began. `members` are the replicas that they asked. */
-export function askedIn({ history }: Recording, members: readonly number[]): readonly Asked[] {
+/** Returns the operations in order of invocation. `members` has the replica that received each one. */
+export function operationsIn({ history }: Recording, members: readonly number[]): readonly ClientOperation[] {
   const begun = history.filter(({ type }) => type === 'invoke');
   return begun.map(({ index, process, f, key, value, time }, i) => {
     const end = history.find((event) => event.index > index && event.process === process);
@@ -39,21 +39,21 @@ export function valueText(value: unknown, key = 'x'): string {
   return value === null || value === undefined ? 'nothing' : `${key} = ${JSON.stringify(value)}`;
 }
 
-/** From left to right. */
-const PEOPLE = ['Ann', 'Ben'] as const;
+/** The figures' names, from left to right. */
+const FIGURES = ['Ann', 'Ben'] as const;
 
-const endOf = ({ end }: Asked): number => end?.atUs ?? Number.POSITIVE_INFINITY;
+const endOf = ({ end }: ClientOperation): number => end?.atUs ?? Number.POSITIVE_INFINITY;
 
 /**
- * Returns who asks each question, as a place in `PEOPLE`. A client of the run stays the same person. A new one is the
- * person on the side of its replica, unless that person still waits and the other one does not.
+ * Assigns each operation to a figure, as an index into `PEOPLE`. A client keeps its figure. A new client gets the
+ * figure on the side of its replica, unless that one is waiting and the other is free.
  */
-export function peopleOf(asked: readonly Asked[], members: number): number[] {
+export function assignFigures(asked: readonly ClientOperation[], members: number): number[] {
   const people: number[] = [];
   const sideOf = (member: number): number => (member > members / 2 + 1 ? 0 : 1);
   for (const { process, member, beganUs } of asked) {
     const waits = (person: number): boolean => asked.some((other, i) => people[i] === person && endOf(other) > beganUs);
-    // The first replica stands in the middle. It leaves the nearer person to a request of the same moment.
+    // The first replica is in the middle, so it yields the nearer figure to a simultaneous request.
     const rival = asked.find((other) => other.beganUs === beganUs && other.member !== 1);
     const near = member !== 1 ? sideOf(member) : rival === undefined ? 0 : 1 - sideOf(rival.member);
     const known = people[asked.findIndex((other) => other.process === process)];
@@ -62,15 +62,15 @@ export function peopleOf(asked: readonly Asked[], members: number): number[] {
   return people;
 }
 
-/** Returns the two people at this time. They have forgotten the answers that they had by `sinceUs`. */
+/** Returns the two figures at this time. Responses up to `sinceUs` are no longer shown. */
 export function clientsAt(
-  asked: readonly Asked[],
+  asked: readonly ClientOperation[],
   members: number,
   atUs: number,
   sinceUs: number,
-  people = peopleOf(asked, members),
+  people = assignFigures(asked, members),
 ): SceneClient[] {
-  return PEOPLE.map((name, person) => {
+  return FIGURES.map((name, person) => {
     const own = asked.filter((each, i) => people[i] === person && each.beganUs <= atUs && endOf(each) > sinceUs);
     const open = own.filter((each) => endOf(each) > atUs);
     const waiting = open.at(-1);
@@ -82,7 +82,7 @@ export function clientsAt(
   });
 }
 
-function heard(asked: Asked | undefined): Omit<SceneClient, 'name'> {
+function heard(asked: ClientOperation | undefined): Omit<SceneClient, 'name'> {
   if (asked === undefined) return { says: '', mood: 'heard', member: 0 };
   const { f, key, value, member, end } = asked;
   if (end?.type === 'ok' && f === 'read') return { says: `I get ${valueText(value, key)}`, mood: 'heard', member };

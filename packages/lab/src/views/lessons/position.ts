@@ -1,40 +1,42 @@
-/** Where a person is in the lessons. The link says it: `#lessons/quorums/2` is the second step of the lesson "quorums". */
-import { askedIn, clientsAt } from '../../run/asked.ts';
+/**
+ * The user's position in the lessons, from the link: `#lessons/quorums/2` is the second step of the lesson "quorums".
+ */
+import { clientsAt, operationsIn } from '../../run/client-operations.ts';
 import type { Plan } from '../../run/messages.ts';
 import type { Recording } from '../../run/recording.ts';
-import { markingLost, type Scene, sceneAt } from '../../run/scene.ts';
+import { markLost, type Scene, sceneAt } from '../../run/scene.ts';
 import { LESSONS } from './catalog.ts';
 import type { AnyLesson, AnyPictureLesson, Lesson, Question, Step } from './lesson.ts';
 import type { Schedule } from './rehearse.ts';
 import { SCHEDULES } from './schedules.ts';
 
-interface PlaceIn<AnyOf extends AnyLesson> {
+interface PositionIn<AnyOf extends AnyLesson> {
   readonly lesson: AnyOf;
-  /** Its number among the lessons, from 1. */
+  /** The lesson's 1-based number. */
   readonly number: number;
-  /** From 0. After the last step comes the end, which has no question. */
+  /** The step's 0-based index. One past the last step is the summary, which has no question. */
   readonly index: number;
   readonly step: AnyOf['steps'][number] | null;
 }
 
 /** A step of a lesson about a cluster in the ring. */
-export interface RingPlace extends PlaceIn<Lesson> {
+export interface RingPosition extends PositionIn<Lesson> {
   readonly step: Step | null;
   readonly schedule: Schedule;
 }
 
 /** A step of a lesson with a picture of its own. */
-export interface PicturePlace extends PlaceIn<AnyPictureLesson> {
+export interface PicturePosition extends PositionIn<AnyPictureLesson> {
   readonly schedule: null;
 }
 
-export type Place = RingPlace | PicturePlace;
+export type LessonPosition = RingPosition | PicturePosition;
 
-/** Before a question, the picture moves for a moment, so that one sees how things are. */
+/** Playback starts this long before a question, to give some context. */
 const LEAD_IN_US = 40_000;
 
 /** Returns null for the table of contents. */
-export function placeOf(viewState: string): Place | null {
+export function parsePosition(viewState: string): LessonPosition | null {
   const [id, count = '1'] = viewState.split('/');
   const found = LESSONS.findIndex((each) => each.id === id);
   const lesson = LESSONS[found];
@@ -66,9 +68,9 @@ export function runOf({ steps, setup }: Lesson, { runs }: Schedule, index: numbe
 }
 
 export interface Times {
-  /** When the step before ended, if it belongs to the same run; otherwise 0. */
+  /** When the previous step ended, if it belongs to the same run; otherwise 0. */
   readonly beforeUs: number;
-  /** Where the picture begins to move. */
+  /** Where playback starts. */
   readonly fromUs: number;
   /** The moment of the question. */
   readonly startUs: number;
@@ -82,21 +84,23 @@ export function timesOf({ steps, runs }: Schedule, index: number): Times {
   return { beforeUs, fromUs: Math.max(beforeUs, startUs - LEAD_IN_US), startUs, endUs };
 }
 
-/** Returns a moment as the lesson draws it. Clients show only the answers of this step, so none gives a guess away. */
-export function drawnScene({ lesson, schedule, index, step }: RingPlace, recording: Recording, scene: Scene): Scene {
+/**
+ * Returns a scene as the lesson draws it. Clients show only this step's responses, so that none gives the answer away.
+ */
+export function drawnScene({ lesson, schedule, index, step }: RingPosition, recording: Recording, scene: Scene): Scene {
   const { beforeUs, endUs } = timesOf(schedule, index);
   const lost = step?.loses !== undefined && scene.atUs >= endUs ? `x=${step.loses}` : '';
-  // The clients take the place of the bubbles at the replicas.
-  const members = markingLost(scene, lost).members.map(({ read: _read, ...member }) => member);
+  // The clients replace the bubbles at the replicas.
+  const members = markLost(scene, lost).members.map(({ read: _read, ...member }) => member);
   const drawn = { ...scene, members, showsTerms: lesson.showsTerms === true };
   if (lesson.hasClients !== true) return drawn;
   const asked = runOf(lesson, schedule, index).plan.changes.flatMap(({ change }) =>
     change.type === 'write' || change.type === 'read' ? [change.member] : [],
   );
-  return { ...drawn, clients: clientsAt(askedIn(recording, asked), recording.size, scene.atUs, beforeUs) };
+  return { ...drawn, clients: clientsAt(operationsIn(recording, asked), recording.size, scene.atUs, beforeUs) };
 }
 
-/** Returns the number of the answer that the run gives. */
+/** Returns the index of the option that the run makes right. */
 export function answerOf({ options }: Question, recording: Recording, { startUs, endUs }: Times): number {
   const seen = { recording, start: sceneAt(recording, startUs, 0), end: sceneAt(recording, endUs, 0) };
   return options.findIndex(([, isRight]) => isRight(seen));

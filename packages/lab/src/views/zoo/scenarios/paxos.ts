@@ -10,46 +10,46 @@ import {
 } from '@polder/core/simulation';
 import { type AnyScenario, LATENCY, type Tap, TIMING } from '../../../engine/engine.ts';
 import { optionsOf } from '../../../engine/paxos.ts';
-import type { Mistake } from '../mistakes.ts';
-import { ONLY_ANSWERS, type Staging, scenarioName, type Written } from '../stagings.ts';
-import { lostValues, noting, ONE_KEY, SLOW_DISKS, WRITES } from './store.ts';
-import { TROUBLE } from './trouble.ts';
+import { type BugScenario, ONLY_LINEARIZABILITY, scenarioName, type Written } from '../bug-scenario.ts';
+import type { ZooBug } from '../bugs.ts';
+import { FAULT_MIXES } from './faults.ts';
+import { lostValues, ONE_KEY, recordWrites, SLOW_DISKS, WRITES } from './store.ts';
 
 type Rules = NonNullable<PaxosSimulationOptions['sabotage']>['rules'];
 
-/** Additions to the papers, which hide some of the mistakes. */
+/** Turns off extensions to the papers, which would mask some of the bugs. */
 const AS_IN_THE_PAPERS: Rules = { sticksToLeader: () => false, checksQuorum: () => false };
 
-/** The entry with which a leader opens its ballot is compared as it should be. Losing that harms nobody, but ends the run. */
+/** A leader's opening no-op is compared correctly, because losing it is harmless but would end the run. */
 const COMPARED: Rules = { binds: (told, known) => known.entry.origin !== null || told.ballot > known.ballot };
 
-function rulesOf({ id }: Mistake): Rules {
+function rulesOf({ id }: ZooBug): Rules {
   return id === 'm4-last-answer-wins' ? COMPARED : (PAXOS_BUGS.find((bug) => bug.id === id)?.change.rules ?? {});
 }
 
-/** No other promises: a person could not see that they are broken. */
+/** The only invariant that is checked, because the picture cannot show violations of the others. */
 const RULE = { rule: 'One value chosen' };
 
-function scenarioOf(mistake: Mistake, tap: Tap, written: Written, goesOn: boolean): AnyScenario {
-  const outbox = (inner: Outbox<PaxosMessage>): Outbox<PaxosMessage> => noting(inner, written);
+function scenarioOf(bug: ZooBug, tap: Tap, written: Written, untilRead: boolean): AnyScenario {
+  const outbox = (inner: Outbox<PaxosMessage>): Outbox<PaxosMessage> => recordWrites(inner, written);
   const broken = {
     ...noSabotage<PaxosMessage, Rules>(),
-    rules: { ...AS_IN_THE_PAPERS, ...rulesOf(mistake) },
+    rules: { ...AS_IN_THE_PAPERS, ...rulesOf(bug) },
     outbox,
   };
   return scenario({
-    name: scenarioName(mistake, goesOn),
+    name: scenarioName(bug, untilRead),
     replicas: (_, members = 5) => paxos(members, { timing: TIMING, ...optionsOf(tap, broken) }),
     mayStop: true,
     clients: 5,
     latency: LATENCY,
-    ...(mistake.trouble === 'power' ? { diskSpeed: SLOW_DISKS } : {}),
+    ...(bug.faults === 'power' ? { diskSpeed: SLOW_DISKS } : {}),
     paceUs: TIMING.electionTimeoutUs,
     thinkUs: TIMING.electionTimeoutUs,
   })
-    .workload(mistake.promised === 'saved writes stay' ? WRITES : ONE_KEY)
-    .faults(...TROUBLE[mistake.trouble])
-    .always(goesOn ? ONLY_ANSWERS : RULE)
+    .workload(bug.guarantee === 'saved writes stay' ? WRITES : ONE_KEY)
+    .faults(...FAULT_MIXES[bug.faults])
+    .always(untilRead ? ONLY_LINEARIZABILITY : RULE)
     .check(consistent()) as unknown as AnyScenario;
 }
 
@@ -66,4 +66,4 @@ function lostWrites(report: RunReport, written: Written): unknown[] {
   return lostValues(report, written, (index) => index === lost);
 }
 
-export const staging: Staging = { scenarioOf, isSeen, lostWrites };
+export const bugScenario: BugScenario = { scenarioOf, isVisible: isSeen, lostWrites };

@@ -1,7 +1,7 @@
 /**
- * Where a new run is opened: at an election that one can follow. In the first one after the start all members are still
- * getting to know each other, and often several ask at once. So the first leader restarts, and the page opens when
- * another member loses patience.
+ * Finds the moment at which a new run opens: an election that is easy to follow. The very first one is noisy, because
+ * several members often campaign at the same time. So the first leader is restarted, and the page opens when another
+ * member's election timer fires.
  */
 import type { Change } from './changes.ts';
 import type { Plan } from './messages.ts';
@@ -13,14 +13,14 @@ export type Opening =
   | { readonly type: 'change'; readonly atUs: number; readonly changes: readonly Change[] }
   | { readonly type: 'show'; readonly atUs: number };
 
-/** The first leader leads for this long. */
+/** The first leader is restarted after this time. */
 const LEADS_US = 60_000;
-/** Members that have not done anything by then wait for people. */
+/** If nothing has happened by this time, the run opens at its start. */
 const QUIET_US = 1_000_000;
 
-export function opening(recording: Recording, { setup, changes }: Plan): Opening {
+export function findOpening(recording: Recording, { setup, changes }: Plan): Opening {
   if (setup.course === 'hunt') return { type: 'show', atUs: 0 };
-  // People open a trace to see what it broke, and that is its last event.
+  // Users open a trace to see its violation, which is its last event.
   if (setup.course !== 'calm')
     return recording.ending === null ? { type: 'wait' } : { type: 'show', atUs: recording.endUs };
   if (PROTOCOLS[setup.protocol].isPlain) return firstRequest(recording);
@@ -52,7 +52,9 @@ function firstRequest({ history, flights, endUs }: Recording): Opening {
   return endUs < QUIET_US ? { type: 'wait' } : { type: 'show', atUs: 0 };
 }
 
-/** What `opening` finds for the first run of the Cluster view. So the page need not look for it. */
+/**
+ * The precomputed result of `findOpening` for the Cluster view's default run, so that the page need not search for it.
+ */
 export const FIRST_OPENING = { restartUs: 156_699, member: 1, atUs: 291_914 } as const;
 
 export function firstPlan(): Plan {

@@ -1,23 +1,25 @@
-/** Lets a run go on after it has lost a write, until the client of that write reads and misses it. */
+/** Extends a run after it has lost a write, until that write's client reads the key and finds it missing. */
 import { type Fault, Run, type RunReport, type ScriptStep, type Trace } from '@polder/core/simulation';
 import type { AnyScenario } from '../../engine/engine.ts';
-import type { Mistake } from './mistakes.ts';
-import type { Staging, Written } from './stagings.ts';
+import type { BugScenario, Written } from './bug-scenario.ts';
+import type { ZooBug } from './bugs.ts';
 
 type Script = readonly ScriptStep[];
 
-/** When the network heals after a loss. If it heals too soon, the lost write may still come back. */
+/** The delays to try between the loss and healing the network. If it heals too soon, the lost write may reappear. */
 const HEALS_US = [40_000, 600_000] as const;
-/** The times after the healing. Replicas that notice the contradiction stop, so they are started again. Then the client reads. */
+/**
+ * Delays after the healing. Replicas that detect the contradiction stop, so they are restarted before the client reads.
+ */
 const AFTER_HEALING = { startsUs: 160_000, readsUs: [360_000, 1_160_000], waitsUs: 1_000_000 } as const;
 
 /** Returns a longer trace, which ends with a read that the checker rejects. Returns null if no read proves the loss. */
-export function untilProtest(staging: Staging, mistake: Mistake, trace: Trace): Trace | null {
+export function extendUntilRead(bugScenario: BugScenario, bug: ZooBug, trace: Trace): Trace | null {
   const written: Written = new Map();
-  const report = new Run(staging.scenarioOf(mistake, () => null, written, false).spec, trace.seed, { trace }).play();
+  const report = new Run(bugScenario.scenarioOf(bug, () => null, written, false).spec, trace.seed, { trace }).play();
   if (report.violation === null || report.trace === null) return null;
-  const { spec } = staging.scenarioOf(mistake, () => null, new Map(), true);
-  const scripts = scriptsOf(report, staging.lostWrites?.(report, written) ?? []);
+  const { spec } = bugScenario.scenarioOf(bug, () => null, new Map(), true);
+  const scripts = scriptsOf(report, bugScenario.lostWrites?.(report, written) ?? []);
   for (const healsUs of HEALS_US) {
     const healedUs = report.violation.atUs + healsUs;
     for (const steps of scripts) {
@@ -30,11 +32,11 @@ export function untilProtest(staging: Staging, mistake: Mistake, trace: Trace): 
 }
 
 /**
- * Returns the steps of a run, and then variations in which fewer operations use `x`. A write without an answer may take
- * effect at any later time, so it can explain what a read gets. A later write can hide the loss, too.
+ * Returns the steps of a run, and then variations in which fewer operations use `x`. A write with an unknown outcome
+ * may take effect at any later time, so it can explain a read. A later write can hide the loss, too.
  */
 function scriptsOf({ trace, faultTimes, healedAtUs, history }: RunReport, lost: readonly unknown[]): Script[] {
-  // What the simulator has repaired by itself is not in every trace.
+  // The simulator's own final repairs are not in every trace.
   const healedUs = healedAtUs ?? Number.POSITIVE_INFINITY;
   const all = [
     ...(trace?.script ?? []).filter((step) => step.do === 'operation' || step.atUs < healedUs),
@@ -62,10 +64,13 @@ function fault(atUs: number, what: Fault): ScriptStep {
   return { atUs, do: 'fault', fault: what };
 }
 
-/** Adds a read by the client that heard "saved" for `x` last, if the checker rejects its answer. */
+/**
+ * Adds a read by the client with the last acknowledged write of `x`. Returns the trace if the checker rejects the
+ * result.
+ */
 function withRead(spec: AnyScenario['spec'], lossy: Trace, healedUs: number): Trace | null {
   const until = (script: Script, endUs: number) => {
-    // At `troubleUs` the simulator would repair everything by itself.
+    // At the end of the fault phase, the simulator would repair everything by itself.
     const troubleUs = endUs + AFTER_HEALING.waitsUs;
     const trace: Trace = { ...lossy, script, troubleUs, complete: true, hashes: [] };
     const run = new Run(spec, trace.seed, { trace });
@@ -83,7 +88,7 @@ function withRead(spec: AnyScenario['spec'], lossy: Trace, healedUs: number): Tr
     const write = operationsOf(lossy).find(({ f, value }) => f === 'write' && value === saved);
     if (write === undefined || before.run.over) return null;
     const leaders = simulation.ids.filter((id) => before.run.simulation.member(id).status()?.leads === true);
-    // Replicas of Paxos may keep different data for good. Then the leader can have the write, and another one lack it.
+    // Paxos replicas may diverge permanently. Then the leader can have the write while another replica lacks it.
     for (const member of leaders.length === 0 ? [] : new Set([...leaders, ...simulation.ids])) {
       const operation = { ...write, member, f: 'read', value: null, timeoutUs: AFTER_HEALING.waitsUs };
       const script: Script = [...repaired, { atUs, do: 'operation', operation }];

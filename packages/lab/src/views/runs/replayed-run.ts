@@ -1,33 +1,33 @@
-/** What is known of a run that was played again, and what the view shows of it. */
+/** The result of replaying a run, and what the Runs view shows of it. */
 
 import { checkLinearizable, type HistoryEvent, pairOperations } from '@polder/core/checkers';
 import { causalSlice, type StoryStep, type TracedViolation } from '@polder/core/simulation';
 import { nameOf, withNames } from '../../run/scene.ts';
 import { brokenBy } from './history-finding.ts';
-import type { Finding, Opened, Step } from './opened.ts';
+import type { Finding, OpenedFile, Step } from './opened.ts';
 import { answerId, momentId, spansOf, storyText, traceChart } from './trace-chart.ts';
 
 const SHOWN_MOMENTS = 5;
-/** The title of what a finding tells if no order of the clients' operations explains more. */
+/** The title of a finding's steps if no order of client operations explains the violation better. */
 export const LAST_MOMENTS = 'What happened last';
 
 type Steps = readonly StoryStep[];
 
-/** Plain data, because files contain it. `polder hunt` writes the same. */
-export interface Told {
+/** Plain data, because it is stored in reports. `polder hunt` writes the same format. */
+export interface ReplayedRun {
   readonly name: string;
   readonly members: number;
   readonly steps: Steps;
   readonly history: readonly HistoryEvent[];
   readonly violation: TracedViolation | null;
-  /** What the trace names and did not happen, in sentences. */
+  /** Descriptions of the trace's steps that did not occur. */
   readonly unplayed: readonly string[];
-  /** What the trace broke when it was made, or null. */
+  /** The violation that the trace had when it was recorded, or null. */
   readonly broken: TracedViolation | null;
 }
 
-/** Steps name each other by their places, which are others if some were left out. */
-export function numbered(steps: readonly StoryStep[]): readonly StoryStep[] {
+/** Renumbers the steps. They refer to each other by index, which changes when some are omitted. */
+export function renumberSteps(steps: readonly StoryStep[]): readonly StoryStep[] {
   if (steps.every(({ id }, i) => id === i)) return steps;
   const places = new Map(steps.map(({ id }, i) => [id, i]));
   return steps.map((step, id) => ({
@@ -38,33 +38,33 @@ export function numbered(steps: readonly StoryStep[]): readonly StoryStep[] {
   }));
 }
 
-export function openedOf(told: Told): Opened {
+export function openedOf(told: ReplayedRun): OpenedFile {
   const { name, members, steps } = told;
-  const essence = causalSlice(steps);
+  const slice = causalSlice(steps);
   const all = { name: 'Everything', chart: traceChart(steps, members) };
-  const isShorter = essence.length < steps.length;
-  const views = isShorter ? [{ name: 'What it depends on', chart: traceChart(essence, members) }, all] : [all];
-  return { name, views, finding: findingOf(told, essence), told };
+  const isShorter = slice.length < steps.length;
+  const views = isShorter ? [{ name: 'What it depends on', chart: traceChart(slice, members) }, all] : [all];
+  return { name, views, finding: findingOf(told, slice), told };
 }
 
-function findingOf({ violation, unplayed, history, steps, members, broken }: Told, essence: Steps): Finding {
+function findingOf({ violation, unplayed, history, steps, members, broken }: ReplayedRun, slice: Steps): Finding {
   const notes = unplayed.map((sentence) => withNames(sentence));
-  if (violation === null) return keptBy(broken, notes);
+  if (violation === null) return passingFinding(broken, notes);
   const told = violation.rule === 'Linearizability' ? historyFinding(history, steps, members) : null;
   if (told !== null) return { ...told, notes };
-  const title = `${capital(withNames(violation.sentence)).replace(/\.$/, '')}.`;
-  const last = essence.findLast(({ event, member }) => event.type !== 'violation' && member > 0);
+  const title = `${capitalize(withNames(violation.sentence)).replace(/\.$/, '')}.`;
+  const last = slice.findLast(({ event, member }) => event.type !== 'violation' && member > 0);
   return {
     result: 'broken',
     title,
     more: `This breaks "${violation.rule}".`,
     focus: last === undefined ? null : momentId(last),
-    order: lastMoments(essence),
+    order: lastMoments(slice),
     notes,
   };
 }
 
-function keptBy(before: Told['broken'], notes: readonly string[]): Finding {
+function passingFinding(before: ReplayedRun['broken'], notes: readonly string[]): Finding {
   const title = before === null ? 'This run keeps every promise.' : `This run no longer breaks "${before.rule}".`;
   const then = before === null ? '' : `When the trace was made: ${withNames(before.sentence)}.`;
   if (notes.length === 0) return { result: 'kept', title, more: then, focus: null, order: null, notes };
@@ -72,7 +72,7 @@ function keptBy(before: Told['broken'], notes: readonly string[]): Finding {
   return { result: 'unknown', title, more: more.trim(), focus: null, order: null, notes };
 }
 
-/** Tells a violation by the clients' history, with the places in the run. */
+/** Explains a violation by the clients' history, with references to the run's steps. */
 function historyFinding(history: readonly HistoryEvent[], steps: Steps, members: number): Finding | null {
   const { violation } = checkLinearizable(history);
   if (violation === undefined) return null;
@@ -100,9 +100,9 @@ function historyFinding(history: readonly HistoryEvent[], steps: Steps, members:
   return { ...finding, more, focus: idOf(finding.focus), order: moved };
 }
 
-function lastMoments(essence: Steps): Finding['order'] {
+function lastMoments(slice: Steps): Finding['order'] {
   const groups: StoryStep[][] = [];
-  for (const step of essence) {
+  for (const step of slice) {
     if (step.event.type === 'violation') continue;
     const group = groups.at(-1);
     if (group !== undefined && group[0]?.atUs === step.atUs && group[0].member === step.member) group.push(step);
@@ -111,18 +111,18 @@ function lastMoments(essence: Steps): Finding['order'] {
   const shown = groups.slice(-SHOWN_MOMENTS);
   const steps = shown.map((group): Step => {
     const [first] = group as [StoryStep];
-    // What happens to the network has no place of its own.
-    const place = essence.find(({ id, member }) => id >= first.id && member > 0) ?? first;
+    // Network events have no mark of their own, so the next member event stands in.
+    const place = slice.find(({ id, member }) => id >= first.id && member > 0) ?? first;
     return { id: momentId(place), text: storyText(group), after: `${(first.atUs / 1_000).toFixed(1)} ms` };
   });
   return { title: LAST_MOMENTS, steps, leftOut: groups.length - shown.length };
 }
 
-function capital(text: string): string {
+function capitalize(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1);
 }
 
-/** Returns one to three sentences about the replica that gave this answer. Empty if nothing is remarkable. */
+/** Returns one to three sentences about the replica that gave this response. Empty if nothing is remarkable. */
 function whyAnswered(steps: readonly StoryStep[], answer: StoryStep, members: number): string {
   const { member, atUs, asked } = answer;
   const begunUs = steps[asked]?.atUs ?? atUs;

@@ -1,15 +1,15 @@
-/** Finds each mistake as the view does, and checks what the view says and draws. */
+/** Finds each bug as the view does, and checks what the view says and draws. */
 import { describe, expect, test } from 'vitest';
 import { spoken } from '../../ring/names.tsx';
 import type { Recording } from '../../run/recording.ts';
 import { sceneAt } from '../../run/scene.ts';
+import { ZOO_BUGS } from './bugs.ts';
 import { failing } from './failing.test-support.ts';
-import { MISTAKES } from './mistakes.ts';
 import { drawnWorlds } from './scenes.ts';
 
 type Failing = Awaited<ReturnType<typeof failing>>;
 
-/** What was done to a cluster until this time. Restarts are left out: only a mistake makes replicas stop by themselves. */
+/** What was done to a cluster until this time. Restarts are left out: only a bug makes replicas stop by themselves. */
 function doneTo({ history, faults }: Recording, untilUs: number) {
   return {
     requests: history.flatMap(({ type, time, f, key, value, member }) =>
@@ -32,7 +32,7 @@ function expectProtest({ seed, recording, story, drawn, last }: Failing): void {
   );
 }
 
-describe.each(MISTAKES)('$id', ({ id, promised, protocol }) => {
+describe.each(ZOO_BUGS)('$id', ({ id, guarantee: promised, protocol }) => {
   let found: Promise<Failing> | null = null;
   const first = (): Promise<Failing> => (found ??= failing(id));
 

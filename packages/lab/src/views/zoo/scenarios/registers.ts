@@ -1,4 +1,4 @@
-/** Registers without a leader: what clients do, and how the picture shows the version that each replica has. */
+/** Leaderless registers: the workload, and how the picture shows each replica's version. */
 
 import { utf8 } from '@polder/core';
 import type { RegistersHost, Tag } from '@polder/core/registers';
@@ -15,16 +15,16 @@ import {
   scenario,
 } from '@polder/core/simulation';
 import { type AnyScenario, LATENCY, TIMING } from '../../../engine/engine.ts';
-import type { Language, Wording } from '../../../engine/recorder.ts';
-import type { Mistake } from '../mistakes.ts';
-import { ONLY_ANSWERS, type Staging, scenarioName } from '../stagings.ts';
-import { TROUBLE } from './trouble.ts';
+import type { MessageLabel, ProtocolAdapter } from '../../../engine/recorder.ts';
+import { type BugScenario, ONLY_LINEARIZABILITY, scenarioName } from '../bug-scenario.ts';
+import type { ZooBug } from '../bugs.ts';
+import { FAULT_MIXES } from './faults.ts';
 
 interface Shown {
-  /** The place of the replica's version in the order of all versions. 0: it has none. */
+  /** The sort key of the replica's version, or 0 if it has none. */
   readonly index: number;
   readonly value: string;
-  /** The newest place that a majority has reached. */
+  /** The highest sort key that a majority has reached. */
   readonly savedIndex: number;
 }
 
@@ -56,7 +56,7 @@ function showingVersions(protocol: Protocol<RegistersTypes>): Protocol<Registers
         hosts.set(member, (process as typeof process & { readonly host: RegistersHost }).host);
         const status = process.status.bind(process);
         process.status = () => {
-          const savedIndex = savedPlace(hosts, protocol.members);
+          const savedIndex = quorumSortKey(hosts, protocol.members);
           const index = indexOf(hosts.get(member)?.highestTag(KEY) ?? null);
           const shown: Shown = { index, value: values.get(index) ?? '', savedIndex };
           return { ...status(), shown };
@@ -68,18 +68,18 @@ function showingVersions(protocol: Protocol<RegistersTypes>): Protocol<Registers
   };
 }
 
-/** Returns the newest place that more than half of the members have reached. */
-function savedPlace(hosts: ReadonlyMap<number, RegistersHost>, members: number): number {
+/** Returns the highest sort key that a majority has reached. */
+function quorumSortKey(hosts: ReadonlyMap<number, RegistersHost>, members: number): number {
   const reached = [...hosts.values()].map((host) => indexOf(host.highestTag(KEY))).sort((a, b) => b - a);
   return reached[Math.floor(members / 2)] ?? 0;
 }
 
 function indexOf(tag: Tag | null): number {
-  return tag === null ? 0 : placeOf(tag.time.physicalMs % DAY_MS, tag.time.logical, tag.member);
+  return tag === null ? 0 : sortKeyOf(tag.time.physicalMs % DAY_MS, tag.time.logical, tag.member);
 }
 
 /** Orders versions as the registers do: by time, then by member. */
-function placeOf(ms: number, logical: number, member: number): number {
+function sortKeyOf(ms: number, logical: number, member: number): number {
   return (((ms + EARLIER_MS) % DAY_MS) * 256 + logical) * 16 + member;
 }
 
@@ -91,12 +91,12 @@ function versionsIn(content: Json): [index: number, value: string][] {
   if (newer !== undefined) return versionsIn(newer);
   if (typeof value !== 'string' || typeof at !== 'string') return [];
   const [ms = 0, logical = 0] = at.split('.').map(Number);
-  return [[placeOf(ms, logical, Number(by)), value]];
+  return [[sortKeyOf(ms, logical, Number(by)), value]];
 }
 
-const QUIET: Wording = { word: '', tone: 'quiet' };
+const QUIET: MessageLabel = { word: '', tone: 'quiet' };
 
-const LANGUAGE: Language = {
+const ADAPTER: ProtocolAdapter = {
   wordingOf: (_, __, kind, content) => {
     const [[, value] = []] = versionsIn(content);
     const word = value === undefined ? '' : `${KEY}=${value}`;
@@ -119,7 +119,7 @@ const LANGUAGE: Language = {
   },
 };
 
-/** Members exchange what they missed so seldom that requests meet differences. */
+/** Anti-entropy is slow enough that requests encounter stale replicas. */
 const SLOW = { exchangeUs: 1_000_000, retryUs: 300_000, auditUs: 4_000_000, awayUs: 1_000_000 };
 const TERMS = { level: 'strong', degradeTo: null, timeoutUs: 150_000, token: null } as const;
 
@@ -142,11 +142,11 @@ const ONE_KEY: Workload = {
   },
 };
 
-function scenarioOf(mistake: Mistake): AnyScenario {
-  const rules = REGISTER_BUGS.find(({ id }) => id === mistake.id)?.change ?? {};
+function scenarioOf(bug: ZooBug): AnyScenario {
+  const rules = REGISTER_BUGS.find(({ id }) => id === bug.id)?.change ?? {};
   return (
     scenario<RegistersTypes>({
-      name: scenarioName(mistake),
+      name: scenarioName(bug),
       replicas: (_, members = 5) => showingVersions(registers(members, { timing: SLOW, rules })),
       mayStop: true,
       clients: 4,
@@ -155,11 +155,11 @@ function scenarioOf(mistake: Mistake): AnyScenario {
       thinkUs: TIMING.electionTimeoutUs / 4,
     })
       .workload(ONE_KEY)
-      .faults(...TROUBLE[mistake.trouble])
+      .faults(...FAULT_MIXES[bug.faults])
       // The checker of the clients' history finds everything that counts here.
-      .always(ONLY_ANSWERS)
+      .always(ONLY_LINEARIZABILITY)
       .check(linearizable()) as unknown as AnyScenario
   );
 }
 
-export const staging: Staging = { scenarioOf, isSeen: () => true, language: LANGUAGE };
+export const bugScenario: BugScenario = { scenarioOf, isVisible: () => true, adapter: ADAPTER };

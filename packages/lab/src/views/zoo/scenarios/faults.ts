@@ -1,9 +1,9 @@
-/** What breaks while the page looks for a bug: few kinds of trouble, which one can see in the picture. */
+/** The fault sources of the zoo view: a few kinds that the picture can show. */
 import type { Fault, FaultSource, PlannedStep } from '@polder/core/simulation';
 
 type Draw = Parameters<FaultSource['plan']>[1];
 
-/** A replica stops, every second time the leader, and starts again somewhat later. */
+/** A replica crashes (the leader in half of the cases), and restarts a little later. */
 const STOPS: FaultSource = {
   name: 'a replica stops',
   weight: 3,
@@ -16,7 +16,7 @@ const STOPS: FaultSource = {
   ],
 };
 
-/** Replicas that stand beside each other are cut off from the others, so that a river can separate them. */
+/** Neighbours on the ring are partitioned from the others, so that a river can separate them. */
 const CUTS: FaultSource = {
   name: 'the network is cut',
   weight: 3,
@@ -59,7 +59,7 @@ const SIDES: FaultSource = {
   },
 };
 
-/** Right after a client got its answer, the power fails everywhere for a moment. */
+/** Right after a client gets its response, all replicas briefly lose power. */
 const POWER: FaultSource = {
   name: 'the power fails',
   weight: 1,
@@ -71,8 +71,8 @@ const POWER: FaultSource = {
 };
 
 /**
- * Figure 8 of the Raft paper, which chance hardly ever finds. Messages take 10 to 16 ms. Replicas that are down for 30 ms
- * never get what was on its way to them.
+ * Figure 8 of the Raft paper, which random faults hardly ever produce. Messages take 10 to 16 ms, so replicas that are
+ * down for 30 ms miss everything that was in flight to them.
  */
 const FIGURE_8: FaultSource = {
   name: 'Figure 8',
@@ -135,8 +135,8 @@ const SUCCESSORS: FaultSource = {
   },
 };
 
-/** The first leader of PBFT tells each replica something else. Nobody else ever lies. */
-const LIAR: FaultSource = {
+/** The first primary of PBFT equivocates. All other replicas are honest. */
+const EQUIVOCATION: FaultSource = {
   name: 'a leader lies',
   weight: 1,
   plan: () => [{ afterUs: 0, act: { type: 'control', member: 1, command: { type: 'equivocate' } } }],
@@ -151,15 +151,15 @@ const CLOCKS: FaultSource = {
   ],
 };
 
-/** What makes a mistake show, and little else, so that the failing run is easy to follow. */
-export const TROUBLE = {
+/** For each kind of bug, the faults that expose it and little else, so that the failing run is easy to follow. */
+export const FAULT_MIXES = {
   stops: [STOPS],
   cuts: [CUTS],
   sides: [SIDES],
   power: [POWER],
   'Figure 8': [FIGURE_8],
   successors: [SUCCESSORS],
-  'a liar': [LIAR],
+  'a liar': [EQUIVOCATION],
   clocks: [CLOCKS],
 } as const satisfies Readonly<Record<string, readonly FaultSource[]>>;
 

@@ -1,8 +1,8 @@
-/** The mistakes of the zoo that any cluster of Raft can make. */
+/** The bugs of the zoo that can be injected into any Raft cluster. */
 import { BUGS, noSabotage } from '@polder/core/simulation';
-import type { Inside } from './engine.ts';
+import type { Instrumentation } from './engine.ts';
 
-export function mistakeOf(id: string): Inside['mistake'] {
+export function findRaftBug(id: string): Instrumentation['bug'] {
   const found = BUGS.find((bug) => bug.id === id)?.caughtBy;
   if (found !== undefined && 'raft' in found) return { ...noSabotage(), ...found.raft };
   throw new Error(

@@ -1,14 +1,14 @@
 import { direct, linearizable, PBFT_BUGS, type PbftSimulationOptions, pbft, scenario } from '@polder/core/simulation';
 import { type AnyScenario, LATENCY } from '../../../engine/engine.ts';
 import { TIMING } from '../../../engine/pbft.ts';
-import type { Mistake } from '../mistakes.ts';
-import { type Staging, scenarioName } from '../stagings.ts';
+import { type BugScenario, scenarioName } from '../bug-scenario.ts';
+import type { ZooBug } from '../bugs.ts';
+import { FAULT_MIXES } from './faults.ts';
 import { ONE_KEY } from './store.ts';
-import { TROUBLE } from './trouble.ts';
 
 const ASKED = direct(ONE_KEY.name, ONE_KEY.model, (choice) => ONE_KEY.begin(choice));
 
-/** A lie about a write says nothing. What counts is what reads return. */
+/** A forged response to a write proves nothing; only the results of reads count. */
 const WORKLOAD: typeof ASKED = {
   ...ASKED,
   next: (intent, answers) => {
@@ -17,14 +17,14 @@ const WORKLOAD: typeof ASKED = {
   },
 };
 
-function changeOf({ id }: Mistake): PbftSimulationOptions {
+function changeOf({ id }: ZooBug): PbftSimulationOptions {
   return PBFT_BUGS.find((bug) => bug.id === id)?.change ?? {};
 }
 
-function scenarioOf(mistake: Mistake): AnyScenario {
+function scenarioOf(bug: ZooBug): AnyScenario {
   return scenario({
-    name: scenarioName(mistake),
-    replicas: (_, members = 4) => pbft(members, { byzantine: [], timing: TIMING, ...changeOf(mistake) }),
+    name: scenarioName(bug),
+    replicas: (_, members = 4) => pbft(members, { byzantine: [], timing: TIMING, ...changeOf(bug) }),
     mayStop: true,
     clients: 3,
     latency: LATENCY,
@@ -32,9 +32,9 @@ function scenarioOf(mistake: Mistake): AnyScenario {
     thinkUs: TIMING.viewTimeoutUs,
   })
     .workload(WORKLOAD)
-    .faults(...TROUBLE[mistake.trouble])
+    .faults(...FAULT_MIXES[bug.faults])
     .always({ rule: 'Agreement' })
     .check(linearizable()) as unknown as AnyScenario;
 }
 
-export const staging: Staging = { scenarioOf, isSeen: () => true };
+export const bugScenario: BugScenario = { scenarioOf, isVisible: () => true };

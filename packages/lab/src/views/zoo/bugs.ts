@@ -1,44 +1,44 @@
-/** The mistakes that people can look for, each with the rule that it breaks and where a paper states that rule. */
-import type { TROUBLE } from './staging/trouble.ts';
+/** The bugs that users can search for, each with the rule that it breaks and the paper that states that rule. */
+import type { FAULT_MIXES } from './scenarios/faults.ts';
 
-/** Protocols with mistakes, in the order in which the view offers them. */
-export const BROKEN_PROTOCOLS = ['raft', 'registers', 'paxos', 'pbft'] as const;
-export type BrokenProtocol = (typeof BROKEN_PROTOCOLS)[number];
+/** Protocols with bugs, in the order in which the view offers them. */
+export const ZOO_PROTOCOLS = ['raft', 'registers', 'paxos', 'pbft'] as const;
+export type ZooProtocol = (typeof ZOO_PROTOCOLS)[number];
 
-export type Promised =
+export type Guarantee =
   | 'one leader'
   | 'saved writes stay'
   | 'reads are up to date'
   | 'answers are true'
   | 'replicas agree';
-export type Trouble = keyof typeof TROUBLE;
+export type FaultMix = keyof typeof FAULT_MIXES;
 
 export interface Paper {
-  /** As it stands after "Read it in". */
+  /** The text after "Read it in". */
   readonly name: string;
   readonly url: string;
 }
 
-export interface Mistake {
-  readonly protocol: BrokenProtocol;
+export interface ZooBug {
+  readonly protocol: ZooProtocol;
   /** Its ID in the zoo. */
   readonly id: string;
   /** What the broken replicas do, in plain words. */
   readonly name: string;
-  /** The rule that they break, and why it is one. */
+  /** The rule that they break, and the reason for that rule. */
   readonly rule: string;
   readonly why: string;
-  /** Where the paper says so. */
+  /** The section of the paper that states the rule. */
   readonly section: string;
   /** The paper, if it is not the one of the protocol. */
   readonly paper?: Paper;
-  /** Mistakes whose rules stand beside it in the question. Their rules hold in its runs. */
+  /** Three other bugs, whose rules are the quiz's wrong answers. Those rules hold in this bug's runs. */
   readonly others: readonly [string, string, string];
-  readonly promised: Promised;
-  readonly trouble: Trouble;
+  readonly guarantee: Guarantee;
+  readonly faults: FaultMix;
 }
 
-const PAPERS: Readonly<Record<BrokenProtocol, Paper>> = {
+const PAPERS: Readonly<Record<ZooProtocol, Paper>> = {
   raft: { name: 'the Raft paper', url: 'https://raft.github.io/raft.pdf' },
   paxos: { name: '“Paxos Made Simple”', url: 'https://lamport.azurewebsites.net/pubs/paxos-simple.pdf' },
   pbft: { name: 'the PBFT paper', url: 'https://pmg.csail.mit.edu/papers/osdi99.pdf' },
@@ -46,7 +46,7 @@ const PAPERS: Readonly<Record<BrokenProtocol, Paper>> = {
   registers: { name: 'the ABD paper', url: 'https://doi.org/10.1145/200836.200869' },
 };
 
-const RAFT_MISTAKES: readonly Mistake[] = [
+const RAFT_BUGS: readonly ZooBug[] = [
   {
     protocol: 'raft',
     id: 'r2-votes-again-in-a-term',
@@ -55,8 +55,8 @@ const RAFT_MISTAKES: readonly Mistake[] = [
     why: 'Two majorities always have a replica in common. If it votes only once, only one candidate can win.',
     section: '§5.2',
     others: ['s1-half-elects', 'r3-compares-nothing', 'r2-acknowledged-before-durable'],
-    promised: 'one leader',
-    trouble: 'stops',
+    guarantee: 'one leader',
+    faults: 'stops',
   },
   {
     protocol: 'raft',
@@ -66,8 +66,8 @@ const RAFT_MISTAKES: readonly Mistake[] = [
     why: 'A replica that forgets can vote again in the same term, and help a second leader to a majority.',
     section: 'Figure 2',
     others: ['s1-half-elects', 'r1-commits-by-counting', 'r3-compares-nothing'],
-    promised: 'one leader',
-    trouble: 'sides',
+    guarantee: 'one leader',
+    faults: 'sides',
   },
   {
     protocol: 'raft',
@@ -77,8 +77,8 @@ const RAFT_MISTAKES: readonly Mistake[] = [
     why: 'Two smaller groups can each elect a leader, without hearing of each other.',
     section: '§5.2',
     others: ['r2-votes-again-in-a-term', 'r3-compares-nothing', 's1-half-commits'],
-    promised: 'one leader',
-    trouble: 'cuts',
+    guarantee: 'one leader',
+    faults: 'cuts',
   },
   {
     protocol: 'raft',
@@ -88,8 +88,8 @@ const RAFT_MISTAKES: readonly Mistake[] = [
     why: 'A majority has each saved write. So a replica with the votes of a majority has it, too.',
     section: '§5.4.1',
     others: ['s1-half-commits', 'r2-votes-again-in-a-term', 'r1-commits-by-counting'],
-    promised: 'saved writes stay',
-    trouble: 'cuts',
+    guarantee: 'saved writes stay',
+    faults: 'cuts',
   },
   {
     protocol: 'raft',
@@ -99,8 +99,8 @@ const RAFT_MISTAKES: readonly Mistake[] = [
     why: 'The next leader is elected by a majority. Only if a majority has the write, one of the voters does.',
     section: '§5.3',
     others: ['r3-compares-nothing', 'r1-commits-by-counting', 's1-half-elects'],
-    promised: 'saved writes stay',
-    trouble: 'cuts',
+    guarantee: 'saved writes stay',
+    faults: 'cuts',
   },
   {
     protocol: 'raft',
@@ -110,8 +110,8 @@ const RAFT_MISTAKES: readonly Mistake[] = [
     why: 'A write that only the leader has is gone when the others elect a new one.',
     section: '§5.3',
     others: ['r3-compares-nothing', 'r2-votes-again-in-a-term', 's1-half-elects'],
-    promised: 'saved writes stay',
-    trouble: 'cuts',
+    guarantee: 'saved writes stay',
+    faults: 'cuts',
   },
   {
     protocol: 'raft',
@@ -121,8 +121,8 @@ const RAFT_MISTAKES: readonly Mistake[] = [
     why: 'What is only in memory is gone when the power fails, although the leader has counted it as a copy.',
     section: 'Figure 2',
     others: ['r3-compares-nothing', 'r1-commits-by-counting', 'r2-votes-again-in-a-term'],
-    promised: 'saved writes stay',
-    trouble: 'power',
+    guarantee: 'saved writes stay',
+    faults: 'power',
   },
   {
     protocol: 'raft',
@@ -132,8 +132,8 @@ const RAFT_MISTAKES: readonly Mistake[] = [
     why: 'Even if a majority has an older write, a replica with a newer one can still win and replace it.',
     section: '§5.4.2, Figure 8',
     others: ['s1-half-commits', 'r3-compares-nothing', 'r2-votes-again-in-a-term'],
-    promised: 'saved writes stay',
-    trouble: 'Figure 8',
+    guarantee: 'saved writes stay',
+    faults: 'Figure 8',
   },
   {
     protocol: 'raft',
@@ -143,8 +143,8 @@ const RAFT_MISTAKES: readonly Mistake[] = [
     why: 'It may not have heard of the newest write yet.',
     section: '§8',
     others: ['s1-half-commits', 's1-half-elects', 'r3-compares-nothing'],
-    promised: 'reads are up to date',
-    trouble: 'cuts',
+    guarantee: 'reads are up to date',
+    faults: 'cuts',
   },
   {
     protocol: 'raft',
@@ -154,8 +154,8 @@ const RAFT_MISTAKES: readonly Mistake[] = [
     why: 'Others may have elected a new leader and saved new writes, without the old one hearing of it.',
     section: '§8',
     others: ['s1-half-commits', 's1-half-elects', 'r3-compares-nothing'],
-    promised: 'reads are up to date',
-    trouble: 'cuts',
+    guarantee: 'reads are up to date',
+    faults: 'cuts',
   },
   {
     protocol: 'raft',
@@ -165,12 +165,12 @@ const RAFT_MISTAKES: readonly Mistake[] = [
     why: 'Until then, it does not know which of the writes in its log are saved.',
     section: '§8',
     others: ['s1-half-commits', 's1-half-elects', 'r3-compares-nothing'],
-    promised: 'reads are up to date',
-    trouble: 'successors',
+    guarantee: 'reads are up to date',
+    faults: 'successors',
   },
 ];
 
-const REGISTER_MISTAKES: readonly Mistake[] = [
+const REGISTER_MISTAKES: readonly ZooBug[] = [
   {
     protocol: 'registers',
     id: 'g2-reads-without-write-back',
@@ -179,8 +179,8 @@ const REGISTER_MISTAKES: readonly Mistake[] = [
     why: 'Otherwise the next read may ask others, who have only the value before.',
     section: 'on reading',
     others: ['g1-counts-only-the-reached', 's4-orders-by-wall-clock', 'g5-unknown-reported-as-failed'],
-    promised: 'reads are up to date',
-    trouble: 'cuts',
+    guarantee: 'reads are up to date',
+    faults: 'cuts',
   },
   {
     protocol: 'registers',
@@ -190,8 +190,8 @@ const REGISTER_MISTAKES: readonly Mistake[] = [
     why: 'Two majorities of all replicas have one in common. Of those that somebody reaches, they need not.',
     section: 'on majorities',
     others: ['g2-reads-without-write-back', 's4-orders-by-wall-clock', 'g5-unknown-reported-as-failed'],
-    promised: 'reads are up to date',
-    trouble: 'cuts',
+    guarantee: 'reads are up to date',
+    faults: 'cuts',
   },
   {
     protocol: 'registers',
@@ -202,8 +202,8 @@ const REGISTER_MISTAKES: readonly Mistake[] = [
     section: '§4.6',
     paper: { name: 'the Dynamo paper', url: 'https://doi.org/10.1145/1294261.1294281' },
     others: ['g2-reads-without-write-back', 's4-orders-by-wall-clock', 'g5-unknown-reported-as-failed'],
-    promised: 'reads are up to date',
-    trouble: 'stops',
+    guarantee: 'reads are up to date',
+    faults: 'stops',
   },
   {
     protocol: 'registers',
@@ -214,8 +214,8 @@ const REGISTER_MISTAKES: readonly Mistake[] = [
     section: 'on logical clocks',
     paper: { name: '“Time, Clocks, and the Ordering of Events”', url: 'https://doi.org/10.1145/359545.359563' },
     others: ['g2-reads-without-write-back', 'g1-counts-only-the-reached', 'g5-unknown-reported-as-failed'],
-    promised: 'reads are up to date',
-    trouble: 'clocks',
+    guarantee: 'reads are up to date',
+    faults: 'clocks',
   },
   {
     protocol: 'registers',
@@ -226,12 +226,12 @@ const REGISTER_MISTAKES: readonly Mistake[] = [
     section: 'on pending invocations',
     paper: { name: '“Linearizability”', url: 'https://doi.org/10.1145/78969.78972' },
     others: ['g2-reads-without-write-back', 'g1-counts-only-the-reached', 's4-orders-by-wall-clock'],
-    promised: 'answers are true',
-    trouble: 'cuts',
+    guarantee: 'answers are true',
+    faults: 'cuts',
   },
 ];
 
-const PAXOS_MISTAKES: readonly Mistake[] = [
+const PAXOS_MISTAKES: readonly ZooBug[] = [
   {
     protocol: 'paxos',
     id: 'm4-last-answer-wins',
@@ -240,8 +240,8 @@ const PAXOS_MISTAKES: readonly Mistake[] = [
     why: 'If a majority has accepted a write, one of those who answer knows it, and nobody knows a newer one.',
     section: '§2.2, P2c',
     others: ['m1-promise-omits-the-chosen', 'm5-accepted-for-promised', 's1-half-chooses'],
-    promised: 'saved writes stay',
-    trouble: 'successors',
+    guarantee: 'saved writes stay',
+    faults: 'successors',
   },
   {
     protocol: 'paxos',
@@ -251,8 +251,8 @@ const PAXOS_MISTAKES: readonly Mistake[] = [
     why: 'The new leader may have missed a saved write. It can only learn of it from those who have it.',
     section: '§2.2, phase 1 (b)',
     others: ['m4-last-answer-wins', 'm5-accepted-for-promised', 's1-half-chooses'],
-    promised: 'saved writes stay',
-    trouble: 'cuts',
+    guarantee: 'saved writes stay',
+    faults: 'cuts',
   },
   {
     protocol: 'paxos',
@@ -262,8 +262,8 @@ const PAXOS_MISTAKES: readonly Mistake[] = [
     why: 'Otherwise an old leader can finish a write after the new one has asked everybody what there is.',
     section: '§2.2, P1a',
     others: ['m4-last-answer-wins', 's1-half-chooses', 'm8-reads-before-the-opening'],
-    promised: 'saved writes stay',
-    trouble: 'sides',
+    guarantee: 'saved writes stay',
+    faults: 'sides',
   },
   {
     protocol: 'paxos',
@@ -273,8 +273,8 @@ const PAXOS_MISTAKES: readonly Mistake[] = [
     why: 'A new leader asks a majority. Only if a majority has the write, one of them can tell.',
     section: '§2.2',
     others: ['m4-last-answer-wins', 'm1-promise-omits-the-chosen', 'm5-accepted-for-promised'],
-    promised: 'saved writes stay',
-    trouble: 'sides',
+    guarantee: 'saved writes stay',
+    faults: 'sides',
   },
   {
     protocol: 'paxos',
@@ -285,8 +285,8 @@ const PAXOS_MISTAKES: readonly Mistake[] = [
     section: '§5.2',
     paper: { name: '“Paxos Made Live”', url: 'https://doi.org/10.1145/1281100.1281103' },
     others: ['m5-accepted-for-promised', 's1-half-chooses', 'm8-reads-before-the-opening'],
-    promised: 'reads are up to date',
-    trouble: 'sides',
+    guarantee: 'reads are up to date',
+    faults: 'sides',
   },
   {
     protocol: 'paxos',
@@ -296,12 +296,12 @@ const PAXOS_MISTAKES: readonly Mistake[] = [
     why: 'It may have accepted a write without knowing that it is saved. Until it has asked, its own copy is old.',
     section: '§3',
     others: ['m8-reads-without-a-majority', 's1-half-chooses', 'm4-last-answer-wins'],
-    promised: 'reads are up to date',
-    trouble: 'sides',
+    guarantee: 'reads are up to date',
+    faults: 'sides',
   },
 ];
 
-const PBFT_MISTAKES: readonly Mistake[] = [
+const PBFT_MISTAKES: readonly ZooBug[] = [
   {
     protocol: 'pbft',
     id: 'b1-two-thirds-are-a-quorum',
@@ -310,8 +310,8 @@ const PBFT_MISTAKES: readonly Mistake[] = [
     why: 'Two groups of two need no honest replica in common, and a liar can tell each of them something else.',
     section: '§3 and §4.2',
     others: ['b9-believes-the-first-reply', 'b11-reads-without-order', 'b7-executes-repeats'],
-    promised: 'replicas agree',
-    trouble: 'a liar',
+    guarantee: 'replicas agree',
+    faults: 'a liar',
   },
   {
     protocol: 'pbft',
@@ -321,8 +321,8 @@ const PBFT_MISTAKES: readonly Mistake[] = [
     why: 'One of four may lie. Of two that say the same, at least one is honest.',
     section: '§4.1',
     others: ['b1-two-thirds-are-a-quorum', 'b11-reads-without-order', 'b7-executes-repeats'],
-    promised: 'answers are true',
-    trouble: 'a liar',
+    guarantee: 'answers are true',
+    faults: 'a liar',
   },
   {
     protocol: 'pbft',
@@ -332,8 +332,8 @@ const PBFT_MISTAKES: readonly Mistake[] = [
     why: 'It may have missed the newest writes. Only when enough others say the same, the answer is up to date.',
     section: '§5.1',
     others: ['b1-two-thirds-are-a-quorum', 'b9-believes-the-first-reply', 'b7-executes-repeats'],
-    promised: 'reads are up to date',
-    trouble: 'cuts',
+    guarantee: 'reads are up to date',
+    faults: 'cuts',
   },
   {
     protocol: 'pbft',
@@ -343,31 +343,26 @@ const PBFT_MISTAKES: readonly Mistake[] = [
     why: 'Clients repeat a request that gets no answer. The repeat must not undo what was written since.',
     section: '§4.1',
     others: ['b1-two-thirds-are-a-quorum', 'b9-believes-the-first-reply', 'b11-reads-without-order'],
-    promised: 'reads are up to date',
-    trouble: 'cuts',
+    guarantee: 'reads are up to date',
+    faults: 'cuts',
   },
 ];
 
-export const MISTAKES: readonly Mistake[] = [
-  ...RAFT_MISTAKES,
-  ...REGISTER_MISTAKES,
-  ...PAXOS_MISTAKES,
-  ...PBFT_MISTAKES,
-];
+export const ZOO_BUGS: readonly ZooBug[] = [...RAFT_BUGS, ...REGISTER_MISTAKES, ...PAXOS_MISTAKES, ...PBFT_MISTAKES];
 
-export function mistakeOf(id: string): Mistake | undefined {
-  return MISTAKES.find((each) => each.id === id);
+export function findBug(id: string): ZooBug | undefined {
+  return ZOO_BUGS.find((each) => each.id === id);
 }
 
-export function mistakesIn(protocol: BrokenProtocol): readonly Mistake[] {
-  return MISTAKES.filter((each) => each.protocol === protocol);
+export function bugsOfProtocol(protocol: ZooProtocol): readonly ZooBug[] {
+  return ZOO_BUGS.filter((each) => each.protocol === protocol);
 }
 
-export function paperOf({ paper, protocol }: Mistake): Paper {
+export function paperOf({ paper, protocol }: ZooBug): Paper {
   return paper ?? PAPERS[protocol];
 }
 
 /** Where the rule stands, such as "Raft paper, §5.2". */
-export function placeOf(mistake: Mistake): string {
-  return `${paperOf(mistake).name.replace(/^the /, '')}, ${mistake.section}`;
+export function placeOf(bug: ZooBug): string {
+  return `${paperOf(bug).name.replace(/^the /, '')}, ${bug.section}`;
 }

@@ -1,0 +1,66 @@
+/**
+ * The scenarios of the zoo view: a cluster with one injected bug. The engine and the search workers load those of a
+ * protocol only when the user searches for one of its bugs.
+ */
+import type { RunReport } from '@polder/core/simulation';
+import type { AnyScenario, Instrumentation, Tap } from '../../engine/engine.ts';
+import type { AnyRun, ProtocolAdapter } from '../../engine/recorder.ts';
+import { ZOO_BUGS, type ZooBug, type ZooProtocol } from './bugs.ts';
+
+/** The log index of each value that a client writes. */
+export type Written = Map<string, number>;
+
+export interface BugScenario {
+  /**
+   * Returns the scenario in which a bug shows. The replicas report to the tap, and record their writes in `written`.
+   * With `untilRead`, a lost write does not end the run until a client's read reveals it.
+   */
+  readonly scenarioOf: (bug: ZooBug, tap: Tap, written: Written, untilRead: boolean) => AnyScenario;
+  /** Whether the violation is visible in the picture. */
+  readonly isVisible: (run: AnyRun, report: RunReport, written: Written) => boolean;
+  /** Returns the acknowledged values that a run is about to lose. */
+  readonly lostWrites?: (report: RunReport, written: Written) => readonly unknown[];
+  /** The labels of messages and states, if they differ from other runs of the protocol. */
+  readonly adapter?: ProtocolAdapter;
+}
+
+const UNTIL_READ_SUFFIX = '-until-read';
+
+/** Names no invariant of a protocol, so that only the checker of the clients' history ends a run. */
+export const ONLY_LINEARIZABILITY = { rule: 'Linearizability' } as const;
+
+const BUG_SCENARIOS: { readonly [protocol in ZooProtocol]: () => Promise<BugScenario> } = {
+  raft: async () => (await import('./scenarios/raft.ts')).bugScenario,
+  paxos: async () => (await import('./scenarios/paxos.ts')).bugScenario,
+  pbft: async () => (await import('./scenarios/pbft.ts')).bugScenario,
+  registers: async () => (await import('./scenarios/registers.ts')).bugScenario,
+};
+
+export function loadBugScenario({ protocol }: ZooBug): Promise<BugScenario> {
+  return BUG_SCENARIOS[protocol]();
+}
+
+/**
+ * Returns the scenario of a trace, for the engine, or null if it belongs to no bug. With `keepsRule`, it is the same
+ * scenario without the bug.
+ */
+export async function campaignOfTrace(
+  name: string,
+  keepsRule: boolean,
+): Promise<{
+  readonly campaign: (inside: Instrumentation) => AnyScenario;
+  readonly adapter: ProtocolAdapter | undefined;
+} | null> {
+  const untilRead = name.endsWith(UNTIL_READ_SUFFIX);
+  const bug = ZOO_BUGS.find((each) => scenarioName(each, untilRead) === name);
+  if (bug === undefined) return null;
+  const { scenarioOf, adapter } = await loadBugScenario(bug);
+  // A scenario injects the bug with this ID, and no bug has an empty one.
+  const staged = keepsRule ? { ...bug, id: '' } : bug;
+  return { campaign: ({ tap }) => scenarioOf(staged, tap, new Map(), untilRead), adapter };
+}
+
+/** The name of its scenario in traces. It begins with the protocol, as the page expects. */
+export function scenarioName({ protocol, id }: ZooBug, untilRead = false): string {
+  return `${protocol}-zoo-${id}${untilRead ? UNTIL_READ_SUFFIX : ''}`;
+}

@@ -1,0 +1,97 @@
+import type { Outbox, RaftMessage, RaftRules, Replica } from '@polder/core';
+import {
+  BUGS,
+  consistent,
+  noSabotage,
+  type RaftTypes,
+  type RunReport,
+  raft,
+  type Scenario,
+  scenario,
+} from '@polder/core/simulation';
+import { type AnyScenario, type Instrumentation, LATENCY, type Tap, TIMING } from '../../../engine/engine.ts';
+import { oneTermEach } from '../../../engine/one-term-each.ts';
+import { optionsOf } from '../../../engine/raft.ts';
+import type { AnyRun } from '../../../engine/recorder.ts';
+import { type BugScenario, ONLY_LINEARIZABILITY, scenarioName, type Written } from '../bug-scenario.ts';
+import type { ZooBug } from '../bugs.ts';
+import { FAULT_MIXES } from './faults.ts';
+import { lostValues, ONE_KEY, recordWrites, SLOW_DISKS } from './store.ts';
+
+/**
+ * Raft without the dissertation's extensions, which would mask some of the bugs: no pre-vote, no leader stickiness, no
+ * lease wait and no check-quorum.
+ */
+const AS_IN_THE_PAPER: Partial<RaftRules> = {
+  asksFirst: () => false,
+  sticksToLeader: () => false,
+  waitsOutLeases: () => false,
+  checksQuorum: () => false,
+};
+
+/** Returns an invariant whose violation the picture can show. Stale reads are found by the history checker. */
+function ruleOf({ guarantee: promised }: ZooBug): { readonly rule: string } {
+  return promised === 'saved writes stay' ? raft.leaderCompleteness : raft.electionSafety;
+}
+
+function scenarioOf(bug: ZooBug, tap: Tap, written: Written, untilRead: boolean): Scenario<RaftTypes> {
+  const options = optionsOf({ tap, bug: sabotageOf(bug, written, untilRead) });
+  return scenario<RaftTypes>({
+    name: scenarioName(bug, untilRead),
+    replicas: (_, members = 5) => raft(members, { timing: TIMING, ...options }),
+    // A replica that detects corrupt data may stop.
+    mayStop: true,
+    clients: bug.guarantee === 'reads are up to date' ? 5 : 3,
+    latency: LATENCY,
+    ...(bug.faults === 'power' ? { diskSpeed: SLOW_DISKS } : {}),
+    paceUs: TIMING.electionTimeoutUs * (bug.faults === 'Figure 8' ? 10 : 1),
+    thinkUs: TIMING.electionTimeoutUs * 2,
+  })
+    .workload(ONE_KEY)
+    .faults(...FAULT_MIXES[bug.faults])
+    .always(untilRead ? ONLY_LINEARIZABILITY : ruleOf(bug))
+    .check(consistent());
+}
+
+/** Returns what the bug changes in each replica. */
+function sabotageOf({ id }: ZooBug, written: Written, untilRead: boolean): Instrumentation['bug'] {
+  const caughtBy = BUGS.find((bug) => bug.id === id)?.caughtBy;
+  const bug = (caughtBy !== undefined && 'raft' in caughtBy && caughtBy.raft) || {};
+  const outbox = (inner: Outbox<RaftMessage>): Outbox<RaftMessage> =>
+    recordWrites(bug.outbox?.(inner) ?? oneTermEach(inner), written);
+  const broken = { ...noSabotage<RaftMessage, RaftRules>(), ...bug };
+  const replica: typeof broken.replica = (inner, ...rest) =>
+    broken.replica(untilRead ? forgetful(inner) : inner, ...rest);
+  return { ...broken, rules: { ...AS_IN_THE_PAPER, ...bug.rules }, outbox, replica };
+}
+
+/**
+ * As in the paper, a member forgets its commit index at a restart. Polder's members persist it, and would keep stopping
+ * rather than overwrite a committed write.
+ */
+function forgetful(replica: Replica<RaftMessage>): Replica<RaftMessage> {
+  const step = replica.step.bind(replica);
+  replica.step = (nowUs, event) =>
+    step(nowUs, event.type === 'start' ? { ...event, recovered: { ...event.recovered, chosenIndex: 0 } } : event);
+  return replica;
+}
+
+/** Two leaders are only visible if both still lead. */
+function isSeen({ simulation }: AnyRun, report: RunReport, written: Written): boolean {
+  const { violation } = report;
+  if (violation?.rule === 'Election Safety') {
+    return (violation.details?.members ?? []).every((id) => simulation.member(id).status()?.leads === true);
+  }
+  return violation?.rule !== 'Leader Completeness' || lostWrites(report, written).length > 0;
+}
+
+function lostWrites(report: RunReport, written: Written): unknown[] {
+  const lost = report.violation?.details?.index ?? Number.POSITIVE_INFINITY;
+  return lostValues(report, written, (index) => index >= lost);
+}
+
+export const bugScenario: BugScenario = {
+  scenarioOf: (...parts) => scenarioOf(...parts) as unknown as AnyScenario,
+  isVisible: isSeen,
+  lostWrites,
+};
