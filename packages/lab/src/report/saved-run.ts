@@ -4,7 +4,7 @@ import { FIRST_SETUP } from '../run/setup.ts';
 import { RunStore } from '../run/store.ts';
 import { timeAt } from '../views/runs/axis.ts';
 import { Files } from '../views/runs/files.ts';
-import { LAST_MOMENTS, renumberSteps, openedOf, type ReplayedRun } from '../views/runs/replayed-run.ts';
+import { LAST_MOMENTS, openedOf, type ReplayedRun, renumberSteps } from '../views/runs/replayed-run.ts';
 import { storyOf } from '../views/runs/trace-chart.ts';
 import type { ReportContent } from './content.ts';
 import { recordedEngine } from './recorded-engine.ts';

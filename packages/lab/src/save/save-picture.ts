@@ -2,7 +2,7 @@
 
 import { titleOf } from '../run/setup.ts';
 import type { RunStore } from '../run/store.ts';
-import { openFiles, currentLink } from '../views/runs/open-files.ts';
+import { currentLink, openFiles } from '../views/runs/open-files.ts';
 import { download, fileNameOf } from './download.ts';
 import { linkForOthers } from './link-for-others.ts';
 import { paintSvg } from './paint-svg.ts';

@@ -2,7 +2,7 @@
 
 import { type ReportContent, reportOf } from '../report/content.ts';
 import type { RunStore } from '../run/store.ts';
-import { openFiles, currentLink, currentRun } from '../views/runs/open-files.ts';
+import { currentLink, currentRun, openFiles } from '../views/runs/open-files.ts';
 import type { OpenedFile, ToView } from '../views/runs/opened.ts';
 import { download, fileNameOf } from './download.ts';
 import { linkForOthers } from './link-for-others.ts';

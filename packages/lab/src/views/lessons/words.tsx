@@ -40,12 +40,12 @@ export function Words({ run }: ViewProps): JSX.Element {
 
 const NOTHING: Scene = { atUs: 0, majority: 0, members: [], flights: [], cuts: [] };
 
-interface PlaceProps<AnyPlace extends LessonPosition> {
+interface PositionProps<Position extends LessonPosition> {
   readonly run: RunStore;
-  readonly position: AnyPlace;
+  readonly position: Position;
 }
 
-function PictureWords({ run, position }: PlaceProps<PicturePosition>): JSX.Element {
+function PictureWords({ run, position }: PositionProps<PicturePosition>): JSX.Element {
   const viewState = run.viewState.value;
   useEffect(() => enterPicture(viewState, position), [linkTo(position.lesson, position.index)]);
   return (
@@ -53,7 +53,7 @@ function PictureWords({ run, position }: PlaceProps<PicturePosition>): JSX.Eleme
   );
 }
 
-function RingWords({ run, position }: PlaceProps<RingPosition>): JSX.Element {
+function RingWords({ run, position }: PositionProps<RingPosition>): JSX.Element {
   const { recording } = run;
   const scene = run.scene.value;
   const { startUs } = timesOf(position.schedule, position.index);

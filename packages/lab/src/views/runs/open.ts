@@ -13,7 +13,7 @@ import { ADVICE, rejectForeignFile } from './file-kind.ts';
 import { findingOf } from './history-finding.ts';
 import type { Finding, NamedChart, OpenedFile, PostToView, ToWorker } from './opened.ts';
 import { type ReplayRequest, replay } from './replay.ts';
-import { renumberSteps, openedOf, type ReplayedRun } from './replayed-run.ts';
+import { openedOf, type ReplayedRun, renumberSteps } from './replayed-run.ts';
 import { plural, valueText } from './words.ts';
 
 /** Matches a line with a process and its vector clock, or a log's header line with the pattern for the clocks. */
@@ -32,7 +32,12 @@ export async function open(asked: ToWorker, post: PostToView): Promise<void> {
   post({ type: 'done' });
 }
 
-async function openRun(name: string, replayed: ReplayRequest, broken: ReplayedRun['broken'], post: PostToView): Promise<void> {
+async function openRun(
+  name: string,
+  replayed: ReplayRequest,
+  broken: ReplayedRun['broken'],
+  post: PostToView,
+): Promise<void> {
   post({ type: 'opened', opened: openedOf({ ...(await replay(replayed, post)), name, broken }) });
 }
 

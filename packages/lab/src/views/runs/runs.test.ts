@@ -28,7 +28,11 @@ async function opened(content: string | Uint8Array, bug: string | null = null): 
     if (message.type === 'opened') shown = message.opened;
     if (message.type !== 'found' || shown === null) return;
     const { finding, view } = message;
-    shown = { ...(shown as OpenedFile), finding, views: [...(view === null ? [] : [view]), ...(shown as OpenedFile).views] };
+    shown = {
+      ...(shown as OpenedFile),
+      finding,
+      views: [...(view === null ? [] : [view]), ...(shown as OpenedFile).views],
+    };
   });
   return shown as unknown as OpenedFile;
 }

@@ -8,7 +8,7 @@ import { formatAddress } from '../../run/address.ts';
 import { ownScenario } from '../../run/own-scenario.ts';
 import type { RunStore } from '../../run/store.ts';
 import type { Files } from './files.ts';
-import { openFiles as files, currentPlan, currentRun } from './open-files.ts';
+import { currentPlan, currentRun, openFiles as files } from './open-files.ts';
 import type { ToWorker } from './opened.ts';
 import { Chosen, Controls, Diagram, Overview, Told } from './viewer.tsx';
 
