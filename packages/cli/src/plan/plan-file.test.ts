@@ -80,7 +80,7 @@ test.each<[string, unknown, string]>([
     { regions: [{ name: 'a' }, { name: 'a' }] },
     'regions must have different names, and a is there twice',
   ],
-  ['a region without a name', { regions: [{}] }, 'regions[0].name must be a text of 1 to 100 printable characters'],
+  ['a region without a name', { regions: [{}] }, 'regions[0].name must be a string of 1 to 100 printable characters'],
   ['no member', { regions: [{ name: 'ireland', members: 0 }] }, 'regions must have from 1 to 31 members in all, not 0'],
   ['nobody asks', { regions: [{ name: 'ireland', load: 0 }] }, 'regions must have a load somewhere'],
   [

@@ -57,13 +57,12 @@ const AXIS = 34;
 /** Heights of the panels on a phone, and their shares of larger screens. */
 const NARROW_HEIGHTS = [84, 84, 54] as const;
 const SHARES = [0.4, 0.4, 0.2] as const;
-const LEAST_HEIGHT = 380;
-const MOST_HEIGHT = 620;
+const MIN_HEIGHT = 380;
+const MAX_HEIGHT = 620;
 
 type Curve = (sample: FleetSample) => number;
 
-/** Where a panel is. */
-interface Place {
+interface PanelBounds {
   readonly top: number;
   readonly bottom: number;
   readonly width: number;
@@ -73,9 +72,9 @@ export function chartShapes(input: ChartInput): ChartShapes {
   const { samples, settings, width, height } = input;
   const isNarrow = width < NARROW;
   const title = isNarrow ? NARROW_TITLE : TITLE;
-  const free = Math.max(LEAST_HEIGHT, Math.min(MOST_HEIGHT, height - 3 * title - AXIS));
+  const free = Math.max(MIN_HEIGHT, Math.min(MAX_HEIGHT, height - 3 * title - AXIS));
   const heights = isNarrow ? NARROW_HEIGHTS : SHARES.map((share) => Math.floor(share * free));
-  const placeOf = (panel: number): Place => {
+  const placeOf = (panel: number): PanelBounds => {
     const bottom = heights.slice(0, panel + 1).reduce((sum, tall) => sum + tall + title, 0);
     return { top: bottom - (heights[panel] ?? 0), bottom, width };
   };
@@ -93,7 +92,7 @@ export function chartShapes(input: ChartInput): ChartShapes {
   };
 }
 
-function sentPanel(place: Place, { samples, mostSent }: ChartInput): PanelShape {
+function sentPanel(place: PanelBounds, { samples, mostSent }: ChartInput): PanelShape {
   const max = mostSent ?? roundAbove(Math.max(1_200, ...samples.map(({ load }) => load)));
   const { y, line, area } = new Plot(place, max);
   const first: Curve = ({ load, retries }) => load - retries;
@@ -113,7 +112,7 @@ function sentPanel(place: Place, { samples, mostSent }: ChartInput): PanelShape 
   };
 }
 
-function donePanel(place: Place, { samples, before, settings, width }: ChartInput): PanelShape {
+function donePanel(place: PanelBounds, { samples, before, settings, width }: ChartInput): PanelShape {
   const { y, line, area } = new Plot(place, CAPACITY * 1.15);
   const useful: Curve = ({ goodput }) => goodput;
   const [fromX, toX] = [OUTAGE_FROM_MS, OUTAGE_FROM_MS + settings.outageS * 1_000].map((atMs) => xOf(atMs, width));
@@ -134,7 +133,7 @@ function donePanel(place: Place, { samples, before, settings, width }: ChartInpu
   };
 }
 
-function latencyPanel(place: Place, samples: readonly FleetSample[]): PanelShape {
+function latencyPanel(place: PanelBounds, samples: readonly FleetSample[]): PanelShape {
   const max = roundAbove(Math.max(2_000, ...samples.map(({ latencyMs }) => latencyMs)));
   const { y, line } = new Plot(place, max);
   return {
@@ -151,10 +150,10 @@ function latencyPanel(place: Place, samples: readonly FleetSample[]): PanelShape
 
 /** Turns samples into paths within one panel, whose scale ends at `most`. */
 class Plot {
-  readonly #place: Place;
+  readonly #place: PanelBounds;
   readonly #most: number;
 
-  constructor(place: Place, max: number) {
+  constructor(place: PanelBounds, max: number) {
     this.#place = place;
     this.#most = max;
   }
