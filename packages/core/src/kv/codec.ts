@@ -35,7 +35,10 @@ const LEASE_GET = 8;
 const LEASE_LIST = 9;
 const AUTH = 10;
 const CLIENT = 11;
-/** A client without a name takes only one byte, because no client has a name while authentication is off. */
+/**
+ * The tag of an anonymous client's request. It takes only one byte, because all clients are anonymous while
+ * authentication is off.
+ */
 const NAMELESS = 12;
 
 const SORT_ORDERS = ['none', 'ascend', 'descend'] as const;
@@ -313,7 +316,7 @@ function decodeInteger(reader: ByteReader): number {
   return negative && magnitude !== 0 ? -magnitude : magnitude;
 }
 
-/** Text is rejected: it would be written as zeros. */
+/** Rejects a string, which would be written as zeros. */
 function encodeBytes(writer: ByteWriter, value: Uint8Array): void {
   if (!ArrayBuffer.isView(value)) throw invalid('keys, bounds and values of such a request are Uint8Arrays');
   writer.bytes(value);

@@ -33,7 +33,7 @@ export class Compaction {
     if (this.#next === null || compareBytes(start, this.#next) < 0) this.#next = start;
   }
 
-  /** Begins anywhere, because an earlier process may have stopped anywhere. */
+  /** Restarts from the beginning, because an earlier process may have stopped anywhere. */
   restart(): void {
     this.#next = EMPTY_BYTES;
   }

@@ -56,7 +56,7 @@ type Job =
   | { readonly type: 'making'; readonly name: string }
   /** A part of that snapshot is being written. */
   | { readonly type: 'flushing' }
-  /** The damaged store is being moved out of the way. */
+  /** The damaged store is being quarantined. */
   | { readonly type: 'settingAside' }
   /** The last part is being written. */
   | { readonly type: 'finishing'; readonly position: Position };
@@ -67,7 +67,7 @@ interface Staging {
   readonly stage: KvSnapshotStage;
 }
 
-/** Answers questions before the store is open. It never changes. */
+/** Answers queries before the store is open. It never changes. */
 const NOTHING = new KvStateMachine();
 
 const IDLE: Job = { type: 'idle' };
@@ -122,7 +122,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
   /** A peer's snapshot that is complete and durable, and can be adopted. */
   #staged: OpenStore | null = null;
   #job: Job = IDLE;
-  /** Since the last checkpoint began. */
+  /** Number of compaction steps since the last checkpoint began. */
   #compactionSteps = 0;
 
   constructor({
@@ -192,7 +192,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
   setAside(token: number): void {
     if (this.#storage.setAside === undefined) throw this.damage ?? new PolderError('CorruptStore', CANNOT_SET_ASIDE);
     const opened = this.#opened;
-    // An empty store stands in for a missing one after a restart. It must not replace the evidence that was kept before.
+    // An empty store stands in for a missing one after a restart. It must not overwrite the quarantined file.
     const keeps = opened === null || opened.durable.index > 0 || opened.damage !== null;
     this.#opened = null;
     this.#isLost = true;

@@ -1,4 +1,4 @@
-/** All reasons to reject a request, with etcd's gRPC codes and texts (etcd: api/v3rpc/rpctypes/error.go). */
+/** All reasons to reject a request, with etcd's gRPC codes and messages (etcd: api/v3rpc/rpctypes/error.go). */
 export type KvErrorCode =
   | 'emptyKey'
   | 'keyNotFound'
@@ -30,7 +30,7 @@ export type KvErrorCode =
   | 'invalidAuthManagement'
   | 'authFull';
 
-/** Clients compare these texts exactly. */
+/** Clients compare these messages exactly. */
 export const KV_ERRORS: Readonly<Record<KvErrorCode, { readonly grpc: number; readonly text: string }>> = {
   emptyKey: { grpc: 3, text: 'etcdserver: key is not provided' },
   keyNotFound: { grpc: 3, text: 'etcdserver: key not found' },
@@ -60,6 +60,6 @@ export const KV_ERRORS: Readonly<Record<KvErrorCode, { readonly grpc: number; re
   invalidAuthToken: { grpc: 16, text: 'etcdserver: invalid auth token' },
   authOldRevision: { grpc: 3, text: 'etcdserver: revision of auth store is old' },
   invalidAuthManagement: { grpc: 3, text: 'etcdserver: invalid auth management' },
-  // etcd has no such limit, so this text is Polder's.
+  // etcd has no such limit, so this message is Polder's.
   authFull: { grpc: 8, text: 'etcdserver: users and roles take more than 1 MiB: delete some' },
 };

@@ -1,4 +1,4 @@
-/** Executes range requests: what a range contains, and which of it is wanted in which order. */
+/** Executes range requests: reads, filters, sorts and limits the keys. */
 import { assert } from '../base/assert.ts';
 import { compareBytes, EMPTY_BYTES } from '../base/bytes.ts';
 import { upperBound } from './bounds.ts';

@@ -38,7 +38,7 @@ export class KeyCount {
 }
 
 /** Maximum number of remembered counts, and maximum size of their keys. */
-const MOST_COUNTS = 1_000;
+const MAX_COUNTS = 1_000;
 const MOST_BYTES = 1_024;
 
 /**
@@ -59,7 +59,7 @@ export class KnownCounts {
     this.#counts.delete(name);
     this.#counts.set(name, count);
     const [oldest] = this.#counts.keys();
-    if (this.#counts.size > MOST_COUNTS && oldest !== undefined) this.#counts.delete(oldest);
+    if (this.#counts.size > MAX_COUNTS && oldest !== undefined) this.#counts.delete(oldest);
   }
 }
 

@@ -1,9 +1,9 @@
 /**
- * A large value stands once in a store of its own, under the revision that wrote it. Its version only has a mark. So a
- * put that replaces it moves the mark to the past, and neither reads nor writes the value again. The value is removed
- * with its version, by a compaction.
+ * Key-value separation. A large value is stored once, in a separate store, under the revision that wrote it. Its
+ * version holds only a placeholder. A put that supersedes it moves the placeholder to `past`, and neither reads nor
+ * rewrites the value. Compaction removes the value with its version.
  *
- * Versions from a peer's snapshot or an older program contain their values, whatever the size.
+ * Versions from a peer's snapshot or an older release contain their values inline, whatever the size.
  */
 import { assert, defined } from '../base/assert.ts';
 import type { Counted, OrderedStore, Visit } from './ordered-store.ts';
@@ -53,13 +53,13 @@ export class VersionsWithValues implements OrderedStore<Version> {
     this.#versions.put(key, version);
   }
 
-  /** Takes a version that has ended. If its value is stored apart, it stays there. */
+  /** Adds a superseded version. If its value is stored separately, it stays there. */
   add(key: Uint8Array, version: Version): void {
     const isApart = isLarge(version) && this.#values.has(keyOf(version));
     this.#versions.add(key, isApart ? withValue(version, STORED_APART) : version);
   }
 
-  /** Takes a new version. The value of the previous one is not read: `change` may get the mark instead. */
+  /** Stores a new version. The previous value is not read: `change` may get the placeholder instead. */
   update(key: Uint8Array, change: (previous: Version | undefined) => Version): void {
     this.#versions.update(key, (previous) => {
       const version = change(previous);
@@ -75,7 +75,10 @@ export class VersionsWithValues implements OrderedStore<Version> {
     return exists;
   }
 
-  /** A version that leaves the past takes its value with it. One that leaves `current` has moved to the past. */
+  /**
+   * Removing a version from `past` also removes its value. A version removed from `current` has moved to `past`, and
+   * keeps it.
+   */
   remove(key: Uint8Array): void {
     this.#versions.remove(key);
     if (this.#name === 'past' && this.#values.size > 0) this.#values.delete(revisionKeyIn(key));
@@ -93,15 +96,15 @@ export class VersionsWithValues implements OrderedStore<Version> {
     return this.#versions.count(from, to);
   }
 
-  countSome(from: Uint8Array, to: Uint8Array | null, most: number): Counted {
-    return this.#versions.countSome(from, to, most);
+  countSome(from: Uint8Array, to: Uint8Array | null, maxCount: number): Counted {
+    return this.#versions.countSome(from, to, maxCount);
   }
 
   snapshot(): VersionsWithValues {
     return new VersionsWithValues(this.#name, this.#versions.snapshot(), this.#values.snapshot());
   }
 
-  /** A fork stores nothing apart, so `join` has no values to take over. */
+  /** A fork stores all values inline, so `join` has no separate values to take over. */
   fork(): VersionsWithValues {
     return new VersionsWithValues(this.#name, this.#versions.fork(), this.#values.snapshot());
   }

@@ -22,13 +22,13 @@ export interface OrderedStore<Value> {
   scanBackward(from: Uint8Array, to: Uint8Array | null, visit: Visit<Value>): void;
   /** Returns the number of keys in [from, to). */
   count(from: Uint8Array, to: Uint8Array | null): number;
-  /** Counts the first keys of [from, to), about `most` of them, which limits the time that it takes. */
-  countSome(from: Uint8Array, to: Uint8Array | null, most: number): Counted;
+  /** Counts about the first `maxCount` keys of [from, to), which bounds the time that it takes. */
+  countSome(from: Uint8Array, to: Uint8Array | null, maxCount: number): Counted;
   /** Returns a separate store with the same contents. Both can change afterwards. The caller closes it. */
   snapshot(): OrderedStore<Value>;
   /** Returns a copy like `snapshot`. If only the copy changes from now on, `join` can take over its changes. */
   fork(): OrderedStore<Value>;
-  /** Takes over the changes of a fork at once, and closes it. */
+  /** Atomically takes over the changes of a fork, and closes it. */
   join(fork: OrderedStore<Value>): void;
   /** Releases resources other than memory. The store must not be used afterwards; its snapshots still can. */
   close(): void;

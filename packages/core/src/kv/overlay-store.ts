@@ -140,12 +140,12 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
     return this.#tree.count(from, to) + this.#countLayers(from, to);
   }
 
-  countSome(from: Uint8Array, to: Uint8Array | null, most: number): Counted {
+  countSome(from: Uint8Array, to: Uint8Array | null, maxCount: number): Counted {
     // A small tree is counted at once, because skipping takes a search of its own.
     const isPart = to === null ? compareBytes(from, LOWEST_KEY) > 0 : compareBytes(from, to) < 0;
-    const next = isPart && this.#tree.size > SMALL * most ? this.#tree.skip(from, to, most) : null;
+    const next = isPart && this.#tree.size > SMALL * maxCount ? this.#tree.skip(from, to, maxCount) : null;
     if (next === null) return { count: this.count(from, to), next };
-    return { count: most + this.#countLayers(from, next), next };
+    return { count: maxCount + this.#countLayers(from, next), next };
   }
 
   /** Returns how many keys the layers add to the tree's. */

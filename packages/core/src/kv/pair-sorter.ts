@@ -16,19 +16,19 @@ interface Merge {
   rightAt: number;
 }
 
-/** A merge sort. It keeps only the first `most` pairs. */
+/** An incremental merge sort that keeps only the first `maxCount` pairs. */
 export class PairSorter {
   readonly #compare: (a: KeyValue, b: KeyValue) => number;
-  readonly #most: number;
+  readonly #maxCount: number;
   readonly #stepPairs: number;
   readonly #runs: Run[] = [];
   #merge: Merge | null = null;
 
   /** Equal pairs are sorted by key. */
-  constructor(compare: (a: KeyValue, b: KeyValue) => number, most: number, stepPairs: number) {
+  constructor(compare: (a: KeyValue, b: KeyValue) => number, maxCount: number, stepPairs: number) {
     this.#stepPairs = stepPairs;
     this.#compare = (a, b) => compare(a, b) || compareBytes(a.key, b.key);
-    this.#most = most;
+    this.#maxCount = maxCount;
   }
 
   /** Takes a few more pairs. Before that, `step` must have returned true. */
@@ -42,7 +42,7 @@ export class PairSorter {
     if (this.#merge === null) return true;
     const merge = this.#merge;
     const { left, right, pairs } = merge;
-    const end = Math.min(this.#most, left.pairs.length + right.pairs.length);
+    const end = Math.min(this.#maxCount, left.pairs.length + right.pairs.length);
     for (const stop = Math.min(end, pairs.length + this.#stepPairs); pairs.length < stop; ) {
       const [a, b] = [left.pairs[merge.leftAt], right.pairs[merge.rightAt]];
       const isLeft = b === undefined || (a !== undefined && this.#compare(a, b) <= 0);
@@ -68,7 +68,7 @@ export class PairSorter {
   }
 
   #push(pairs: KeyValue[], level: number): void {
-    this.#runs.push({ pairs: pairs.length > this.#most ? pairs.slice(0, this.#most) : pairs, level });
+    this.#runs.push({ pairs: pairs.length > this.#maxCount ? pairs.slice(0, this.#maxCount) : pairs, level });
   }
 
   /** Merges runs of equal length, so that each pair is moved only a few times. */

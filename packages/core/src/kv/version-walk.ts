@@ -40,15 +40,15 @@ export class VersionWalk {
     return { from: this.#from, to: this.#isDone ? this.#from : this.#to };
   }
 
-  /** Returns about `most` of the next versions, or fewer. An empty result does not mean that there are no more. */
-  next(view: VersionsView, most = this.#size.versions): Version[] {
+  /** Returns about `maxCount` of the next versions, or fewer. An empty result does not mean that there are no more. */
+  next(view: VersionsView, maxCount = this.#size.versions): Version[] {
     if (this.#isDone) return [];
-    const limit = Math.min(most, this.#size.versions);
+    const limit = Math.min(maxCount, this.#size.versions);
     return this.#revision < view.revision ? this.#nextPast(view, limit) : this.#nextCurrent(view, limit);
   }
 
-  #nextCurrent(view: VersionsView, most: number): Version[] {
-    const { versions, last } = this.#readCurrent(view, most);
+  #nextCurrent(view: VersionsView, maxCount: number): Version[] {
+    const { versions, last } = this.#readCurrent(view, maxCount);
     if (last === null) this.#isDone = true;
     else if (this.isDescending) this.#moveTo(this.#from, last);
     else this.#moveTo(successor(last), this.#to);
@@ -56,14 +56,14 @@ export class VersionWalk {
   }
 
   /** `last`: the key at which the step ended; null: the range ended before. */
-  #readCurrent(view: VersionsView, most: number): { readonly versions: Version[]; readonly last: Uint8Array | null } {
+  #readCurrent(view: VersionsView, maxCount: number): { readonly versions: Version[]; readonly last: Uint8Array | null } {
     const versions: Version[] = [];
     let bytes = 0;
     let last: Uint8Array | null = null;
     const visit = (key: Uint8Array, version: Version): boolean => {
       versions.push(version);
       bytes += sizeOf(version);
-      if (versions.length < most && bytes < this.#size.bytes) return true;
+      if (versions.length < maxCount && bytes < this.#size.bytes) return true;
       last = key;
       return false;
     };
@@ -76,8 +76,8 @@ export class VersionWalk {
    * Reads some current versions, and the past ones of the same part of the range. If there are too many past ones, the
    * step ends at an earlier key.
    */
-  #nextPast(view: VersionsView, most: number): Version[] {
-    const { versions, last } = this.#readCurrent(view, most);
+  #nextPast(view: VersionsView, maxCount: number): Version[] {
+    const { versions, last } = this.#readCurrent(view, maxCount);
     const found = versions.filter(({ modRevision }) => modRevision <= this.#revision);
     const [first, newest] = [generationOf(this.#revision + 1), generationOf(view.revision)];
     const each = Math.max(this.#size.pastEach, Math.floor(this.#size.past / (newest - first + 1)));
@@ -98,13 +98,13 @@ export class VersionWalk {
 
   /**
    * Adds the versions of one generation that were current at the revision, up to `end`. Returns where it stopped if it
-   * has read `most` versions before that.
+   * has read `maxCount` versions before that.
    */
   #readPast(
     view: VersionsView,
     generation: number,
     end: Uint8Array | null,
-    most: number,
+    maxCount: number,
     found: Version[],
   ): Uint8Array | null {
     const to = end === null ? beforeGeneration(generation + 1) : beforeRevisions(generation, end);
@@ -118,7 +118,7 @@ export class VersionWalk {
       let others = 0;
       view.past.scan(start, to, (_, version) => {
         if (key === null || compareBytes(version.key, key) !== 0) {
-          if (read >= most) stop = version.key;
+          if (read >= maxCount) stop = version.key;
           if (stop !== null) return false;
           key = version.key;
           others = 0;

@@ -38,7 +38,7 @@ export function isCompacted({ modRevision, endRevision }: Version, compacted: nu
   return endRevision !== 0 && endRevision <= compacted && modRevision < compacted;
 }
 
-/** Takes the place of a value that stands in the store of large values. It is recognized by its identity. */
+/** The placeholder for a value that is kept in the store of large values. It is recognized by identity. */
 export const STORED_APART = new Uint8Array(0);
 
 const TOMBSTONE = 0;

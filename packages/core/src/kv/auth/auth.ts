@@ -44,7 +44,7 @@ export interface Caller {
 /** A client that has not logged in. */
 export const NOBODY: Caller = { user: '', since: 0 };
 
-/** Reading returns a copy, because these bytes are kept longer than those that they were read from. */
+/** Decoding copies the bytes, because they outlive the buffer that they are read from. */
 export const KEPT_BYTES: Codec<Uint8Array> = {
   encode: (writer, value) => writer.bytes(value),
   decode: (reader) => reader.bytes().slice(),

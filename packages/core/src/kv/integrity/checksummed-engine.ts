@@ -53,7 +53,7 @@ export class ChecksummedEngine {
   readonly #engine: Engine;
   readonly #options: ChecksummedEngineOptions;
   readonly #scrub: Scrub;
-  /** By tree; null for the referenced tree. */
+  /** One index per tree, or null for the referenced tree. */
   readonly #indexes: readonly (EntryIndex | null)[];
   /** The trees' digests after the last settled transaction. */
   #digests: readonly number[];

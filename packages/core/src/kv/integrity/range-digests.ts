@@ -33,7 +33,7 @@ const WHOLE_EMPTY: Bucket = { from: EMPTY_BYTES, to: null, keys: 0, digest: 0 };
 
 export class RangeDigests {
   readonly #newKeys: number;
-  /** By `from`. The buckets cover all possible keys without overlap. */
+  /** Keyed by `from`. The buckets cover all possible keys without overlap. */
   #buckets = new MemoryStore<Bucket>();
 
   /** `newKeys`: the number of keys in a new bucket. Smaller buckets need more memory, and larger ones slow down short reads. */

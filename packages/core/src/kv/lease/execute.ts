@@ -69,8 +69,8 @@ export function endLease({ store, leases }: State, { id, expired }: LeaseRevokeR
 }
 
 /**
- * Whether a leader's report that a lease has expired is still true. It concerns one grant, and ends with the leader's
- * term: the next leader starts to count again, and may have told a client that the lease is alive.
+ * Whether a leader's report that a lease has expired is still valid. It applies to one grant, and only during that
+ * leader's term: the next leader resets the TTL, and may have told a client that the lease is alive.
  */
 function stillHolds(
   { grantedAt, term }: NonNullable<LeaseRevokeRequest['expired']>,

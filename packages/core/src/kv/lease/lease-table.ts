@@ -73,19 +73,19 @@ export class LeaseTable {
     this.#stores.leases.put(leaseIdBytes(lease.id), lease);
   }
 
-  /** Returns the lease's keys in order, at most `most` of them from `from` on. */
-  keysOf(id: LeaseId, from: Uint8Array = EMPTY_BYTES, most = Number.POSITIVE_INFINITY): Uint8Array[] {
+  /** Returns up to `maxCount` of the lease's keys in order, starting at `from`. */
+  keysOf(id: LeaseId, from: Uint8Array = EMPTY_BYTES, maxCount = Number.POSITIVE_INFINITY): Uint8Array[] {
     const keys: Uint8Array[] = [];
     const end = afterAll(leaseIdBytes(id));
-    this.#stores.leased.scan(treeKeyOf(id, from), end, (_, key) => keys.push(key) < most);
+    this.#stores.leased.scan(treeKeyOf(id, from), end, (_, key) => keys.push(key) < maxCount);
     return keys;
   }
 
-  /** Returns at most `most` of the leases that follow `last`. null: from the first one on. */
-  allAfter(last: LeaseId | null, most: number): Lease[] {
+  /** Returns up to `maxCount` leases after `last`, or from the first one if that is null. */
+  allAfter(last: LeaseId | null, maxCount: number): Lease[] {
     const leases: Lease[] = [];
     const from = last === null ? EMPTY_BYTES : successor(leaseIdBytes(last));
-    this.#stores.leases.scan(from, null, (_, lease) => leases.push(lease) < most);
+    this.#stores.leases.scan(from, null, (_, lease) => leases.push(lease) < maxCount);
     return leases;
   }
 

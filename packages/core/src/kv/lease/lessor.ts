@@ -53,7 +53,7 @@ type State = Pick<StateMachine<KvResult, KvRequest, KvResult>, 'query'>;
 
 const NOTHING: readonly Uint8Array[] = [];
 
-/** Numbers since the start of the process. */
+/** Counters since the process started. */
 export interface LeaseCounts {
   granted: number;
   revoked: number;
@@ -114,9 +114,9 @@ export class Lessor extends Archived implements Timekeeper<KvResult, KvRequest, 
   }
 
   /**
-   * Restarts the lease's time. Returns false if the lease has expired. Before the caller reports success to the lease's
-   * holder, a majority must confirm, after the request arrived, that this member still leads. Otherwise another
-   * leader may have revoked the lease long ago.
+   * Resets the lease's TTL. Returns false if the lease has expired. Before the caller reports success to the lease's
+   * holder, a majority must confirm, after the request arrived, that this member still leads. Otherwise another leader
+   * may have revoked the lease long ago.
    */
   renew(nowUs: number, id: LeaseId): boolean {
     const running = this.#leases.get(id);

@@ -1,7 +1,7 @@
 /**
- * Lists where the changes are that have ceased to be recent, in the order in which they happened. So a watch of many
- * keys that resumes reads only what has changed since, instead of every version of its keys. The list is kept in memory
- * and has no values. After a restart it is empty.
+ * An in-memory index of the changes that have left `RecentChanges`, in order of revision. A watch of many keys that
+ * resumes reads only what has changed since, instead of every version of its keys. The index holds no values, and is
+ * empty after a restart.
  */
 import type { KeyRange } from '../bounds.ts';
 import { isWithin } from '../bounds.ts';
@@ -65,17 +65,17 @@ export class ChangeHistory {
   }
 
   /**
-   * Visits those of the next `most` changes that concern `keys`, up to revision `through`. Returns the number of the
-   * change at which to continue; `done`: there are no more; `lost`: the next changes are no longer listed.
+   * Visits those of the next `maxCount` changes that concern `keys`, up to revision `through`. Returns the number of the
+   * change at which to continue, `done` if there are no more, or `lost` if they are no longer listed.
    */
   read(
     number: number,
-    most: number,
+    maxCount: number,
     { keys, through }: { readonly keys: KeyRange; readonly through: number },
     visit: (key: Uint8Array, revision: number, sub: number) => void,
   ): number | 'done' | 'lost' {
     if (number < this.#first) return 'lost';
-    const end = Math.min(this.#end, number + most);
+    const end = Math.min(this.#end, number + maxCount);
     for (let at = number; at < end; at++) {
       const slot = at % this.#starts.length;
       const revision = this.#revisions[slot] as number;

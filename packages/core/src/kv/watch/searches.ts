@@ -9,7 +9,10 @@ import type { WatchedRange } from './watched-ranges.ts';
 
 /** A watch joins an unfinished search only if that begins at most this much earlier. Otherwise it might wait in vain. */
 const NEAR_REVISIONS = 16_384;
-/** Maximum number of searches that take in changes as they cease to be recent, because that delays a write. */
+/**
+ * Maximum number of searches that are extended with changes as those leave `RecentChanges`, because each delays a
+ * write.
+ */
 const EXTENDED_MAX = 16;
 
 export interface SearchLimits {
@@ -114,7 +117,7 @@ export class Searches {
     if (search.size < 2 * each) return;
     const large = [...this.#all].filter(({ size }) => size > each);
     const free = all - large.reduce((sum, { size }) => sum + size, -search.size);
-    const most = Math.max(each, free, Math.floor(all / large.length));
-    if (search.size >= 2 * most) search.keepFirst(most);
+    const maxCount = Math.max(each, free, Math.floor(all / large.length));
+    if (search.size >= 2 * maxCount) search.keepFirst(maxCount);
   }
 }

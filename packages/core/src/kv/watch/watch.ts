@@ -20,7 +20,8 @@ export interface WatchOptions {
 /** What a watch reads. All events of one revision come together. */
 export type WatchNews =
   /**
-   * All events up to revision `through` have been reported. `more`: read again at once. Otherwise wait for `onNews`.
+   * All events up to revision `through` have been reported. If `more` is set, read again immediately. Otherwise wait
+   * for `onNews`.
    */
   | {
       readonly type: 'events';
@@ -40,7 +41,7 @@ export interface PieceLimits {
   readonly searched: number;
 }
 
-/** The events that a watch has read last. Others that read from the same place get the same object. */
+/** The events that a watch has read last. Other watches at the same position get the same object. */
 export interface SharedEvents {
   readonly range: WatchedRange;
   readonly next: number;
