@@ -11,7 +11,7 @@ import {
 const TRANSACTIONS = 100_000;
 const OPERATIONS = 100_000;
 const CLIENTS = 20;
-const KEYS_AT_ONCE = 10;
+const CONCURRENT_KEYS = 10;
 /** A key gets so many writes and is then left alone, so that lists stay short. */
 const WRITES_OF_A_KEY = 32;
 const ROUNDS = 3;
@@ -65,11 +65,11 @@ function measure(name: string, operations: readonly RecordedOperation[], check: 
 function transactions(count: number, type: 'list-append' | 'register', stale: boolean): RecordedOperation[] {
   let draws = 0;
   const pick = (bound: number): number => scaled(draw(1, 0, 0, draws++), bound);
-  const active = Array.from({ length: KEYS_AT_ONCE }, (_, key) => key);
+  const active = Array.from({ length: CONCURRENT_KEYS }, (_, key) => key);
   const lists = new Map<number, readonly number[]>();
   const open: { process: number; invokedAt: number }[] = [];
   const history: RecordedOperation[] = [];
-  let [begun, time, nextKey, nextValue] = [0, 0, KEYS_AT_ONCE, 1];
+  let [begun, time, nextKey, nextValue] = [0, 0, CONCURRENT_KEYS, 1];
   while (history.length < count) {
     if (begun < count && open.length < CLIENTS && (open.length === 0 || pick(2) === 0)) {
       open.push({ process: begun++ % CLIENTS, invokedAt: time++ });
@@ -79,7 +79,7 @@ function transactions(count: number, type: 'list-append' | 'register', stale: bo
     const readOnly = pick(3) === 0;
     const behind = stale && readOnly && pick(100) === 0 ? 1 : 0;
     const value = Array.from({ length: 1 + pick(4) }, () => {
-      const slot = pick(KEYS_AT_ONCE);
+      const slot = pick(CONCURRENT_KEYS);
       const key = active[slot] ?? 0;
       const list = lists.get(key) ?? [];
       const seen = list.slice(0, list.length - behind);

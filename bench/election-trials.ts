@@ -34,7 +34,7 @@ export interface Downtimes {
   readonly ms: readonly number[];
   /** Trials that were given up. */
   readonly unfinished: number;
-  /** Trials that were done again, because a time-out ran out before the crash. */
+  /** Trials that were done again, because a timeout ran out before the crash. */
   readonly repeated: number;
 }
 
@@ -148,7 +148,7 @@ class ElectionTrial {
     cluster.setWeather(NORMAL_NETWORK);
     for (let attempt = 0; attempt < SETTLE_ATTEMPTS; attempt++) {
       if (cluster.runUntil(settled, SETTLE_LIMIT_US)) return;
-      // Without randomness members whose time-outs run out together do so for ever: they are started one by one.
+      // Without randomness members whose timeouts run out together do so for ever: they are started one by one.
       for (const id of cluster.ids) {
         cluster.crash(id);
         cluster.run(5_000 + this.#random.below(DRAW.start, id, 20_000));

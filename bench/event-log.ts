@@ -35,7 +35,7 @@ export interface EventLogReport {
   readonly concurrentCountNs: number;
 }
 
-/** Every second event is local, the others are sent and received with up to 50 messages under way. */
+/** Every second event is local, the others are sent and received with up to 50 messages in flight. */
 function record(): string {
   const lines: string[] = [shiVizHeader('polder')];
   const recorders = Array.from({ length: PROCESSES }, (_, i) => {

@@ -106,10 +106,10 @@ async function main(): Promise<void> {
   };
   const system = raftSystem({ members: of(values.members, 3), notices: values.notices === true });
   const model = new SystemModel(system, bounds);
-  const most = Number.POSITIVE_INFINITY;
+  const unlimited = Number.POSITIVE_INFINITY;
   const explorer = new Explorer(model, {
-    maxStates: of(values['max-states'], most),
-    maxDepth: of(values['max-depth'], most),
+    maxStates: of(values['max-states'], unlimited),
+    maxDepth: of(values['max-depth'], unlimited),
   });
   let interrupted = false;
   process.once('SIGINT', () => {

@@ -1,9 +1,9 @@
 /**
  * Figure 16 of "In Search of an Understandable Consensus Algorithm" (Ongaro and Ousterhout, extended version, §9.3) on
- * Polder's Raft and simulator: how long five servers are without a leader after theirs crashed, by election time-out.
+ * Polder's Raft and simulator: how long five servers are without a leader after theirs crashed, by election timeout.
  *
  * As in the paper: 1,000 trials a line (100 without randomness), the leader crashes at a random moment of its heartbeat
- * interval, which is half of the least time-out, after a heartbeat that reached all at once; the logs differ, so that
+ * interval, which is half of the least timeout, after a heartbeat that reached all at once; the logs differ, so that
  * two of the four that remain cannot be elected; no pre-vote. The broadcast time of about 15 ms, which the paper
  * ascribes to storage (§5.6), is in the messages of the election. Heartbeats write nothing and are quick.
  */

@@ -64,9 +64,9 @@ export function parseOptions(args: readonly string[]): { parts: string[]; option
   return { parts: positionals, options };
 }
 
-function numberOf(flag: string, given: string, most: number): number {
+function numberOf(flag: string, given: string, max: number): number {
   const value = Number(given);
-  if (given.trim() === '' || !(value >= 0 && value <= most)) throw new Error(`${flag} is a number up to ${most}`);
+  if (given.trim() === '' || !(value >= 0 && value <= max)) throw new Error(`${flag} is a number up to ${max}`);
   return value;
 }
 

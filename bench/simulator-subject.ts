@@ -34,7 +34,7 @@ const SEARCHES = {
 
 export type Row = keyof typeof SEARCHES;
 
-/** Three clients, election time-outs of 1 to 2 s, and runs of 60 s. */
+/** Three clients, election timeouts of 1 to 2 s, and runs of 60 s. */
 function production(): Search {
   return generalRaft(
     { timing: {} },

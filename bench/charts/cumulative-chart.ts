@@ -46,7 +46,7 @@ const PANEL_PX = 346;
 const COLOURS = ['#b5302a', '#dd7a2b', '#b8960f', '#3f8f5b', '#2673b3', '#5b3f99'];
 
 /** Class and distance of an anchor's text from the middle of its mark. */
-const PLACES: { readonly [side in Anchor['side']]: readonly [string, number, number] } = {
+const LABEL_OFFSETS: { readonly [side in Anchor['side']]: readonly [string, number, number] } = {
   left: ['n e', -12, 4],
   above: ['n m', 0, -11],
   below: ['n m', 0, 37],
@@ -106,7 +106,7 @@ function drawAnchor(
 ): string {
   const [x, y] = [rounded(positionPx(scale, ms)), yPx(part)];
   const shape = `<path d="M${x} ${y - 6}l6 6l-6 6l-6-6z" fill="#fff" stroke="${colour}" stroke-width="2"/>`;
-  const [css, dx, dy] = PLACES[side];
+  const [css, dx, dy] = LABEL_OFFSETS[side];
   return `${shape}<text class="${css}" x="${x + dx}" y="${y + dy}" style="fill:${colour}">${escaped(text)}</text>`;
 }
 

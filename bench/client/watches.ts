@@ -7,7 +7,7 @@ import { SubjectProcess } from './subject.ts';
 const KEYS = 10_000;
 const QUICK_KEYS = 1_000;
 /** etcd's limit for one transaction. */
-const OPERATIONS_MOST = 128;
+const MAX_OPERATIONS = 128;
 /** For both, so that the whole benchmark takes less than 3 minutes. */
 const LIMIT_MS = 30_000;
 const FORGET_MS = 5_000;
@@ -62,8 +62,8 @@ async function timeOf(done: Promise<unknown>, endMs: number, start: () => Promis
 
 async function putAll(endpoint: string, prefix: string, keys: number): Promise<void> {
   const store = await connect([endpoint], { timeout: '30s' });
-  for (let first = 0; first < keys; first += OPERATIONS_MOST) {
-    const count = Math.min(OPERATIONS_MOST, keys - first);
+  for (let first = 0; first < keys; first += MAX_OPERATIONS) {
+    const count = Math.min(MAX_OPERATIONS, keys - first);
     await store.txn(
       [],
       Array.from({ length: count }, (_, i) => put(`${prefix}${first + i}`, 'changed')),

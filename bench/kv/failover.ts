@@ -83,7 +83,7 @@ async function loseLeader(cluster: Cluster, loss: Loss): Promise<number> {
   cluster.startMember(leader);
   await cluster.untilServing(leader);
   await sleep(SETTLE_MS);
-  // PBFT doubles its time-out with a view change, and halves it with each quick request.
+  // PBFT doubles its timeout with a view change, and halves it with each quick request.
   for (const member of cluster.members) await cluster.untilServing(member);
   return Math.min(...outagesMs);
 }

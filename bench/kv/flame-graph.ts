@@ -24,7 +24,7 @@ export interface Frame {
 const WIDTH = 1_200;
 const ROW_HEIGHT = 16;
 /** What is narrower is left out; more is where the file would become too large. */
-const LEAST_WIDTHS = [0.4, 0.8, 1.5, 3, 6, 12];
+const MIN_WIDTHS = [0.4, 0.8, 1.5, 3, 6, 12];
 const COLORS = ['#e8853d', '#e9a23b', '#dc6b3f', '#eab54d', '#d9783a'];
 
 /** Profiles of several processes as one; idle time is left out, and that of the profiler itself. */
@@ -95,22 +95,22 @@ export function selfTimes(root: Frame): { name: string; selfUs: number }[] {
 }
 
 /** As fine as fits. */
-export function flameGraphWithin(bytesMost: number, root: Frame, title: string): string {
+export function flameGraphWithin(maxBytes: number, root: Frame, title: string): string {
   let svg = '';
-  for (const leastWidth of LEAST_WIDTHS) {
-    svg = flameGraph(root, title, leastWidth);
-    if (Buffer.byteLength(svg) <= bytesMost) break;
+  for (const minWidth of MIN_WIDTHS) {
+    svg = flameGraph(root, title, minWidth);
+    if (Buffer.byteLength(svg) <= maxBytes) break;
   }
   return svg;
 }
 
-function flameGraph(root: Frame, title: string, leastWidth: number): string {
+function flameGraph(root: Frame, title: string, minWidth: number): string {
   const boxes: string[] = [];
-  let depthMost = 0;
+  let maxDepth = 0;
   const draw = (frame: Frame, x: number, depth: number): void => {
     const width = (frame.totalUs / root.totalUs) * WIDTH;
-    if (width < leastWidth) return;
-    depthMost = Math.max(depthMost, depth);
+    if (width < minWidth) return;
+    maxDepth = Math.max(maxDepth, depth);
     boxes.push(box(frame, root, x, depth, width));
     let at = x;
     for (const child of [...frame.children.values()].sort((a, b) => b.totalUs - a.totalUs)) {
@@ -119,7 +119,7 @@ function flameGraph(root: Frame, title: string, leastWidth: number): string {
     }
   };
   draw(root, 0, 0);
-  const height = (depthMost + 3) * ROW_HEIGHT;
+  const height = (maxDepth + 3) * ROW_HEIGHT;
   return [
     `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${WIDTH} ${height}" width="${WIDTH}" height="${height}" font-family="monospace" font-size="10">`,
     `<text x="4" y="12" fill="#808080">${escaped(title)}</text>`,

@@ -13,12 +13,12 @@ import { type Operation, requestsOf } from './requests.ts';
 const FILE = 'bench-profiles/growth.svg';
 const CALLERS = 64;
 const BASE = { members: 3, valueBytes: 256, keys: 1_000 } as const;
-const FULL = { rounds: 3, sliceMs: 1_500, warmUpRequests: 40_000, keysMost: Number.POSITIVE_INFINITY } as const;
-const QUICK = { rounds: 1, sliceMs: 500, warmUpRequests: 4_000, keysMost: 100_000 } as const;
+const FULL = { rounds: 3, sliceMs: 1_500, warmUpRequests: 40_000, maxKeys: Number.POSITIVE_INFINITY } as const;
+const QUICK = { rounds: 1, sliceMs: 500, warmUpRequests: 4_000, maxKeys: 100_000 } as const;
 /** No point begins later. */
 const BUDGET_MS = 9 * 60_000;
 /** What a point may take on the disk: less than that left free, it is left out. */
-const FREE_BYTES_LEAST = 2e9;
+const MIN_FREE_BYTES = 2e9;
 /** Of a key that was written once: log, snapshot, store and its spare pages, of both stores, with a margin. */
 const BYTES_PER_KEY_BYTE = 12;
 const COLORS = { polder: '#2f7fd6', etcd: '#d6802f' } as const;
@@ -71,7 +71,7 @@ export async function benchGrowth(
     '--axis',
   );
   const wanted = AXES.filter(({ name }) => along.includes(name)).flatMap(({ name: axis, values }) =>
-    values.filter((value) => axis !== 'keys' || value <= plan.keysMost).map((value) => ({ axis, value })),
+    values.filter((value) => axis !== 'keys' || value <= plan.maxKeys).map((value) => ({ axis, value })),
   );
   const startMs = performance.now();
   const points: Point[] = [];
@@ -93,7 +93,7 @@ export async function benchGrowth(
 async function pointOf(shape: Shape, plan: Plan, elapsedMs: number): Promise<Pick<Point, 'measured' | 'missing'>> {
   if (elapsedMs > BUDGET_MS) return { measured: [], missing: 'no time was left' };
   const { bavail, bsize } = statfsSync(tmpdir());
-  const needBytes = FREE_BYTES_LEAST + shape.keys * shape.valueBytes * shape.members * BYTES_PER_KEY_BYTE;
+  const needBytes = MIN_FREE_BYTES + shape.keys * shape.valueBytes * shape.members * BYTES_PER_KEY_BYTE;
   if (bavail * bsize < needBytes)
     return { measured: [], missing: `the disk has no ${(needBytes / 1e9).toFixed(0)} GB` };
   const loads: Load<Operation>[] = [];
@@ -155,12 +155,12 @@ function panelsOf(points: readonly Point[]): Panel[] {
 export function formatGrowth({ file, seconds, points }: GrowthReport): string {
   const lines = ['axis              value  store      puts/s    p99 ms  server µs/put  MB on disk'];
   for (const { axis, value, measured, missing } of points) {
-    const place = `${axis.padEnd(12)}  ${String(value).padStart(9)}`;
-    if (missing !== null) lines.push(`${place}  NOT MEASURED: ${missing}`);
+    const label = `${axis.padEnd(12)}  ${String(value).padStart(9)}`;
+    if (missing !== null) lines.push(`${label}  NOT MEASURED: ${missing}`);
     for (const { store, put, diskBytes } of measured) {
       lines.push(
         [
-          place,
+          label,
           store.padEnd(6),
           put.opsPerSecond.toFixed(0).padStart(8),
           put.p99Ms.toFixed(1).padStart(8),

@@ -78,7 +78,7 @@ export class Http2Connection implements Connection {
     this.#flush();
   }
 
-  /** `onClosed` is told once; calls under way have failed by then. */
+  /** `onClosed` is told once; calls in flight have failed by then. */
   static connect(host: string, port: number, onClosed: (error: Error) => void): Promise<Http2Connection> {
     return new Promise((resolve, reject) => {
       const socket = connect({ host, port });

@@ -14,7 +14,7 @@ const OPERATIONS = ['put', 'read', 'serializable'] as const;
 const FULL = { callers: [1, 16, 64, 256], rounds: 3, sliceMs: 1_500 } as const;
 const QUICK = { callers: [1, 64], rounds: 3, sliceMs: 700 } as const;
 /** A virtual machine compiles what it runs often: a cold one costs several times as much. */
-const WARM_UP = { requests: 40_000, sliceMs: 1_000, slicesMost: 8 } as const;
+const WARM_UP = { requests: 40_000, sliceMs: 1_000, maxSlices: 8 } as const;
 const WARM_UP_CALLERS = 64;
 /** Its fsync costs nothing, so puts measured on it say little. */
 const TMPFS = 0x01021994;
@@ -93,7 +93,7 @@ async function warmUp(loads: readonly Load<Operation>[]): Promise<void> {
 
 /** By requests and not by time: the slower of two would stay the colder one. */
 export async function heat(turn: Turn, requests: number = WARM_UP.requests): Promise<void> {
-  for (let done = 0, slices = 0; done < requests && slices < WARM_UP.slicesMost; slices++) {
+  for (let done = 0, slices = 0; done < requests && slices < WARM_UP.maxSlices; slices++) {
     done += (await turn(WARM_UP.sliceMs)).latenciesMs.length;
   }
 }

@@ -1,4 +1,4 @@
-/** One load for every store: so many callers over so many connections, each with one request under way. */
+/** One load for every store: so many callers over so many connections, each with one request in flight. */
 
 import type { ProcessMember } from '@polder/test-support/process-cluster';
 import type { Cluster } from './cluster.ts';
@@ -9,7 +9,7 @@ import type { Requests } from './template.ts';
 const CONNECTIONS = 16;
 const LATENCIES_MAX = 4_000_000;
 const FILLING_CALLERS = 256;
-/** Of all values under way while keys are written for the first time, so that no store needs seconds for one. */
+/** Of all values in flight while keys are written for the first time, so that no store needs seconds for one. */
 const FILLING_BYTES = 4 * 1024 * 1024;
 
 export interface Slice {
@@ -82,7 +82,7 @@ export class Load<Operation extends string> {
 
   /** A call that fails ends the benchmark: a rate that counts errors is no rate. */
   async run(operation: Operation, callers: number, durationMs: number): Promise<Slice> {
-    const { path, leastAnswerBytes, at } = this.#requestsOf(operation, this.#value);
+    const { path, minResponseBytes, at } = this.#requestsOf(operation, this.#value);
     const latenciesMs = new Float64Array(LATENCIES_MAX);
     let count = 0;
     const serverBefore = this.cluster.cpuMs();
@@ -92,7 +92,7 @@ export class Load<Operation extends string> {
     await this.#everyCaller(callers, (connection, finish) => {
       let sentMs = startMs;
       const onAnswer = (bytes: number | null): void => {
-        if (bytes === null || bytes < leastAnswerBytes) {
+        if (bytes === null || bytes < minResponseBytes) {
           return finish(new Error(`${this.cluster.name} failed a ${operation}: ${bytes ?? 'no'} bytes in the answer`));
         }
         const nowMs = performance.now();

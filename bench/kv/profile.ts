@@ -166,8 +166,8 @@ function write(row: Row, folder: string, title: string, root: Frame): ProfileRep
   mkdirSync(folder, { recursive: true });
   const file = join(folder, `${row}.svg`);
   writeFileSync(file, flameGraphWithin(FILE_BYTES_MAX, root, title));
-  const most = selfTimes(root).slice(0, SHOWN);
-  return { row, file, functions: most.map(({ name, selfUs }) => ({ name, share: selfUs / root.totalUs })) };
+  const hottest = selfTimes(root).slice(0, SHOWN);
+  return { row, file, functions: hottest.map(({ name, selfUs }) => ({ name, share: selfUs / root.totalUs })) };
 }
 
 export function formatProfiles(reports: readonly ProfileReport[]): string {

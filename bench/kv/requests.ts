@@ -9,8 +9,8 @@ const KEY = keyUnder('bench/');
 export function requestsOf(operation: Operation, value: Uint8Array): Requests {
   const at = template(Buffer.concat([bytesField(1, Buffer.from(KEY)), rest(operation, value)]), KEY);
   return operation === 'put'
-    ? { path: '/etcdserverpb.KV/Put', leastAnswerBytes: 1, at }
-    : { path: '/etcdserverpb.KV/Range', leastAnswerBytes: value.length, at };
+    ? { path: '/etcdserverpb.KV/Put', minResponseBytes: 1, at }
+    : { path: '/etcdserverpb.KV/Range', minResponseBytes: value.length, at };
 }
 
 function rest(operation: Operation, value: Uint8Array): Uint8Array {

@@ -4,7 +4,7 @@
 export interface Requests {
   readonly path: string;
   /** The answer of one that found what it asked for has at least so many. */
-  readonly leastAnswerBytes: number;
+  readonly minResponseBytes: number;
   /** The same memory each time: to be sent, or copied, before the next one. */
   readonly at: (number: number) => Uint8Array;
 }

@@ -24,7 +24,7 @@ async function live(make: (url: string) => PriceClient): Promise<Day> {
   const client = make(service.url);
   const labels: Label[][] = [];
   for (const [mood, calls] of DAY) {
-    // An open breaker becomes half open in this time.
+    // An open breaker becomes half-open in this time.
     await sleep(400);
     service.set(mood);
     const part: Label[] = [];

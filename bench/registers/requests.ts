@@ -24,11 +24,11 @@ function registerRequestsOf(operation: RegisterOperation, value: Uint8Array): Re
   switch (kind) {
     case 'write': {
       const message = Buffer.concat([keyField, bytesField(2, value), bytesField(3, terms)]);
-      return { path: `${SERVICE}/Write`, leastAnswerBytes: 1, at: template(message, key) };
+      return { path: `${SERVICE}/Write`, minResponseBytes: 1, at: template(message, key) };
     }
     case 'read': {
       const message = Buffer.concat([keyField, bytesField(2, terms)]);
-      return { path: `${SERVICE}/Read`, leastAnswerBytes: value.length, at: template(message, key) };
+      return { path: `${SERVICE}/Read`, minResponseBytes: value.length, at: template(message, key) };
     }
   }
 }

@@ -10,8 +10,8 @@ export interface Chart {
   readonly title: string;
   readonly xLabel: string;
   readonly yLabel: string;
-  readonly xMost: number;
-  readonly yMost: number;
+  readonly maxX: number;
+  readonly maxY: number;
   /** A stretch of x to mark, and what it is. */
   readonly band: { readonly from: number; readonly to: number; readonly label: string };
   readonly lines: readonly Line[];
@@ -40,9 +40,9 @@ export function svgOf(charts: readonly Chart[], columns: number): string {
 }
 
 function panel(chart: Chart): string {
-  const x = (value: number): number => LEFT + (value / chart.xMost) * (WIDTH - LEFT - RIGHT);
+  const x = (value: number): number => LEFT + (value / chart.maxX) * (WIDTH - LEFT - RIGHT);
   const y = (value: number): number =>
-    HEIGHT - BOTTOM - (Math.min(value, chart.yMost) / chart.yMost) * (HEIGHT - TOP - BOTTOM);
+    HEIGHT - BOTTOM - (Math.min(value, chart.maxY) / chart.maxY) * (HEIGHT - TOP - BOTTOM);
   const parts = [text(LEFT, 14, chart.title, 'font-weight="600"')];
   const { from, to, label } = chart.band;
   const height = HEIGHT - TOP - BOTTOM;
@@ -51,14 +51,14 @@ function panel(chart: Chart): string {
     text(x((from + to) / 2), TOP + 10, label, 'text-anchor="middle" font-size="9"'),
   );
   for (const share of [0, 0.5, 1]) {
-    const value = chart.yMost * share;
+    const value = chart.maxY * share;
     parts.push(
       `<line x1="${LEFT}" x2="${WIDTH - RIGHT}" y1="${round(y(value))}" y2="${round(y(value))}" stroke="${GREY}" stroke-opacity="0.35"/>`,
       text(LEFT - 5, y(value) + 4, value.toLocaleString('en'), 'text-anchor="end"'),
     );
   }
   for (const share of [0, 0.25, 0.5, 0.75, 1]) {
-    parts.push(text(x(chart.xMost * share), HEIGHT - BOTTOM + 14, String(chart.xMost * share), 'text-anchor="middle"'));
+    parts.push(text(x(chart.maxX * share), HEIGHT - BOTTOM + 14, String(chart.maxX * share), 'text-anchor="middle"'));
   }
   parts.push(text(WIDTH - RIGHT, HEIGHT - 6, chart.xLabel, 'text-anchor="end" font-size="10"'));
   parts.push(text(LEFT, HEIGHT - 6, chart.yLabel, 'font-size="10"'));

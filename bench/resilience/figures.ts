@@ -61,8 +61,8 @@ function fleetChart(
     title,
     xLabel: 'seconds',
     yLabel: 'per second',
-    xMost: BROWNOUT.untilMs / 1_000,
-    yMost: 3_500,
+    maxX: BROWNOUT.untilMs / 1_000,
+    maxY: 3_500,
     band: { from: fromMs / 1_000, to: toMs / 1_000, label: 'brown-out' },
     lines: [line('load', '#d9822b', 'load'), line('goodput', '#2b7fd9', 'goodput')],
   };

@@ -47,7 +47,7 @@ const WORKERS = 20;
 /** How long a worker needs for a request, on average. */
 const SERVICE_MS = 20;
 /** After this time, nobody wants the answer any more. */
-const PATIENCE_MS = 5_000;
+const TIMEOUT_MS = 5_000;
 
 interface Answer {
   /** Number of the request. */
@@ -135,11 +135,11 @@ export async function simulateOutage(
       const { id, status } = (await guarded().catch((error: unknown) => error)) as Partial<Answer>;
       if (id !== undefined) heard.add(id);
       const second = Math.floor(clock.now() / 1_000);
-      const inTime = clock.now() - startedMs <= PATIENCE_MS && second < SECONDS;
+      const inTime = clock.now() - startedMs <= TIMEOUT_MS && second < SECONDS;
       if (status === 200 && inTime) perSecond[second] = (perSecond[second] ?? 0) + 1;
     };
     start(outage, clock, call);
-    // Calls under way at the end may still end.
+    // Calls in flight at the end may still end.
     await clock.advance(SECONDS * 1_000 + 60_000);
     const answered = perSecond.reduce((sum, count) => sum + count, 0);
     return { answered, unheard: target.requests - heard.size, recoveredS: recoveredAfter(perSecond) };

@@ -14,12 +14,12 @@ export function jsonRequestsOf(operation: JsonOperation, value: Uint8Array): Req
         changing.write(String(puts++).padStart(10, '0'), 'latin1');
         return Buffer.from(`{"key":"${keyOf(number)}","value":"${changing.toString('base64')}"}`);
       };
-      return { path: '/v3/kv/put', leastAnswerBytes: 1, at };
+      return { path: '/v3/kv/put', minResponseBytes: 1, at };
     }
     case 'read':
       return {
         path: '/v3/kv/range',
-        leastAnswerBytes: value.length,
+        minResponseBytes: value.length,
         at: (number) => Buffer.from(`{"key":"${keyOf(number)}"}`),
       };
   }

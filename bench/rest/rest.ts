@@ -23,7 +23,7 @@ const KINDS = [
   { operation: 'read', keys: 1_000 },
 ] as const;
 /**
- * Reads ask the leader, since by default they may be stale. Without longer time-outs, a follower that has more than a
+ * Reads ask the leader, since by default they may be stale. Without longer timeouts, a follower that has more than a
  * second of puts to write makes the leader give up and start an election.
  */
 const ANTIETCD_FLAGS = ['--stale_read', '0', '--replication_timeout', '60000', '--forward_timeout', '60000'] as const;

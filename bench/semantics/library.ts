@@ -8,7 +8,7 @@ export interface Guard {
 
 export interface BreakerGuard extends Guard {
   isOpen(): boolean;
-  /** Whether the error means that the breaker was open and refused the call. */
+  /** Whether the error means that the breaker was open and rejected the call. */
   isRefusal(error: unknown): boolean;
   onEvent(listener: () => void): void;
 }

@@ -16,7 +16,7 @@ async function withGuard<Any extends Guard>(guard: Any | null, ask: (guard: Any)
   return guard === null ? null : await ask(guard);
 }
 
-/** Opens the breaker, then waits until it is half open. */
+/** Opens the breaker, then waits until it is half-open. */
 async function halfOpen(guard: BreakerGuard, openForMs: number): Promise<void> {
   await swallow(guard.run(down));
   await sleep(openForMs * 1.3 + 10);

@@ -5,7 +5,7 @@ import type { Cost } from './subject.ts';
 
 const COLUMNS = ['Polder ms', 'etcd ms', 'time', 'CPU', 'memory', 'put waits ms: Polder', 'etcd', 'ratio'] as const;
 /** The kernel counts CPU in steps of 10 ms. Smaller figures say nothing. */
-const CPU_MS_LEAST = 1;
+const MIN_CPU_MS = 1;
 
 export function formatSize(report: SizeReport): string {
   const rows = [['operation', 'size', ...COLUMNS], ...report.rows.map(cellsOf)];
@@ -33,7 +33,7 @@ function cellsOf({ title, size, polder, etcd }: Measured): string[] {
     ms(polder, 'ms'),
     ms(etcd, 'ms'),
     ratio('ms'),
-    ratio('cpuMs', CPU_MS_LEAST),
+    ratio('cpuMs', MIN_CPU_MS),
     ratio('residentBytes'),
     ms(polder, 'putMs'),
     ms(etcd, 'putMs'),

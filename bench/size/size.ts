@@ -115,8 +115,8 @@ export async function benchSize(progress: Progress, { quick, rows, sizes }: Benc
   // If the time is short, it should suffice for the watches, which need little, and for the largest stores, which say most.
   for (const watches of plan.watches.filter(wanted)) await run.besideWatches(watches);
   for (const keys of plan.keys.filter(wanted).toReversed()) await run.withKeys(keys);
-  const place = ({ row, size }: Measured): number => (row === PUTS ? 0 : size);
-  const measured = run.measured.toSorted((a, b) => place(a) - place(b));
+  const sortKey = ({ row, size }: Measured): number => (row === PUTS ? 0 : size);
+  const measured = run.measured.toSorted((a, b) => sortKey(a) - sortKey(b));
   return { ...surroundings(), seconds: run.elapsedMs / 1_000, rows: measured };
 }
 

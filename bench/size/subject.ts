@@ -178,7 +178,7 @@ export class Subject {
   async #probe(): Promise<void> {
     const put = Buffer.concat([bytesField(1, Buffer.from('probe')), bytesField(2, Buffer.from('x'))]);
     const bytes = await new Promise((resolve) => this.#prober.call('/etcdserverpb.KV/Put', put, resolve));
-    // It fails when the store is stopped after a time-out. Then nobody needs it any more.
+    // It fails when the store is stopped after a timeout. Then nobody needs it any more.
     if (bytes === null) await sleep(SAMPLE_MS);
   }
 

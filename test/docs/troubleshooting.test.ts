@@ -28,7 +28,7 @@ const OTHERS = {
     'SnapshotFailed',
     'StateDiverged',
   ],
-  // Members refuse such data earlier, with `InvalidRegisters`.
+  // Members reject such data earlier, with `InvalidRegisters`.
   coreAlone: ['InvalidInitialData'],
   // Callers get only the text.
   neverShown: ['DuplicateWatch', 'EmptyRange', 'InvalidLinks', 'Refused'],

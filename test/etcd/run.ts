@@ -16,7 +16,7 @@ import { EXPECTED_FAILURES } from './results.ts';
 
 const ETCD = '/usr/share/gocode/src/go.etcd.io/etcd';
 const SECONDS_PER_TEST = 180;
-const AT_ONCE = 2;
+const CONCURRENCY = 2;
 
 const scratch = temporaryDirectory();
 const program = process.env['ETCD_TESTS'] ?? join(scratch, 'e2e.test');
@@ -94,5 +94,5 @@ const work = async (): Promise<void> => {
     console.log(output.replace(/^/gm, '    ').trimEnd());
   }
 };
-await Promise.all(Array.from({ length: AT_ONCE }, work));
+await Promise.all(Array.from({ length: CONCURRENCY }, work));
 console.log([...counts].map(([outcome, count]) => `${count} ${outcome}`).join(', '));

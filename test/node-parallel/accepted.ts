@@ -1,4 +1,4 @@
-/** The tests of Node that end differently in the simulator without a refusal, by the reason. */
+/** The tests of Node that end differently in the simulator without a rejection, by the reason. */
 export const ACCEPTED: Readonly<Record<string, readonly string[]>> = {
   'Wrong arguments and calls are not rejected, or in other words.': [
     ...['dgram-close-signal', 'dgram-connect', 'dgram-send-address-types', 'dgram-send-bad-arguments', 'dgram-setTTL'],

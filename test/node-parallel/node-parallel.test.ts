@@ -29,6 +29,6 @@ it("passes Node's own tests, refuses them by name, or differs for a known reason
     passed.filter(([name]) => accepted.includes(name)),
     'these no longer differ',
   ).toEqual([]);
-  // Refusing everything is no way to pass.
+  // Rejecting everything is no way to pass.
   expect(passed.length).toBeGreaterThan(0.8 * counted.length);
 });

@@ -33,7 +33,7 @@ describe.skipIf(lacksChromium)("the lab's rooms for consistency and load", () =>
     await page.close();
   });
 
-  test('consistency, by keyboard: a minority refuses a strong write, and R + W > N makes reads sure', async () => {
+  test('consistency, by keyboard: a minority rejects a strong write, and R + W > N makes reads sure', async () => {
     const page = await open('#levels');
     await caption(page, 'lack x = 2');
     await page.getByRole('button', { name: 'B: write here' }).focus();

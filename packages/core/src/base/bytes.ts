@@ -69,7 +69,7 @@ function equalWords(a: Uint8Array, b: Uint8Array): boolean {
 const SHORT = 40;
 
 /** Space for the fields that follow a large value, which would otherwise double the buffer. */
-const ROOM_BYTES = 64;
+const HEADROOM_BYTES = 64;
 
 /** Writes values to a buffer that grows as needed. Numbers are little-endian and at most 2^53. */
 export class ByteWriter {
@@ -189,7 +189,7 @@ export class ByteWriter {
   #reserve(more: number): void {
     if (this.#end + more <= this.#bytes.length) return;
     const { length } = this;
-    const grown = new Uint8Array(Math.max(this.#capacity, length + more + ROOM_BYTES, length * 2));
+    const grown = new Uint8Array(Math.max(this.#capacity, length + more + HEADROOM_BYTES, length * 2));
     grown.set(this.#start === 0 ? this.#bytes : this.#bytes.subarray(this.#start, this.#end));
     this.#bytes = grown;
     this.#start = 0;
@@ -319,11 +319,11 @@ export class ByteReader {
       hash = Math.imul(hash, 31) + byte;
     }
     this.#offset = to;
-    const place = hash & (NAMES - 1);
-    const known = names[place] as string;
+    const slot = hash & (NAMES - 1);
+    const known = names[slot] as string;
     if (this.#holds(known, from, length)) return known;
     const name = String.fromCharCode.apply(null, this.#bytes.subarray(from, to) as unknown as number[]);
-    names[place] = name;
+    names[slot] = name;
     return name;
   }
 

@@ -76,7 +76,7 @@ export interface ChartSvgOptions {
 const ROW_PX = 22;
 const TOP_PX = 56;
 const TIMES_PX = 84;
-const LEAST_LANE_PX = 56;
+const MIN_LANE_PX = 56;
 const CHARACTER_PX = 7.3;
 const MAX_LABEL_LENGTH = 120;
 
@@ -99,7 +99,7 @@ export function chartSvg(chart: Chart, { title, times = [], notes = [], anchor }
   const { lanes, marks, length } = chart;
   const names = lanes.map(({ name }) => shortened(name, MAX_NAME_LENGTH));
   const labels = marks.map(({ label }) => shortened(label, MAX_LABEL_LENGTH));
-  const lanePx = Math.max(LEAST_LANE_PX, widestPx(names) + 16);
+  const lanePx = Math.max(MIN_LANE_PX, widestPx(names) + 16);
   const leftPx = times.length === 0 ? 8 : TIMES_PX;
   const xOf = (lane: number): number => leftPx + lane * lanePx + (lanePx >> 1);
   const labelPx = leftPx + lanes.length * lanePx + 8;

@@ -107,7 +107,7 @@ export class ChartBuilder {
   finish(length: number, clock: ChartClock | null): Chart {
     const order = this.#marks.map((_, i) => i).sort((a, b) => this.#xOf(a) - this.#xOf(b) || a - b);
     const placeOf = new Int32Array(order.length);
-    for (const [place, i] of order.entries()) placeOf[i] = place;
+    for (const [position, i] of order.entries()) placeOf[i] = position;
     const moved = <Item extends { readonly from: number; readonly to: number; readonly x: number }>(items: Item[]) =>
       items
         .map((item) => ({

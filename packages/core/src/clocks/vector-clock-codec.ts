@@ -65,11 +65,11 @@ const NOBODY = new Membership([]);
 /** `ids` ascend. Throws `InvalidMemberId`. */
 function membershipOf(ids: readonly string[]): Membership {
   const read = new Membership(ids);
-  const place = ids.length % recent.length;
-  const known = recent[place];
+  const slot = ids.length % recent.length;
+  const known = recent[slot];
   if (known?.equals(read) === true) return known;
   for (const id of ids) checkMemberId(id);
-  recent[place] = read;
+  recent[slot] = read;
   return read;
 }
 

@@ -67,9 +67,9 @@ export function oneOf<const T extends string | null>(names: readonly (T | undefi
   return {
     encode: (writer, name) => writer.u8(names.indexOf(name)),
     decode: (reader) => {
-      const place = reader.u8();
-      const name = names[place];
-      if (name === undefined) throw malformed(`${place} is not the place of a name`);
+      const index = reader.u8();
+      const name = names[index];
+      if (name === undefined) throw malformed(`${index} is not the place of a name`);
       return name;
     },
   };
@@ -236,7 +236,7 @@ export function messages<Message extends { readonly type: string }>(
   fields: MessageFields<Message>,
   first = 0,
 ): MessageCodec<Message> {
-  const places = new Map(types.map((type, place) => [type, place]));
+  const indexes = new Map(types.map((type, index) => [type, index]));
   const listed = types.map((type) => {
     const table = fields[type as keyof typeof fields] as Record<string, Codec<unknown>> | undefined;
     if (table === undefined) return null;
@@ -247,10 +247,10 @@ export function messages<Message extends { readonly type: string }>(
     };
   });
   const encode = (writer: ByteWriter, message: Message): void => {
-    const place = places.get(message.type);
-    assert(place !== undefined, 'every type of message has a number');
-    writer.u8(first + place);
-    const table = listed[place];
+    const index = indexes.get(message.type);
+    assert(index !== undefined, 'every type of message has a number');
+    writer.u8(first + index);
+    const table = listed[index];
     if (table) encodeFields(writer, message, table.names, table.codecs);
   };
   const decode = (number: number, reader: ByteReader, only: string | null): Message => {

@@ -24,7 +24,7 @@ export interface RegistrationOptions {
 }
 
 /** Election timeouts for which a member that has enough replies still waits for unreachable peers. */
-const PATIENCE_TIMEOUTS = 3;
+const GRACE_TIMEOUTS = 3;
 
 /**
  * Binds each of the cluster's initial members to its data directory. A directory may vote only once enough *other* members have
@@ -91,8 +91,8 @@ export class Registration<Message extends { readonly type: string }> extends Arc
     if (this.registered || this.#recordMark !== 0 || this.#acknowledged.size < this.needed) return;
     const { nowUs, timing } = this.#context;
     if (this.#enoughUs === 0) this.#enoughUs = nowUs;
-    const isPatient = nowUs < this.#enoughUs + PATIENCE_TIMEOUTS * timing.electionTimeoutUs;
-    if (this.#silent.some((peer) => isPatient || this.#options.reaches(peer))) return;
+    const isInGracePeriod = nowUs < this.#enoughUs + GRACE_TIMEOUTS * timing.electionTimeoutUs;
+    if (this.#silent.some((peer) => isInGracePeriod || this.#options.reaches(peer))) return;
     this.#recordMark = this.#context.persist({ type: 'registered' });
   }
 

@@ -7,7 +7,7 @@ import { EMPTY_BYTES } from '../base/bytes.ts';
 import type { Entry } from '../consensus/replica.ts';
 import type { AuthTable } from './auth/auth-table.ts';
 import { executeAuth } from './auth/execute.ts';
-import { refusalOf } from './auth/rights.ts';
+import { denialOf } from './auth/rights.ts';
 import { upperBound } from './bounds.ts';
 import type { KvErrorCode } from './errors.ts';
 import { holds } from './execute-compare.ts';
@@ -55,7 +55,7 @@ export const MAX_DELETED_KEYS = 500_000;
 export function execute(state: KvState, request: KvRequest, at: Pick<Entry, 'index' | 'term'>): KvResult {
   const { store } = state;
   if (request.type === 'client') {
-    const refusal = refusalOf(state, request.caller, request.request);
+    const refusal = denialOf(state, request.caller, request.request);
     return refusal === null ? execute(state, request.request, at) : { type: 'error', code: refusal };
   }
   if (request.type === 'compact') return compact(store, request.revision);

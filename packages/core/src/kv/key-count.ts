@@ -39,7 +39,7 @@ export class KeyCount {
 
 /** Maximum number of remembered counts, and maximum size of their keys. */
 const MAX_COUNTS = 1_000;
-const MOST_BYTES = 1_024;
+const MAX_BYTES = 1_024;
 
 /**
  * Remembers counts by revision and range. They never become wrong, because a revision never changes. So a client that
@@ -64,7 +64,7 @@ export class KnownCounts {
 }
 
 function isLong({ from, to }: KeyRange): boolean {
-  return from.length + (to?.length ?? 0) > MOST_BYTES;
+  return from.length + (to?.length ?? 0) > MAX_BYTES;
 }
 
 function nameOf(revision: number, { from, to }: KeyRange): string {

@@ -4,7 +4,7 @@
  */
 import { EMPTY_BYTES } from '../base/bytes.ts';
 import type { Entry } from '../consensus/replica.ts';
-import { refusalOf } from './auth/rights.ts';
+import { denialOf } from './auth/rights.ts';
 import { successor, upperBound } from './bounds.ts';
 import { answerDeletion, deleteVersions, type KvState, MAX_DELETED_KEYS } from './execute.ts';
 import { endLease, leaseToRevoke } from './lease/execute.ts';
@@ -34,7 +34,7 @@ export class LongDeletion {
   /** Returns null if the request is rejected, or short enough to be executed in one go. */
   static begin(state: KvState, request: KvRequest, at: Pick<Entry, 'index' | 'term'>): LongDeletion | null {
     if (request.type === 'client') {
-      const isRefused = refusalOf(state, request.caller, request.request) !== null;
+      const isRefused = denialOf(state, request.caller, request.request) !== null;
       return isRefused ? null : LongDeletion.begin(state, request.request, at);
     }
     return isLong(state, request, at) ? new LongDeletion(state, request) : null;

@@ -15,7 +15,7 @@ const LENGTHS = [
 ];
 const FILLS = [0x00, 0x01, 0x61, 0xfe, 0xff];
 const VALUE_LENGTHS = [0, 1, 7, 63, 64, 300, 4_096, 40_000];
-const MOST_SNAPSHOTS = 3;
+const MAX_SNAPSHOTS = 3;
 
 interface Pair {
   readonly key: Uint8Array;
@@ -49,7 +49,7 @@ export function* checkOrderedStore(
     else if (kind < 10) get(one, draws.key());
     else if (kind < 13) range(one, draws.bound(), draws.below(4) === 0 ? null : draws.bound(), draws.below(5));
     else if (kind < 14) yield draws.below(8);
-    else if (tried.length <= MOST_SNAPSHOTS) tried.push({ store: one.store.snapshot(), model: one.model.slice() });
+    else if (tried.length <= MAX_SNAPSHOTS) tried.push({ store: one.store.snapshot(), model: one.model.slice() });
     else (tried.splice(1, 1)[0] as Tried).store.close();
     assert(one.store.size === one.model.length, 'size is the number of keys');
   }

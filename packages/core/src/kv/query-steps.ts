@@ -2,7 +2,7 @@
 import { AssertionError } from '../base/assert.ts';
 import type { Caller } from './auth/auth.ts';
 import type { AuthTable } from './auth/auth-table.ts';
-import { refusalOf } from './auth/rights.ts';
+import { denialOf } from './auth/rights.ts';
 import { successor, upperBound } from './bounds.ts';
 import type { KvErrorCode } from './errors.ts';
 import { holdsFor, holdsForNone } from './execute-compare.ts';
@@ -82,7 +82,7 @@ function* leaseList(state: QueryState, caller: Caller | null): Steps<KvResult> {
   for (let isLast = false; !isLast; ) {
     const next = state.leases.allAfter(leases.at(-1)?.id ?? null, STEP.versions);
     for (const lease of next) {
-      const refusal = caller === null ? null : refusalOf(state, caller, { type: 'leaseGet', id: lease.id, keys: true });
+      const refusal = caller === null ? null : denialOf(state, caller, { type: 'leaseGet', id: lease.id, keys: true });
       if (refusal !== null) return { type: 'error', code: refusal };
       leases.push(lease);
     }

@@ -1,7 +1,7 @@
 /** Answers queries, which read outside the log. Long ones are read in steps, so that others are served meanwhile. */
 import { assert } from '../base/assert.ts';
 import type { Caller } from './auth/auth.ts';
-import { FOR_USERS, refusalOf } from './auth/rights.ts';
+import { denialOf, FOR_USERS } from './auth/rights.ts';
 import type { KvErrorCode } from './errors.ts';
 import { execute, type KvState } from './execute.ts';
 import { hasFilter, keyValue } from './execute-range.ts';
@@ -131,7 +131,7 @@ export function answer(state: KvState, query: KvRequest, known: KnownCounts): Kv
   if (query.type !== 'client') return answerOwn(state, query, known, null);
   const { caller, request } = query;
   // Whether a client may list all leases is checked together with the keys of each.
-  const refusal = refusalOf(state, caller, request.type === 'leaseList' ? FOR_USERS : request);
+  const refusal = denialOf(state, caller, request.type === 'leaseList' ? FOR_USERS : request);
   return refusal === null ? answerOwn(state, request, known, caller) : { type: 'error', code: refusal };
 }
 

@@ -56,7 +56,7 @@ class PairsByKey implements Pairs {
   #found = 0;
   walked = 0;
   more = false;
-  #last: { readonly key: Uint8Array; readonly place: number } | null = null;
+  #last: { readonly key: Uint8Array; readonly position: number } | null = null;
 
   constructor(request: RangeRequest, options: PairsOptions, isDescending = false) {
     this.#request = request;
@@ -75,7 +75,7 @@ class PairsByKey implements Pairs {
 
   get nextPage(): Pairs['nextPage'] {
     if (this.#last === null) return null;
-    const { key, place: before } = this.#last;
+    const { key, position: before } = this.#last;
     const { from, to } = this.#options.range;
     return { range: this.#walk.isDescending ? { from, to: key } : { from: successor(key), to }, before };
   }
@@ -93,7 +93,7 @@ class PairsByKey implements Pairs {
         continue;
       }
       this.#found++;
-      this.#last = { key: version.key, place: this.walked };
+      this.#last = { key: version.key, position: this.walked };
       pairs.push(keyValue(version, request.keysOnly === true));
     }
     return pairs;

@@ -10,7 +10,7 @@ import { SessionTable } from '../consensus/sessions.ts';
 import type { SnapshotSource, StateMachine } from '../consensus/state-machine.ts';
 import type { Caller } from './auth/auth.ts';
 import { AuthTable } from './auth/auth-table.ts';
-import { refusalOf } from './auth/rights.ts';
+import { denialOf } from './auth/rights.ts';
 import { checkKvRequest, DEFAULT_LIMITS, HIGHEST_LIMITS, type RequestLimits } from './check.ts';
 import { decodeKvRequest, isDeletion } from './codec.ts';
 import type { KvErrorCode } from './errors.ts';
@@ -126,7 +126,7 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
 
   /** Returns why a client's request would be rejected now; null: it would be allowed. */
   refusal(caller: Caller, request: OwnRequest): KvErrorCode | null {
-    return refusalOf(this.#state, caller, request);
+    return denialOf(this.#state, caller, request);
   }
 
   /** Returns the size of leases and of the keys and values of all versions. The process uses more memory than that. */

@@ -56,7 +56,10 @@ export class VersionWalk {
   }
 
   /** `last`: the key at which the step ended; null: the range ended before. */
-  #readCurrent(view: VersionsView, maxCount: number): { readonly versions: Version[]; readonly last: Uint8Array | null } {
+  #readCurrent(
+    view: VersionsView,
+    maxCount: number,
+  ): { readonly versions: Version[]; readonly last: Uint8Array | null } {
     const versions: Version[] = [];
     let bytes = 0;
     let last: Uint8Array | null = null;

@@ -369,9 +369,9 @@ export class Log extends Archived {
       this.#hardState.apply(record);
       segment.lastIndex = Math.max(segment.lastIndex, indexOf(record));
     }
-    const place = { segment: segment.number, offset: segment.sizeBytes };
+    const position = { segment: segment.number, offset: segment.sizeBytes };
     this.#ordinal += 1;
-    const header = { ...place, ordinal: this.#ordinal, mark, synced: place };
+    const header = { ...position, ordinal: this.#ordinal, mark, synced: position };
     const writeRecords = (writer: ByteWriter): void => {
       for (const record of records) writeRecord(writer, record);
     };

@@ -393,15 +393,17 @@ export class AntiEntropy extends Archived {
   // ── removing tombstones ───────────────────────────────────────────────────────────────────────────────────
 
   /** Returns what all members have seen, and what at least one has seen; null: some member has not reported. */
-  #cut(): { least: VectorClock; most: VectorClock } | null {
+  #cut(): { seenByAll: VectorClock; seenByAny: VectorClock } | null {
     const vectors = [this.#context.store.vector];
     for (const { seen, joined } of this.#peers.values()) {
       if (seen === null || joined !== 'now') return null;
       vectors.push(seen);
     }
-    const most = vectors.reduce((all, vector) => all.merge(vector));
-    const counts = most.entries().map(([origin]) => [origin, Math.min(...vectors.map((v) => v.get(origin)))] as const);
-    return { least: VectorClock.from(counts.filter(([, count]) => count > 0)), most };
+    const seenByAny = vectors.reduce((all, vector) => all.merge(vector));
+    const counts = seenByAny
+      .entries()
+      .map(([origin]) => [origin, Math.min(...vectors.map((v) => v.get(origin)))] as const);
+    return { seenByAll: VectorClock.from(counts.filter(([, count]) => count > 0)), seenByAny };
   }
 
   /**
@@ -416,9 +418,9 @@ export class AntiEntropy extends Archived {
     const cut = this.#cut();
     if (cut === null) return;
     if (this.#collecting === null) {
-      const tombstones = store.tombstones(cut.least);
-      if (tombstones.length > 0) this.#collecting = { tombstones, target: cut.most };
-    } else if (includes(cut.least, this.#collecting.target)) {
+      const tombstones = store.tombstones(cut.seenByAll);
+      if (tombstones.length > 0) this.#collecting = { tombstones, target: cut.seenByAny };
+    } else if (includes(cut.seenByAll, this.#collecting.target)) {
       const { tombstones } = this.#collecting;
       this.#collecting = null;
       this.#remove(tombstones);

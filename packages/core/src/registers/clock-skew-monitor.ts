@@ -21,8 +21,8 @@ export interface ClockSkewOptions {
 
 /** Bounds for the difference between a peer's wall clock and this member's monotonic clock. */
 interface Offsets {
-  readonly leastMs: number;
-  readonly mostMs: number;
+  readonly minMs: number;
+  readonly maxMs: number;
 }
 
 const MOMENT = record<Moment>({ monotonicUs: varint, wallMs: varint });
@@ -60,16 +60,16 @@ export class ClockSkewMonitor extends Archived {
   onAnswered(peer: number, askedMs: number, wallMs: number, now: Moment): void {
     const asked = this.#asked.get(peer);
     if (asked?.wallMs !== askedMs) return;
-    this.#offsets.set(peer, { leastMs: wallMs - msOf(now), mostMs: wallMs - msOf(asked) });
+    this.#offsets.set(peer, { minMs: wallMs - msOf(now), maxMs: wallMs - msOf(asked) });
   }
 
   stateAt(now: Moment): ClockState {
     const { majority, maxDriftMs } = this.#options;
     const offsetMs = now.wallMs - msOf(now);
     let [ahead, behind] = [0, 0];
-    for (const { leastMs, mostMs } of this.#offsets.values()) {
-      if (offsetMs - mostMs > maxDriftMs) ahead++;
-      if (leastMs - offsetMs > maxDriftMs) behind++;
+    for (const { minMs, maxMs } of this.#offsets.values()) {
+      if (offsetMs - maxMs > maxDriftMs) ahead++;
+      if (minMs - offsetMs > maxDriftMs) behind++;
     }
     if (ahead >= majority) return 'ahead';
     return behind >= majority ? 'behind' : 'trusted';
@@ -80,7 +80,7 @@ export class ClockSkewMonitor extends Archived {
     const { majority, maxDriftMs } = this.#options;
     const offsetMs = now.wallMs - msOf(now);
     const near = [...this.#offsets.values()].filter(
-      ({ leastMs, mostMs }) => offsetMs - mostMs <= maxDriftMs && leastMs - offsetMs <= maxDriftMs,
+      ({ minMs, maxMs }) => offsetMs - maxMs <= maxDriftMs && minMs - offsetMs <= maxDriftMs,
     );
     return near.length + 1 >= majority;
   }

@@ -20,8 +20,8 @@ import {
   notApplied,
   type RegisterEntry,
   type RegisterRequest,
-  refusalOf,
   refused,
+  rejectionOf,
   repeatedTag,
   type Service,
 } from './request.ts';
@@ -76,7 +76,7 @@ export class Coordinator extends Archived {
 
   onRequest(id: number, request: RegisterRequest): void {
     const isFull = this.underway >= this.#context.limits.requests;
-    const refusal = refusalOf(request, this.#context) ?? (isFull ? 'Contended' : null);
+    const refusal = rejectionOf(request, this.#context) ?? (isFull ? 'Contended' : null);
     if (refusal !== null) return this.#context.answer(id, refused(request, refusal));
     let seen: Seen | null = null;
     try {

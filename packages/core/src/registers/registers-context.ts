@@ -297,16 +297,16 @@ export class RegistersContext extends Archived {
    */
   newTag(key: string, causes: HybridTime, floor: Tag | null = null, isFromMajority = false): Tag | null {
     const known = this.rules.compare(floor, this.store.floor(key)) >= 0 ? floor : this.store.floor(key);
-    const least = [known?.time ?? causes, this.#issued.get(key) ?? causes].reduce(laterTime, causes);
+    const minTime = [known?.time ?? causes, this.#issued.get(key) ?? causes].reduce(laterTime, causes);
     let time = this.#readClock();
     if (time === null) {
       this.counters.driftRefusals++;
       if (!isFromMajority) return null;
-      time = successorOf(least);
+      time = successorOf(minTime);
     }
-    if (compareHybridTimes(time, least) <= 0) {
+    if (compareHybridTimes(time, minTime) <= 0) {
       if (!this.rules.allowsSuccessors) return null;
-      time = successorOf(least);
+      time = successorOf(minTime);
     }
     this.#issued.set(key, time);
     return { time, member: this.member, incarnation: this.directory, boot: this.boot };

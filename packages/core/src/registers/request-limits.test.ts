@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { type RegisterRequest, refusalOf } from './request.ts';
+import { type RegisterRequest, rejectionOf } from './request.ts';
 
 const TERMS = { level: 'eventual', degradeTo: null, timeoutUs: 1_000, token: null } as const;
 const EMPTY = new Uint8Array(0);
@@ -9,7 +9,7 @@ const SIBLING = { ...TERMS, type: 'writeSibling', key: 'key', value: EMPTY, cont
 const RANGE = { ...TERMS, type: 'range', prefix: '', limit: 1 } as const;
 
 const isInvalid = (request: RegisterRequest): boolean =>
-  refusalOf(request, { admits: () => 'siblings', hasSiblings: () => false }) === 'InvalidRequest';
+  rejectionOf(request, { admits: () => 'siblings', hasSiblings: () => false }) === 'InvalidRequest';
 
 test.each<[name: string, max: number, requestOf: (size: number) => RegisterRequest]>([
   ['bytes of a key', 4_096, (bytes) => ({ ...READ, key: 'k'.repeat(bytes) })],

@@ -202,7 +202,7 @@ export interface Admission {
 }
 
 /** Returns why a request is rejected, or null if it may start. */
-export function refusalOf(request: RegisterRequest, buckets: Admission): FailureCode | null {
+export function rejectionOf(request: RegisterRequest, buckets: Admission): FailureCode | null {
   const name = request.type === 'range' ? request.prefix : request.key;
   if (isLongName(name) || !isTimeout(request.timeoutUs)) return 'InvalidRequest';
   switch (request.type) {
@@ -217,13 +217,13 @@ export function refusalOf(request: RegisterRequest, buckets: Admission): Failure
     case 'read':
       return buckets.admits(name) === 'siblings' ? 'SiblingsOnly' : null;
     case 'write':
-      return refusalOfWrite(request, buckets.admits(name));
+      return rejectionOfWrite(request, buckets.admits(name));
     default:
       return request satisfies never;
   }
 }
 
-function refusalOfWrite(
+function rejectionOfWrite(
   { value, tag, level, degradeTo }: Extract<RegisterRequest, { type: 'write' }>,
   admits: Bucket['admits'],
 ): FailureCode | null {

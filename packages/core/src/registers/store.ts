@@ -60,14 +60,14 @@ export interface Memory {
 }
 
 const WEAK = orNull(VERSION);
-const PLACE = varintOr(-1);
+const POSITION = varintOr(-1);
 const SLOT: Codec<Slot> = {
   encode: (writer, slot) => {
     HELD.encode(writer, slot);
     WEAK.encode(writer, slot.weak);
-    PLACE.encode(writer, slot.at);
+    POSITION.encode(writer, slot.at);
   },
-  decode: (reader) => ({ ...HELD.decode(reader), weak: WEAK.decode(reader), at: PLACE.decode(reader) }),
+  decode: (reader) => ({ ...HELD.decode(reader), weak: WEAK.decode(reader), at: POSITION.decode(reader) }),
 };
 
 /** The durable part changes only in `apply`, which gets the records in the log's order. */

@@ -35,30 +35,30 @@ export class ClockScanner {
     this.#json = json;
     this.#at = 0;
     if (!this.#take(OPEN)) return false;
-    let places = 0;
+    let entryCount = 0;
     if (!this.#take(CLOSE)) {
       do {
-        const slot = this.#id(places);
+        const slot = this.#id(entryCount);
         if (slot < 0 || !this.#take(COLON)) return false;
         const count = this.#count();
         if (count < 0) return false;
-        this.#slots[places] = slot;
-        this.#counts[places++] = count;
+        this.#slots[entryCount] = slot;
+        this.#counts[entryCount++] = count;
       } while (this.#take(COMMA));
       if (!this.#take(CLOSE)) return false;
     }
     if (this.#at !== json.length) return false;
-    for (let place = 0; place < places; place++) {
-      this.#table.setCount(event, this.#slots[place] as number, this.#counts[place] as number);
+    for (let position = 0; position < entryCount; position++) {
+      this.#table.setCount(event, this.#slots[position] as number, this.#counts[position] as number);
     }
     return true;
   }
 
   /** Returns the column of the next id, or −1. */
-  #id(place: number): number {
+  #id(position: number): number {
     if (!this.#take(QUOTE)) return -1;
     const start = this.#at;
-    const expected = this.#expected[place];
+    const expected = this.#expected[position];
     if (expected !== undefined) {
       const id = this.#table.processes[expected] as string;
       const end = start + id.length;
@@ -73,7 +73,7 @@ export class ClockScanner {
     if (NOT_PLAIN.test(id) || !isMemberId(id)) return -1;
     this.#at = end + 1;
     const slot = this.#table.slotOf(id);
-    this.#expected[place] = slot;
+    this.#expected[position] = slot;
     return slot;
   }
 

@@ -48,13 +48,13 @@ export function diagnose(table: EventTable): ClockProblem {
  * file.
  */
 function order(table: EventTable, slot: number): EventId[] {
-  const events: { event: EventId; place: number }[] = [];
+  const events: { event: EventId; position: number }[] = [];
   for (let event = 0; event < table.size; event++) {
     if (table.processOf[event] !== slot) continue;
     const count = table.count(event, slot);
-    events.push({ event, place: count === 0 ? events.length + 1 : count });
+    events.push({ event, position: count === 0 ? events.length + 1 : count });
   }
-  return events.sort((a, b) => a.place - b.place || a.event - b.event).map(({ event }) => event);
+  return events.sort((a, b) => a.position - b.position || a.event - b.event).map(({ event }) => event);
 }
 
 /** Returns null if the event is correct. `index`: its position among the events of its process, from 0. */

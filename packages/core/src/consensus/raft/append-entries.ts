@@ -37,7 +37,7 @@ export class AppendEntries {
     const { previousIndex, previousTerm, entries, round } = message;
 
     // 1. Reply false if term < currentTerm (§5.1).
-    if (this.refusesTerm(from, message.term)) return;
+    if (this.rejectsTerm(from, message.term)) return;
     election.followLeader(from);
     // The log cannot be compared while a snapshot replaces it. A heartbeat that needs no comparison still gets its reply, which tells
     // the leader that this member is alive.
@@ -77,7 +77,7 @@ export class AppendEntries {
    * Step 1, also of InstallSnapshot (Figure 13). Returns true after rejecting a message of an older term. The reply makes that older leader
    * step down. With pre-vote and check-quorum, nothing else might (zoo rule R11).
    */
-  refusesTerm(from: number, term: number): boolean {
+  rejectsTerm(from: number, term: number): boolean {
     const { context, election } = this.#options;
     if (term >= election.term) return false;
     const nothing = { round: 0, previousIndex: 0, hintTerm: 0, hintIndex: 0 };

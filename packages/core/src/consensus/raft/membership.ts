@@ -277,9 +277,10 @@ export class Electorate {
       // Inserts each value in order. For so few, this is several times faster than `sort`.
       for (let j = 0; j < set.length; j++) {
         const value = valueOf(set[j] as number);
-        let place = j;
-        for (; place > 0 && (values[place - 1] as number) > value; place--) values[place] = values[place - 1] as number;
-        values[place] = value;
+        let position = j;
+        for (; position > 0 && (values[position - 1] as number) > value; position--)
+          values[position] = values[position - 1] as number;
+        values[position] = value;
       }
       const needed = this.#majorityOf(set, purpose);
       reached = Math.min(reached, defined(values[values.length - needed], 'a majority is among the members'));

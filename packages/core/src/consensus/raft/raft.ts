@@ -388,7 +388,7 @@ export class Raft extends Archived implements Replica<RaftMessage> {
    * state (2 to 5, and 8). `#onSnapshotInstalled` then replaces the log (6 and 7).
    */
   #onSnapshotChunk(from: number, message: MessageOf<'snapshotChunk'>, cluster: number | undefined): void {
-    if (this.#appendEntries.refusesTerm(from, message.term)) return;
+    if (this.#appendEntries.rejectsTerm(from, message.term)) return;
     this.#election.followLeader(from);
     this.#clusterIdentity.followSnapshot(cluster);
     this.#snapshots.onChunk(message);

@@ -36,7 +36,7 @@ import { ANSWERED, type Answered, CLIENTS, Requests } from './requests.ts';
 
 /** Members have lower numbers, clients higher ones. */
 const FIRST_CLIENT = 2 ** 20;
-const PLACES = 16;
+const MAX_MEMBERS = 16;
 /** A member with a new directory has new clients, because it has forgotten the timestamps of the old ones. */
 const DIRECTORIES = 2 ** 24;
 /** Share of the timeout for which a member that is slow on purpose holds requests. */
@@ -102,7 +102,7 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
     this.#members = members;
     this.#stalls = new StallDetector(timing.viewTimeoutUs);
     assert(
-      members.length <= PLACES && members.every((id) => id < FIRST_CLIENT),
+      members.length <= MAX_MEMBERS && members.every((id) => id < FIRST_CLIENT),
       'PBFT has few members with low numbers',
     );
     this.#seals = {
@@ -409,14 +409,14 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
 
   #numberOf(client: number): number {
     const { member, directory } = this.#options;
-    const owner = (directory % DIRECTORIES) * PLACES + this.#members.indexOf(member);
+    const owner = (directory % DIRECTORIES) * MAX_MEMBERS + this.#members.indexOf(member);
     return FIRST_CLIENT + owner * CLIENTS + client;
   }
 
   /** Returns the member that a number belongs to, which is that of a member or of a client. */
   #ownerOf(number: number): number {
     if (number < FIRST_CLIENT) return number;
-    return this.#members[Math.floor((number - FIRST_CLIENT) / CLIENTS) % PLACES] ?? 0;
+    return this.#members[Math.floor((number - FIRST_CLIENT) / CLIENTS) % MAX_MEMBERS] ?? 0;
   }
 
   #send(to: number, frame: Uint8Array): void {

@@ -5,7 +5,7 @@ import type { OwnRequest } from '../request.ts';
 import { KV_RULES } from '../rules.ts';
 import type { Caller } from './auth.ts';
 import { AuthTable } from './auth-table.ts';
-import { refusalOf } from './rights.ts';
+import { denialOf } from './rights.ts';
 
 /** Checks permissions with a copy of users and roles from `AuthTable.save`, at a member whose own state is older. */
 export class KnownUsers {
@@ -21,6 +21,6 @@ export class KnownUsers {
 
   /** Works like the state machine's `refusal`. It executes nothing, so it can use the newest rules. */
   refusal(caller: Caller, request: OwnRequest): KvErrorCode | null {
-    return refusalOf({ auth: this.auth, leases: this.#leases, rules: KV_RULES }, caller, request);
+    return denialOf({ auth: this.auth, leases: this.#leases, rules: KV_RULES }, caller, request);
   }
 }

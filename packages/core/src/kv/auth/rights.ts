@@ -54,7 +54,7 @@ export class Rights {
 }
 
 /** Returns why the request is rejected; null: it is allowed. */
-export function refusalOf(state: State, caller: Caller, request: OwnRequest): KvErrorCode | null {
+export function denialOf(state: State, caller: Caller, request: OwnRequest): KvErrorCode | null {
   const { auth, rules } = state;
   if (!auth.enabled) return null;
   if (caller.user === '') return 'userEmpty';

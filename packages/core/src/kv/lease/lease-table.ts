@@ -35,7 +35,7 @@ export const LEASES: ValueCodec<Lease> = {
 /** The tree's key contains everything. */
 export const LEASED_KEYS: ValueCodec<Uint8Array> = {
   encode: () => EMPTY_BYTES,
-  decode: (place) => place.subarray(LEASE_ID_BYTES),
+  decode: (treeKey) => treeKey.subarray(LEASE_ID_BYTES),
   sizeOf: () => LEASE_BYTES,
 };
 
